@@ -194,9 +194,11 @@ impl NodeArgs {
     /// The kubelet's settings. Fields of the user's `--config` file replace Pintle's flags too.
     pub(crate) fn kubelet(&self, mut own: Vec<String>) -> anyhow::Result<kubelet::Config> {
         let file = self.kubelet_file()?;
+        let merged = merged_thresholds(&own, &file);
         for (flag, field) in KUBELET_FIELDS {
             own.retain(|own| name_of(own) != flag || file.get(field).is_none());
         }
+        own.extend(merged);
         Ok(parse(
             "kubelet",
             own,
@@ -245,6 +247,20 @@ impl FromStr for RoleArg {
         let name = name.to_owned();
         Ok(Self { name, value })
     }
+}
+
+/// With `mergeDefaultEvictionSettings`, the flag that lays the file's hard thresholds over Pintle's defaults.
+fn merged_thresholds(own: &[String], file: &serde_norway::Value) -> Option<String> {
+    let mut flag = own
+        .iter()
+        .find(|it| name_of(it) == "eviction-hard")?
+        .clone();
+    for (signal, threshold) in file["evictionHard"].as_mapping()? {
+        flag += &format!(",{}<{}", signal.as_str()?, threshold.as_str()?);
+    }
+    file["mergeDefaultEvictionSettings"]
+        .as_bool()?
+        .then_some(flag)
 }
 
 fn sorted_list(given: &[RoleArg], name: &str) -> String {

@@ -154,7 +154,7 @@ evictionHard: {imagefs.available: 15%, memory.available: 1Gi}
 systemReserved: {cpu: much, memory: 1Gi}
 ";
     expect(
-        "kubelet --config=config --kube-reserved=pid=100,gpu=1 --eviction-hard=imagefs.inodesFree<5%",
+        "kubelet --config=config --kube-reserved=pid=100,gpu=1 --eviction-hard=containerfs.inodesFree<5%",
         ("config", config),
         "kubelet: ",
         &[
@@ -163,10 +163,9 @@ systemReserved: {cpu: much, memory: 1Gi}
             "podsPerCore",
             "maxPod",
             "nodeStatusUpdateFrequency",
-            "evictionHard[imagefs.available]",
             "systemReserved.cpu",
             "--kube-reserved=gpu",
-            "--eviction-hard=imagefs.inodesFree<5%",
+            "containerfs.inodesFree in --eviction-hard (evictionHard)",
         ],
     );
 }

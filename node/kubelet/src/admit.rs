@@ -1,4 +1,4 @@
-//! Kubelet pod admission: checks resources, node affinity, taints, host ports and sysctls again, because the scheduler
+//! Kubelet pod admission: checks node pressure, resources, node affinity, taints, host ports and sysctls again, because the scheduler
 //! may have had stale information or been bypassed.
 //!
 //! Source of rules and texts: Kubernetes, `pkg/kubelet/lifecycle/predicate.go`.
@@ -8,12 +8,14 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::core::v1::{Node, Pod, Taint};
 use reconcile::taints::is_tolerated;
 
+use crate::evict;
 use crate::pod::PodExt;
-use crate::resources::{self, List};
-use crate::sandbox::dotted;
+use crate::resources::{self, Class, List};
+use crate::static_pods::is_static;
+use crate::sysctls::Allowlist;
 use crate::worker_state::Failure;
 
 /// Lets a pod in beside others.
@@ -27,7 +29,20 @@ pub fn admit(
     node: Option<&Node>,
     allocatable: &List,
 ) -> Result<(), Failure> {
-    sysctls(pod)?;
+    admit_with(pod, others, node, allocatable, &[], &Allowlist::default())
+}
+
+/// As [`admit`], on a node with these pressure conditions and allowed sysctls.
+pub(crate) fn admit_with(
+    pod: &Pod,
+    others: &[&Pod],
+    node: Option<&Node>,
+    allocatable: &List,
+    conditions: &[&str],
+    sysctls: &Allowlist,
+) -> Result<(), Failure> {
+    pressure(pod, conditions)?;
+    sysctls.admit(pod)?;
     operating_system(pod)?;
     room(pod, others, node, allocatable)?;
     if let Some(node) = node {
@@ -37,36 +52,26 @@ pub fn admit(
     ports(pod, others)
 }
 
-/// Those of the kernel's settings that a pod may change without harm to others.
-const SAFE: [&str; 12] = [
-    "kernel.shm_rmid_forced",
-    "net.ipv4.ip_local_port_range",
-    "net.ipv4.tcp_syncookies",
-    "net.ipv4.ping_group_range",
-    "net.ipv4.ip_unprivileged_port_start",
-    "net.ipv4.ip_local_reserved_ports",
-    "net.ipv4.tcp_keepalive_time",
-    "net.ipv4.tcp_fin_timeout",
-    "net.ipv4.tcp_keepalive_intvl",
-    "net.ipv4.tcp_keepalive_probes",
-    "net.ipv4.tcp_rmem",
-    "net.ipv4.tcp_wmem",
-];
-
-fn sysctls(pod: &Pod) -> Result<(), Failure> {
-    let context = pod.spec().security_context.as_ref();
-    let all = context.and_then(|context| context.sysctls.as_deref());
-    let names = all.unwrap_or_default().iter().map(|one| dotted(&one.name));
-    match names
-        .into_iter()
-        .find(|name| !SAFE.contains(&name.as_str()))
-    {
-        Some(name) => Err(Failure::new(
-            "SysctlForbidden",
-            format!("forbidden sysctl: {name:?} not allowlisted"),
-        )),
-        None => Ok(()),
+/// Under memory pressure alone, only BestEffort pods that do not tolerate it are rejected.
+fn pressure(pod: &Pod, conditions: &[&str]) -> Result<(), Failure> {
+    let is_admitted = match conditions {
+        [] => true,
+        ["MemoryPressure"] => {
+            let taint = Taint {
+                key: "node.kubernetes.io/memory-pressure".to_owned(),
+                effect: "NoSchedule".to_owned(),
+                ..Taint::default()
+            };
+            let tolerations = pod.spec().tolerations.as_deref().unwrap_or_default();
+            resources::class(pod) != Class::BestEffort || is_tolerated(tolerations, &taint)
+        }
+        _ => false,
+    };
+    if is_admitted || evict::is_critical(pod) {
+        return Ok(());
     }
+    let message = format!("The node had condition: [{}]. ", conditions.join(" "));
+    Err(Failure::new(evict::REASON, message))
 }
 
 fn operating_system(pod: &Pod) -> Result<(), Failure> {
@@ -121,16 +126,8 @@ fn room(
     Ok(())
 }
 
-/// Labels that a pod asks for by its selector; affinity is the scheduler's concern.
 fn selected(pod: &Pod, node: &Node) -> Result<(), Failure> {
-    let labels = node.metadata.labels.as_ref();
-    let mut wanted = pod.spec().node_selector.iter().flatten();
-    let fits = wanted.all(|(key, value)| {
-        labels
-            .and_then(|labels| labels.get(key))
-            .is_some_and(|own| own == value)
-    });
-    if fits {
+    if reconcile::node_affinity::allows(pod.spec(), node) {
         return Ok(());
     }
     Err(Failure::new(
@@ -145,7 +142,7 @@ fn tolerated(pod: &Pod, node: &Node) -> Result<(), Failure> {
     let tolerations = pod.spec().tolerations.as_deref().unwrap_or_default();
     let evicts =
         taints.any(|taint| taint.effect == "NoExecute" && !is_tolerated(tolerations, taint));
-    if !evicts {
+    if !evicts || is_static(pod) {
         return Ok(());
     }
     Err(Failure::new(

@@ -11,6 +11,7 @@
 mod host;
 mod limits;
 mod qos;
+pub(crate) mod usage;
 
 use std::fs;
 use std::io;

@@ -1,7 +1,17 @@
 //! A kubelet's whole configuration.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use api::quantity::{Format, Quantity};
+use serde_json::{Value, json};
+
 use crate::hardening::Hardening;
+use crate::image::provider::config::Provider;
 use crate::settings::Settings;
+use crate::sysctls::Allowlist;
+use crate::thresholds::policy::{Amount, Policy, Signal};
 
 /// [`Settings`], and the options that it has no field for. [`crate::run::configure_all`] makes one of a command line.
 #[derive(Clone, Debug)]
@@ -13,6 +23,45 @@ pub struct Config {
     /// The score that the process gives itself.
     pub(crate) oom_score_adj: Option<i32>,
     pub(crate) hardening: Hardening,
+    pub(crate) tuning: Tuning,
+    /// Where an issued serving certificate is kept, if not in `pki` in the root directory.
+    pub(crate) cert_dir: Option<PathBuf>,
+}
+
+/// The options for eviction, images, logs, sysctls and cloud providers.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Tuning {
+    pub(crate) eviction: Policy,
+    pub(crate) image_gc: ImageGc,
+    pub(crate) log_rotation: LogRotation,
+    pub(crate) sysctls: Allowlist,
+    pub(crate) provider_id: Option<String>,
+    /// Whether a cloud controller manager initializes the Node and owns its addresses.
+    pub(crate) has_cloud_provider: bool,
+    pub(crate) credential_providers: Vec<Provider>,
+    pub(crate) server_tls_bootstrap: bool,
+}
+
+/// When unused images are removed.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ImageGc {
+    /// The disk usage at which that starts; 100 for never.
+    pub(crate) high_percent: u8,
+    /// The disk usage at which it stops.
+    pub(crate) low_percent: u8,
+    pub(crate) minimum_age: Duration,
+    /// How long an image may stay unused, however empty the disk is.
+    pub(crate) maximum_age: Option<Duration>,
+}
+
+/// When the logs of containers are rotated.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct LogRotation {
+    /// In bytes; negative for never.
+    pub(crate) max_size: i64,
+    /// Including the file that is being written.
+    pub(crate) max_files: usize,
+    pub(crate) interval: Duration,
 }
 
 impl From<Settings> for Config {
@@ -22,6 +71,62 @@ impl From<Settings> for Config {
             pod_pids_limit: None,
             oom_score_adj: None,
             hardening: Hardening::default(),
+            tuning: Tuning::default(),
+            cert_dir: None,
+        }
+    }
+}
+
+impl Tuning {
+    /// These options as fields of a `KubeletConfiguration`.
+    pub(crate) fn fields(&self) -> Value {
+        fn by_signal<T>(values: &BTreeMap<Signal, T>, text: impl Fn(&T) -> String) -> Value {
+            values
+                .iter()
+                .map(|(signal, it)| (signal.name(), text(it)))
+                .collect()
+        }
+        let time =
+            |it: Duration| gocompat::duration::format(it.as_nanos().try_into().unwrap_or(i64::MAX));
+        let (eviction, images, logs) = (&self.eviction, &self.image_gc, &self.log_rotation);
+        json!({
+            "evictionHard": by_signal(&eviction.hard, Amount::to_string),
+            "evictionSoft": by_signal(&eviction.soft, |it| it.0.to_string()),
+            "evictionSoftGracePeriod": by_signal(&eviction.soft, |it| time(it.1)),
+            "evictionMinimumReclaim": by_signal(&eviction.minimum_reclaim, Amount::to_string),
+            "evictionMaxPodGracePeriod": eviction.max_pod_grace_period,
+            "evictionPressureTransitionPeriod": time(eviction.transition_period),
+            "imageGCHighThresholdPercent": images.high_percent,
+            "imageGCLowThresholdPercent": images.low_percent,
+            "imageMinimumGCAge": time(images.minimum_age),
+            "imageMaximumGCAge": time(images.maximum_age.unwrap_or_default()),
+            "containerLogMaxSize": Quantity::new(logs.max_size, Format::BinarySi).to_string(),
+            "containerLogMaxFiles": logs.max_files,
+            "containerLogMonitorInterval": time(logs.interval),
+            "allowedUnsafeSysctls": self.sysctls,
+            "providerID": self.provider_id.as_deref().unwrap_or_default(),
+            "serverTLSBootstrap": self.server_tls_bootstrap,
+        })
+    }
+}
+
+impl Default for ImageGc {
+    fn default() -> Self {
+        Self {
+            high_percent: 85,
+            low_percent: 80,
+            minimum_age: Duration::from_secs(120),
+            maximum_age: None,
+        }
+    }
+}
+
+impl Default for LogRotation {
+    fn default() -> Self {
+        Self {
+            max_size: 10 << 20,
+            max_files: 5,
+            interval: Duration::from_secs(10),
         }
     }
 }

@@ -11,6 +11,7 @@
 
 mod certificate;
 mod csr;
+pub(crate) mod serving;
 #[cfg(test)]
 mod tests;
 
@@ -28,7 +29,7 @@ use reconcile::process::Failure;
 use serde_json::json;
 use tokio::sync::watch;
 
-use certificate::Certificate;
+use certificate::{Certificate, Purpose};
 
 /// The delay after a renewal, and the initial backoff after a failed one.
 const MIN_DELAY: Duration = Duration::from_secs(1);
@@ -95,7 +96,10 @@ impl Sources {
         let failed = |error: Failure| format!("{}: {error}", self.kubeconfig.display());
         let mut certificate = Certificate::of_kubeconfig(&config.auth_info).ok();
         if self.rotates {
-            match (Certificate::load(&self.cert_dir), &certificate) {
+            match (
+                Certificate::load(&self.cert_dir, Purpose::Client),
+                &certificate,
+            ) {
                 (Ok(stored), own)
                     if own
                         .as_ref()
@@ -104,7 +108,7 @@ impl Sources {
                     certificate = Some(stored);
                 }
                 // kubeadm points the kubeconfig at the stored certificate once that exists.
-                (_, Some(own)) => own.store(&self.cert_dir).map_err(failed)?,
+                (_, Some(own)) => own.store(&self.cert_dir, Purpose::Client).map_err(failed)?,
                 (_, None) => {}
             }
         }
@@ -164,9 +168,10 @@ impl Sources {
             }
             None => (None, own.ok_or("the kubelet has no credentials")?),
         };
-        let certificate = csr::request(&requester.client, &self.node).await?;
+        let certificate =
+            csr::request(&requester.client, &self.node, Purpose::Client, Vec::new()).await?;
         let connection = Connection::new(requester.config, Some(&certificate))?;
-        certificate.store(&self.cert_dir)?;
+        certificate.store(&self.cert_dir, Purpose::Client)?;
         if let Some(file) = file {
             let path = self.kubeconfig.display();
             self.write_kubeconfig(&file)
@@ -184,7 +189,7 @@ impl Sources {
             .map(|it| &it.cluster);
         let cluster = bootstrap.clusters.iter().find(|it| Some(&it.name) == name);
         let cluster = cluster.ok_or("the bootstrap kubeconfig has no current cluster")?;
-        let stored = self.cert_dir.join(certificate::CURRENT);
+        let stored = Purpose::Client.current(&self.cert_dir);
         let file = json!({
             "apiVersion": "v1",
             "kind": "Config",

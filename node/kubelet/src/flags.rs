@@ -6,6 +6,7 @@ mod file;
 pub(crate) mod ignored;
 #[cfg(test)]
 mod tests;
+mod tuning;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -35,7 +36,7 @@ pub(crate) struct Options {
     /// Renew the client certificate before it expires (default: false)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub(crate) rotate_certificates: Option<bool>,
-    /// Directory for the client certificate and the self-signed serving certificate (default: pki in --root-dir)
+    /// Directory for the client and serving certificates (default: pki in --root-dir)
     #[arg(long, value_name = "DIR")]
     pub(crate) cert_dir: Option<PathBuf>,
     /// Maximum number of processes in a pod; -1 for no limit
@@ -46,6 +47,8 @@ pub(crate) struct Options {
     pub(crate) oom_score_adj: Option<i32>,
     #[command(flatten)]
     pub(crate) hardening: crate::hardening::Flags,
+    #[command(flatten)]
+    pub(crate) tuning: tuning::Flags,
 }
 
 /// Node agent: runs the pods assigned to this node through a CRI container runtime.

@@ -4,8 +4,10 @@
 
 mod access;
 pub mod docker_config;
+mod exec;
 mod keyring;
 mod name;
+pub(crate) mod provider;
 #[cfg(test)]
 mod tests;
 
@@ -28,6 +30,8 @@ use crate::security::ImageUser;
 use crate::worker_state::Failure;
 use access::Access;
 use docker_config::{DockerConfig, is_denied};
+use provider::Plugin;
+use provider::config::Provider;
 
 /// The maximum image pull backoff.
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
@@ -38,6 +42,7 @@ pub(crate) struct Images {
     cri: Cri,
     events: Recorder,
     logins: DockerConfig,
+    plugins: Vec<Plugin>,
     access: Access,
     pauses: Mutex<PullBackoffs>,
 }
@@ -90,6 +95,7 @@ impl Images {
     pub(crate) fn new(cri: Cri, events: Recorder, root_dir: &Path) -> Self {
         Self {
             logins: DockerConfig::of_kubelet(root_dir),
+            plugins: Vec::new(),
             access: Access::new(root_dir),
             cri,
             events,
@@ -98,6 +104,13 @@ impl Images {
                 causes: HashMap::new(),
             }),
         }
+    }
+
+    /// Adds credential providers, which are tried after the node's logins.
+    pub(crate) fn with_providers(mut self, providers: &[Provider]) -> Self {
+        self.plugins
+            .extend(providers.iter().cloned().map(Plugin::new));
+        self
     }
 
     /// Finds an image or pulls it.
@@ -297,7 +310,10 @@ impl Images {
         mut last: Option<Status>,
     ) -> Result<cri::Image, Status> {
         let has_secrets = last.is_some();
-        let logins = self.logins.credentials(full).await;
+        let mut logins = self.logins.credentials(full).await;
+        for plugin in &self.plugins {
+            plugin.add_credentials(full, &mut logins).await;
+        }
         for auth in logins.auths {
             match self.try_one(need, full, Some(auth)).await {
                 Ok(image) => return Ok(image),

@@ -14,11 +14,6 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use crate::resources::{self, List};
 use crate::settings::Settings;
 
-/// Memory that pods do not get, so that the kubelet can act before the kernel does, in bytes.
-const SPARED_MEMORY: i64 = 100 << 20;
-/// The part of the disk that they do not get, as a divisor.
-const SPARED_DISK: i64 = 10;
-
 /// The node's resources and system info.
 #[derive(Clone, Debug)]
 pub struct Machine {
@@ -49,7 +44,7 @@ impl Machine {
             capacity.insert("ephemeral-storage".to_owned(), kibibytes(disk));
         }
         capacity.extend(huge_pages());
-        let allocatable = allocatable(&capacity, &settings.reserved);
+        let allocatable = allocatable(&capacity, settings);
         let mut ips: Vec<String> = settings.node_ips.iter().map(IpAddr::to_string).collect();
         if ips.is_empty() {
             ips.push(address().to_string());
@@ -64,12 +59,14 @@ impl Machine {
     }
 }
 
-/// What is left of the capacity for pods.
-fn allocatable(capacity: &List, reserved: &BTreeMap<String, String>) -> List {
+/// What is left of the capacity for pods, after the reservations and the hard eviction thresholds.
+fn allocatable(capacity: &List, settings: &Settings) -> List {
+    let (reserved, thresholds) = (&settings.reserved, settings.eviction_hard);
     let left = |(name, all): (&String, &Quantity)| {
         let Ok(mut amount) = Amount::parse(&all.0) else {
             return (name.clone(), all.clone());
         };
+        let total = amount.value();
         let own = reserved.get(name).and_then(|text| Amount::parse(text).ok());
         if let Some(own) = &own {
             amount.sub(own);
@@ -81,14 +78,17 @@ fn allocatable(capacity: &List, reserved: &BTreeMap<String, String>) -> List {
                     .keys()
                     .filter(|name| name.starts_with("hugepages-"));
                 let huge = huge.filter_map(|name| resources::whole(Some(capacity), name));
-                let spared = SPARED_MEMORY + huge.sum::<i64>();
+                let spared = thresholds.memory.of(total).min(total) + huge.sum::<i64>();
                 amount.sub(&Amount::new(spared, Format::BinarySi));
             }
             "ephemeral-storage" => {
-                let spared = amount.value() / SPARED_DISK;
-                amount = Amount::new(amount.value() - spared, Format::DecimalSi);
+                let spared = thresholds.disk.of(total).min(total);
+                amount.sub(&Amount::new(spared, Format::BinarySi));
             }
             _ => {}
+        }
+        if amount.sign().is_lt() {
+            amount = Amount::new(0, Format::DecimalSi);
         }
         (name.clone(), Quantity(amount.to_string()))
     };
@@ -99,7 +99,7 @@ fn kibibytes(bytes: i64) -> Quantity {
     Quantity(format!("{}Ki", bytes / 1024))
 }
 
-fn memory() -> i64 {
+pub(crate) fn memory() -> i64 {
     let text = read("/proc/meminfo");
     let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"));
     let number = line.and_then(|line| line.split_whitespace().next());

@@ -5,16 +5,16 @@
 #[cfg(test)]
 mod tests;
 
-use std::fs;
 use std::path::Path;
+use std::time::Duration;
+use std::{fs, io};
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
+use crate::thresholds::policy::Policy;
 use crate::thresholds::{ThresholdValue, Thresholds};
-
-/// How long a pressure condition stays true after it was last observed, so that it does not flap.
-const LASTS: SignedDuration = SignedDuration::from_mins(5);
 
 /// Something that there may be too little of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,34 +44,12 @@ impl Free {
     /// Measures this machine; `root` is a directory on the node's file system (`nodefs`).
     #[must_use]
     pub fn detect(root: &Path) -> Self {
-        let number = |text: &str| text.trim().parse::<i64>().unwrap_or(0);
-        let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
-        let memory = read("/proc/meminfo");
-        let memory = memory
-            .lines()
-            .find_map(|line| line.strip_prefix("MemAvailable:"));
-        let memory = memory.map_or(i64::MAX / 1024, |text| {
-            number(text.trim().trim_end_matches("kB"))
-        });
-        let most = number(&read("/proc/sys/kernel/pid_max"));
-        // `0.1 0.2 0.3 running/all last`
-        let load = read("/proc/loadavg");
-        let all = load.split(' ').nth(3).and_then(|part| part.split_once('/'));
-        let all = all.map_or(0, |(_, all)| number(all));
-        let whole = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        let (disk, files) = match rustix::fs::statvfs(root) {
-            Ok(stat) => {
-                let bytes = |blocks: u64| whole(blocks.saturating_mul(stat.f_frsize));
-                let files = (whole(stat.f_favail), whole(stat.f_files));
-                ((bytes(stat.f_bavail), bytes(stat.f_blocks)), files)
-            }
-            Err(_) => ((0, 0), (0, 0)),
-        };
+        let [disk, files] = file_system(root).unwrap_or_default();
         Self {
-            memory: memory * 1024,
+            memory: available_memory(),
             disk,
             files,
-            processes: (most - all, most),
+            processes: pids(),
         }
     }
 
@@ -82,8 +60,7 @@ impl Free {
         let below =
             |(free, all): (i64, i64), least: ThresholdValue| all > 0 && free < least.of(all);
         let mut short = Vec::new();
-        // Its bound is an amount always.
-        if self.memory < least.memory.of(0) {
+        if self.memory < least.memory.of(crate::machine::memory()) {
             short.push(Kind::Memory);
         }
         if below(self.disk, least.disk) || below(self.files, least.files) {
@@ -97,17 +74,53 @@ impl Free {
 }
 
 /// The shortages of the last minutes.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Pressures {
     seen: Mutex<Vec<(Kind, Timestamp)>>,
+    /// How long a condition stays true after it was last observed, so that it does not flap.
+    transition_period: Duration,
+    /// Notified when a condition begins or ends.
+    pub(crate) changed: Notify,
+}
+
+impl Default for Pressures {
+    fn default() -> Self {
+        Self::new(Policy::default().transition_period)
+    }
 }
 
 impl Pressures {
+    pub(crate) fn new(transition_period: Duration) -> Self {
+        Self {
+            seen: Mutex::default(),
+            transition_period,
+            changed: Notify::new(),
+        }
+    }
+
     /// Notes what is short now.
     pub fn note(&self, short: &[Kind], now: Timestamp) {
+        let before = self.conditions();
+        let is_recent = |at| now.duration_since(at).unsigned_abs() < self.transition_period;
         let mut seen = self.seen.lock();
-        seen.retain(|(kind, at)| !short.contains(kind) && now.duration_since(*at) < LASTS);
+        seen.retain(|(kind, at)| !short.contains(kind) && is_recent(*at));
         seen.extend(short.iter().map(|kind| (*kind, now)));
+        drop(seen);
+        if self.conditions() != before {
+            self.changed.notify_one();
+        }
+    }
+
+    /// The types of the node's conditions that are true.
+    pub(crate) fn conditions(&self) -> Vec<&'static str> {
+        let all = [
+            (Kind::Memory, "MemoryPressure"),
+            (Kind::Disk, "DiskPressure"),
+            (Kind::Processes, "PIDPressure"),
+        ];
+        all.into_iter()
+            .filter_map(|(kind, name)| self.has(kind).then_some(name))
+            .collect()
     }
 
     /// Whether the node is short of something, or was a moment ago.
@@ -115,4 +128,41 @@ impl Pressures {
     pub fn has(&self, kind: Kind) -> bool {
         self.seen.lock().iter().any(|(seen, _)| *seen == kind)
     }
+}
+
+/// The kernel's estimate, in bytes.
+pub(crate) fn available_memory() -> i64 {
+    let text = fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let line = text.lines().find_map(|it| it.strip_prefix("MemAvailable:"));
+    let kibibytes = line.and_then(|it| it.split_whitespace().next()?.parse::<i64>().ok());
+    kibibytes.map_or(i64::MAX, |it| it * 1024)
+}
+
+/// How many more processes and threads can start, and the kernel's limit, which is 0 if it is unknown.
+pub(crate) fn pids() -> (i64, i64) {
+    let read = |path| fs::read_to_string(path).unwrap_or_default();
+    let limits = ["/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max"].map(read);
+    let limit: i64 = limits
+        .iter()
+        .filter_map(|it| it.trim().parse().ok())
+        .min()
+        .unwrap_or(0);
+    // `0.1 0.2 0.3 running/all last`
+    let load = read("/proc/loadavg");
+    let used = load
+        .split([' ', '/'])
+        .nth(4)
+        .and_then(|it| it.parse::<i64>().ok());
+    (limit - used.unwrap_or(0), limit)
+}
+
+/// The available and total bytes of a file system, and the same of its inodes.
+pub(crate) fn file_system(path: &Path) -> io::Result<[(i64, i64); 2]> {
+    let stat = rustix::fs::statvfs(path)?;
+    let whole = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
+    let bytes = |blocks: u64| whole(blocks.saturating_mul(stat.f_frsize));
+    Ok([
+        (bytes(stat.f_bavail), bytes(stat.f_blocks)),
+        (whole(stat.f_favail), whole(stat.f_files)),
+    ])
 }

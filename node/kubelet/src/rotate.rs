@@ -8,7 +8,6 @@ mod tests;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
@@ -19,21 +18,16 @@ use crate::pods::Pods as _;
 use crate::sandbox;
 use crate::shared::Shared;
 
-/// The interval between checks of log file sizes.
-const PERIOD: Duration = Duration::from_secs(10);
-/// The longest file in bytes.
-const LONGEST: u64 = 10 << 20;
-/// The files of a container, with the one that is written.
-const FILES: usize = 5;
-
 /// Looks after the logs for as long as it is polled.
 pub(crate) async fn follow(shared: &Shared) {
+    let policy = &shared.tuning.log_rotation;
+    let max_size = u64::try_from(policy.max_size).unwrap_or(u64::MAX).max(1);
     loop {
-        tokio::time::sleep(PERIOD).await;
+        tokio::time::sleep(policy.interval).await;
         for pod in shared.table.all() {
             let folder = sandbox::log_directory(&shared.settings.pod_logs_dir, &pod);
             for (id, file) in running(&pod, &folder) {
-                if fs::metadata(&file).is_ok_and(|file| file.len() >= LONGEST)
+                if fs::metadata(&file).is_ok_and(|file| file.len() >= max_size)
                     && let Err(error) = rotate(shared, id, &file).await
                 {
                     tracing::warn!(file = %file.display(), %error, "failed to rotate container log");
@@ -66,7 +60,9 @@ fn running(pod: &Pod, folder: &Path) -> Vec<(String, PathBuf)> {
 }
 
 async fn rotate(shared: &Shared, id: String, file: &Path) -> io::Result<()> {
-    let old = set_aside(file, Timestamp::now())?;
+    let (current, max_files) = (file.to_owned(), shared.tuning.log_rotation.max_files);
+    let old =
+        containment::blocking(move || set_aside(&current, max_files, Timestamp::now())).await??;
     let request = ReopenContainerLogRequest { container_id: id };
     let opened = shared.cri.runtime().reopen_container_log(request).await;
     if let Err(error) = opened {
@@ -78,7 +74,7 @@ async fn rotate(shared: &Shared, id: String, file: &Path) -> io::Result<()> {
 }
 
 /// Gives a file the name of its time, and removes the oldest ones.
-fn set_aside(file: &Path, now: Timestamp) -> io::Result<PathBuf> {
+fn set_aside(file: &Path, max_files: usize, now: Timestamp) -> io::Result<PathBuf> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let folder = file.parent().unwrap_or(file);
     let mut old: Vec<PathBuf> = fs::read_dir(folder)?
@@ -92,7 +88,7 @@ fn set_aside(file: &Path, now: Timestamp) -> io::Result<PathBuf> {
         .collect();
     // Their names end with their times.
     old.sort();
-    let excess = (old.len() + 2).saturating_sub(FILES);
+    let excess = (old.len() + 2).saturating_sub(max_files);
     for file in old.iter().take(excess) {
         fs::remove_file(file)?;
     }

@@ -12,12 +12,13 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use unenforced::Warnings;
 
-use crate::config::Config;
+use crate::config::{Config, Tuning};
 use crate::credentials::{self, Sources};
 use crate::flags::{File, Options, ignored};
 use crate::hardening::Hardening;
 use crate::hooks::NoHooks;
 use crate::settings::Settings;
+use crate::thresholds::policy::{Policy, Signal};
 
 /// A pod worker needs more than the default of 2 MiB in a debug build. Pages that are never touched cost no memory.
 const THREAD_STACK: usize = 16 << 20;
@@ -60,6 +61,16 @@ pub fn configure(arguments: Vec<String>) -> Result<(Settings, Warnings), String>
         let settings = "the TLS version, cipher suites or idle timeout";
         warnings.add(settings, "the embedding program does not pass it on");
     }
+    let mut tuning = config.tuning;
+    let hard = std::mem::take(&mut tuning.eviction.hard);
+    let has_image_fs = [Signal::ImageBytes, Signal::ImageInodes]
+        .iter()
+        .any(|it| hard.contains_key(it));
+    if tuning != Tuning::default() || (has_image_fs && hard != Policy::default_hard()) {
+        let settings =
+            "a setting for eviction, images, logs, sysctls, the cloud or serverTLSBootstrap";
+        warnings.add(settings, "the embedding program does not pass it on");
+    }
     Ok((config.settings, warnings))
 }
 
@@ -89,7 +100,7 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), St
         None => File::default(),
     };
     let machine = rustix::system::uname();
-    let settings = flags.settings(&file, &machine.nodename().to_string_lossy())?;
+    let mut settings = flags.settings(&file, &machine.nodename().to_string_lossy())?;
     warnings.extend(&file.warnings);
     ignored::check(&settings, warnings);
     let pod_pids_limit = options
@@ -104,7 +115,12 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), St
     }
     let oom_score_adj = options.oom_score_adj.or(file.oom_score_adj);
     let hardening = options.hardening.resolve(&file, warnings);
+    let tuning = options.tuning.resolve(&file, warnings);
+    let tuning = tuning.map_err(|error| error.to_string())?;
+    settings.eviction_hard = tuning.eviction.thresholds();
     let config = Config {
+        tuning,
+        cert_dir: options.cert_dir.clone(),
         hardening: hardening.map_err(|error| error.to_string())?,
         settings,
         pod_pids_limit,

@@ -28,6 +28,7 @@ use crate::machine::Machine;
 use crate::objects::{Collection, Objects};
 use crate::pod::PodExt;
 use crate::pressure::Pressures;
+use crate::retry::Backoff;
 use crate::settings::Settings;
 use crate::shared::Shared;
 use crate::static_pods::{self, is_mirror};
@@ -171,6 +172,7 @@ async fn run(
     })?;
     let (runtime, version) = version(&cri, endpoint).await;
     let hardening = std::mem::take(&mut config.hardening);
+    let cert_dir = config.cert_dir.take();
     let shared = Arc::new(share(config, client, cri, runtime, &version, hooks));
     let nodes = shared.nodes.clone();
     let pods: Store<Pod> = Store::default();
@@ -187,18 +189,25 @@ async fn run(
     let stop = CancellationToken::new();
     let _guard = stop.clone().drop_guard();
     let serving = async {
-        if let Err(error) = front::serve(&shared, listeners, hardening, stop).await {
+        if let Err(error) = front::serve(&shared, listeners, hardening, cert_dir, stop).await {
             tracing::error!(%error, "failed to start kubelet server: logs and exec are unavailable");
         }
         std::future::pending().await
+    };
+    // Admission must see a change of the Node that has arrived together with a pod.
+    let node_and_pods = async {
+        tokio::select! {
+            biased;
+            () = follow_node(&shared, nodes.clone()) => {}
+            () = follow_pods(&shared, &workers, pods.clone(), &mirrors) => {}
+        }
     };
     tokio::select! {
         () = serving => {}
         () = registered => {}
         () = follow_shutdown(&workers, shutdown) => {}
-        () = follow_node(&shared, nodes.clone()) => {}
         () = follow_services(&shared) => {}
-        () = follow_pods(&shared, &workers, pods.clone(), &mirrors) => {}
+        () = node_and_pods => {}
         () = static_pods::follow(&shared, &workers, &nodes, &pods, &mirrors) => {}
         () = status_manager::run(shared.client.clone(), &shared.table, &shared.reports) => {}
         () = evict::follow(&shared, &workers) => {}
@@ -235,7 +244,8 @@ fn share(
     version: &str,
     hooks: Arc<dyn Hooks>,
 ) -> Shared {
-    let settings = config.settings;
+    let (settings, mut tuning) = (config.settings, config.tuning);
+    tuning.eviction.set_thresholds(settings.eviction_hard);
     let events = Recorder::start(client.clone(), &settings.node_name);
     let machine = Machine::detect(&settings, &format!("{runtime}://{version}"));
     Shared {
@@ -245,8 +255,9 @@ fn share(
         limits: NodeLimits::new(&settings, machine.memory, config.pod_pids_limit),
         cleanups: Cleanups::default(),
         machine,
-        pressures: Pressures::default(),
-        images: Images::new(cri.clone(), events.clone(), &settings.root_dir),
+        pressures: Pressures::new(tuning.eviction.transition_period),
+        images: Images::new(cri.clone(), events.clone(), &settings.root_dir)
+            .with_providers(&tuning.credential_providers),
         config_maps: Objects::new(client.clone()),
         secrets: Objects::new(client.clone()),
         trust_bundles: Collection::new(),
@@ -256,6 +267,7 @@ fn share(
         reports: Queue::new(Duration::from_secs(10)),
         failures: reconcile::FailureLog::default(),
         settings,
+        tuning,
         client,
         cri,
         runtime,
@@ -292,6 +304,7 @@ async fn follow_node(shared: &Shared, store: Store<Node>) {
     let telling = async {
         let mut given = cidr.subscribe();
         given.mark_changed();
+        let mut backoff = Backoff::default();
         while given.changed().await.is_ok() {
             let pod_cidr = given.borrow_and_update().clone();
             if pod_cidr.is_empty() {
@@ -304,7 +317,14 @@ async fn follow_node(shared: &Shared, store: Store<Node>) {
             };
             let answer = shared.cri.runtime().update_runtime_config(request).await;
             if let Err(error) = answer {
-                tracing::warn!(%error, "failed to update pod CIDR in container runtime");
+                let node = &shared.settings.node_name;
+                shared
+                    .failures
+                    .warn("pass the pod CIDR to the runtime", node, &error);
+                if error.code() != tonic::Code::Unimplemented {
+                    tokio::time::sleep(backoff.next_delay()).await;
+                    given.mark_changed();
+                }
             }
         }
     };
@@ -347,8 +367,9 @@ async fn follow_services(shared: &Shared) {
 }
 
 async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>, mirrors: &Notify) {
-    // Their variables name services.
+    // Their variables name services, and their admission depends on the Node.
     shared.services.synced().await;
+    shared.nodes.synced().await;
     let api: Api<Pod> = Api::all(shared.client.clone());
     let field = format!("spec.nodeName={}", shared.settings.node_name);
     let known = store.clone();

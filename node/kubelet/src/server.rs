@@ -38,9 +38,11 @@ use hyper::body::Incoming;
 use proto::cri::image_service_client::ImageServiceClient;
 use proto::cri::runtime_service_client::RuntimeServiceClient;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
+use crate::credentials::serving::Issued;
 use crate::pods::Pods;
 use reply::{Reply, Response};
 use route::Route;
@@ -95,13 +97,15 @@ pub async fn serve(
     client: kube::Client,
     stop: CancellationToken,
 ) -> io::Result<()> {
-    serve_with_timeout(settings, None, pods, runtime, client, stop).await
+    let issued = watch::channel(None).1;
+    serve_with(settings, None, issued, pods, runtime, client, stop).await
 }
 
-/// As [`serve`], and closes streams that are idle for this long.
-pub(crate) async fn serve_with_timeout(
+/// As [`serve`], and closes streams that are idle for this long. A valid `issued` certificate replaces that of `settings`.
+pub(crate) async fn serve_with(
     settings: Settings,
     stream_idle_timeout: Option<Duration>,
+    issued: watch::Receiver<Issued>,
     pods: Arc<dyn Pods>,
     runtime: Channel,
     client: kube::Client,
@@ -126,6 +130,10 @@ pub(crate) async fn serve_with_timeout(
     if let Some(health) = settings.health {
         tokio::spawn(front::health(health, stop.clone()));
     }
+    let tls = move || match &*issued.borrow() {
+        Some((issued, expiry)) if jiff::Timestamp::now() < *expiry => issued.clone(),
+        _ => tls.clone(),
+    };
     front::serve(settings.listener, tls, server, stop).await;
     Ok(())
 }

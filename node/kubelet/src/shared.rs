@@ -11,6 +11,7 @@ use reconcile::queue::Queue;
 
 use crate::cgroup::{NodeLimits, QosWeights};
 use crate::cleanups::Cleanups;
+use crate::config::Tuning;
 use crate::cri::Cri;
 use crate::csi::Csi;
 use crate::devices::DeviceManager;
@@ -27,6 +28,8 @@ use crate::table::Table;
 pub(crate) struct Shared {
     /// The kubelet's configuration.
     pub(crate) settings: Settings,
+    /// The rest of it.
+    pub(crate) tuning: Tuning,
     /// The API server.
     pub(crate) client: Client,
     /// The container runtime.

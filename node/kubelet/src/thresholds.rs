@@ -1,6 +1,10 @@
 //! Hard eviction thresholds (`evictionHard`): the minimum available memory, disk space, inodes and PIDs.
 
+pub(crate) mod policy;
+
 use std::collections::BTreeMap;
+
+use policy::{Amount, Policy, Signal};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_thresholds::*;
@@ -21,20 +25,6 @@ impl ThresholdValue {
         match self {
             Self::Amount(amount) => amount,
             Self::Percent(percent) => all / 100 * percent + all % 100 * percent / 100,
-        }
-    }
-
-    fn read(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is neither a quantity nor a percentage");
-        match text.strip_suffix('%') {
-            Some(percent) => match percent.parse() {
-                Ok(percent @ 0..=100) => Ok(Self::Percent(percent)),
-                _ => Err(wrong()),
-            },
-            None => match api::quantity::Quantity::parse(text) {
-                Ok(amount) => Ok(Self::Amount(amount.value())),
-                Err(_) => Err(wrong()),
-            },
         }
     }
 }
@@ -64,39 +54,22 @@ impl Default for Thresholds {
 }
 
 impl Thresholds {
-    /// Parses a map from eviction signal to threshold. An omitted signal has no threshold, as in Kubernetes. Images are
-    /// on the node's own disk, so `imagefs` and `containerfs` signals are ignored.
+    /// Parses a map from eviction signal to threshold. An omitted signal has no threshold, as in Kubernetes. The `imagefs`
+    /// and `containerfs` signals have no field here, and percentages are rounded up.
     ///
     /// # Errors
     ///
     /// A signal is none, or its bound.
     pub fn read(signals: &BTreeMap<String, String>) -> Result<Self, String> {
-        let none = ThresholdValue::Amount(0);
-        let mut read = Self {
-            memory: none,
-            disk: none,
-            files: none,
-            processes: none,
-        };
-        for (signal, least) in signals {
-            let place = match signal.as_str() {
-                "memory.available" => &mut read.memory,
-                "nodefs.available" => &mut read.disk,
-                "nodefs.inodesFree" => &mut read.files,
-                "pid.available" => &mut read.processes,
-                other if other.starts_with("imagefs.") || other.starts_with("containerfs.") => {
-                    continue;
-                }
-                other => return Err(format!("unknown eviction signal {other:?}")),
-            };
-            *place = ThresholdValue::read(least)?;
-            if signal == "memory.available" && matches!(place, ThresholdValue::Percent(_)) {
-                return Err(format!(
-                    "{signal} takes a quantity such as 100Mi, not {least}"
-                ));
+        let mut policy = Policy::default();
+        for (signal, threshold) in signals {
+            if let Some(signal) = Signal::parse(signal.trim()).map_err(|error| error.to_string())? {
+                let amount =
+                    Amount::threshold(threshold.trim()).map_err(|error| error.to_string())?;
+                policy.hard.insert(signal, amount);
             }
         }
-        Ok(read)
+        Ok(policy.thresholds())
     }
 
     /// Of a flag: `memory.available<100Mi,nodefs.available<10%`.

@@ -58,6 +58,8 @@ pub(crate) struct Desired {
     pub(crate) is_gone: bool,
     /// Why the node cannot keep it.
     pub(crate) ended: Option<Failure>,
+    /// The limit that an eviction puts on its grace period, in seconds.
+    pub(crate) max_grace: Option<i64>,
     /// Why `pod` has other resources than the API server's spec.
     pub(crate) pending_resize: Option<Failure>,
 }

@@ -12,7 +12,7 @@ use reconcile::events::EventType;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
-use crate::admit::admit;
+use crate::admit::admit_with;
 use crate::evict;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
@@ -106,6 +106,7 @@ impl Workers {
             pod: allocated,
             is_gone: false,
             ended: None,
+            max_grace: None,
             pending_resize,
         });
         let wake = Arc::new(Notify::new());
@@ -128,11 +129,8 @@ impl Workers {
         let mut all = self.all.lock();
         if let Some(handle) = all.remove(pod.uid()) {
             // The worker ends by itself when it has cleaned up.
-            handle.desired.send_replace(Desired {
-                pod: pod.clone(),
-                is_gone: true,
-                ended: None,
-                pending_resize: None,
+            handle.desired.send_modify(|it| {
+                (it.pod, it.is_gone, it.pending_resize) = (pod.clone(), true, None);
             });
         }
         self.retry_resizes(&mut all);
@@ -143,12 +141,12 @@ impl Workers {
         self.retry_resizes(&mut self.all.lock());
     }
 
-    /// Evicts a pod.
-    pub(crate) fn end(&self, uid: &str, why: Failure) {
+    /// Evicts a pod, which gets at most `grace` seconds to stop.
+    pub(crate) fn evict(&self, uid: &str, why: Failure, grace: i64) {
         if let Some(handle) = self.all.lock().get(uid) {
             handle
                 .desired
-                .send_modify(|desired| desired.ended = Some(why));
+                .send_modify(|it| (it.ended, it.max_grace) = (Some(why), Some(grace)));
         }
     }
 
@@ -240,7 +238,7 @@ impl Workers {
     /// Why a new pod cannot run here, beside all these.
     fn check(&self, pod: &Pod, all: &HashMap<String, Handle>) -> Option<Failure> {
         // Whoever was let in before stays in.
-        if pod.is_deleting() || pod.status().start_time.is_some() {
+        if pod.is_deleting() || pod.is_terminal() || pod.status().start_time.is_some() {
             return None;
         }
         let others = self.others(pod, all);
@@ -248,7 +246,19 @@ impl Workers {
         let node = node.map(|node| self.shared.devices.without_devices(node));
         let active: Vec<&Pod> = others.iter().map(AsRef::as_ref).collect();
         let allocatable = &self.shared.machine.allocatable;
-        admit(pod, &active, node.as_deref(), allocatable).err()
+        let (conditions, sysctls) = (
+            self.shared.pressures.conditions(),
+            &self.shared.tuning.sysctls,
+        );
+        admit_with(
+            pod,
+            &active,
+            node.as_deref(),
+            allocatable,
+            &conditions,
+            sysctls,
+        )
+        .err()
     }
 }
 

@@ -18,6 +18,8 @@ mod devices;
 mod eviction;
 #[path = "whole/lifecycle.rs"]
 mod lifecycle;
+#[path = "whole/node.rs"]
+mod node;
 #[path = "whole/plugin.rs"]
 mod plugin;
 #[path = "whole/resize.rs"]

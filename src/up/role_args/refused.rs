@@ -35,7 +35,7 @@ const FLAGS: &[(&str, &str, &str)] = &[
     ("kubelet", "container-runtime-endpoint", "use Pintle's --container-runtime-endpoint"),
     ("kubelet", "root-dir", "use --data-dir"),
     ("kubelet", "cgroup-root cgroups-per-qos", "`pintle down` finds the pods by their cgroups"),
-    ("kubelet", "cert-dir rotate-certificates rotate-server-certificates", "Pintle issues and rotates the node's certificates"),
+    ("kubelet", "cert-dir rotate-certificates", "Pintle issues and rotates the node's certificates"),
     ("kube-proxy", "healthz-* metrics-* bind-address*", NO_PORT),
     ("kube-proxy", "config", "it would replace all of Pintle's flags; pass the settings as flags"),
 ];

@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::{Node, Pod};
 use serde_json::{Value, json};
 
-use super::admit;
+use super::{admit, pressure};
 use crate::plan::tests::pod;
 use crate::resources::List;
 
@@ -104,4 +104,36 @@ fn a_node_is_full_at_some_number() {
     assert!(admit(&small, &two, None, &allocatable()).is_ok());
     let why = admit(&small, &three, None, &allocatable()).unwrap_err();
     assert_eq!(why.reason, "OutOfpods");
+}
+
+#[test]
+fn required_node_affinity_must_match() {
+    for (operator, expected) in [("In", None), ("NotIn", Some("NodeAffinity"))] {
+        let term =
+            json!({"matchExpressions": [{"key": "disk", "operator": operator, "values": ["ssd"]}]});
+        let required = json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}});
+        let pod = tolerant(json!({"containers": [], "affinity": {"nodeAffinity": required}}));
+        let found = admit(&pod, &[], Some(&node()), &allocatable());
+        assert_eq!(found.err().map(|it| it.reason).as_deref(), expected);
+    }
+}
+
+#[test]
+fn pressure_rejects_pods_by_their_class() {
+    let conditions: [&[&str]; 3] = [&[], &["MemoryPressure"], &["MemoryPressure", "PIDPressure"]];
+    for (spec, expected) in [
+        (json!({"containers": []}), [true, false, false]),
+        (asks("1"), [true, true, false]),
+        (
+            json!({"containers": [], "tolerations": [{"operator": "Exists"}]}),
+            [true, true, false],
+        ),
+        (
+            json!({"containers": [], "priority": 2_000_000_000}),
+            [true; 3],
+        ),
+    ] {
+        let pod = pod(spec);
+        assert_eq!(conditions.map(|it| pressure(&pod, it).is_ok()), expected);
+    }
 }

@@ -25,14 +25,7 @@ impl NodeLimits {
     /// `memory` is the node's capacity.
     pub(crate) fn new(settings: &Settings, memory: i64, pod_pids: Option<i64>) -> Self {
         let reserved = |name| Some(Quantity::parse(settings.reserved.get(name)?).ok()?.value());
-        let read = |name| {
-            let text = fs::read_to_string(Path::new("/proc/sys/kernel").join(name));
-            text.ok()?.trim().parse::<i64>().ok()
-        };
-        let pids = ["pid_max", "threads-max"]
-            .into_iter()
-            .filter_map(read)
-            .min();
+        let pids = Some(crate::pressure::pids().1).filter(|limit| *limit > 0);
         Self {
             memory: memory
                 .saturating_sub(reserved("memory").unwrap_or(0))
@@ -43,6 +36,11 @@ impl NodeLimits {
             }),
             pod_pids,
         }
+    }
+
+    /// The memory limit of all pods together.
+    pub(crate) fn memory(&self) -> i64 {
+        self.memory
     }
 
     /// Sets them for a pod whose cgroup is `path`.
@@ -79,7 +77,7 @@ impl NodeLimits {
     }
 }
 
-fn directory(controller: &str, cgroup: &str) -> PathBuf {
+pub(super) fn directory(controller: &str, cgroup: &str) -> PathBuf {
     let hierarchy = match Path::new(UNIFIED).exists() {
         true => PathBuf::from(MOUNT),
         false => Path::new(MOUNT).join(controller),

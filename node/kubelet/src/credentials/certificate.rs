@@ -1,7 +1,9 @@
-//! A client certificate with its key, and its files in the kubelet's certificate directory.
+//! A certificate with its key, and its files in the kubelet's certificate directory.
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,10 +11,28 @@ use jiff::Timestamp;
 use kube::config::AuthInfo;
 use reconcile::process::Failure;
 use serde_json::json;
+use x509_parser::extensions::GeneralName;
 
-/// The symlink to the file with the current certificate and key.
-pub(super) const CURRENT: &str = "kubelet-client-current.pem";
-const PREFIX: &str = "kubelet-client-";
+/// Which of the kubelet's certificates is meant.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    Client,
+    Server,
+}
+
+impl Purpose {
+    /// The symlink to the file with the current certificate and key.
+    pub(super) fn current(self, dir: &Path) -> PathBuf {
+        dir.join(format!("{}current.pem", self.prefix()))
+    }
+
+    fn prefix(self) -> &'static str {
+        match self {
+            Self::Client => "kubelet-client-",
+            Self::Server => "kubelet-server-",
+        }
+    }
+}
 
 /// A certificate chain and its private key.
 pub(super) struct Certificate {
@@ -20,6 +40,8 @@ pub(super) struct Certificate {
     key: String,
     pub(super) not_before: Timestamp,
     pub(super) not_after: Timestamp,
+    /// The host names and IP addresses that it is for.
+    pub(super) names: BTreeSet<String>,
 }
 
 impl Certificate {
@@ -34,12 +56,11 @@ impl Certificate {
         }
         let (_, pem) = x509_parser::pem::parse_x509_pem(chain.as_bytes())
             .map_err(|error| error.to_string())?;
-        let validity = pem
-            .parse_x509()
-            .map_err(|error| error.to_string())?
-            .validity()
-            .clone();
+        let parsed = pem.parse_x509().map_err(|error| error.to_string())?;
+        let (validity, names) = (parsed.validity(), parsed.subject_alternative_name()?);
+        let names = names.iter().flat_map(|it| &it.value.general_names);
         Ok(Self {
+            names: names.filter_map(host).collect(),
             chain,
             key,
             not_before: Timestamp::from_second(validity.not_before.timestamp())?,
@@ -62,23 +83,24 @@ impl Certificate {
     }
 
     /// Reads the current certificate of a directory.
-    pub(super) fn load(dir: &Path) -> Result<Self, Failure> {
-        let pem = fs::read_to_string(dir.join(CURRENT))?;
+    pub(super) fn load(dir: &Path, purpose: Purpose) -> Result<Self, Failure> {
+        let pem = fs::read_to_string(purpose.current(dir))?;
         Self::parse(&pem, &pem)
     }
 
     /// Makes this the current certificate of a directory, atomically, and removes the previous one.
-    pub(super) fn store(&self, dir: &Path) -> Result<(), Failure> {
+    pub(super) fn store(&self, dir: &Path, purpose: Purpose) -> Result<(), Failure> {
+        let prefix = purpose.prefix();
         let name = format!(
-            "{PREFIX}{}.pem",
+            "{prefix}{}.pem",
             Timestamp::now().strftime("%Y-%m-%d-%H-%M-%S")
         );
-        let (file, current) = (dir.join(name), dir.join(CURRENT));
+        let (file, current) = (dir.join(name), purpose.current(dir));
         let previous = fs::read_link(&current).ok();
         let write = || {
             osutil::fs::create_private_dir(dir)?;
             osutil::fs::write_private(&file, format!("{}{}", self.chain, self.key).as_bytes())?;
-            let link = dir.join(format!("{PREFIX}updated.pem"));
+            let link = dir.join(format!("{prefix}updated.pem"));
             // A crash may have left it.
             let _ = fs::remove_file(&link);
             std::os::unix::fs::symlink(&file, &link)?;
@@ -88,7 +110,7 @@ impl Certificate {
         write().map_err(|error| format!("failed to write {}: {error}", current.display()))?;
         let is_ours = |path: &Path| {
             path.to_string_lossy()
-                .starts_with(&*dir.join(PREFIX).to_string_lossy())
+                .starts_with(&*dir.join(prefix).to_string_lossy())
         };
         if let Some(previous) = previous.filter(|previous| *previous != file && is_ours(previous)) {
             // A leftover only takes space.
@@ -126,4 +148,15 @@ fn blocks(pem: &str, label: &str) -> String {
         is_inside &= !line.starts_with("-----END ");
     }
     found
+}
+
+fn host(name: &GeneralName<'_>) -> Option<String> {
+    match *name {
+        GeneralName::DNSName(name) => Some(name.to_owned()),
+        GeneralName::IPAddress(&[a, b, c, d]) => Some(IpAddr::from([a, b, c, d]).to_string()),
+        GeneralName::IPAddress(bytes) => {
+            Some(IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?).to_string())
+        }
+        _ => None,
+    }
 }

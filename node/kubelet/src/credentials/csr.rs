@@ -1,4 +1,4 @@
-//! Requests a node's client certificate by a CertificateSigningRequest.
+//! Requests a node's client or serving certificate by a CertificateSigningRequest.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use reconcile::process::Failure;
 use reconcile::{call, informer};
 use serde_json::json;
 
-use super::certificate::Certificate;
+use super::certificate::{Certificate, Purpose};
 
 const PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 /// How long a request may stay pending, for instance until an administrator approves it, before another is made.
@@ -19,10 +19,15 @@ const TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// After this time a pending request is logged.
 const WARN_AFTER: Duration = Duration::from_secs(30);
 
-/// Creates a request for a new key, and waits for its certificate.
-pub(super) async fn request(client: &Client, node: &str) -> Result<Certificate, Failure> {
+/// Creates a request for a new key and these alternative names, and waits for its certificate.
+pub(super) async fn request(
+    client: &Client,
+    node: &str,
+    purpose: Purpose,
+    names: Vec<String>,
+) -> Result<Certificate, Failure> {
     let key = KeyPair::generate()?;
-    let mut params = CertificateParams::default();
+    let mut params = CertificateParams::new(names)?;
     params.distinguished_name = DistinguishedName::new();
     params
         .distinguished_name
@@ -30,14 +35,18 @@ pub(super) async fn request(client: &Client, node: &str) -> Result<Certificate, 
     params
         .distinguished_name
         .push(DnType::CommonName, format!("system:node:{node}"));
+    let (signer, usage) = match purpose {
+        Purpose::Client => ("kubernetes.io/kube-apiserver-client-kubelet", "client auth"),
+        Purpose::Server => ("kubernetes.io/kubelet-serving", "server auth"),
+    };
     let object = json!({
         "apiVersion": "certificates.k8s.io/v1",
         "kind": "CertificateSigningRequest",
         "metadata": {"generateName": "csr-"},
         "spec": {
             "request": STANDARD.encode(params.serialize_request(&key)?.pem()?),
-            "signerName": "kubernetes.io/kube-apiserver-client-kubelet",
-            "usages": ["digital signature", "client auth"],
+            "signerName": signer,
+            "usages": ["digital signature", usage],
         },
     });
     let created = call::create(client, PATH, &object).await?;

@@ -48,7 +48,7 @@ async fn the_newer_of_the_embedded_and_the_stored_certificate_is_used() {
     {
         let sources = sources(dir.path(), embedded);
         let (own, _) = sources.load_own().await.unwrap();
-        let stored = Certificate::load(&sources.cert_dir).unwrap();
+        let stored = Certificate::load(&sources.cert_dir, Purpose::Client).unwrap();
         assert_eq!(own.expires, Some(certificate(used).not_after));
         assert_eq!(own.expires, Some(stored.not_after));
         assert_eq!(sources.bootstrap_for(Some(&own)).is_some(), is_expired);

@@ -8,17 +8,15 @@ use std::path::Path;
 
 use rustix::fs::Stat;
 
+use crate::pod_files::Size;
+
 /// The bytes allocated below `path`, 0 if it does not exist. A tree more than 256 levels deep exceeds any limit.
 ///
 /// # Errors
 ///
 /// If a directory cannot be read.
 pub fn disk_usage(path: &Path) -> io::Result<i64> {
-    match beneath::usage(path) {
-        Ok(usage) => Ok(usage.bytes.try_into().unwrap_or(i64::MAX)),
-        Err(beneath::Error::TooDeep(_)) => Ok(i64::MAX),
-        Err(error) => Err(error.into()),
-    }
+    Ok(Size::of(path)?.bytes)
 }
 
 pub(super) fn allocated(stat: &Stat) -> i64 {

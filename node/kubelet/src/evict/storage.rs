@@ -20,8 +20,9 @@ use reconcile::pod_resources::TypedPod;
 use tokio::sync::watch;
 
 use super::disk_usage::{allocated, disk_usage};
-use super::{PERIOD, REASON, rank};
+use super::{GRACE, PERIOD, REASON, rank};
 use crate::pod::{Kind, PodExt};
+use crate::pod_files::{EMPTY_DIRS, disk_volumes};
 use crate::sandbox::{self, UID};
 use crate::shared::Shared;
 use crate::volume;
@@ -70,7 +71,8 @@ pub(crate) fn enforce(shared: &Arc<Shared>, pod: &Arc<Pod>, desired: &watch::Sen
             tracing::warn!(pod = pod.full_name(), message, "evicting pod");
             let events = &shared.events;
             events.pod(&pod, None, EventType::Warning, REASON, message.clone());
-            desired.send_modify(|it| it.ended = Some(Failure::new(REASON, message)));
+            let why = Failure::new(REASON, message);
+            desired.send_modify(|it| (it.ended, it.max_grace) = (Some(why), Some(GRACE)));
         }
     });
 }
@@ -109,9 +111,9 @@ async fn measure(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> io::Result
     usage.volumes = names.map(|name| (name.clone(), 0)).collect();
     let settings = &shared.settings;
     let folder = volume::pod_folder(&settings.root_dir, pod.uid());
-    let volumes = folder.join("volumes/kubernetes.io~empty-dir");
+    let volumes = folder.join(EMPTY_DIRS);
     let logs = sandbox::log_directory(&settings.pod_logs_dir, pod);
-    let walk = tokio::task::spawn_blocking(move || {
+    let walk = containment::detached(move || {
         let add = |parent: &Path, used: &mut BTreeMap<String, i64>| {
             used.iter_mut().try_for_each(|(name, bytes)| {
                 *bytes = bytes.saturating_add(disk_usage(&parent.join(name))?);
@@ -150,16 +152,6 @@ async fn writable_layers(shared: &Shared, uid: &str) -> io::Result<BTreeMap<Stri
     }
     let sizes = sizes.into_iter().map(|(name, (_, bytes))| (name, bytes));
     Ok(sizes.collect())
-}
-
-/// The name and `sizeLimit` of each emptyDir on disk.
-fn disk_volumes(pod: &Pod) -> impl Iterator<Item = (&String, Option<&str>)> {
-    pod.spec().volumes.iter().flatten().filter_map(|volume| {
-        let source = volume.empty_dir.as_ref()?;
-        let is_on_disk = source.medium.as_deref().is_none_or(str::is_empty);
-        let limit = source.size_limit.as_ref().map(|limit| limit.0.as_str());
-        is_on_disk.then_some((&volume.name, limit))
-    })
 }
 
 impl Limits {

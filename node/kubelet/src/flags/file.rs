@@ -27,7 +27,29 @@ pub struct File {
     resolv_conf: Option<PathBuf>,
     pod_logs_dir: Option<PathBuf>,
     max_pods: Option<u32>,
-    eviction_hard: Option<BTreeMap<String, String>>,
+    pub(super) eviction_hard: Option<BTreeMap<String, String>>,
+    pub(super) eviction_soft: Option<BTreeMap<String, String>>,
+    pub(super) eviction_soft_grace_period: Option<BTreeMap<String, String>>,
+    pub(super) eviction_minimum_reclaim: Option<BTreeMap<String, String>>,
+    pub(super) eviction_max_pod_grace_period: Option<i32>,
+    pub(super) eviction_pressure_transition_period: Option<String>,
+    pub(super) merge_default_eviction_settings: Option<bool>,
+    #[serde(rename = "imageGCHighThresholdPercent")]
+    pub(super) image_gc_high_threshold_percent: Option<u8>,
+    #[serde(rename = "imageGCLowThresholdPercent")]
+    pub(super) image_gc_low_threshold_percent: Option<u8>,
+    #[serde(rename = "imageMinimumGCAge")]
+    pub(super) image_minimum_gc_age: Option<String>,
+    #[serde(rename = "imageMaximumGCAge")]
+    pub(super) image_maximum_gc_age: Option<String>,
+    pub(super) container_log_max_size: Option<String>,
+    pub(super) container_log_max_files: Option<usize>,
+    pub(super) container_log_monitor_interval: Option<String>,
+    pub(super) allowed_unsafe_sysctls: Option<Vec<String>>,
+    #[serde(rename = "providerID")]
+    pub(super) provider_id: Option<String>,
+    #[serde(rename = "serverTLSBootstrap")]
+    pub(super) server_tls_bootstrap: Option<bool>,
     seccomp_default: Option<bool>,
     register_node: Option<bool>,
     register_with_taints: Option<Vec<Taint>>,
@@ -120,16 +142,6 @@ impl File {
     fn check(&self, tree: &serde_json::Value) -> Warnings {
         let mut warnings = Warnings::default();
         warnings.add_fields::<Self>("", tree, ignored::FIELDS);
-        let signals = self
-            .eviction_hard
-            .iter()
-            .flat_map(BTreeMap::keys)
-            .map(String::as_str);
-        ignored::signals(
-            signals,
-            |signal| format!("config field evictionHard[{signal}]"),
-            &mut warnings,
-        );
         for (field, reserved) in [
             ("systemReserved", &self.system_reserved),
             ("kubeReserved", &self.kube_reserved),
@@ -209,7 +221,8 @@ impl File {
         set(&mut settings.node_status_update_frequency, often.as_ref());
         let seldom = time(&self.node_status_report_frequency);
         set(&mut settings.node_status_report_frequency, seldom.as_ref());
-        let lease = self.node_lease_duration_seconds.map(Duration::from_secs);
+        let lease = self.node_lease_duration_seconds.filter(|it| *it > 0);
+        let lease = lease.map(Duration::from_secs);
         set(&mut settings.node_lease_duration, lease.as_ref());
         let longest = time(&self.crash_loop_back_off.max_container_restart_period);
         set(&mut settings.longest_back_off, longest.as_ref());

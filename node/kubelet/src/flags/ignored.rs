@@ -16,7 +16,6 @@ pub(super) const FIELDS: &[Rule] = &[
     no_effect("authorization.mode", "every request is checked by a SubjectAccessReview").unless("Webhook"),
     no_effect("authorization.webhook.cacheAuthorizedTTL", "an approval is cached for 5m").unless("5m0s"),
     no_effect("authorization.webhook.cacheUnauthorizedTTL", "a denial is cached for 30s").unless("30s"),
-    no_effect("serverTLSBootstrap", "the serving certificate is tlsCertFile, or self-signed").unless("false"),
     no_effect("readOnlyPort", "there is no unauthenticated port").unless("0"),
     no_effect("healthzBindAddress", "the health port listens on 127.0.0.1").unless("127.0.0.1"),
     no_effect("enableServer enableDebuggingHandlers enableSystemLogHandler", "logs, exec, attach, port-forward and /logs are always served to authorized clients").unless("true"),
@@ -32,19 +31,9 @@ pub(super) const FIELDS: &[Rule] = &[
     no_effect("podsPerCore", "only maxPods limits the number of pods").unless("0"),
     no_effect("failSwapOn", "the kubelet starts whether or not swap is on").unless("false"),
     no_effect("memorySwap", "the swap of containers cannot be configured"),
-    no_effect("allowedUnsafeSysctls", "pods with unsafe sysctls are rejected"),
-    // Eviction, images and logs.
-    no_effect("evictionSoft evictionSoftGracePeriod evictionMaxPodGracePeriod evictionMinimumReclaim", "only evictionHard evicts pods"),
-    no_effect("evictionPressureTransitionPeriod", "a pressure condition lasts 5m").unless("5m0s"),
-    no_effect("mergeDefaultEvictionSettings", "a signal that evictionHard omits has no threshold").unless("false"),
-    no_effect("imageGCHighThresholdPercent", "unused images are deleted when the disk is 85% full").unless("85"),
-    no_effect("imageGCLowThresholdPercent", "unused images are deleted until the disk is 80% full").unless("80"),
-    no_effect("imageMinimumGCAge", "unused images are kept for at least 2m").unless("2m0s"),
-    no_effect("imageMaximumGCAge", "images are not deleted by age"),
+    // Images.
     no_effect("registryPullQPS registryBurst maxParallelImagePulls", "image pulls are not rate-limited").unless("0"),
     no_effect("imageServiceEndpoint", "images are pulled through containerRuntimeEndpoint"),
-    no_effect("containerLogMaxSize", "a log is rotated at 10Mi").unless("10Mi"),
-    no_effect("containerLogMaxFiles", "a container keeps 5 log files").unless("5"),
     // The rest.
     no_effect("featureGates", "no feature can be switched on or off"),
     no_effect("shutdownGracePeriod shutdownGracePeriodCriticalPods shutdownGracePeriodByPodPriority", "pods are not stopped when the machine shuts down"),
@@ -53,7 +42,6 @@ pub(super) const FIELDS: &[Rule] = &[
     no_effect("syncFrequency volumeStatsAggPeriod", "the interval is fixed"),
     no_effect("runtimeRequestTimeout", "requests to the runtime time out after 2m").unless("2m0s"),
     no_effect("kubeAPIQPS kubeAPIBurst eventRecordQPS eventBurst", "requests to the API server are not rate-limited").unless("0"),
-    no_effect("providerID", "the Node's spec.providerID is not set"),
     no_effect("hairpinMode makeIPTablesUtilChains", "the pod network is left to the runtime and kube-proxy"),
     no_effect("logging", "the log is text on stderr, and -v sets its level").unless("0"),
 ];
@@ -65,7 +53,6 @@ const FLAGS: &[Rule] = &[
     accepted("authentication-token-webhook", "bearer tokens are always checked by a TokenReview").unless("true"),
     accepted("authorization-mode", "every request is checked by a SubjectAccessReview").unless("Webhook"),
     accepted("authentication-token-webhook-cache-ttl authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl", "reviews are cached for the default times"),
-    accepted("rotate-server-certificates", "the serving certificate is --tls-cert-file, or self-signed").unless("false"),
     accepted("read-only-port", "there is no unauthenticated port").unless("0"),
     accepted("healthz-bind-address", "the health port listens on 127.0.0.1").unless("127.0.0.1"),
     accepted("cgroup-driver", "cgroups are managed through cgroupfs").unless("cgroupfs"),
@@ -74,14 +61,10 @@ const FLAGS: &[Rule] = &[
     accepted("cpu-manager-policy cpu-manager-policy-options cpu-manager-reconcile-period reserved-cpus topology-manager-policy topology-manager-policy-options topology-manager-scope memory-manager-policy reserved-memory", "containers are not pinned to CPUs or NUMA nodes").unless("none"),
     accepted("pods-per-core", "only --max-pods limits the number of pods").unless("0"),
     accepted("fail-swap-on fail-cgroupv1", "the kubelet does not check this at start").unless("false"),
-    accepted("allowed-unsafe-sysctls", "pods with unsafe sysctls are rejected"),
-    accepted("eviction-soft eviction-soft-grace-period eviction-max-pod-grace-period eviction-minimum-reclaim", "only --eviction-hard evicts pods"),
-    accepted("eviction-pressure-transition-period image-gc-high-threshold image-gc-low-threshold minimum-image-ttl-duration container-log-max-files container-log-max-size runtime-request-timeout file-check-frequency", "the default of Kubernetes applies"),
+    accepted("runtime-request-timeout file-check-frequency", "the default of Kubernetes applies"),
     accepted("sync-frequency housekeeping-interval volume-stats-agg-period", "the interval is fixed"),
     accepted("registry-qps registry-burst serialize-image-pulls event-qps event-burst", "image pulls and events are not rate-limited").unless("false"),
     accepted("image-service-endpoint", "images are pulled through --container-runtime-endpoint"),
-    accepted("image-credential-provider-bin-dir image-credential-provider-config", "registry credentials come from pull secrets and Docker's config.json"),
-    accepted("cloud-provider provider-id", "the Node gets neither a provider ID nor the taint of an uninitialized node"),
     accepted("hairpin-mode make-iptables-util-chains", "the pod network is left to the runtime and kube-proxy"),
     accepted("volume-plugin-dir", "FlexVolume drivers are not supported"),
     accepted("max-open-files", "the limits of the kubelet's process are inherited"),
@@ -99,20 +82,6 @@ pub(crate) fn flags() -> Vec<Rule> {
 }
 
 const ONLY_PODS: &str = "reservations are enforced on all pods together, and on no other cgroup";
-const SHARED_DISK: &str = "images count towards nodefs, whose thresholds apply";
-
-/// Warns of the eviction signals that are skipped; `setting` names one in the form of its source.
-pub(super) fn signals<'a>(
-    signals: impl Iterator<Item = &'a str>,
-    setting: impl Fn(&str) -> String,
-    warnings: &mut Warnings,
-) {
-    for signal in signals {
-        if signal.starts_with("imagefs.") || signal.starts_with("containerfs.") {
-            warnings.add(setting(signal), SHARED_DISK);
-        }
-    }
-}
 
 /// Warns of the reservations that are skipped; `setting` names one in the form of its source.
 pub(super) fn reservations(
@@ -138,12 +107,6 @@ pub(super) fn reservations(
 
 /// Adds the warnings that depend on the values of flags, and on the settings as a whole.
 pub(crate) fn check(settings: &Settings, warnings: &mut Warnings) {
-    let thresholds = warnings.values("eviction-hard").join(",");
-    signals(
-        thresholds.split(','),
-        |signal| format!("--eviction-hard={signal}"),
-        warnings,
-    );
     for flag in ["system-reserved", "kube-reserved"] {
         // An invalid list has stopped the kubelet already.
         let reserved = super::pairs(warnings.values(flag), flag).unwrap_or_default();

@@ -13,14 +13,12 @@ use std::time::Duration;
 use std::{env, fs};
 
 use proto::cri::AuthConfig;
-use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use serde_json::Value;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 
-use super::keyring;
 use super::name::registry;
+use super::{exec, keyring};
 
 const CONFIG: &str = "config.json";
 /// The older format: the content of `auths` alone.
@@ -28,7 +26,7 @@ const LEGACY_CONFIG: &str = ".dockercfg";
 /// The name that Docker stores Docker Hub's credentials under.
 const HUB_SERVER: &str = "https://index.docker.io/v1/";
 const HELPER_TIMEOUT: Duration = Duration::from_secs(15);
-/// The most that is read of a file or of a helper's output.
+/// The most that is read of a file.
 const MAX_SIZE: u64 = 1 << 20;
 /// The characters of a helper's error message that are shown.
 const MAX_MESSAGE: usize = 200;
@@ -59,9 +57,6 @@ struct HelperResponse {
     username: String,
     secret: String,
 }
-
-/// Kills a helper and its children when dropped, unless it has exited.
-struct ProcessGroup(Option<Pid>);
 
 impl DockerConfig {
     /// The file that the `docker` command uses: `config.json` in `$DOCKER_CONFIG`, or else in `~/.docker`.
@@ -148,13 +143,14 @@ impl DockerConfig {
             host
         };
         let timeout = self.helper_timeout;
-        let (succeeded, output) = tokio::time::timeout(timeout, get(command, server))
+        command.arg("get").stderr(Stdio::null());
+        let output = tokio::time::timeout(timeout, exec::run(command, server.as_bytes()))
             .await
             .map_err(|_| format!("no response within {timeout:?}"))?
             .map_err(|error| error.to_string())?;
-        if !succeeded {
+        if !output.status.success() {
             // The protocol has errors on stdout.
-            let message = String::from_utf8_lossy(&output);
+            let message = String::from_utf8_lossy(&output.stdout);
             if message.contains("credentials not found") {
                 return Ok(None);
             }
@@ -167,7 +163,7 @@ impl DockerConfig {
                 .collect());
         }
         // A parse error could quote the secret.
-        let HelperResponse { username, secret } = serde_json::from_slice(&output)
+        let HelperResponse { username, secret } = serde_json::from_slice(&output.stdout)
             .map_err(|_| "its output is not a JSON object with Username and Secret")?;
         let mut auth = AuthConfig::default();
         match username.as_str() {
@@ -185,38 +181,6 @@ pub fn is_denied(error: &tonic::Status) -> bool {
     let message = error.message().to_ascii_lowercase();
     let signs = ["denied", "unauthorized", "forbidden", "failed to authorize"];
     signs.iter().any(|sign| message.contains(sign))
-}
-
-impl Drop for ProcessGroup {
-    fn drop(&mut self) {
-        if let Some(leader) = self.0 {
-            // The group may be gone.
-            let _ = kill_process_group(leader, Signal::KILL);
-        }
-    }
-}
-
-/// Runs a helper's `get`, and returns whether it succeeded and its output.
-async fn get(mut command: Command, server: &str) -> std::io::Result<(bool, Vec<u8>)> {
-    command.arg("get").process_group(0);
-    command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null());
-    let mut child = command.spawn()?;
-    let mut group = ProcessGroup(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
-    let mut stdin = child.stdin.take().expect("it is piped");
-    // A helper need not read its input.
-    let _ = stdin.write_all(server.as_bytes()).await;
-    drop(stdin);
-    let mut output = Vec::new();
-    let stdout = child.stdout.take().expect("it is piped");
-    if stdout.take(MAX_SIZE).read_to_end(&mut output).await? as u64 == MAX_SIZE {
-        return Err(std::io::Error::other("its output is too large"));
-    }
-    let status = child.wait().await?;
-    group.0 = None;
-    Ok((status.success(), output))
 }
 
 /// The helper for a registry: its own in `credHelpers`, or else `credsStore`.

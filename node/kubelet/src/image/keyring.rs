@@ -63,23 +63,39 @@ pub(super) fn plain(place: &str) -> String {
     }
 }
 
-fn fits(place: &str, image: &str) -> bool {
+/// Whether an image matches `HOST[:PORT][/PATH]`. A `*` stands for any part of one label of the host.
+pub(super) fn fits(place: &str, image: &str) -> bool {
     let host = registry(image);
     let (wanted, path) = place.split_once('/').unwrap_or((place, ""));
     let same_host = {
         let host = plain(host);
-        let (mut left, mut right) = (wanted.split('.'), host.split('.'));
+        let [wanted, host] = [wanted, &host].map(|it| it.rsplit_once(':').unwrap_or((it, "")));
+        let (mut left, mut right) = (wanted.0.split('.'), host.0.split('.'));
         loop {
             match (left.next(), right.next()) {
-                (None, None) => break true,
-                (Some("*"), Some(_)) => {}
-                (Some(left), Some(right)) if left == right => {}
+                (None, None) => break wanted.1 == host.1,
+                (Some(left), Some(right)) if label_fits(left, right) => {}
                 _ => break false,
             }
         }
     };
     let own = image.strip_prefix(host).unwrap_or(image);
     same_host && own.trim_start_matches('/').starts_with(path)
+}
+
+fn label_fits(pattern: &str, label: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let (Some(first), Some(last)) = (parts.next(), parts.next_back()) else {
+        return pattern == label;
+    };
+    let middle = label
+        .strip_prefix(first)
+        .and_then(|it| it.strip_suffix(last));
+    middle.is_some_and(|middle| {
+        parts
+            .try_fold(middle, |rest, part| Some(rest.split_once(part)?.1))
+            .is_some()
+    })
 }
 
 fn auth(entry: &Value) -> Option<AuthConfig> {

@@ -46,6 +46,19 @@ pub(super) fn registry(name: &str) -> &str {
     }
 }
 
+/// An image's name with its registry, and without tag and digest: `docker.io/library/nginx`.
+pub(super) fn repository(name: &str) -> String {
+    let (host, path) = name
+        .split_once('/')
+        .filter(|it| is_host(it.0))
+        .unwrap_or(("docker.io", name));
+    let path = path.split([':', '@']).next().unwrap_or(path);
+    match host {
+        "docker.io" if !path.contains('/') => format!("{host}/library/{path}"),
+        _ => format!("{host}/{path}"),
+    }
+}
+
 fn is_host(part: &str) -> bool {
     part.contains(['.', ':']) || part == "localhost"
 }

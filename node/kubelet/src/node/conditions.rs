@@ -9,7 +9,7 @@ use tonic::Status;
 use crate::pressure::{Kind, Pressures};
 use crate::status::seconds;
 
-/// Computes all node conditions. Transition times are carried over from the previous ones.
+/// Computes the kubelet's node conditions. Transition times are carried over from the previous ones.
 pub(super) fn conditions(
     pressures: &Pressures,
     runtime: Result<&RuntimeStatus, &Status>,
@@ -28,7 +28,11 @@ pub(super) fn conditions(
     };
     let pressure = |kind: Kind, [bad, good]: [&'static str; 2], what: &str| {
         if pressures.has(kind) {
-            ("True", bad, format!("kubelet has {what} pressure"))
+            let text = match kind {
+                Kind::Disk => "kubelet has disk pressure".to_owned(),
+                _ => format!("kubelet has insufficient {what} available"),
+            };
+            ("True", bad, text)
         } else {
             let text = match kind {
                 Kind::Disk => "kubelet has no disk pressure".to_owned(),
@@ -47,9 +51,6 @@ pub(super) fn conditions(
         ("Ready", ready),
     ];
     let now = Time(seconds(now));
-    let others = before
-        .iter()
-        .filter(|old| own.iter().all(|(kind, _)| old.type_ != *kind));
     let own = own.iter().map(|(kind, (value, reason, message))| {
         let same = before
             .iter()
@@ -65,7 +66,24 @@ pub(super) fn conditions(
                 .or_else(|| Some(now.clone())),
         }
     });
-    others.cloned().chain(own).collect()
+    own.collect()
+}
+
+/// The Event reasons of the conditions that have changed, such as `NodeHasDiskPressure`.
+pub(super) fn transitions(before: &NodeStatus, now: &NodeStatus) -> Vec<String> {
+    let has_changed = |new: &&NodeCondition| match before
+        .conditions
+        .iter()
+        .flatten()
+        .find(|old| old.type_ == new.type_)
+    {
+        Some(old) => old.status != new.status,
+        None => new.type_ != "Ready" || new.status == "True",
+    };
+    let changed = now.conditions.iter().flatten().filter(has_changed);
+    changed
+        .filter_map(|it| Some(it.reason.as_ref()?.replacen("Kubelet", "Node", 1)))
+        .collect()
 }
 
 /// Why the node is not ready, with the same messages as Kubernetes; empty if it is ready.

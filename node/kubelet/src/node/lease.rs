@@ -12,12 +12,12 @@ use kube::api::{Api, PostParams};
 use reconcile::call;
 use reconcile::decode::Lenient;
 
+use super::MAX_BACKOFF;
+use crate::retry::Backoff;
 use crate::shared::Shared;
 
 /// Where the leases of nodes are.
 const NAMESPACE: &str = "kube-node-lease";
-/// The delay before retrying a failed renewal.
-const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The time limit of one renewal, so that a dead connection is replaced well before the lease expires.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -26,6 +26,7 @@ pub(crate) async fn renew(shared: &Shared) {
     let api: Api<Lenient<Lease>> = Api::namespaced(shared.client.clone(), NAMESPACE);
     let period = shared.settings.node_lease_duration / 4;
     let mut known: Option<Lenient<Lease>> = None;
+    let mut backoff = Backoff::default();
     loop {
         let written = call::within(TIMEOUT, write(shared, &api, known.take())).await;
         let name = &shared.settings.node_name;
@@ -34,10 +35,10 @@ pub(crate) async fn renew(shared: &Shared) {
             .track("renew the node lease", name, &written);
         match written {
             Ok(lease) => {
-                known = Some(lease);
+                (known, backoff) = (Some(lease), Backoff::default());
                 tokio::time::sleep(period).await;
             }
-            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
+            Err(_) => tokio::time::sleep(backoff.next_delay().min(MAX_BACKOFF)).await,
         }
     }
 }

@@ -4,7 +4,9 @@ use std::fs;
 
 use jiff::Timestamp;
 
-use super::{FILES, set_aside};
+use super::set_aside;
+
+const FILES: usize = 5;
 
 #[test]
 fn the_newest_files_stay() {
@@ -13,7 +15,7 @@ fn the_newest_files_stay() {
     fs::write(folder.path().join("1.log"), "of a later run").unwrap();
     for second in 0..7 {
         fs::write(&file, second.to_string()).unwrap();
-        set_aside(&file, Timestamp::from_second(second).unwrap()).unwrap();
+        set_aside(&file, FILES, Timestamp::from_second(second).unwrap()).unwrap();
     }
     let mut names: Vec<String> = fs::read_dir(folder.path())
         .unwrap()

@@ -3,14 +3,17 @@
 use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
+use crate::credentials;
 use crate::hardening::Hardening;
 use crate::server;
 use crate::settings::Settings;
@@ -66,6 +69,7 @@ pub(super) async fn serve(
     shared: &Shared,
     listeners: Listeners,
     hardening: Hardening,
+    cert_dir: Option<PathBuf>,
     stop: CancellationToken,
 ) -> io::Result<()> {
     let settings = &shared.settings;
@@ -90,23 +94,35 @@ pub(super) async fn serve(
         node: settings.node_name.clone(),
         listener: listeners.main,
         health: listeners.health,
-        tls,
+        tls: tls.clone(),
         client_authorities: authorities.unwrap_or_default(),
         anonymous: settings.anonymous,
         pod_logs: settings.pod_logs_dir.clone(),
         system_logs: "/var/log".into(),
         root: settings.root_dir.clone(),
-        config: config(settings),
+        config: config(shared),
     };
     let (pods, runtime) = (shared.table.clone(), shared.cri.channel());
     let pods: Arc<dyn crate::pods::Pods> = pods;
     let (client, timeout) = (shared.client.clone(), hardening.stream_idle_timeout);
-    server::serve_with_timeout(own, timeout, pods, runtime, client, stop).await
+    let (publish, issued) = watch::channel(None);
+    let serving = server::serve_with(own, timeout, issued, pods, runtime, client, stop);
+    if !shared.tuning.server_tls_bootstrap {
+        return serving.await;
+    }
+    let cert_dir = std::path::absolute(cert_dir.unwrap_or_else(|| settings.root_dir.join("pki")))?;
+    tokio::select! {
+        // A stored certificate is loaded before the first connection is accepted.
+        biased;
+        () = credentials::serving::rotate(shared, &cert_dir, tls, publish) => Ok(()),
+        served = serving => served,
+    }
 }
 
 /// What the kubelet goes by, in the form of its file.
-fn config(settings: &Settings) -> serde_json::Value {
-    json!({
+fn config(shared: &Shared) -> serde_json::Value {
+    let settings = &shared.settings;
+    let mut config = json!({
         "kind": "KubeletConfiguration",
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "address": settings.address,
@@ -122,5 +138,9 @@ fn config(settings: &Settings) -> serde_json::Value {
         "containerRuntimeEndpoint": settings.runtime_endpoint,
         "registerNode": settings.register_node,
         "nodeLeaseDurationSeconds": settings.node_lease_duration.as_secs(),
-    })
+    });
+    for (name, value) in shared.tuning.fields().as_object().into_iter().flatten() {
+        config[name] = value.clone();
+    }
+    config
 }

@@ -58,12 +58,12 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
 /// Serves all that there is.
 pub(super) async fn serve(
     listener: TcpListener,
-    tls: tls::Server,
+    tls: impl Fn() -> tls::Server,
     server: Arc<Server>,
     stop: CancellationToken,
 ) {
     accept(listener, &stop, |socket| {
-        let (tls, server) = (tls.clone(), server.clone());
+        let (tls, server) = (tls(), server.clone());
         async move {
             let stream = match tls.accept(socket).await {
                 Ok(stream) => stream,

@@ -72,6 +72,7 @@ pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Resp
     let mut summary = summary::write(&server.node, &node, rate, &pods, images.as_ref(), is_short);
     if !is_short {
         summary::add_volumes(&mut summary, node.time, &volumes::measure(server).await);
+        summary::add_local_files(&mut summary, &node, &volumes::measure_local(server).await);
     }
     Ok(json(&summary))
 }

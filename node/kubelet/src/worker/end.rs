@@ -26,11 +26,7 @@ impl Worker {
             Err(error) => return self.trouble(pod, &error),
         };
         if observed.is_alive() {
-            let is_evicted = (self.ended.as_ref()).is_some_and(|it| it.reason == evict::REASON);
-            let grace = is_evicted.then_some(evict::GRACE);
-            return self
-                .stop_pod(pod, &observed, grace.unwrap_or(self::grace(pod)))
-                .await;
+            return self.stop_pod(pod, &observed).await;
         }
         self.release_resources(pod);
         // Of a pod that was not let in there is nothing to add.
@@ -38,12 +34,12 @@ impl Worker {
             self.update_status(pod, &observed, true);
         }
         let known = self.shared.table.newest(pod.uid());
-        if known.is_some_and(|(it, _)| it.status().reason.as_deref() == Some(evict::REASON))
-            && let Err(error) = self.remove_sandboxes(pod, &observed).await
-        {
+        let is_evicted =
+            known.is_some_and(|(it, _)| it.status().reason.as_deref() == Some(evict::REASON));
+        if is_evicted && let Err(error) = self.remove_sandboxes(pod, &observed).await {
             return self.trouble(pod, &error);
         }
-        if let Err(error) = self.clear(pod, false).await {
+        if let Err(error) = self.clear(pod, is_evicted).await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
             return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
@@ -59,7 +55,7 @@ impl Worker {
             Err(error) => return self.trouble(pod, &error),
         };
         if observed.is_alive() {
-            return self.stop_pod(pod, &observed, grace(pod)).await;
+            return self.stop_pod(pod, &observed).await;
         }
         self.release_resources(pod);
         if !is_gone && !self.is_closed {
@@ -79,10 +75,12 @@ impl Worker {
         Next::Gone
     }
 
-    /// Stops the pod within `seconds`, or sooner if it is deleted with a shorter grace period meanwhile.
-    async fn stop_pod(&self, pod: &Pod, observed: &RuntimePodStatus, seconds: i64) -> Next {
+    /// Stops the pod within its grace period, which a deletion or an eviction may shorten meanwhile.
+    async fn stop_pod(&self, pod: &Pod, observed: &RuntimePodStatus) -> Next {
         let mut desired = self.desired.clone();
-        let shorter = desired.wait_for(|now| grace(&now.pod) < seconds.min(grace(pod)));
+        let allowed = |it: &Desired| grace(&it.pod).min(it.max_grace.unwrap_or(i64::MAX));
+        let seconds = allowed(&desired.borrow());
+        let shorter = desired.wait_for(|now| allowed(now) < seconds);
         let stopped = tokio::select! {
             Ok(_) = shorter => return Next::Again,
             stopped = self.stop_all(pod, observed, Some(seconds)) => stopped,
@@ -129,15 +127,15 @@ impl Worker {
         self.shared.qos.remove(&self.shared.settings, pod.uid());
     }
 
-    /// Tears down volumes and cgroups. Termination messages are kept until the pod is deleted.
-    async fn clear(&mut self, pod: &Pod, is_deleted: bool) -> std::io::Result<()> {
+    /// Tears down volumes and cgroups. Termination messages are kept until the pod is deleted or evicted.
+    async fn clear(&mut self, pod: &Pod, removes_all: bool) -> std::io::Result<()> {
         self.volumes.tear_down(&self.shared, pod).await?;
         let (shared, uid) = (self.shared.clone(), pod.uid().to_owned());
         self.shared
             .cleanups
             .run(move || {
                 let folder = volume::pod_folder(&shared.settings.root_dir, &uid);
-                if is_deleted {
+                if removes_all {
                     volume::remove(&folder)?;
                 } else {
                     volume::remove(&folder.join("volume-subpaths"))?;

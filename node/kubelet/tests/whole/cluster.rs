@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use harness::{Options, Server, eventually_async};
 use kube::{Client, Config};
-use kubelet::Settings;
 use reconcile::call;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -21,7 +20,7 @@ pub(crate) struct Cluster {
     api: Child,
     pub(crate) client: Client,
     pub(crate) runtime: Runtime,
-    settings: Settings,
+    config: kubelet::Config,
     stop: CancellationToken,
     kubelet: tokio::task::JoinHandle<()>,
     _folder: tempfile::TempDir,
@@ -39,6 +38,11 @@ impl Drop for Cluster {
 impl Cluster {
     /// Starts it all; the namespace `default` takes pods then.
     pub(crate) async fn start() -> Self {
+        Self::with_flags("").await
+    }
+
+    /// The same with these flags for the kubelet, separated by spaces.
+    pub(crate) async fn with_flags(flags: &str) -> Self {
         let binary = harness::binary("pintle").unwrap();
         let folder = tempfile::tempdir().unwrap();
         // The one binary acts by the name it is called under.
@@ -76,18 +80,25 @@ impl Cluster {
         config.auth_info.token = Some("admin".to_owned().into());
         let client = Client::try_from(config).unwrap();
         let runtime = Runtime::start(&folder.path().join("cri.sock"));
-        let mut settings = Settings::new("n1", runtime.endpoint());
+        // How full this machine is must not matter.
+        let line =
+            format!("kubelet --hostname-override=n1 --oom-score-adj=0 --eviction-hard= {flags}");
+        let (mut config, _) =
+            kubelet::run::configure_all(line.split_whitespace().map(str::to_owned).collect())
+                .unwrap();
+        let settings = &mut config.settings;
+        settings.runtime_endpoint = runtime.endpoint().to_owned();
         settings.root_dir = folder.path().join("kubelet");
         settings.pod_logs_dir = folder.path().join("logs");
         settings.cgroups_per_qos = false;
         (settings.port, settings.healthz_port) = (0, 0);
         settings.node_ips = vec!["192.0.2.1".parse().unwrap()];
-        let (stop, kubelet) = launch(&settings, &client);
+        let (stop, kubelet) = launch(&config, &client);
         let cluster = Self {
             api,
             client,
             runtime,
-            settings,
+            config,
             stop,
             kubelet,
             _folder: folder,
@@ -109,11 +120,11 @@ impl Cluster {
     }
 
     pub(crate) fn start_kubelet(&mut self) {
-        (self.stop, self.kubelet) = launch(&self.settings, &self.client);
+        (self.stop, self.kubelet) = launch(&self.config, &self.client);
     }
 
     pub(crate) fn root_dir(&self) -> &std::path::Path {
-        &self.settings.root_dir
+        &self.config.settings.root_dir
     }
 
     /// Makes the pod, bound to the node.
@@ -194,12 +205,22 @@ impl Cluster {
     }
 }
 
+struct NoHooks;
+
+impl kubelet::Hooks for NoHooks {}
+
 fn launch(
-    settings: &Settings,
+    config: &kubelet::Config,
     client: &Client,
 ) -> (CancellationToken, tokio::task::JoinHandle<()>) {
     let stop = CancellationToken::new();
-    let serving = kubelet::serve(settings.clone(), client.clone(), stop.clone());
+    let (shutdown, hooks) = (
+        tokio::sync::watch::channel(None).1,
+        std::sync::Arc::new(NoHooks),
+    );
+    let serving = config
+        .clone()
+        .serve(client.clone(), stop.clone(), shutdown, hooks);
     let task = tokio::spawn(async move { serving.await.unwrap() });
     (stop, task)
 }

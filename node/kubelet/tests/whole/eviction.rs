@@ -33,3 +33,28 @@ async fn a_pod_that_overfills_an_empty_dir_is_evicted() {
     assert!(cluster.runtime.is_stopped());
     cluster.until_event("Evicted", message).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn memory_pressure_rejects_best_effort_pods_and_evicts_others() {
+    let flags =
+        "--eviction-soft=memory.available<1Pi --eviction-soft-grace-period=memory.available=0s";
+    let cluster = Cluster::with_flags(flags).await;
+    cluster
+        .until_event("NodeHasInsufficientMemory", "Node n1 status is now")
+        .await;
+    let mut spec = json!({"nodeName": "n1", "containers": [{"name": "a", "image": "nginx:1"}]});
+    let pods = "/api/v1/namespaces/default/pods";
+    cluster
+        .post(pods, &json!({"metadata": {"name": "other"}, "spec": spec}))
+        .await;
+    cluster
+        .until_event("Evicted", "The node had condition: [MemoryPressure]. ")
+        .await;
+
+    spec["containers"][0]["resources"] = json!({"requests": {"memory": "1Mi"}});
+    cluster.create(&spec).await;
+    let pod = cluster.until_phase("Failed").await;
+    let message = disruption(&pod).unwrap()["message"].as_str().unwrap();
+    let start = "The node was low on resource: memory. Threshold quantity: 1Pi, available: ";
+    assert!(message.starts_with(start), "{message}");
+}

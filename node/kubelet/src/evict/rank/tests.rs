@@ -1,6 +1,6 @@
 use serde_json::json;
 
-use super::{is_critical, rank};
+use super::{Signal, is_critical, rank};
 use crate::plan::tests::pod;
 
 #[test]
@@ -11,12 +11,15 @@ fn who_exceeds_goes_first_then_who_counts_less_then_who_takes_more() {
         ]}))
     };
     let ranks = [
-        rank(&of(5, "100"), "memory", 90),
-        rank(&of(0, "100"), "memory", 90),
-        rank(&of(5, "100"), "memory", 101),
-        rank(&of(0, "100"), "memory", 101),
-        rank(&of(0, "1"), "memory", 101),
+        rank(&of(5, "100"), Signal::Memory, 90),
+        rank(&of(0, "100"), Signal::Memory, 90),
+        rank(&of(5, "100"), Signal::Memory, 101),
+        rank(&of(0, "100"), Signal::Memory, 101),
+        rank(&of(0, "1"), Signal::Memory, 101),
     ];
+    assert!(ranks.is_sorted(), "{ranks:?}");
+    let ranks = [(5, 900), (0, 0), (0, 1)]
+        .map(|(priority, used)| rank(&of(priority, "1"), Signal::Pids, used));
     assert!(ranks.is_sorted(), "{ranks:?}");
 }
 

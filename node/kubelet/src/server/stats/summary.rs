@@ -1,5 +1,7 @@
 //! The Summary API (`/stats/summary`), in the `stats/v1alpha1` format of Kubernetes.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use proto::cri::{CpuUsage, FilesystemUsage, MemoryUsage, NetworkUsage, SwapUsage};
 use serde_json::{Map, Value, json};
@@ -7,6 +9,7 @@ use serde_json::{Map, Value, json};
 use super::node::{Disk, Interface, Node};
 use super::pods::{Container, Pod, number};
 use super::volumes::Usage;
+use crate::pod_files::{PodFiles, Size};
 
 /// Writes it, without disks and networks if it `is_short`.
 pub(super) fn write(
@@ -66,6 +69,37 @@ pub(super) fn add_volumes(summary: &mut Value, time: Timestamp, usages: &[Usage]
         let volumes: Vec<Value> = volumes.collect();
         if !volumes.is_empty() {
             pod["volume"] = volumes.into();
+        }
+    }
+}
+
+/// Adds emptyDirs and logs to the pods of a summary, and to their ephemeral storage.
+pub(super) fn add_local_files(summary: &mut Value, node: &Node, all: &BTreeMap<String, PodFiles>) {
+    let stats = |size: Size| {
+        let mut stats = disk(&shown(node.time), &node.disk, size.bytes.unsigned_abs());
+        stats["inodesUsed"] = size.inodes.into();
+        stats
+    };
+    for pod in summary["pods"].as_array_mut().into_iter().flatten() {
+        let Some(files) = pod["podRef"]["uid"].as_str().and_then(|uid| all.get(uid)) else {
+            continue;
+        };
+        let mut total = files.total();
+        for container in pod["containers"].as_array_mut().into_iter().flatten() {
+            let layer = |field: &str| container["rootfs"][field].as_u64().unwrap_or(0);
+            total = total + Size::new(layer("usedBytes"), layer("inodesUsed"));
+            if let Some(logs) = container["name"].as_str().and_then(|it| files.logs.get(it)) {
+                container["logs"] = stats(*logs);
+            }
+        }
+        pod["ephemeral-storage"] = stats(total);
+        for (name, size) in &files.volumes {
+            let mut volume = stats(*size);
+            volume["name"] = json!(name);
+            match &mut pod["volume"] {
+                Value::Array(volumes) => volumes.push(volume),
+                none => *none = json!([volume]),
+            }
         }
     }
 }

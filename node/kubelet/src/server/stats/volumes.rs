@@ -1,15 +1,21 @@
-//! Usage of the PVCs that pods have mounted, for the Summary API and as `kubelet_volume_stats_*` metrics.
+//! Usage of the PVCs and local files of pods, for the Summary API and as `kubelet_volume_stats_*` metrics.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::StreamExt as _;
+
 use super::super::Server;
 use super::node::Disk;
 use super::text::{Kind, Text};
+use crate::blocking;
+use crate::pod::PodExt as _;
+use crate::pod_files::PodFiles;
 use crate::pods::MountedClaim;
 
 /// A network file system may not respond.
 const TIMEOUT: Duration = Duration::from_secs(2);
+const CONCURRENT_WALKS: usize = 4;
 
 /// A claim and the usage of its file system.
 pub(super) type Usage = (MountedClaim, Disk);
@@ -17,18 +23,34 @@ pub(super) type Usage = (MountedClaim, Disk);
 /// Measures the mounted claims. Block volumes have no usage.
 pub(super) async fn measure(server: &Server) -> Vec<Usage> {
     let measuring = server.pods.claims().into_iter().map(|claim| async {
-        let task = tokio::task::spawn_blocking(move || {
-            let mut disk = claim.path.is_dir().then(|| Disk::of(&claim.path).ok())??;
-            if let Some(usage) = claim.usage {
-                (disk.total, disk.used) = (usage.capacity, usage.used);
-                disk.available = disk.available.min(disk.total.saturating_sub(disk.used));
-            }
-            Some((claim, disk))
+        let read = blocking::read(claim.path.clone(), TIMEOUT, |path| {
+            path.is_dir().then(|| Disk::of(path)).transpose()
         });
-        tokio::time::timeout(TIMEOUT, task).await.ok()?.ok()?
+        let mut disk = read.await.ok()??;
+        if let Some(usage) = claim.usage {
+            (disk.total, disk.used) = (usage.capacity, usage.used);
+            disk.available = disk.available.min(disk.total.saturating_sub(disk.used));
+        }
+        Some((claim, disk))
     });
     let measured = futures::future::join_all(measuring).await;
     measured.into_iter().flatten().collect()
+}
+
+/// Measures the emptyDirs and logs of running pods, by UID. A pod that takes too long is left out.
+pub(super) async fn measure_local(server: &Server) -> BTreeMap<String, PodFiles> {
+    let pods = server.pods.all().into_iter().filter(|it| !it.is_terminal());
+    let walks = Vec::from_iter(pods.map(|pod| async move {
+        let files = PodFiles::measure(&server.root, &server.pod_logs, &pod, TIMEOUT).await;
+        Some((pod.uid().to_owned(), files.ok()?))
+    }));
+    let walks = futures::stream::iter(walks).buffer_unordered(CONCURRENT_WALKS);
+    walks
+        .collect::<Vec<_>>()
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// Renders one series for each claim, however many pods use it.

@@ -1,0 +1,267 @@
+//! The eviction manager's loop. It observes the signals again after every step, so that it never acts on pressure that
+//! is over.
+
+use std::collections::HashSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures::StreamExt as _;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Pod;
+use reconcile::events::EventType;
+use tonic::Status;
+
+use super::images::Images;
+use super::message::message;
+use super::monitor::{Breach, Monitor};
+use super::signals::{Levels, Observer, condition};
+use super::usage::{Meter, Usage};
+use super::{GRACE, PERIOD, REASON, containers, rank};
+use crate::pod::PodExt;
+use crate::pod_files::EMPTY_DIRS;
+use crate::pods::Pods as _;
+use crate::pressure::Kind;
+use crate::shared::Shared;
+use crate::thresholds::policy::Signal;
+use crate::worker_state::Failure;
+use crate::workers::Workers;
+use crate::{blocking, metrics, volume};
+
+/// The longest interval between image garbage collections.
+const IMAGE_GC_PERIOD: Duration = Duration::from_secs(300);
+/// How long after its grace period an evicted pod holds up the next eviction.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(60);
+const CLEANUP_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Runtimes and file systems free space in the background.
+const SETTLE_TIME: Duration = Duration::from_secs(2);
+/// How long an eviction waits for stats that are newer than the pressure.
+const FRESH_STATS_TIMEOUT: Duration = Duration::from_secs(15);
+const CONCURRENT_MEASUREMENTS: usize = 4;
+
+struct Manager<'a> {
+    shared: &'a Shared,
+    workers: &'a Workers,
+    observer: Observer,
+    monitor: Monitor,
+    images: Images,
+    /// The UIDs of evicted pods, so that one that cannot be stopped is not chosen forever.
+    evicted: HashSet<String>,
+}
+
+/// Relieves node pressure and collects images, for as long as it is polled.
+pub(crate) async fn follow(shared: &Shared, workers: &Workers) {
+    let mut manager = Manager {
+        shared,
+        workers,
+        observer: Observer::default(),
+        monitor: Monitor::default(),
+        images: Images::default(),
+        evicted: HashSet::new(),
+    };
+    let maximum_age = shared.tuning.image_gc.maximum_age;
+    let gc_period = maximum_age.map_or(IMAGE_GC_PERIOD, |age| age.min(IMAGE_GC_PERIOD));
+    let (node, mut collected) = (&shared.settings.node_name, Instant::now());
+    loop {
+        let levels = manager.observe().await;
+        if let Some(breach) = manager.monitor.most_urgent() {
+            match manager.relieve(breach).await {
+                Ok(true) => continue,
+                Ok(false) => {}
+                Err(error) => shared.failures.warn("relieve node pressure", node, error),
+            }
+        }
+        if collected.elapsed() >= gc_period {
+            collected = Instant::now();
+            let disk = levels
+                .get(&Signal::ImageBytes)
+                .or(levels.get(&Signal::NodeBytes));
+            if let Err(error) = manager.images.collect(shared, disk.copied()).await {
+                shared.failures.warn("garbage collect images", node, error);
+            }
+        }
+        manager
+            .evicted
+            .retain(|uid| shared.table.newest(uid).is_some());
+        tokio::time::sleep(PERIOD).await;
+    }
+}
+
+impl Manager<'_> {
+    /// Updates the monitor and the node's pressure conditions.
+    async fn observe(&mut self) -> Levels {
+        let levels = self.observer.observe(self.shared).await;
+        self.monitor
+            .update(&self.shared.tuning.eviction, &levels, Instant::now());
+        let kinds = Vec::from_iter(self.monitor.breaches().map(|it| condition(it.signal)));
+        self.shared.pressures.note(&kinds, Timestamp::now());
+        levels
+    }
+
+    /// The signal's breach, if a new observation confirms it.
+    async fn confirm(&mut self, signal: Signal) -> Option<Breach> {
+        self.observe().await;
+        self.monitor
+            .breaches()
+            .find(|it| it.is_due && it.signal == signal)
+            .copied()
+    }
+
+    /// Returns whether a pod was evicted.
+    async fn relieve(&mut self, breach: Breach) -> Result<bool, Status> {
+        let (shared, signal) = (self.shared, breach.signal);
+        let text = format!("Attempting to reclaim {}", signal.resource());
+        shared.events.node(
+            &shared.settings.node_name,
+            EventType::Warning,
+            "EvictionThresholdMet",
+            text,
+        );
+        // Taken first: a pod that finishes after the reclaim still has its files.
+        let mut pods = shared.table.all();
+        pods.retain(|pod| {
+            !pod.is_terminal() && !rank::is_critical(pod) && !self.evicted.contains(pod.uid())
+        });
+        if condition(signal) == Kind::Disk && self.reclaim_disk(signal).await? {
+            return Ok(false);
+        }
+        if condition(signal) == Kind::Disk
+            && breach.since.elapsed() < CLEANUP_TIMEOUT
+            && is_any_tearing_down(shared).await
+        {
+            return Ok(false);
+        }
+        let meter = Meter {
+            shared,
+            observer: &self.observer,
+            signal,
+            containers: containers::list(shared).await?,
+        };
+        let Some((pod, usage)) = choose(&meter, pods, &breach).await else {
+            return Ok(false);
+        };
+        let Some(breach) = self.confirm(signal).await else {
+            return Ok(false);
+        };
+        let Some((pod, _)) = shared
+            .table
+            .newest(pod.uid())
+            .filter(|it| !it.0.is_terminal())
+        else {
+            return Ok(false);
+        };
+        self.evict(&breach, &pod, &usage).await;
+        Ok(true)
+    }
+
+    /// Frees what no running pod needs, and returns whether that has ended the pressure.
+    async fn reclaim_disk(&mut self, signal: Signal) -> Result<bool, Status> {
+        let shared = self.shared;
+        containers::remove_dead(shared).await?;
+        if self.confirm(signal).await.is_none() {
+            return Ok(true);
+        }
+        if self.observer.has_layers(signal)
+            && let Err(error) = self.images.remove_all_unused(shared).await
+        {
+            shared
+                .failures
+                .warn("garbage collect images", &shared.settings.node_name, error);
+        }
+        tokio::time::sleep(SETTLE_TIME).await;
+        while self.confirm(signal).await.is_some() {
+            if !self.observer.has_pod_files(signal) || !shared.hooks.reclaim_disk().await {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn evict(&mut self, breach: &Breach, pod: &Pod, usage: &Usage) {
+        let shared = self.shared;
+        let own = pod.spec().termination_grace_period_seconds.unwrap_or(GRACE);
+        let grace = match shared.tuning.eviction.max_pod_grace_period {
+            _ if !breach.is_soft => GRACE,
+            ..0 => own,
+            limit => own.min(limit),
+        };
+        let grace = grace.max(GRACE);
+        self.evicted.insert(pod.uid().to_owned());
+        let message = message(breach, pod, usage);
+        tracing::warn!(pod = pod.full_name(), message, "evicting pod");
+        shared
+            .events
+            .pod(pod, None, EventType::Warning, REASON, message.clone());
+        metrics::evicted(breach.signal.name());
+        let why = Failure::new(REASON, message);
+        self.workers.evict(pod.uid(), why.clone(), grace);
+        self.await_cleanup(pod, &why, grace).await;
+    }
+
+    /// Waits until an evicted pod has released what it used. A hard threshold ends a soft eviction's grace period.
+    async fn await_cleanup(&mut self, pod: &Pod, why: &Failure, mut grace: i64) {
+        let (shared, mut began) = (self.shared, Instant::now());
+        while began.elapsed() < Duration::from_secs(grace.unsigned_abs()) + CLEANUP_TIMEOUT {
+            tokio::time::sleep(CLEANUP_POLL_INTERVAL).await;
+            self.observe().await;
+            let Ok(all) = containers::list(shared).await else {
+                continue;
+            };
+            if containers::of_pod(&all, pod.uid()).len() == 0 && !has_files(shared, pod, "").await {
+                return tokio::time::sleep(SETTLE_TIME).await;
+            }
+            if grace > GRACE && self.monitor.breaches().any(|it| !it.is_soft) {
+                (grace, began) = (GRACE, Instant::now());
+                self.workers.evict(pod.uid(), why.clone(), grace);
+            }
+        }
+        tracing::warn!(
+            pod = pod.full_name(),
+            "failed to clean up an evicted pod in time"
+        );
+    }
+}
+
+/// The pod to evict; `None` if there is none, or if the stats may not show the cause of the pressure yet.
+async fn choose(
+    meter: &Meter<'_>,
+    pods: Vec<Arc<Pod>>,
+    breach: &Breach,
+) -> Option<(Arc<Pod>, Usage)> {
+    let measuring = Vec::from_iter(pods.into_iter().map(|pod| meter.measure(pod)));
+    let measuring = futures::stream::iter(measuring).buffer_unordered(CONCURRENT_MEASUREMENTS);
+    let measured: Vec<_> = measuring.collect().await;
+    let oldest = measured
+        .iter()
+        .filter_map(|(_, usage)| usage.measured)
+        .min();
+    let age = oldest.map(|time| time.duration_until(Timestamp::now()).unsigned_abs());
+    if breach.since.elapsed() < age.unwrap_or_default().min(FRESH_STATS_TIMEOUT) {
+        return None;
+    }
+    let rank = |(pod, usage): &(Arc<Pod>, Usage)| rank::rank(pod, breach.signal, usage.total);
+    let (pod, mut usage) = measured.into_iter().max_by_key(rank)?;
+    meter.itemize(&pod, &mut usage).await;
+    Some((pod, usage))
+}
+
+/// Whether a finished pod's emptyDirs are still being removed.
+async fn is_any_tearing_down(shared: &Shared) -> bool {
+    for pod in shared.table.all() {
+        if pod.is_terminal() && has_files(shared, &pod, EMPTY_DIRS).await {
+            return true;
+        }
+    }
+    false
+}
+
+/// Whether a path exists in a pod's directory.
+async fn has_files(shared: &Shared, pod: &Pod, path: &str) -> bool {
+    let directory = volume::pod_folder(&shared.settings.root_dir, pod.uid());
+    let exists = blocking::read(
+        directory.join(path),
+        CLEANUP_POLL_INTERVAL,
+        Path::try_exists,
+    );
+    exists.await.unwrap_or(true)
+}
