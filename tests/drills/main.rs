@@ -10,11 +10,13 @@ mod backup;
 mod cka;
 mod doctor;
 mod import;
+mod kubelet_settings;
 #[path = "../operate/cluster/laptop.rs"]
 mod laptop;
 mod local_clusters;
 mod network;
 mod postgres;
+mod pressure;
 mod problems;
 #[path = "../operate/rig.rs"]
 mod rig;
