@@ -68,6 +68,39 @@ pub fn read(text: &str) -> DnsConfig {
 /// What a pod gets, by its policy and its own additions.
 #[must_use]
 pub fn config(pod: &Pod, servers: &[String], domain: &str, host: &DnsConfig) -> DnsConfig {
+    limited(unlimited(pod, servers, domain, host))
+}
+
+/// An Event message for each list that [`config`] shortens.
+pub(crate) fn exceeded_limits(settings: &Settings, pod: &Pod) -> Vec<String> {
+    let wanted = unlimited(
+        pod,
+        &settings.cluster_dns,
+        &settings.cluster_domain,
+        &host(settings, pod),
+    );
+    let (applied, mut messages) = (limited(wanted.clone()), Vec::new());
+    if applied.servers != wanted.servers {
+        let line = applied.servers.join(" ");
+        messages.push(format!("Nameserver limits were exceeded, some nameservers have been omitted, the applied nameserver line is: {line}"));
+    }
+    if applied.searches != wanted.searches {
+        let line = applied.searches.join(" ");
+        messages.push(format!("Search Line limits were exceeded, some search paths have been omitted, the applied search line is: {line}"));
+    }
+    messages
+}
+
+fn limited(mut config: DnsConfig) -> DnsConfig {
+    config.servers.truncate(MOST_SERVERS);
+    config.searches.truncate(MAX_SEARCHES);
+    while config.searches.join(" ").len() > MAX_SEARCH_LENGTH {
+        config.searches.pop();
+    }
+    config
+}
+
+fn unlimited(pod: &Pod, servers: &[String], domain: &str, host: &DnsConfig) -> DnsConfig {
     let spec = pod.spec();
     let mut config = match spec.dns_policy.as_deref().unwrap_or("ClusterFirst") {
         "None" => DnsConfig::default(),
@@ -91,11 +124,6 @@ pub fn config(pod: &Pod, servers: &[String], domain: &str, host: &DnsConfig) -> 
             config.options.push(option);
         }
         keep_last(&mut config.options);
-    }
-    config.servers.truncate(MOST_SERVERS);
-    config.searches.truncate(MAX_SEARCHES);
-    while config.searches.join(" ").len() > MAX_SEARCH_LENGTH {
-        config.searches.pop();
     }
     config
 }

@@ -5,7 +5,8 @@
 
 mod manifest;
 
-use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::fd::OwnedFd;
 use std::path::Path;
@@ -21,12 +22,15 @@ use tokio::io::unix::AsyncFd;
 use tokio::sync::Notify;
 
 use crate::pod::PodExt;
+use crate::pods::Pods as _;
 use crate::shared::Shared;
 use crate::workers::Workers;
 pub(crate) use manifest::{MIRROR, is_mirror, is_static};
 
 /// The interval at which the directory is reread without an inotify event, as in Kubernetes.
 const PERIOD: Duration = Duration::from_secs(20);
+/// The same while a pod waits for the termination of the one that it replaces.
+const REPLACEMENT_PERIOD: Duration = Duration::from_millis(500);
 
 /// Runs the static pods, if a directory is configured, for as long as it is polled. `known` are this node's pods on the
 /// API server; `changed` is notified when mirror pods among them change.
@@ -44,32 +48,50 @@ pub(crate) async fn follow(
     let mut running: BTreeMap<String, Arc<Pod>> = BTreeMap::new();
     loop {
         let wanted = read(folder, &shared.settings.node_name);
-        for (uid, pod) in &running {
-            if !wanted.contains_key(uid) {
+        running.retain(|uid, pod| {
+            let stays = wanted.contains_key(uid);
+            if !stays {
                 workers.remove(pod);
             }
-        }
-        for (uid, pod) in &wanted {
-            if !running.contains_key(uid) {
-                workers.apply(pod);
+            stays
+        });
+        let mut period = PERIOD;
+        for (uid, pod) in wanted {
+            let Entry::Vacant(entry) = running.entry(uid) else {
+                continue;
+            };
+            // Its predecessor has the same ports and files, and after a manifest was moved out and back, the same UID.
+            if shared
+                .table
+                .get(pod.namespace(), pod.name())
+                .is_some_and(|it| is_static(&it))
+            {
+                period = REPLACEMENT_PERIOD;
+            } else {
+                workers.apply(entry.insert(pod));
             }
         }
-        running = wanted;
         if known.is_synced() {
             mirror(shared, nodes, known, &running).await;
         }
         tokio::select! {
             () = wait_for_inotify(watch.as_ref()) => {}
             () = changed.notified() => {}
-            () = tokio::time::sleep(PERIOD) => {}
+            () = tokio::time::sleep(period) => {}
         }
     }
 }
 
-/// Reads all manifests into pods by UID. Invalid ones are logged and skipped.
+/// Reads all manifests into pods by UID. Invalid ones, and later ones for the same pod, are logged and skipped.
 fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
-    let mut pods = BTreeMap::new();
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+    let (mut pods, mut names) = (BTreeMap::new(), BTreeSet::new());
+    let mut entries: Vec<_> = fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .collect();
+    entries.sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
         let path = entry.path();
         let is_hidden = entry.file_name().to_string_lossy().starts_with('.');
         if is_hidden || !path.is_file() {
@@ -77,6 +99,9 @@ fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
         }
         let made = fs::read(&path).map_err(|error| error.to_string());
         match made.and_then(|bytes| manifest::pod(&bytes, &path, node)) {
+            Ok(pod) if !names.insert(Key::of(&pod.metadata)) => {
+                tracing::warn!(path = %path.display(), "skipping a static pod manifest: another one has the same pod name");
+            }
             Ok(pod) => {
                 pods.insert(pod.uid().to_owned(), Arc::new(pod));
             }

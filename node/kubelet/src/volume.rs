@@ -139,6 +139,9 @@ fn one(
     let is_new = !path.exists();
     fs::create_dir_all(&path).map_err(text)?;
     if let Some(source) = &volume.empty_dir {
+        // After a reboot only the mount point is left of a volume in memory.
+        let has_medium = source.medium.as_ref().is_some_and(|it| !it.is_empty());
+        let is_new = is_new || (has_medium && !sys::fs::is_mount_point(&path).map_err(text)?);
         empty_dir(&path, source, sources, is_new)?;
         if let Some(group) = group.filter(|_| is_new) {
             owner::give(&path, group).map_err(text)?;
@@ -147,11 +150,13 @@ fn one(
     }
     let mut files: Payload = payload::limited(volume, sources, budget)?.unwrap_or_default();
     files.extend(certificates.files(volume, sources, budget)?);
+    let mut mode = ON_DISK;
     if kind != CONFIG_MAP {
+        mode = IN_MEMORY;
         // What may be secret does not touch the disk.
         mount::memory(&path, None).map_err(text)?;
     }
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o777)).map_err(text)?;
+    owner::set_directory(&path, mode, group).map_err(text)?;
     writer::write(&path, &files, group, now).map_err(text)?;
     Ok(VolumeLocation::Path(path))
 }
@@ -164,6 +169,10 @@ fn written(folder: &Path, volume: &Volume) -> Option<VolumeLocation> {
         .join(&volume.name);
     (volume.empty_dir.is_none() && writer::is_written(&path)).then_some(VolumeLocation::Path(path))
 }
+
+/// The default modes of a volume's directory.
+const ON_DISK: u32 = 0o777;
+const IN_MEMORY: u32 = 0o1777;
 
 const CONFIG_MAP: &str = "kubernetes.io~configmap";
 
@@ -221,7 +230,11 @@ fn empty_dir(
     }
     if is_new {
         let mode = source.mode.and_then(|mode| u32::try_from(mode).ok());
-        let mode = fs::Permissions::from_mode(mode.unwrap_or(0o777));
+        let default = match source.medium.as_deref() {
+            Some("Memory") => IN_MEMORY,
+            _ => ON_DISK,
+        };
+        let mode = fs::Permissions::from_mode(mode.unwrap_or(default));
         fs::set_permissions(path, mode).map_err(text)?;
     }
     Ok(())

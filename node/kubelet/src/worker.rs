@@ -270,15 +270,12 @@ impl Worker {
         if !(self.is_replacing && starts) {
             self.update_status(pod, &observed, false);
         }
-        let replaces = |step: &Step| {
-            matches!(
-                step,
-                Step::Kill {
-                    cause: Cause::Other,
-                    ..
-                }
-            )
+        // With a readiness probe it would be unready anyway, and must not stay ready during a long pull.
+        let is_probed = |name: &str| {
+            pod.member(name)
+                .is_some_and(|it| it.container.readiness_probe.is_some())
         };
+        let replaces = |step: &Step| matches!(step, Step::Kill { cause: Cause::Other, name, .. } if !is_probed(name));
         self.is_replacing = steps.iter().any(replaces);
         // A pod also fails if the runtime has lost a container that may not run twice.
         if finished || self.is_reported_terminal(pod) {

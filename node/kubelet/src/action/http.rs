@@ -66,7 +66,12 @@ fn url(action: &HTTPGetAction, host: &str, port: u16) -> String {
     let scheme = action.scheme.as_deref().unwrap_or("HTTP").to_lowercase();
     let path = action.path.as_deref().unwrap_or_default();
     let path = path.strip_prefix('/').unwrap_or(path);
-    format!("{scheme}://{}/{path}", address(host, port))
+    let url = format!("{scheme}://{}/{path}", address(host, port));
+    // Only what needs escaping is parsed as a URL, which would also drop a default port and dot segments.
+    match url.is_ascii() && url.parse::<Uri>().is_ok() {
+        true => url,
+        false => url::Url::parse(&url).map_or(url, String::from),
+    }
 }
 
 fn judge(status: StatusCode, body: String) -> Outcome {
@@ -147,9 +152,15 @@ async fn send(
             }
             "user-agent" => agent = false,
             "accept" => accept = false,
-            _ => {}
+            _ => {
+                request = request.header(&header.name, &header.value);
+                continue;
+            }
         }
-        request = request.header(&header.name, &header.value);
+        // An empty value only removes the default.
+        if !header.value.is_empty() {
+            request = request.header(&header.name, &header.value);
+        }
     }
     let authority = uri.authority().map(ToString::to_string);
     request = request.header("Host", own_host.or(authority).unwrap_or_default());
@@ -162,7 +173,10 @@ async fn send(
     request = request.header("Connection", "close");
     let request = request.body(Empty::<Bytes>::new());
     let request = request.map_err(|error| error.to_string())?;
-    let made = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
+    let made = hyper::client::conn::http1::Builder::new()
+        .title_case_headers(true)
+        .handshake(TokioIo::new(stream))
+        .await;
     let (mut sender, connection) = made.map_err(|error| error.to_string())?;
     // It ends with the answer: nobody keeps the sender.
     tokio::spawn(connection);

@@ -18,6 +18,8 @@ pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";
 const SOURCE: &str = "kubernetes.io/config.source";
 /// The annotation with the id of a static pod.
 const HASH: &str = "kubernetes.io/config.hash";
+/// The annotation with the time at which the kubelet found a manifest.
+const SEEN: &str = "kubernetes.io/config.seen";
 
 /// Whether a pod is the server's copy of a static one.
 #[must_use]
@@ -57,6 +59,7 @@ pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, Strin
     metadata.uid = Some(uid.clone());
     let annotations = metadata.annotations.get_or_insert_default();
     annotations.insert(SOURCE.to_owned(), "file".to_owned());
+    annotations.insert(SEEN.to_owned(), format!("{:.9}", jiff::Timestamp::now()));
     annotations.insert(HASH.to_owned(), uid);
     let spec = pod.spec.get_or_insert_default();
     spec.node_name = Some(node.to_owned());

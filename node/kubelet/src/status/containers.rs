@@ -221,7 +221,7 @@ fn readiness(
         .map(|found| facts.memory.verdicts(&found.status.id))
         .unwrap_or_default();
     let (started, ready) = verdicts.started_and_ready(&member.container);
-    status.started = Some(running && started);
+    status.started = (member.kind != Kind::Ephemeral).then_some(running && started);
     status.ready = match member.kind {
         Kind::Init => latest.is_some_and(RuntimeContainer::has_succeeded) || ended_well(status),
         Kind::Ephemeral => false,

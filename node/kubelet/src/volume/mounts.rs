@@ -205,14 +205,17 @@ fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, String
     let plain = mount.sub_path.clone().unwrap_or_default();
     let path = match mount.sub_path_expr.as_deref() {
         Some(pattern) if !pattern.is_empty() => {
-            let missing = std::cell::Cell::new(false);
+            let missing = std::cell::OnceCell::new();
             let path = expand(pattern, &mut Budget::for_sub_path(), |name| {
                 let value = variables.get(name).map(String::as_str);
-                missing.set(missing.get() || value.is_none());
+                // An empty value would give the container the directories of all others.
+                if value.is_none_or(str::is_empty) {
+                    missing.get_or_init(|| name.to_owned());
+                }
                 value
             });
-            if missing.get() {
-                return Err(format!("missing value for {pattern:?}"));
+            if let Some(name) = missing.get() {
+                return Err(format!("missing value for {name}"));
             }
             path.map_err(|error| error.to_string())?
         }

@@ -55,6 +55,9 @@ impl Worker {
             Err(error) => return self.trouble(pod, &error),
         };
         if observed.is_alive() {
+            if !is_gone && self.ended.is_none() {
+                self.update_status(pod, &observed, false);
+            }
             return self.stop_pod(pod, &observed).await;
         }
         self.release_resources(pod);
@@ -78,7 +81,8 @@ impl Worker {
     /// Stops the pod within its grace period, which a deletion or an eviction may shorten meanwhile.
     async fn stop_pod(&self, pod: &Pod, observed: &RuntimePodStatus) -> Next {
         let mut desired = self.desired.clone();
-        let allowed = |it: &Desired| grace(&it.pod).min(it.max_grace.unwrap_or(i64::MAX));
+        // Even a forced deletion leaves a second for `preStop` hooks.
+        let allowed = |it: &Desired| grace(&it.pod).min(it.max_grace.unwrap_or(i64::MAX)).max(1);
         let seconds = allowed(&desired.borrow());
         let shorter = desired.wait_for(|now| allowed(now) < seconds);
         let stopped = tokio::select! {

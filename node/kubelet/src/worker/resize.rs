@@ -79,6 +79,17 @@ impl Worker {
                 }
             }
         }
+        let mut conditions = previous.conditions.iter().flatten();
+        if is_active && !is_in_progress && conditions.any(|it| it.type_ == resize::IN_PROGRESS) {
+            let events = &self.shared.events;
+            events.pod(
+                pod,
+                None,
+                EventType::Normal,
+                "ResizeCompleted",
+                "Pod resize completed",
+            );
+        }
         let pending = self.desired.borrow().pending_resize.clone();
         let progress = (self.resize_error.clone()).unwrap_or_else(|| Failure::new("", ""));
         for (kind, value) in [

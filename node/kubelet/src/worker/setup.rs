@@ -60,7 +60,7 @@ impl Worker {
             failures.extend(volumes.check_host_paths(shared, pod).await);
         }
         for failure in failures.iter().take(MAX_FAILURES) {
-            self.fail(pod, "FailedMount", &failure.message);
+            self.warn(pod, "FailedMount", &failure.message);
         }
         let places = self.volumes.mounted().clone();
         let is_blocked = starts
@@ -131,11 +131,11 @@ impl Worker {
     }
 
     fn retry_setup(&mut self, pod: &Pod, reason: &str, message: &str) -> Timestamp {
-        self.fail(pod, reason, message);
+        self.warn(pod, reason, message);
         self.setup_backoff.next_attempt()
     }
 
-    fn fail(&self, pod: &Pod, reason: &str, message: &str) {
+    pub(super) fn warn(&self, pod: &Pod, reason: &str, message: &str) {
         let events = &self.shared.events;
         events.pod(pod, None, EventType::Warning, reason, message);
     }

@@ -51,6 +51,9 @@ impl Worker {
             }
             self.forget_inits(pod, observed).await;
         }
+        for message in dns::exceeded_limits(&self.shared.settings, pod) {
+            self.warn(pod, "DNSConfigForming", &message);
+        }
         let mut config = self.sandbox(pod, attempt);
         let fail = |what: &str, error: &tonic::Status| {
             let message = format!("{what}: {}", error.message());
@@ -215,9 +218,20 @@ impl Worker {
         };
         let mut sandbox_config = self.sandbox(pod, attempt(sandbox));
         let pulls = pod.spec().image_pull_secrets.iter().flatten();
-        let secrets: Vec<_> = pulls
-            .filter_map(|secret| setup.values.secrets.get(&secret.name)?.as_deref())
-            .collect();
+        let (mut secrets, mut missing) = (Vec::new(), Vec::new());
+        for name in pulls.map(|it| it.name.as_str()).filter(|it| !it.is_empty()) {
+            match setup.values.secrets.get(name).and_then(Option::as_deref) {
+                Some(secret) => secrets.push(secret),
+                None => missing.push(name),
+            }
+        }
+        if !missing.is_empty() {
+            let names = missing.join(", ");
+            let message = format!(
+                "Unable to retrieve some image pull secrets ({names}); attempting to pull the image may not succeed."
+            );
+            self.warn(pod, "FailedToRetrieveImagePullSecret", &message);
+        }
         let need = ImageRequest {
             pod,
             member: Some(member),

@@ -122,6 +122,8 @@ pub(super) fn populate(
     devices::make(&root, spec)?;
     masks::apply(&root, spec)?;
     if spec.read_only {
+        // Later it could not be created. If this fails, the process reports that it cannot enter it.
+        _ = root.create(&spec.process.directory, true);
         rootfs::restrict(Path::new("/"), MountFlags::RDONLY)
             .map_err(|error| explain("restrict mount", "/", error))?;
     }
