@@ -3,3 +3,47 @@
 # containerd 1.6 does not report a container's user; 2.0 does.
 - scenarios: ['*']
   facts: [Pod/*.containers.*.user]
+
+# Kubernetes 1.34 gives an HPA no generation (kubernetes/kubernetes#138228).
+- scenarios: [autoscaler]
+  facts: [HorizontalPodAutoscaler/*.metadata.generation, HorizontalPodAutoscaler/*.observedGeneration]
+
+# Kubernetes 1.34 keeps the start time of a suspended Job (kubernetes/kubernetes#135104).
+- scenarios: [job/suspend-*, random]
+  facts: [Job/work.startTime]
+
+# Kubernetes 1.34 never completes an OnDelete update (kubernetes/kubernetes#136833).
+- scenarios: [stateful-set/on-delete]
+  facts: [StatefulSet/db.currentReplicas=2, StatefulSet/db.currentRevision=db-rev2]
+
+# After a NoSchedule taint, Kubernetes leaves a DaemonSet's status stale until something else changes.
+- scenarios: [daemon-set/cordoned-and-tainted-nodes]
+  facts: [DaemonSet/agent.*Scheduled=2, DaemonSet/agent.number*=2, DaemonSet/agent.numberMisscheduled=0]
+
+# Kubernetes forgets the previous run of a finished container when it removes that run.
+- scenarios: [init/retried, lifecycle/on-failure-retries, termination/deleted-in-a-crash-loop]
+  facts: [Pod/a.containers.*.lastState, logs.a.*.previous]
+
+# Kubernetes 1.34 reports nothing of a pod's sandbox until its postStart hooks have returned (kubernetes/kubernetes#134660).
+- scenarios: [termination/post-start-blocks-later-containers]
+  facts: [Pod/a.conditions.PodReadyToStartContainers, Pod/a.podIP*]
+
+# A pod that fails before its containers were created is unready because of PodFailed, like any other failed pod.
+- scenarios: [init/deleted-midway, termination/deleted-before-it-starts, volumes/deleted-while-waiting]
+  facts: [Pod/a.conditions.*Ready=False PodFailed]
+
+# A deletion does not wait for a postStart hook, which may never return.
+- scenarios: [termination/deleted-during-post-start]
+  facts: [files.log=start | hook | TERM]
+
+# With containerd 1.6, an exec probe does not time out while a child of it lives.
+- scenarios: [probes/timed-out-ones-do-not-pile-up]
+  facts: [events.Pod/a.Unhealthy]
+
+# Kubernetes does not observe the generation that the deletion of a finished pod makes.
+- scenarios: [termination/no-pre-stop-after-an-exit]
+  facts: [Pod/a.observedGeneration=2]
+
+# A restarted kubelet neither repeats a startup probe that has passed, nor drops the IPs of finished pods.
+- scenarios: [node-faults/kubelet-restarts-with-startup-probes, node-faults/kubelet-keeps-finished-pods]
+  facts: [files.repeated, Pod/*.podIP*]

@@ -5,8 +5,10 @@ use std::process::Command;
 
 use crate::{api_check, cargo, conda, critest, install, peers, run_visibly, test_binaries};
 
-/// The conda-forge package that has kubeadm.
-const KUBEADM_PACKAGE: &str = "kubernetes-node=1.34.3";
+/// The conda-forge package that has kubeadm and the kubelet.
+const NODE_PACKAGE: &str = "kubernetes-node=1.34.3";
+/// The one that has the control plane.
+const SERVER_PACKAGE: &str = "kubernetes-server=1.34.3";
 
 /// A suite outside the gate.
 #[derive(Clone, Copy, clap::ValueEnum)]
@@ -19,6 +21,10 @@ pub(crate) enum Suite {
     Apidiff,
     /// Records the real API server's responses that the gate compares ours with
     ApidiffRecord,
+    /// Scenarios with edits and faults on whole clusters, compared with the recording of a real one (as root)
+    Clusterdiff,
+    /// Records these scenarios from the real control plane, kubelet and containerd (as root)
+    ClusterdiffRecord,
     /// Random CEL expressions, evaluated by us and by cel-go; the CEL specification's tests if `PINTLE_CEL_SPEC` is set
     Cel,
     /// The kubectl scripts with every version of kubectl that is installed
@@ -53,6 +59,8 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
     match suite {
         Suite::Critest => return critest::run(workspace),
         Suite::Api => return api_check::run(workspace),
+        Suite::Clusterdiff => return run_visibly(&mut clusterdiff(workspace)?),
+        Suite::ClusterdiffRecord => return record_clusterdiff(workspace),
         _ => {}
     }
     peers::run(workspace)?;
@@ -72,7 +80,9 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             let mut kube = test("kube")?;
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
         }
-        Suite::Critest | Suite::Api => unreachable!("handled above"),
+        Suite::Critest | Suite::Api | Suite::Clusterdiff | Suite::ClusterdiffRecord => {
+            unreachable!("handled above")
+        }
         Suite::Csi => {
             let driver = peers::csi_test_driver(workspace)?;
             run_visibly(test("csi_driver")?.env("PINTLE_TEST_CSI_TEST_DRIVER", driver))
@@ -88,7 +98,7 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
         }
         Suite::Kubeadm => run_visibly(test("kubeadm")?.env(
             "PATH",
-            conda::path_with(workspace, KUBEADM_PACKAGE, "kubeadm")?,
+            conda::path_with(workspace, NODE_PACKAGE, "kubeadm")?,
         )),
         Suite::Ha => ha(workspace),
         Suite::Operator => operator(workspace),
@@ -145,6 +155,28 @@ fn apidiff(workspace: &Path, arguments: &[&str]) -> anyhow::Result<()> {
             .envs(peers::test_environment(workspace)?)
             .current_dir(workspace),
     )
+}
+
+fn clusterdiff(workspace: &Path) -> anyhow::Result<Command> {
+    let build = ["build", "--workspace", "--bin=pintle", "--bin=clusterdiff"];
+    run_visibly(cargo().args(build).current_dir(workspace))?;
+    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    Ok(Command::new(
+        workspace.join(target).join("debug/clusterdiff"),
+    ))
+}
+
+fn record_clusterdiff(workspace: &Path) -> anyhow::Result<()> {
+    const PROGRAMS: &str = "PINTLE_TEST_KUBERNETES";
+    let mut command = clusterdiff(workspace)?;
+    if std::env::var_os(PROGRAMS).is_none() {
+        let prefix = workspace.join("target/peers/kubernetes");
+        if !prefix.join("bin/kubelet").is_file() {
+            conda::create(&prefix, &[SERVER_PACKAGE.into(), NODE_PACKAGE.into()])?;
+        }
+        command.env(PROGRAMS, prefix.join("bin"));
+    }
+    run_visibly(command.arg("--record"))
 }
 
 /// `cargo test` for one test target, with the environment of the gate.

@@ -27,7 +27,8 @@ const PROGRAMS: [&str; 6] = [
 ];
 
 /// Binaries that run containers. They share the host's cgroups, so one runs at a time.
-const WITH_CONTAINERS: [&str; 4] = [
+const WITH_CONTAINERS: [&str; 5] = [
+    "clusterdiff sample",
     "pintle node",
     "pintle operate",
     "runtime cri",

@@ -207,7 +207,9 @@ impl Cluster {
             _ => ("--net=/proc/self/ns/net", "node"),
         };
         let rename = r#"echo "$0" > /proc/sys/kernel/hostname && exec "$@""#;
-        let mut command = Command::new("nsenter");
+        // The kernel shares CPU time among sessions, and every pod's shim has one.
+        let mut command = Command::new("setsid");
+        command.arg("nsenter");
         command
             .args([network, "unshare", "--uts", "sh", "-c", rename, host_name])
             .arg(program);

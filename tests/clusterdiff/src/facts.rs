@@ -27,7 +27,7 @@ const OMITTED: &[&str] = &[
 ];
 
 /// Fields of which only the presence is compared.
-const OPAQUE: &[&str] = &["containerID", "imageID"];
+const OPAQUE: &[&str] = &["containerID", "imageID", "resourceVersion"];
 
 /// The ends of paths that every pod has.
 const BOILERPLATE: &[&str] = &[
@@ -92,6 +92,10 @@ impl<'a> Normalizer<'a> {
         let mut all = Facts::new();
         let mut counts = BTreeMap::<String, BTreeMap<Facts, usize>>::new();
         for ((kind, name), object) in objects {
+            // The real CIDR allocator sometimes races with its own cache.
+            if object["reason"] == "CIDRAssignmentFailed" {
+                continue;
+            }
             if let Some(subject) = object.get("involvedObject") {
                 let name = self.mask.apply(text(&subject["name"]));
                 let path = format!(

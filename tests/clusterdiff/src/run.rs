@@ -90,8 +90,13 @@ impl<'a> Run<'a> {
         }
         // This only frees the cluster for other scenarios; what a failure leaves ends with the cluster.
         let namespace = &self.namespace;
+        // Deleting a namespace takes a request for every kind, and only controllers would bring pods back.
+        let contents = self
+            .scenario
+            .nodes
+            .map_or("/pods?gracePeriodSeconds=1", |_| "");
         for path in [
-            format!("/api/v1/namespaces/{namespace}"),
+            format!("/api/v1/namespaces/{namespace}{contents}"),
             format!("/api/v1/nodes?labelSelector=scenario%3D{namespace}"),
         ] {
             drop(self.client.call(Method::DELETE, &path, &Value::Null).await);
@@ -150,6 +155,14 @@ impl<'a> Run<'a> {
                 &format!("Node/$NS-{number}"),
                 &Request::default(),
             )
+            .await?;
+        }
+        // The node controller polls, so by then the scheduler has seen the nodes as well.
+        for number in 1..=self.scenario.nodes.unwrap_or(0) {
+            self.wait(&[
+                format!("Node/$NS-{number}.conditions.Ready"),
+                format!("events.Node/$NS-{number}.RegisteredNode"),
+            ])
             .await?;
         }
         let is_untainted = |it: &Rc<Value>| it["spec"]["taints"].is_null();

@@ -98,9 +98,13 @@ pub(crate) fn load(patterns: &[String]) -> anyhow::Result<Vec<Scenario>> {
 
 impl Scenario {
     pub(crate) fn parse(topic: &str, name: &str, value: Value) -> anyhow::Result<Self> {
-        let scenario: Self =
+        let mut scenario: Self =
             from_value(value).with_context(|| format!("invalid scenario {name}"))?;
         ensure!(scenario.checks() > 0, "{name} has no check");
+        if scenario.nodes.is_none() {
+            // The real node is shared, so another scenario can make a first attempt fail.
+            scenario.ignore.push("events.*.FailedScheduling".to_owned());
+        }
         Ok(Self {
             topic: topic.to_owned(),
             name: name.to_owned(),

@@ -13,18 +13,29 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 
 /// Never returns. A failed request, such as a conflict, is retried in the next round.
 pub(crate) async fn run(client: &Client, cache: &Cache) {
+    tokio::join!(run_nodes(client, cache), run_pods(client, cache));
+}
+
+async fn run_nodes(client: &Client, cache: &Cache) {
     let mut heartbeats = BTreeMap::<String, Instant>::new();
     loop {
         let mut nodes = cache.all("Node");
         nodes.retain(|node| mode(node) != "down");
-        for node in &nodes {
+        let syncs = nodes.iter().map(async |node| {
             let is_due = heartbeats
                 .get(name(node))
                 .is_none_or(|it| it.elapsed() > HEARTBEAT);
-            if sync_node(client, node, is_due).await.is_ok() && is_due {
-                heartbeats.insert(name(node).to_owned(), Instant::now());
-            }
-        }
+            let is_renewed = sync_node(client, node, is_due).await.is_ok() && is_due;
+            is_renewed.then(|| (name(node).to_owned(), Instant::now()))
+        });
+        let renewed = futures::future::join_all(syncs).await;
+        heartbeats.extend(renewed.into_iter().flatten());
+        tokio::time::sleep(Duration::from_millis(300)).await;
+    }
+}
+
+async fn run_pods(client: &Client, cache: &Cache) {
+    loop {
         let mut pods = cache.all("Pod");
         pods.retain(|pod| {
             cache

@@ -25,6 +25,8 @@ pub(super) enum Target {
     Cri,
     /// tests/node
     Node,
+    /// tests/drills
+    Drills,
 }
 
 /// A script and its files.
@@ -55,7 +57,7 @@ impl Job {
         filters: &[String],
     ) -> anyhow::Result<Self> {
         let mut job = Self::command("status=0");
-        if targets.contains(&Target::Node) {
+        if targets.contains(&Target::Node) || targets.contains(&Target::Drills) {
             let directory = peers::directory(workspace)?;
             job.copy(&directory.join("kubectl"))?;
             job.copy(&directory.join("etcdctl"))?;
@@ -113,6 +115,7 @@ fn build(workspace: &Path, targets: &[Target]) -> anyhow::Result<String> {
     build.args(targets.iter().map(|target| match target {
         Target::Cri => "--test=cri",
         Target::Node => "--test=node",
+        Target::Drills => "--test=drills",
     }));
     run_quietly(build.current_dir(workspace).stderr(Stdio::inherit()))
 }

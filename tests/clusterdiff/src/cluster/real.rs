@@ -16,7 +16,7 @@ const PROGRAMS: &str = "PINTLE_TEST_KUBERNETES";
 
 /// Features that are off by default in 1.34, and on in 1.37, which Pintle follows.
 const GATES: &str = "--feature-gates=ContainerRestartRules=true,EnvFiles=true,HostnameOverride=true
-    --feature-gates=DeploymentReplicaSetTerminatingReplicas=true";
+    --feature-gates=DeploymentReplicaSetTerminatingReplicas=true,ClearingNominatedNodeNameAfterBinding=true";
 
 const API_SERVER: &str = "--etcd-servers=http://127.0.0.1:2379 --authorization-mode=Node,RBAC --allow-privileged
     --tls-cert-file=server/pki/apiserver.crt --tls-private-key-file=server/pki/apiserver.key

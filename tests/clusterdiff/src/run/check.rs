@@ -4,12 +4,15 @@ use std::fs;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
+use reqwest::Method;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{POLL, Run};
-use crate::client::{items, text};
+use crate::client::{items, name, text};
 use crate::compare::{deliberate, differences};
+use crate::defaults::IMAGE;
 use crate::pattern::{Facts, holds, matches};
 use crate::recording::{self, Recording};
 
@@ -36,8 +39,12 @@ impl Run<'_> {
         self.wait(conditions).await?;
         let deadline = self.deadline();
         let (mut facts, mut since) = (self.observe().await?, Instant::now());
-        while since.elapsed().as_secs() < self.options.settle {
+        loop {
             sleep(HOLD).await;
+            let is_settled = since.elapsed().as_secs() >= self.options.settle;
+            if is_settled && self.scenario.nodes.is_none() {
+                self.flush_events().await?;
+            }
             self.wait(conditions).await?;
             let next = self.observe().await?;
             if next != facts {
@@ -47,6 +54,8 @@ impl Run<'_> {
                     differences(&facts, &next, &[]).join("; ")
                 );
                 (facts, since) = (next, Instant::now());
+            } else if is_settled {
+                break;
             }
         }
         self.checks.push(facts);
@@ -73,6 +82,20 @@ impl Run<'_> {
             was_equal = is_equal;
             sleep(HOLD).await;
         }
+    }
+
+    /// The real kubelet's queue of Events can lag by a minute. It is in order, so this waits for the Event of a pod
+    /// that the kubelet rejects.
+    async fn flush_events(&self) -> anyhow::Result<()> {
+        const PODS: &str = "/api/v1/namespaces/default/pods";
+        let spec = json!({"nodeName": "node", "os": {"name": "windows"}, "containers": [{"name": "c", "image": IMAGE}]});
+        let pod = json!({"metadata": {"generateName": "marker-"}, "spec": spec});
+        let pod = self.client.call(Method::POST, PODS, &pod).await?;
+        let is_marker = |it: &Rc<Value>| it["involvedObject"]["name"] == name(&pod);
+        let has_arrived = async || Ok(self.cache.objects("default").values().any(is_marker));
+        self.until(has_arrived)
+            .await
+            .context("failed to flush the kubelet's Events")
     }
 
     /// Conditions also see the facts that the scenario ignores.
@@ -140,6 +163,11 @@ impl Run<'_> {
         }
         let (namespace, mask) = (&self.namespace, &self.normalizer.mask);
         for ((_, pod), object) in self.cache.objects(namespace).iter() {
+            // The containers of a deleted pod are removed some time after they have stopped.
+            let is_finished = matches!(text(&object["status"]["phase"]), "Succeeded" | "Failed");
+            if is_finished && object["metadata"].get("deletionTimestamp").is_some() {
+                continue;
+            }
             let lists = [
                 "initContainerStatuses",
                 "containerStatuses",
