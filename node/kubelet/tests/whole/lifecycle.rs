@@ -182,3 +182,36 @@ async fn a_rule_restarts_all_containers_from_the_first_init_container() {
         &cluster.until_phase("Succeeded").await
     ));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_static_pod_waits_for_the_one_that_it_replaces() {
+    let manifests = tempfile::tempdir().unwrap();
+    let write = |file: &str, name: &str, container: &str| {
+        let spec = json!({"containers": [{"name": container, "image": "nginx:1"}]});
+        let pod =
+            json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec});
+        let hidden = manifests.path().join(".new");
+        std::fs::write(&hidden, pod.to_string()).unwrap();
+        std::fs::rename(hidden, manifests.path().join(file)).unwrap();
+    };
+    let mirror = |name: &str| format!("/api/v1/namespaces/default/pods/{name}-n1");
+    let cluster = Cluster::with_flags(&format!(
+        "--pod-manifest-path={}",
+        manifests.path().display()
+    ))
+    .await;
+    write("web.json", "web", "old");
+    write("web.json.bak", "web", "copy");
+    cluster.until(&mirror("web"), runs("old", 0)).await;
+    let stopping = cluster.runtime.hold().await;
+    write("web.json", "web", "new");
+    write("other.json", "other", "a");
+    cluster.until(&mirror("other"), |_| true).await;
+    wait_for_calls(&cluster, "stop old", 1);
+    assert!(
+        cluster.runtime.asked() <= 2,
+        "only the old and the other pod have sandboxes"
+    );
+    drop(stopping);
+    cluster.until(&mirror("web"), runs("new", 0)).await;
+}
