@@ -107,3 +107,15 @@ pub fn resource(
     let (value, divisor) = (value.unwrap_or(0), divisor.max(1));
     Ok(((value + divisor - 1) / divisor).to_string())
 }
+
+/// The limits of a container that sets none: those of its pod, or else the node's allocatable resources.
+pub(crate) fn default_limits(pod: &Pod, allocatable: &List) -> List {
+    let mut limits = allocatable.clone();
+    let own = pod
+        .spec()
+        .resources
+        .as_ref()
+        .and_then(|it| it.limits.clone());
+    limits.extend(own.unwrap_or_default());
+    limits
+}

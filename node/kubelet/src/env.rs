@@ -147,7 +147,8 @@ fn one(
         let container = other
             .as_ref()
             .map_or(&member.container, |other| &other.container);
-        return downward_api::resource(selector, container, sources.allocatable)
+        let defaults = downward_api::default_limits(pod, sources.allocatable);
+        return downward_api::resource(selector, container, &defaults)
             .map(Some)
             .map_err(fail);
     }

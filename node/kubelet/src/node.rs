@@ -4,6 +4,7 @@ mod conditions;
 mod extended;
 mod lease;
 mod registration;
+mod runtime_health;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,6 +25,7 @@ use crate::retry::Backoff;
 use crate::shared::Shared;
 pub(crate) use lease::renew;
 pub(crate) use registration::register;
+use runtime_health::RuntimeHealth;
 
 /// Images that the status names; upstream has as many.
 const IMAGES: usize = 50;
@@ -49,9 +51,10 @@ pub(crate) async fn report(shared: &Arc<Shared>) {
     let settings = &shared.settings;
     let api: Api<Lenient<Node>> = Api::all(shared.client.clone());
     let (mut last, mut backoff) = (None, Backoff::default());
+    let mut health = RuntimeHealth::default();
     let mut devices = shared.devices.subscribe();
     loop {
-        if let Err(error) = sync_status(shared, &api, &mut last).await {
+        if let Err(error) = sync_status(shared, &api, &mut last, &mut health).await {
             shared.failures.warn(
                 "update the node status",
                 &settings.node_name,
@@ -90,6 +93,7 @@ async fn sync_status(
     shared: &Shared,
     api: &Api<Lenient<Node>>,
     last: &mut Option<Report>,
+    health: &mut RuntimeHealth,
 ) -> Result<(), kube::Error> {
     let (settings, node) = (&shared.settings, shared.node());
     let (name, cached) = (
@@ -104,7 +108,7 @@ async fn sync_status(
         // The cache may only be behind.
         None => api.get(name).await?.0.status.unwrap_or_default(),
     };
-    let sent = status(shared, &before).await;
+    let sent = status(shared, &before, health).await;
     *last = intact.filter(|it| {
         is_same(&sent, &it.sent) && it.time.elapsed() < settings.node_status_report_frequency
     });
@@ -167,10 +171,10 @@ fn patch(status: &NodeStatus) -> Value {
 }
 
 /// The fields of the status that the kubelet owns.
-async fn status(shared: &Shared, stored: &NodeStatus) -> NodeStatus {
+async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth) -> NodeStatus {
     let machine = &shared.machine;
     let before: &[NodeCondition] = stored.conditions.as_deref().unwrap_or_default();
-    let runtime = shared.cri.status_with_features().await;
+    let runtime = health.check(&shared.cri).await;
     let ready = (runtime.clone()).map(|runtime| runtime.status.unwrap_or_default());
     let conditions =
         conditions::conditions(&shared.pressures, ready.as_ref(), before, Timestamp::now());
@@ -208,7 +212,8 @@ async fn status(shared: &Shared, stored: &NodeStatus) -> NodeStatus {
 
 /// The biggest images, as they help the scheduler most.
 async fn images(shared: &Shared) -> Option<Vec<ContainerImage>> {
-    let request = cri::ListImagesRequest::default();
+    let mut request = tonic::Request::new(cri::ListImagesRequest::default());
+    request.set_timeout(runtime_health::TIMEOUT);
     let answer = shared.cri.images().list_images(request).await.ok()?;
     let mut images = answer.into_inner().images;
     images.sort_by(|one, other| {

@@ -36,6 +36,7 @@ use crate::plan::{Cause, Plan, Step, plan};
 use crate::pod::PodExt;
 use crate::pod_certificates::PodCertificates;
 use crate::probe::Probes;
+use crate::references::Values;
 use crate::retry::Backoff;
 use crate::shared::Shared;
 use crate::status::{self, StatusInputs};
@@ -76,6 +77,8 @@ pub(crate) struct Worker {
     trust_bundles: Option<Arc<Followed<ClusterTrustBundle>>>,
     config_maps: BTreeMap<String, Arc<Followed<ConfigMap>>>,
     secrets: BTreeMap<String, Arc<Followed<Secret>>>,
+    /// The ConfigMaps and Secrets of the last sync.
+    values: Values,
     volumes: VolumeManager,
     setup_backoff: Backoff,
     /// When a token or certificate is due, or a volume that has failed.
@@ -130,6 +133,7 @@ impl Worker {
             trust_bundles: None,
             config_maps: BTreeMap::new(),
             secrets: BTreeMap::new(),
+            values: Values::default(),
             volumes: VolumeManager::default(),
             setup_backoff: Backoff::default(),
             next_refresh: None,

@@ -80,6 +80,14 @@ pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Ve
     }
 }
 
+/// Fails if a container's `Localhost` profile is missing or unreadable.
+pub(crate) fn check_readable(security: &LinuxContainerSecurityContext) -> Result<(), String> {
+    match wanted(security) {
+        (ProfileType::Localhost, path) if !security.privileged => read(path).map(drop),
+        _ => Ok(()),
+    }
+}
+
 fn read(path: &str) -> Result<Profile, String> {
     let text = fs::read(path).map_err(|error| explain(path, error))?;
     serde_json::from_slice(&text).map_err(|error| explain(path, error))

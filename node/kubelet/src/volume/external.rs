@@ -1,6 +1,6 @@
 //! The volumes of a pod that live outside its directory or belong to a driver: PVCs and inline CSI volumes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -18,6 +18,9 @@ use crate::pod::PodExt;
 use crate::pods::MountedClaim;
 use crate::shared::Shared;
 
+/// The annotation of a PersistentVolume with a supplemental group for its pods.
+const GROUP: &str = "pv.beta.kubernetes.io/gid";
+
 /// The state of a pod's external volumes, by the names of its volumes.
 #[derive(Default)]
 pub(super) struct ExternalVolumes {
@@ -25,6 +28,8 @@ pub(super) struct ExternalVolumes {
     resolved: BTreeMap<String, Source>,
     /// By [`Spec::name`]: several volumes of a pod may use one PVC.
     mounters: BTreeMap<String, Mounter>,
+    /// The [groups](GROUP) of the resolved volumes.
+    pub(super) groups: BTreeSet<i64>,
 }
 
 #[derive(Clone)]
@@ -66,7 +71,7 @@ impl ExternalVolumes {
             (None, Some(inline)) => Source::Csi(Box::new(Spec::inline(pod, name, inline))),
             (None, None) => {
                 let claim = claim_name(pod, volume).unwrap_or_default();
-                resolve(shared, pod, volume, &claim, fs_group).await?
+                resolve(shared, pod, volume, &claim, fs_group, &mut self.groups).await?
             }
         };
         self.resolved.insert(name.clone(), source.clone());
@@ -134,6 +139,7 @@ async fn resolve(
     volume: &Volume,
     name: &str,
     fs_group: Option<FsGroup>,
+    groups: &mut BTreeSet<i64>,
 ) -> Result<Source, String> {
     let (client, namespace) = (&shared.client, pod.namespace());
     let claims: Api<Lenient<PersistentVolumeClaim>> = Api::namespaced(client.clone(), namespace);
@@ -158,6 +164,8 @@ async fn resolve(
     if spec.claim_ref.as_ref().and_then(|it| it.uid.as_ref()) != claim.metadata.uid.as_ref() {
         return Err(unbound());
     }
+    let annotations = found.0.metadata.annotations.as_ref();
+    groups.extend(annotations.and_then(|it| it.get(GROUP)?.parse::<i64>().ok()));
     let is_block = spec.volume_mode.as_deref() == Some("Block");
     check_mode(pod, &volume.name, is_block)?;
     let volumes = pod.spec().volumes.iter().flatten();
@@ -198,10 +206,21 @@ async fn resolve(
         let path = target.clone();
         let applying = containment::detached(move || match is_shared {
             true => group.apply_shared(&path),
-            false => group.apply(&path),
+            false => group.apply(&path).map(|()| None),
         });
         let applied = applying.await.flatten();
-        applied.map_err(|error| format!("failed to apply fsGroup: {error}"))?;
+        if let Some(other) = applied.map_err(|error| format!("failed to apply fsGroup: {error}"))? {
+            let message = format!(
+                "The pod's fsGroup was not applied: another pod uses volume {bound} with GID {other}"
+            );
+            shared.events.pod(
+                pod,
+                None,
+                EventType::Warning,
+                "AlreadyMountedVolume",
+                message,
+            );
+        }
     }
     Ok(Source::Mounted(target))
 }

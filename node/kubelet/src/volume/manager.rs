@@ -50,6 +50,15 @@ impl VolumeManager {
         &self.mounted
     }
 
+    /// Adds the supplemental groups that the pod's PersistentVolumes ask for.
+    pub(crate) fn add_groups(&self, groups: &mut Vec<i64>) {
+        for group in &self.external.groups {
+            if !groups.contains(group) {
+                groups.push(*group);
+            }
+        }
+    }
+
     /// Writes the volumes that are in the pod's directory, and returns the failures. If the pod `is_running`, files that
     /// an earlier kubelet process wrote count as mounted.
     pub(crate) async fn refresh(

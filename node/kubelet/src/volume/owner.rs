@@ -50,12 +50,12 @@ impl FsGroup {
     }
 
     /// Applies it to a volume that another pod has mounted, unless the volume already has an `fsGroup`: that pod relies
-    /// on the modes that it has set since.
-    pub(crate) fn apply_shared(self, path: &Path) -> io::Result<()> {
+    /// on the modes that it has set since. Returns the volume's group if it stays another one.
+    pub(crate) fn apply_shared(self, path: &Path) -> io::Result<Option<u32>> {
         let root = fs::symlink_metadata(path)?;
         match root.gid() == self.group || root.mode() & SETGID != 0 {
-            true => Ok(()),
-            false => give(path, self.group),
+            true => Ok(Some(root.gid()).filter(|it| *it != self.group)),
+            false => give(path, self.group).map(|()| None),
         }
     }
 }

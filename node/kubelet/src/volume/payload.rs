@@ -196,7 +196,8 @@ impl Sources<'_> {
             let name = selector.container_name.as_deref().unwrap_or_default();
             let member = self.pod.member(name);
             let member = member.ok_or_else(|| format!("container {name} not found"))?;
-            downward_api::resource(selector, &member.container, self.allocatable)?
+            let defaults = downward_api::default_limits(self.pod, self.allocatable);
+            downward_api::resource(selector, &member.container, &defaults)?
         } else {
             String::new()
         };

@@ -122,7 +122,7 @@ impl Worker {
         self.tokens.fetch(&self.shared.client, pod, now).await;
         self.certificates.sync(&self.shared, pod, now).await;
         Ok(Contents {
-            values: self.values(pod).await?,
+            values: self.values(pod, !observed.containers.is_empty()).await?,
             bundles: self.trust_bundles(pod).await?,
             tokens: self.tokens.clone(),
             certificates: self.certificates.clone(),
@@ -141,7 +141,11 @@ impl Worker {
     }
 
     /// The objects that the pod names, as they are now. Their changes wake it.
-    async fn values(&mut self, pod: &Pod) -> Result<Values, crate::objects::Late> {
+    async fn values(
+        &mut self,
+        pod: &Pod,
+        has_started: bool,
+    ) -> Result<Values, crate::objects::Late> {
         let namespace = pod.namespace();
         for name in references::config_maps(pod) {
             let follow = || self.shared.config_maps.follow(namespace, &name, &self.wake);
@@ -151,16 +155,21 @@ impl Worker {
             let follow = || self.shared.secrets.follow(namespace, &name, &self.wake);
             self.secrets.entry(name.clone()).or_insert_with(follow);
         }
-        let mut values = Values::default();
+        // A pod that has started keeps an immutable object, also if that is deleted or recreated.
+        let is_kept = |immutable| has_started && immutable == Some(true);
         for (name, followed) in &self.config_maps {
-            values
-                .config_maps
-                .insert(name.clone(), followed.get().await?);
+            let known = self.values.config_maps.entry(name.clone()).or_default();
+            if !known.as_ref().is_some_and(|it| is_kept(it.immutable)) {
+                *known = followed.get().await?;
+            }
         }
         for (name, followed) in &self.secrets {
-            values.secrets.insert(name.clone(), followed.get().await?);
+            let known = self.values.secrets.entry(name.clone()).or_default();
+            if !known.as_ref().is_some_and(|it| is_kept(it.immutable)) {
+                *known = followed.get().await?;
+            }
         }
-        Ok(values)
+        Ok(self.values.clone())
     }
 
     /// All ClusterTrustBundles, if the pod projects any. Their changes wake it.

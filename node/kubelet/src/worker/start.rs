@@ -299,7 +299,14 @@ impl Worker {
         }
         devices.apply(&mut config);
         config.devices.extend(mounts::devices(pod, member, &places));
-        config.linux.get_or_insert_default().resources = Some(self.resources(pod, member));
+        let linux = config.linux.get_or_insert_default();
+        linux.resources = Some(self.resources(pod, member));
+        self.volumes.add_groups(
+            &mut linux
+                .security_context
+                .get_or_insert_default()
+                .supplemental_groups,
+        );
         let (shared, handler) = (&self.shared, &sandbox.runtime_handler);
         features::configure_container(
             shared,

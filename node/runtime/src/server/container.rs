@@ -48,6 +48,8 @@ impl Runtime {
             let groups = self.tree.group(pod::parent(&pod.config));
             gvisor::check_container(&config, apparmor.as_deref(), &groups)?;
         }
+        // A failed start would count as a run of the container, but its profile may only be on its way.
+        crate::seccomp::check_readable(&plan::security(&config)).map_err(Error::failed)?;
         let volumes = self.volumes(&config)?;
         let id = new_id();
         let directory = self.paths.container(&id);
