@@ -197,7 +197,8 @@ impl Controller for AttachDetach {
         );
         let events = Recorder::new(&client, "attachdetach-controller");
         let memory = Mutex::default();
-        work(&stop, &queue, 1, NAME, |()| {
+        let keys = || vec![()];
+        work(&stop, &queue, 1, NAME, keys, |()| {
             self.sync(&client, &events, &memory)
         })
         .await

@@ -81,7 +81,11 @@ impl Controller for Autoscalers {
             past: Mutex::default(),
             failures: FailureLog::default(),
         };
-        work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
+        let keys = || autoscalers.keys();
+        work(&stop, &queue, WORKERS, NAME, keys, |key: Key| {
+            sync.sync(key)
+        })
+        .await
     }
 }
 

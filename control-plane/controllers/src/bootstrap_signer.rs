@@ -61,7 +61,10 @@ impl Controller for BootstrapSigner {
             |_: Change<()>| queue.add(()),
         );
         let path = maps.object(PUBLIC, CLUSTER_INFO);
-        let working = work(&stop, &queue, 1, NAME, |()| sync(&client, &path, &tokens));
+        let keys = || vec![()];
+        let working = work(&stop, &queue, 1, NAME, keys, |()| {
+            sync(&client, &path, &tokens)
+        });
         tokio::select! {
             () = follow_secrets => Ok(()),
             () = follow_map => Ok(()),

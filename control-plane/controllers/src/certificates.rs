@@ -21,6 +21,7 @@ use reconcile::{Controller, Error, call};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
+use crate::resync;
 use crate::shared_informer::Grace;
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
@@ -182,7 +183,8 @@ impl Controller for Certificates {
         let requests = &self.informers.requests;
         let _requests = requests.listen(&client, move |change| add.add(change.key.name.clone()));
         requests.synced().await;
-        work(&stop, &queue, WORKERS, NAME, |name| {
+        let keys = || resync::names(requests.keys());
+        work(&stop, &queue, WORKERS, NAME, keys, |name| {
             self.sync(&client, name)
         })
         .await

@@ -11,6 +11,7 @@ use kube::Client;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
+use crate::resync;
 use reconcile::call;
 use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
@@ -73,7 +74,8 @@ impl Controller for ClusterRoleAggregation {
                     crate::work::outcome(failures, self.name(), &name, next)
                 }
             };
-            queue.run(WORKERS, handle).await
+            let keys = || resync::names(resync::keys(&store, Role::aggregates));
+            resync::run(&queue, WORKERS, keys, handle).await
         };
         until(&stop, async {
             tokio::select! {

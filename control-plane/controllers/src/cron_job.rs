@@ -75,7 +75,11 @@ impl Controller for CronJobs {
             informers: &self.informers,
             client,
         };
-        work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
+        let keys = || cron_jobs.keys();
+        work(&stop, &queue, WORKERS, NAME, keys, |key: Key| {
+            sync.sync(key)
+        })
+        .await
     }
 }
 

@@ -123,7 +123,11 @@ impl Controller for DaemonSets {
             client,
             failures: Mutex::default(),
         };
-        work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
+        let keys = || daemon_sets.keys();
+        work(&stop, &queue, WORKERS, NAME, keys, |key: Key| {
+            sync.sync(key)
+        })
+        .await
     }
 }
 

@@ -81,7 +81,11 @@ impl Controller for Deployments {
             informers: &self.informers,
             client,
         };
-        work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
+        let keys = || deployments.keys();
+        work(&stop, &queue, WORKERS, NAME, keys, |key: Key| {
+            sync.sync(key)
+        })
+        .await
     }
 }
 

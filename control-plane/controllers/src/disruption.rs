@@ -111,7 +111,8 @@ impl Controller for Disruption {
             informers: &self.informers,
             client,
         };
-        work(&stop, &queue, WORKERS, NAME, |work: Work| async {
+        let keys = || budgets.keys().into_iter().map(Work::Budget).collect();
+        work(&stop, &queue, WORKERS, NAME, keys, |work: Work| async {
             match work {
                 Work::Budget(key) => sync.sync(key).await,
                 Work::Pod(key) => sync.unmark(key).await,

@@ -149,7 +149,8 @@ impl Controller for EndpointSlices {
             slices.synced()
         );
         let events = Recorder::new(&client, "endpoint-slice-controller");
-        work(&stop, &queue, WORKERS, NAME, |key| {
+        let keys = || services.keys();
+        work(&stop, &queue, WORKERS, NAME, keys, |key| {
             self.sync(&client, &events, key)
         })
         .await

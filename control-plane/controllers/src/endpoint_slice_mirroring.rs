@@ -116,7 +116,11 @@ impl Controller for EndpointSliceMirroring {
             }
         });
         tokio::join!(services.synced(), endpoints.synced(), slices.synced());
-        work(&stop, &queue, WORKERS, NAME, |key| self.sync(&client, key)).await
+        let keys = || services.keys();
+        work(&stop, &queue, WORKERS, NAME, keys, |key| {
+            self.sync(&client, key)
+        })
+        .await
     }
 }
 

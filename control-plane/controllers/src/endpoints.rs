@@ -132,7 +132,8 @@ impl Controller for EndpointsController {
             }
         }
         let events = Recorder::new(&client, "endpoint-controller");
-        work(&stop, &queue, WORKERS, NAME, |key| {
+        let keys = || services.keys();
+        work(&stop, &queue, WORKERS, NAME, keys, |key| {
             self.sync(&client, &events, key)
         })
         .await

@@ -124,7 +124,8 @@ impl Controller for EphemeralVolumes {
         let _claims = claims.keep(&client);
         tokio::join!(pods.synced(), claims.synced());
         let events = Recorder::new(&client, "ephemeral_volume");
-        work(&stop, &queue, WORKERS, NAME, |key| {
+        let keys = || pods.keys_where(|pod| volumes(pod).next().is_some());
+        work(&stop, &queue, WORKERS, NAME, keys, |key| {
             self.sync(&client, &events, key)
         })
         .await

@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::resync;
 use absent::AbsentOwners;
 use graph::{Effect, Graph};
 use identity::{Identity, Uid};
@@ -67,12 +68,14 @@ impl Controller for GarbageCollector {
                 let (ready, collector) = (ready.clone(), collector.clone());
                 gate(ready, async move { collector.examine_one(uid).await })
             };
-            let examining = collector.examine.run(WORKERS, handle);
+            let keys = || collector.graph.lock().unsettled();
+            let examining = resync::run(&collector.examine, WORKERS, keys, handle);
             let handle = |uid: Uid| {
                 let (ready, collector) = (ready.clone(), collector.clone());
                 gate(ready, async move { collector.orphan_one(uid).await })
             };
-            let orphaning = collector.orphan.run(WORKERS, handle);
+            let keys = || collector.graph.lock().orphaning();
+            let orphaning = resync::run(&collector.orphan, WORKERS, keys, handle);
             tokio::select! {
                 never = examining => match never {},
                 never = orphaning => match never {},

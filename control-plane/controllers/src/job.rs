@@ -109,7 +109,14 @@ impl Controller for Jobs {
             informers: &self.informers,
             client,
         };
-        work(&stop, &queue, WORKERS, NAME, |work: Work| async {
+        let keys = || {
+            let jobs = jobs.keys_where(|job| !is_finished(job)).into_iter();
+            let pods = pods
+                .keys_where(|it| pod::is_tracked(it) && !pods::is_active(it))
+                .into_iter();
+            jobs.map(Work::Job).chain(pods.map(Work::Pod)).collect()
+        };
+        work(&stop, &queue, WORKERS, NAME, keys, |work: Work| async {
             match work {
                 Work::Job(key) => sync.sync(key).await,
                 Work::Pod(key) => sync.release_orphan(key).await,

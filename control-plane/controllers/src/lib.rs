@@ -61,6 +61,7 @@ pub mod pod_gc;
 mod pods;
 pub mod replica_set;
 pub mod resource_quota;
+mod resync;
 pub mod root_ca;
 pub mod run;
 mod selector;

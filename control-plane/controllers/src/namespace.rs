@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
+use crate::resync;
 use conditions::Outcome;
 use content::Left;
 use reconcile::call::{self, array, text};
@@ -107,7 +108,8 @@ impl Controller for Namespaces {
                     crate::work::outcome(failures, self.name(), &name, next)
                 }
             };
-            queue.run(WORKERS, handle).await
+            let keys = || resync::names(resync::keys(&store, |deleting| *deleting));
+            resync::run(&queue, WORKERS, keys, handle).await
         };
         until(&stop, async {
             tokio::select! {

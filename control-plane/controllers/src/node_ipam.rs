@@ -18,6 +18,7 @@ use reconcile::{Controller, Error};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
+use crate::resync;
 use crate::shared_informer::Change;
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
@@ -106,7 +107,8 @@ impl Controller for NodeIpam {
         let _nodes = self.informers.nodes.listen(&client, on_change);
         self.informers.nodes.synced().await;
         let events = Recorder::new(&client, "cidrAllocator");
-        work(&stop, &queue, WORKERS, NAME, |name| {
+        let keys = || resync::names(self.informers.nodes.keys_where(|it| given(it).is_empty()));
+        work(&stop, &queue, WORKERS, NAME, keys, |name| {
             self.sync(&client, &events, &allocated, name)
         })
         .await

@@ -26,6 +26,7 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use crate::nodes;
+use crate::resync;
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
 
@@ -101,7 +102,8 @@ impl Controller for NodeLifecycle {
             &self.informers,
             self.settings,
         ));
-        let working = work(&stop, &queue, WORKERS, NAME, |name: String| {
+        let keys = || resync::names(nodes.keys());
+        let working = work(&stop, &queue, WORKERS, NAME, keys, |name: String| {
             reconcile_node(&client, &self.informers, name)
         });
         tokio::select! {

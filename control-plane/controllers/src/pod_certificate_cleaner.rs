@@ -64,7 +64,8 @@ impl Controller for PodCertificateCleaner {
         let _requests = self
             .requests
             .listen(&client, move |change| add.add(change.key.clone()));
-        work(&stop, &queue, 1, NAME, |key| self.sync(&client, key)).await
+        let keys = || self.requests.keys();
+        work(&stop, &queue, 1, NAME, keys, |key| self.sync(&client, key)).await
     }
 }
 

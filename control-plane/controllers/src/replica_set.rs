@@ -76,7 +76,11 @@ impl<K: Replicated> Controller for Replicas<K> {
             client,
         };
         tokio::join!(self.owners.synced(), self.informers.pods.synced());
-        work(&stop, &queue, WORKERS, K::LOOP, |key: Key| sync.sync(key)).await
+        let keys = || self.owners.keys();
+        work(&stop, &queue, WORKERS, K::LOOP, keys, |key: Key| {
+            sync.sync(key)
+        })
+        .await
     }
 }
 

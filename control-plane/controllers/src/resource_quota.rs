@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::resync;
 use reconcile::discovery::{self, Catalog, Resource};
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
@@ -75,7 +76,8 @@ impl Controller for ResourceQuotas {
             },
         );
         let state = &state;
-        let working = state.queue.run(WORKERS, |key: Key| async move {
+        let keys = || resync::keys(&state.quotas, |_| true);
+        let working = resync::run(&state.queue, WORKERS, keys, |key: Key| async move {
             let next = state.sync(&key).await.map(|()| Next::Done);
             crate::work::outcome(failures, self.name(), &key, next)
         });

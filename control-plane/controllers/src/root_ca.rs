@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::namespace::{namespaces, phase};
+use crate::resync;
 use reconcile::call::{self, text};
 use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
@@ -102,7 +103,8 @@ impl Controller for RootCa {
                     )
                 }
             };
-            queue.run(WORKERS, handle).await
+            let keys = || resync::names(resync::keys(&phases, |phase| phase == "Active"));
+            resync::run(&queue, WORKERS, keys, handle).await
         };
         until(&stop, async {
             tokio::select! {

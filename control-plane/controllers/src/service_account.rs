@@ -8,6 +8,7 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use crate::namespace::{namespaces, phase};
+use crate::resync;
 use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
 use reconcile::queue::{Next, Queue};
@@ -80,7 +81,8 @@ impl Controller for ServiceAccounts {
                     crate::work::outcome(failures, self.name(), &namespace, next)
                 }
             };
-            queue.run(WORKERS, handle).await
+            let keys = || resync::names(resync::keys(&phases, |phase| phase == "Active"));
+            resync::run(&queue, WORKERS, keys, handle).await
         };
         until(&stop, async {
             tokio::select! {

@@ -172,11 +172,17 @@ impl Controller for ServiceAccountTokens {
             |_| (),
             on_account,
         );
+        let keys = || {
+            let all = tokens.all().into_iter();
+            all.map(|(key, account)| (key, String::clone(&account)))
+                .collect()
+        };
         let working = work(
             &stop,
             &queue,
             WORKERS,
             NAME,
+            keys,
             |(key, account): (Key, String)| {
                 let client = &client;
                 async move { self.sync(client, &key, &account).await }

@@ -257,6 +257,18 @@ impl<K: Kind> SharedInformer<K> {
         objects.all.iter().map(copy).collect()
     }
 
+    /// The keys of all objects.
+    pub(crate) fn keys(&self) -> Vec<Key> {
+        self.keys_where(|_| true)
+    }
+
+    /// The keys of the objects that `wanted` accepts.
+    pub(crate) fn keys_where(&self, wanted: impl Fn(&K) -> bool) -> Vec<Key> {
+        let objects = self.0.objects.read();
+        let found = objects.all.iter().filter(|(_, object)| wanted(object));
+        found.map(|(key, _)| key.clone()).collect()
+    }
+
     /// The objects of a namespace that `wanted` accepts, by name.
     pub fn within(&self, namespace: &str, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
         let objects = self.0.objects.read();

@@ -102,7 +102,11 @@ impl Controller for StatefulSets {
             informers: &self.informers,
             client,
         };
-        work(&stop, &queue, WORKERS, NAME, |key: Key| sync.sync(key)).await
+        let keys = || stateful_sets.keys();
+        work(&stop, &queue, WORKERS, NAME, keys, |key: Key| {
+            sync.sync(key)
+        })
+        .await
     }
 }
 

@@ -82,7 +82,15 @@ impl Controller for TaintEviction {
             informers: &self.informers,
             since: Mutex::default(),
         };
-        work(&stop, &queue, WORKERS, NAME, |key: Key| eviction.sync(key)).await
+        let keys = || {
+            let tainted = nodes.keys_where(|node| !no_execute_taints(node).is_empty());
+            let affected = tainted.iter().flat_map(|node| pods.on_node(&node.name));
+            affected.map(|pod| Key::of(&pod.metadata)).collect()
+        };
+        work(&stop, &queue, WORKERS, NAME, keys, |key: Key| {
+            eviction.sync(key)
+        })
+        .await
     }
 }
 

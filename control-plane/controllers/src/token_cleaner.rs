@@ -13,6 +13,7 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
+use crate::resync;
 use crate::work::work;
 
 pub(crate) const NAME: &str = "token-cleaner-controller";
@@ -33,10 +34,11 @@ impl Controller for TokenCleaner {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let queue: Queue<Key> = Queue::default().named("token_cleaner");
         let secrets = Resource::core("secrets", "Secret", true);
+        let store = Store::default();
         let following = informer::follow(
             informer::metadata_api(&client, &secrets, NAMESPACE),
             informer::config().fields(&format!("type={SECRET_TYPE}")),
-            Store::default(),
+            store.clone(),
             |_| (),
             |change: Change<()>| {
                 if let Change::Applied(key, _) = change {
@@ -44,7 +46,8 @@ impl Controller for TokenCleaner {
                 }
             },
         );
-        let working = work(&stop, &queue, 1, NAME, |key: Key| {
+        let keys = || resync::keys(&store, |()| true);
+        let working = work(&stop, &queue, 1, NAME, keys, |key: Key| {
             let (client, path) = (&client, secrets.object(&key.namespace, &key.name));
             async move {
                 match expire(client, &path).await {

@@ -13,6 +13,7 @@ use kube::Client;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
+use crate::resync;
 use reconcile::call::{self, Propagation, array, delete_options, is_deleting, text};
 use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Key, Store};
@@ -40,10 +41,11 @@ impl Controller for TtlAfterFinished {
             group: "batch".to_owned(),
             ..Resource::core("jobs", "Job", true)
         };
+        let store = Store::default();
         let following = informer::follow_without_managed_fields(
             informer::object_api(&client, &resource, ""),
             informer::config(),
-            Store::default(),
+            store.clone(),
             |job| job.metadata.deletion_timestamp.is_none() && expiry(&job.data).is_some(),
             |change: Change<bool>| {
                 if let Change::Applied(key, expires) = change
@@ -53,7 +55,8 @@ impl Controller for TtlAfterFinished {
                 }
             },
         );
-        let working = queue.run(WORKERS, |key: Key| {
+        let keys = || resync::keys(&store, |expires| *expires);
+        let working = resync::run(&queue, WORKERS, keys, |key: Key| {
             let (client, resource) = (&client, &resource);
             async move {
                 let next = expire(client, &resource.object(&key.namespace, &key.name)).await;

@@ -123,7 +123,13 @@ impl Controller for VolumeBinder {
             informers: &self.informers,
             client,
         };
-        work(&stop, &queue, WORKERS, NAME, |work: Work| async {
+        let keys = || {
+            let volumes = volumes.keys().into_iter().map(|key| Work::Volume(key.name));
+            volumes
+                .chain(claims.keys().into_iter().map(Work::Claim))
+                .collect()
+        };
+        work(&stop, &queue, WORKERS, NAME, keys, |work: Work| async {
             match work {
                 Work::Claim(key) => sync.claim(key).await,
                 Work::Volume(name) => sync.volume(name).await,

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::pods;
+use crate::resync;
 use crate::shared_informer::{Change, Kind, SharedInformer};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
@@ -176,7 +177,8 @@ impl Controller for ClaimProtection {
             }
         });
         tokio::join!(claims.synced(), pods.synced());
-        work(&stop, &queue, WORKERS, self.name(), |key| {
+        let keys = || claims.keys();
+        work(&stop, &queue, WORKERS, self.name(), keys, |key| {
             self.sync(&client, key)
         })
         .await
@@ -195,7 +197,8 @@ impl Controller for VolumeProtection {
         let volumes = &self.informers.volumes;
         let _volumes = volumes.listen(&client, move |change| add.add(change.key.name.clone()));
         volumes.synced().await;
-        work(&stop, &queue, WORKERS, self.name(), |name| {
+        let keys = || resync::names(volumes.keys());
+        work(&stop, &queue, WORKERS, self.name(), keys, |name| {
             self.sync(&client, name)
         })
         .await

@@ -12,12 +12,14 @@ use tokio_util::sync::CancellationToken;
 /// Upstream's default of most flags `--concurrent-…-syncs`.
 pub(crate) const WORKERS: usize = 5;
 
-/// Hands keys to `sync`, up to `workers` at the same time. What fails is logged and retried with backoff.
+/// Hands keys to `sync`, up to `workers` at the same time. What fails is logged and retried with backoff. `resync`
+/// lists the keys that are reconciled [without an event](crate::resync).
 pub(crate) async fn work<K, F, Fut>(
     stop: &CancellationToken,
     queue: &Queue<K>,
     workers: usize,
     name: &'static str,
+    resync: impl Fn() -> Vec<K>,
     sync: F,
 ) -> Result<(), Error>
 where
@@ -30,7 +32,10 @@ where
         let syncing = sync(key.clone());
         async move { outcome(failures, name, &key, syncing.await) }
     };
-    until(stop, async { match queue.run(workers, handle).await {} }).await
+    until(stop, async {
+        match crate::resync::run(queue, workers, resync, handle).await {}
+    })
+    .await
 }
 
 /// Logs how the controller `name` fared with `key`, and returns what the queue does next. A conflict is a warning

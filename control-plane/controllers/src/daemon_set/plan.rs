@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -184,8 +185,8 @@ impl<'a> DaemonSetState<'a> {
             }
         }
         // Made for nodes that are gone, so that nobody will ever bind them.
-        let is_known = |name: &String| self.nodes.iter().any(|(node, _)| node.name_any() == *name);
-        for (_, pods) in self.pods.iter().filter(|(name, _)| !is_known(name)) {
+        let known: HashSet<_> = self.nodes.iter().map(|(node, _)| node.name_any()).collect();
+        for (_, pods) in self.pods.iter().filter(|(name, _)| !known.contains(*name)) {
             let waiting = pods.iter().filter(|pod| pods::node(pod).is_empty());
             let waiting = waiting.filter(|pod| pod.metadata.deletion_timestamp.is_none());
             plan.delete.extend(waiting.map(|pod| (*pod).clone()));

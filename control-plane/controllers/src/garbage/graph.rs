@@ -87,6 +87,23 @@ impl Graph {
         })
     }
 
+    /// The objects that wait for their dependents, or have an owner that is not known to exist. A resync examines only
+    /// these, since each costs requests.
+    pub(crate) fn unsettled(&self) -> Vec<Uid> {
+        let is_missing = |owner: &Owner| self.node(&owner.uid).is_none_or(|it| it.is_virtual);
+        self.uids_where(|node| node.foreground || node.owners.iter().any(is_missing))
+    }
+
+    /// The objects whose dependents have yet to be orphaned.
+    pub(crate) fn orphaning(&self) -> Vec<Uid> {
+        self.uids_where(|node| node.orphans)
+    }
+
+    fn uids_where(&self, wanted: impl Fn(&Node) -> bool) -> Vec<Uid> {
+        let found = self.nodes.iter().filter(|(_, node)| wanted(node));
+        found.map(|(uid, _)| uid.clone()).collect()
+    }
+
     /// An object is there, or is other than before.
     pub(crate) fn observe(&mut self, seen: &Seen) -> Vec<Effect> {
         let mut effects = Vec::new();

@@ -11,6 +11,7 @@ use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use super::protect;
+use crate::resync;
 use crate::shared_informer::SharedInformer;
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
@@ -100,6 +101,10 @@ impl Controller for AttributesClassProtection {
             }
         });
         tokio::join!(self.classes.synced(), claims.synced(), volumes.synced());
-        work(&stop, &queue, 1, NAME, |name| self.sync(&client, name)).await
+        let keys = || resync::names(self.classes.keys());
+        work(&stop, &queue, 1, NAME, keys, |name| {
+            self.sync(&client, name)
+        })
+        .await
     }
 }
