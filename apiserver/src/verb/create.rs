@@ -24,6 +24,7 @@ pub use crate::deprecated::in_verb_create::*;
 
 /// How many names are tried for an object with `generateName`.
 const NAME_TRIES: usize = 8;
+const TEMPLATE_LABELS: &str = "/spec/template/metadata/labels";
 /// The metadata fields that only the server sets.
 const SYSTEM_FIELDS: [&str; 5] = [
     "creationTimestamp",
@@ -33,13 +34,26 @@ const SYSTEM_FIELDS: [&str; 5] = [
     "uid",
 ];
 
+/// Where a new object's labels come from.
+#[derive(Clone, Copy, PartialEq)]
+enum Labels {
+    Own,
+    /// A Job that is sent without labels has those of its pod template, including the ones that its strategy adds.
+    OfTemplate,
+}
+
 /// Creates the object of a body.
 ///
 /// # Errors
 /// The body is invalid, or the object is rejected or already exists.
 pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let object = decode::object(ctx, body, &Expected::of(ctx)?)?;
-    let made = insert(cache, ctx, object).await?;
+    let is_job = (&*ctx.endpoint.group, &*ctx.endpoint.plural) == ("batch", "jobs");
+    let labels = match is_job && has_template_labels(&object) && !decode::has_labels(ctx, body)? {
+        true => Labels::OfTemplate,
+        false => Labels::Own,
+    };
+    let made = admit_and_store(cache, ctx, with_managed_fields(ctx, object)?, labels).await?;
     response::written(cache, ctx, 201, &made)
 }
 
@@ -47,12 +61,15 @@ pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
 ///
 /// # Errors
 /// The object is rejected or already exists.
-pub async fn insert(cache: &Cache, ctx: &RequestContext, mut object: Value) -> Result<Value> {
+pub async fn insert(cache: &Cache, ctx: &RequestContext, object: Value) -> Result<Value> {
+    create_with_managed_fields(cache, ctx, with_managed_fields(ctx, object)?).await
+}
+
+fn with_managed_fields(ctx: &RequestContext, mut object: Value) -> Result<Value> {
     clear_system_fields(&mut object);
     match_namespace(ctx, &mut object)?;
     owner_references::deduplicate(ctx, &mut object);
-    let object = managed_fields::written(ctx, None, object)?;
-    create_with_managed_fields(cache, ctx, object).await
+    managed_fields::written(ctx, None, object)
 }
 
 /// Admits, validates and stores an object whose `managedFields` are already set.
@@ -62,7 +79,16 @@ pub async fn insert(cache: &Cache, ctx: &RequestContext, mut object: Value) -> R
 pub async fn create_with_managed_fields(
     cache: &Cache,
     ctx: &RequestContext,
+    object: Value,
+) -> Result<Value> {
+    admit_and_store(cache, ctx, object, Labels::Own).await
+}
+
+async fn admit_and_store(
+    cache: &Cache,
+    ctx: &RequestContext,
     mut object: Value,
+    labels: Labels,
 ) -> Result<Value> {
     match_namespace(ctx, &mut object)?;
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;
@@ -82,14 +108,14 @@ pub async fn create_with_managed_fields(
     );
     let prefix = object::text(&object, "generateName");
     if prefix.is_empty() || !object::name(&object).is_empty() {
-        return create_named(cache, ctx, &admission, object).await;
+        return create_named(cache, ctx, &admission, object, labels).await;
     }
     let mut tries = 1;
     loop {
         let mut candidate = object.clone();
         let name = (kind::of(&ctx.endpoint).generate_name)(prefix);
         object::set(&mut candidate, "name", Some(name.into()));
-        match create_named(cache, ctx, &admission, candidate).await {
+        match create_named(cache, ctx, &admission, candidate, labels).await {
             Err(status) if status.reason == Reason::AlreadyExists && tries < NAME_TRIES => {
                 tries += 1
             }
@@ -124,16 +150,29 @@ async fn create_named(
     ctx: &RequestContext,
     admission: &Admission<'_>,
     mut object: Value,
+    labels: Labels,
 ) -> Result<Value> {
     let reserved = allocation::reserve(cache, ctx, &mut object, &Value::Null).await?;
     let outcome = async {
+        // Admission may have changed either set of labels.
+        let follows_template = labels == Labels::OfTemplate && has_template_labels(&object);
         strategy::before_create(Some(cache), ctx, &mut object)?;
+        if follows_template {
+            let labels = object.pointer(TEMPLATE_LABELS).cloned();
+            object::set(&mut object, "labels", labels);
+        }
         admission.check(&object, None).await?;
         unenforced::warn(cache, ctx, &object);
         admission.charge(&object, None).await?;
         let endpoint = &ctx.endpoint;
         let rest = endpoint.rest(object::namespace(&object), object::name(&object));
         let lease = if ctx.is_dry()? {
+            // A stored object is defaulted again when it is read, after the strategy has changed it.
+            if endpoint.custom.is_none() {
+                let (schema, id) = Expected::of(ctx)?.schema;
+                api::defaults::apply_to_request(id, &mut object);
+                api::wire::normalize(schema, id, &mut object).map_err(Status::internal)?;
+            }
             0
         } else if strategy::resource_version(&object).is_ok_and(|version| version != 0) {
             let why = "resourceVersion should not be set on objects to be created";
@@ -148,6 +187,10 @@ async fn create_named(
         allocation::release(cache, ctx, &reserved, &Value::Null).await;
     }
     outcome
+}
+
+fn has_template_labels(object: &Value) -> bool {
+    object.pointer(TEMPLATE_LABELS) == Some(&object["metadata"]["labels"])
 }
 
 pub(super) fn clear_system_fields(object: &mut Value) {

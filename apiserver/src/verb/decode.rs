@@ -102,16 +102,10 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
             _ => kind::unrecognized(&expected.kind, error, bytes),
         });
     }
-    let (schema, id) = expected.schema;
-    let read = match encoding {
-        Encoding::Json => wire::json::read(schema, id, bytes),
-        Encoding::Yaml => wire::yaml::read(schema, id, bytes),
-        Encoding::Protobuf => protobuf(schema, id, bytes),
-    };
     let Read {
         mut value,
         problems,
-    } = read.map_err(|error| refuse(expected, &error))?;
+    } = without_defaults(encoding, bytes, expected)?;
     apply_field_validation(ctx, expected, problems)?;
     if is_custom {
         kind::check_custom(&declared, &expected.kind, crate::object::name(&value))?;
@@ -120,6 +114,24 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
     name(&mut value, &expected.kind);
     crate::audit::request_object(&value);
     Ok(value)
+}
+
+/// Whether the object of a body has labels before it is defaulted.
+pub(super) fn has_labels(ctx: &RequestContext, bytes: &Bytes) -> Result<bool> {
+    let sent = without_defaults(encoding(ctx)?, bytes, &Expected::of(ctx)?)?.value;
+    Ok(sent["metadata"]["labels"]
+        .as_object()
+        .is_some_and(|it| !it.is_empty()))
+}
+
+fn without_defaults(encoding: Encoding, bytes: &Bytes, expected: &Expected<'_>) -> Result<Read> {
+    let (schema, id) = expected.schema;
+    let read = match encoding {
+        Encoding::Json => wire::json::read(schema, id, bytes),
+        Encoding::Yaml => wire::yaml::read(schema, id, bytes),
+        Encoding::Protobuf => protobuf(schema, id, bytes),
+    };
+    read.map_err(|error| refuse(expected, &error))
 }
 
 /// Whether the body of the request is a custom resource.

@@ -21,6 +21,8 @@ async fn generic_verbs() {
     generic::create_ignores_what_the_server_sets(client).await;
     generic::update_checks_identity(client).await;
     generic::undecodable_patches_are_rejected(client).await;
+    generic::a_dry_run_is_defaulted_like_a_stored_object(client).await;
+    generic::a_float_is_no_integer_in_a_merge_patch(client).await;
     deletion::the_last_finalizer_deletes(client).await;
     deletion::namespaces_terminate_first(client).await;
     deletion::custom_resources_go_before_their_crd(client).await;

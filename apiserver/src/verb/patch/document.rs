@@ -20,6 +20,8 @@ pub(in crate::verb) struct Document<'a> {
     kind: PatchType,
     body: &'a [u8],
     parsed: Read,
+    /// A merge patch with numbers such as `1.0` kept as floats, if it has any. They do not fit an integer field.
+    with_floats: Option<Value>,
 }
 
 impl<'a> Document<'a> {
@@ -32,7 +34,16 @@ impl<'a> Document<'a> {
             }
             _ => Status::bad_request("invalid JSON patch"),
         })?;
-        Ok(Self { kind, body, parsed })
+        let is_float = |pair: &[u8]| matches!(pair, [b'0'..=b'9', b'.' | b'e' | b'E']);
+        let with_floats = (kind == PatchType::Merge && body.windows(2).any(is_float))
+            .then(|| serde_json::from_slice(body).ok().filter(has_float))
+            .flatten();
+        Ok(Self {
+            kind,
+            body,
+            parsed,
+            with_floats,
+        })
     }
 
     /// As [`Document::apply`], for a result whose `managedFields` are then taken from `object`. Unless the patch
@@ -72,7 +83,11 @@ impl<'a> Document<'a> {
     ) -> Option<Value> {
         let ((schema, id), patch) = (expected.schema, &self.parsed.value);
         ctx.field_validation().ok()?;
-        if decode::is_custom(ctx) || !self.parsed.problems.is_empty() || !patch.is_object() {
+        if decode::is_custom(ctx)
+            || !self.parsed.problems.is_empty()
+            || !patch.is_object()
+            || self.with_floats.is_some()
+        {
             return None;
         }
         let object = without_managed_fields(object);
@@ -103,7 +118,11 @@ impl<'a> Document<'a> {
         let validation = ctx.field_validation()?;
         let is_checked = validation != FieldValidation::Ignore;
         let mut problems = self.parsed.problems.clone();
-        let patch = &self.parsed.value;
+        let with_floats = self
+            .with_floats
+            .as_ref()
+            .filter(|_| !decode::is_custom(ctx));
+        let patch = with_floats.unwrap_or(&self.parsed.value);
         let patched = match (self.kind, patch) {
             (PatchType::Json, _) => {
                 if is_checked {
@@ -167,6 +186,14 @@ impl<'a> Document<'a> {
             "",
             &[Error::invalid(&Path::new("patch"), shown, why)],
         )
+    }
+}
+
+fn has_float(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(has_float),
+        Value::Object(fields) => fields.values().any(has_float),
+        value => value.is_f64(),
     }
 }
 

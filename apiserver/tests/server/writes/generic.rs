@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::CORE;
+use super::{APPS, CORE, deployment};
 use crate::support::Client;
 
 pub(super) async fn create_ignores_what_the_server_sets(client: &Client) {
@@ -101,4 +101,28 @@ pub(super) async fn undecodable_patches_are_rejected(client: &Client) {
         assert_eq!(response.code, code, "{}", response.text);
         assert!(response.message().ends_with(message), "{}", response.text);
     }
+}
+
+pub(super) async fn a_dry_run_is_defaulted_like_a_stored_object(client: &Client) {
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]});
+    let job = json!({"metadata": {"name": "dry"}, "spec": {"template": {"spec": pod}}});
+    for query in ["?dryRun=All", ""] {
+        let path = format!("/apis/batch/v1/namespaces/default/jobs{query}");
+        let created = client.post(&path, &job).await.ok();
+        assert_eq!(created["metadata"]["labels"]["job-name"], "dry", "{query}");
+    }
+}
+
+pub(super) async fn a_float_is_no_integer_in_a_merge_patch(client: &Client) {
+    client
+        .post(&format!("{APPS}/deployments"), &deployment("float"))
+        .await
+        .ok();
+    let path = format!("{APPS}/deployments/float");
+    let patch = json!({"spec": {"replicas": 2.0}});
+    let rejected = client.patch(&path, "merge", &patch).await;
+    assert_eq!(rejected.code, 422);
+    assert!(rejected.message().contains("cannot unmarshal number 2.0"));
+    let patched = client.patch(&path, "strategic-merge", &patch).await.ok();
+    assert_eq!(patched["spec"]["replicas"], 2);
 }
