@@ -211,6 +211,15 @@ impl Queue {
         }
     }
 
+    /// Requeues a pod whose victims could not be deleted. Each attempt is also a refusal, which resets `failures`, so
+    /// the backoff grows with the refusals.
+    pub(crate) fn preemption_failed(&mut self, uid: &str, now: Instant) {
+        if let Some(entry) = self.entries.get_mut(uid) {
+            entry.failures = entry.failures.max(entry.refusals);
+            self.wake(uid, now);
+        }
+    }
+
     /// Marks the start or end of a pod's preemption.
     pub fn set_busy(&mut self, uid: &str, is_busy: bool, now: Instant) {
         let Some(entry) = self.entries.get_mut(uid) else {

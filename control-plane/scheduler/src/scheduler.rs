@@ -1,5 +1,7 @@
 //! The scheduler's main loop: runs the informers and scheduling cycles, and executes each decision concurrently.
 
+mod in_order;
+
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -15,10 +17,11 @@ use crate::act::Actor;
 use crate::config::Config;
 use crate::metrics::{self, PendingPods};
 use crate::shared::Shared;
-use crate::state::State;
+use crate::state::{State, Work};
 use crate::{events, source};
+use in_order::InOrder;
 
-/// Maximum concurrent binding cycles; at the limit the next scheduling cycle waits.
+/// Maximum concurrent binding cycles without volumes to bind; at the limit the next scheduling cycle waits.
 const AT_ONCE: usize = 64;
 /// Scheduling cycles between two yields. On a busy runtime a yield takes ten times as long as a cycle.
 const BATCH: usize = 16;
@@ -65,11 +68,10 @@ impl Controller for Scheduler {
 /// Runs one scheduling cycle after another, for as long as it is polled.
 async fn work(actor: Actor) {
     let places = Arc::new(Semaphore::new(AT_ONCE));
-    let mut acting = JoinSet::new();
+    let mut acting = InOrder::default();
     let pending = PendingPods::new();
     let mut cycles = 0;
     loop {
-        while acting.try_join_next().is_some() {}
         let Ok(place) = places.clone().acquire_owned().await else {
             return;
         };
@@ -81,8 +83,12 @@ async fn work(actor: Actor) {
         });
         if let Some(work) = work {
             metrics::decided(started);
+            // Provisioning may take minutes, and must not keep other pods from being scheduled.
+            let awaits_volumes = matches!(&work, Work::Bind(_, it) if !it.volumes.is_empty());
+            let place = (!awaits_volumes).then_some(place);
             let actor = actor.clone();
-            acting.spawn(async move {
+            let (Work::Bind(pod, _) | Work::Tell(pod, _)) = &work;
+            acting.spawn(pod.uid.clone(), async move {
                 actor.act(work, started).await;
                 drop(place);
             });

@@ -178,7 +178,7 @@ impl State {
     pub fn made_room(&mut self, pod: &Pod, has_succeeded: bool, now: Instant) {
         self.queue.set_busy(&pod.uid, false, now);
         if !has_succeeded {
-            self.queue.wake(&pod.uid, now);
+            self.queue.preemption_failed(&pod.uid, now);
         }
     }
 

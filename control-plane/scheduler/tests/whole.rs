@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use futures::StreamExt as _;
 use harness::eventually_async;
 use kube::Client;
 use reconcile::{call, process};
@@ -212,8 +213,20 @@ async fn volumes(client: &Client) {
     });
     given_back.await.unwrap();
     comes(client, &large, is_selected).await;
+    // More pods wait for a provisioner than there are concurrent binding cycles.
+    let mut names = Vec::from_iter((0..65).map(|it| format!("waiting-{it}")));
+    for name in &names {
+        let volumes = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "large"}}]);
+        create(PODS, pod(name, "0", json!({"volumes": volumes}))).await;
+    }
+    create(PODS, pod("without", "0", json!({}))).await;
+    comes(client, &format!("{PODS}/without"), |pod| {
+        pod["spec"]["nodeName"] == "hollow-0"
+    })
+    .await;
+    names.extend(["large", "small", "without"].map(String::from));
     let options = json!({"gracePeriodSeconds": 0});
-    for name in ["large", "small"] {
+    for name in names {
         call::delete(client, &format!("{PODS}/{name}"), &options)
             .await
             .unwrap();
@@ -284,7 +297,10 @@ async fn many_pods_are_spread_as_the_scores_say() {
             call::create(client, PODS, &pod).await.unwrap();
         }
     });
-    futures::future::join_all(creating).await;
+    // A request that queues for too long is retried, and would then find its own pod.
+    futures::stream::iter(creating)
+        .for_each_concurrent(32, |it| it)
+        .await;
     for at in 0..1000 {
         let path = format!("{PODS}/p{at}");
         comes(&client, &path, |pod| pod["status"]["phase"] == "Running").await;

@@ -126,3 +126,19 @@ fn pods_of_other_schedulers_are_left_alone() {
     add_pod(&mut state, "x", json!({"schedulerName": "other"}));
     assert!(state.step(Instant::now()).is_none());
 }
+
+#[test]
+fn a_failed_preemption_is_retried_with_backoff() {
+    let mut state = state();
+    add_node(&mut state, "a");
+    add_pod(&mut state, "low", json!({"nodeName": "a"}));
+    add_pod(&mut state, "high", json!({"priority": 9}));
+    let mut now = Instant::now();
+    for factor in [1, 2, 4, 8, 10] {
+        assert!(told(state.step(now)).plan.is_some());
+        state.made_room(&pod("high", json!({})), false, now);
+        assert!(state.step(now).is_none());
+        now += Backoff::default().first * factor;
+        assert_eq!(state.next(), Some(now));
+    }
+}
