@@ -3,7 +3,6 @@
 
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Duration;
 
 use apiserver::authn::User;
 use apiserver::local::Local;
@@ -48,7 +47,7 @@ pub(crate) fn run(
     }
     let tokens = ServiceAccountTokens::new(&pki.service_account.private, &authority.cert_pem);
     let tokens: Arc<dyn Controller> = Arc::new(tokens.map_err(anyhow::Error::msg)?);
-    let (mut settings, enabled) = flags.roles.controllers(vec![
+    let (settings, enabled) = flags.roles.controllers(vec![
         "--allocate-node-cidrs=true".to_owned(),
         format!("--cluster-cidr={pods}"),
         format!("--node-cidr-mask-size={}", pods.mask_size),
@@ -65,10 +64,6 @@ pub(crate) fn run(
         path_flag("cluster-signing-key-file", &authority.key),
     ])?;
     let scheduler: Arc<dyn Controller> = Arc::new(flags.roles.scheduler()?);
-    if peer.is_none() {
-        // There is no other API server that could still create objects in a terminating namespace.
-        settings.namespace_grace = Duration::ZERO;
-    }
     // The data directory's lock makes the name unique, and a restarted server takes its Leases back at once.
     let identity = peer.map(|peer| peer.name.clone());
     let (server, stop) = (server.clone(), stop.clone());

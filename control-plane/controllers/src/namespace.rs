@@ -39,8 +39,8 @@ const WATCHED: usize = 64;
 #[derive(Clone, Copy, Debug)]
 pub struct Namespaces {
     /// How long after its deletion a namespace is emptied. Servers that do not know of the deletion yet may
-    /// still create objects in it meanwhile; upstream waits 5 s. Nothing needs to be waited for where one
-    /// server alone decides by what is stored.
+    /// still create objects in it meanwhile; upstream waits 5 s. `kubectl delete -f` relies on it too: it
+    /// fails if the objects that follow a Namespace in the file are already gone.
     pub grace: Duration,
 }
 
