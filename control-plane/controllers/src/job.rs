@@ -6,11 +6,13 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/job`. Pod groups for gang scheduling are not created.
 
+mod failures;
 pub mod indexes;
 pub mod pod;
 pub mod policy;
 pub mod state;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -18,6 +20,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{Job, JobStatus};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt};
+use parking_lot::Mutex;
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
@@ -30,6 +33,7 @@ use crate::shared_informer::{self, Change};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use crate::{owner, pods};
+use failures::Failures;
 use state::{Actions, JobState};
 
 #[allow(deprecated, reason = "alias of a released name")]
@@ -108,6 +112,7 @@ impl Controller for Jobs {
             events: Recorder::new(&client, NAME),
             informers: &self.informers,
             client,
+            failures: Mutex::default(),
         };
         let keys = || {
             let jobs = jobs.keys_where(|job| !is_finished(job)).into_iter();
@@ -147,25 +152,43 @@ struct Sync<'a> {
     client: Client,
     events: Recorder,
     informers: &'a SharedInformers,
+    failures: Mutex<HashMap<Key, Failures>>,
 }
 
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
-        let Some(job) = self.informers.jobs.get(&key) else {
+        let job = self.informers.jobs.get(&key);
+        let Some(job) = job.filter(|job| !is_finished(job) && !is_foreign(job)) else {
+            self.failures.lock().remove(&key);
             return Ok(Next::Done);
         };
-        if is_finished(&job) || is_foreign(&job) {
-            return Ok(Next::Done);
+        let (pods, now) = (self.claim(&job).await?, Timestamp::now());
+        let backoff = |pods: &[Arc<Pod>]| {
+            let mut failures = self.failures.lock();
+            failures
+                .entry(key.clone())
+                .or_default()
+                .observe(&job, pods, now)
+        };
+        let state = JobState::new(&job, &pods, now);
+        let mut actions = state.actions();
+        let wait = backoff(&pods);
+        if wait.is_some() {
+            actions.create.clear();
         }
-        let pods = self.claim(&job).await?;
-        let actions = JobState::new(&job, &pods, Timestamp::now()).actions();
-        let next = actions.next;
+        let next = actions.next.into_iter().chain(wait).min();
         let done = self.apply(&job, actions).await;
         let pods = self
             .informers
             .pods
             .controlled_by(&key.namespace, job.metadata.uid.as_deref());
-        let (status, counted) = JobState::new(&job, &pods, Timestamp::now()).status();
+        // A pod that has failed meanwhile is released below.
+        backoff(&pods);
+        let (status, counted) = match state.verdict() {
+            // The pods that were just deleted count as failed, and must not change why the Job fails.
+            Some(verdict) if !verdict.is_success => state.status(),
+            _ => JobState::new(&job, &pods, Timestamp::now()).status(),
+        };
         if Some(&status) != job.status.as_ref() {
             let mut changed = Job::clone(&job);
             changed.status = Some(status.clone());
@@ -194,7 +217,8 @@ impl Sync<'_> {
         let namespace = job.namespace().unwrap_or_default();
         let all = informer.claimable_by(&namespace, job.metadata.uid.as_deref());
         let matches = |pod: &Pod| selector.matches(pod);
-        owner::claim_all(&self.client, job, informer, all, matches).await
+        let finalizer = Some(pod::FINALIZER);
+        owner::claim_with_finalizer(&self.client, job, informer, all, finalizer, matches).await
     }
 
     async fn apply(&self, job: &Job, actions: Actions) -> Result<(), Error> {
@@ -229,20 +253,20 @@ impl Sync<'_> {
         if is_wanted.is_some_and(|job| !is_finished(&job) || is_foreign(&job)) {
             return Ok(Next::Done);
         }
-        // One without any owner may be about to be adopted, unless it is going anyway.
-        let is_orphan = owner::controller(&pod.metadata).is_none();
-        if !is_orphan || pod.metadata.deletion_timestamp.is_some() {
-            self.release(&pod).await?;
-        }
+        self.release(&pod).await?;
         Ok(Next::Done)
     }
 
     async fn release(&self, pod: &Pod) -> Result<(), Error> {
-        let patch = json!({"metadata": {
+        let mut patch = json!({"metadata": {
             "uid": pod.uid(), "$deleteFromPrimitiveList/finalizers": [pod::FINALIZER],
         }});
         if !pod::is_tracked(pod) {
             return Ok(());
+        }
+        // A Job may have adopted it meanwhile.
+        if owner::controller(&pod.metadata).is_none() {
+            patch["metadata"]["resourceVersion"] = pod.resource_version().into();
         }
         match self.informers.pods.patch(&self.client, pod, &patch).await {
             Err(error) if !error.is_not_found() => Err(error),

@@ -86,6 +86,18 @@ pub(crate) async fn claim_all<O: Kind, K: Kind>(
     objects: Vec<Arc<K>>,
     matches: impl Fn(&K) -> bool,
 ) -> Result<Vec<Arc<K>>, Error> {
+    claim_with_finalizer(client, owner, informer, objects, None, matches).await
+}
+
+/// As [`claim_all`]; an adopted object gets `finalizer` in the same write.
+pub(crate) async fn claim_with_finalizer<O: Kind, K: Kind>(
+    client: &Client,
+    owner: &O,
+    informer: &SharedInformer<K>,
+    objects: Vec<Arc<K>>,
+    finalizer: Option<&str>,
+    matches: impl Fn(&K) -> bool,
+) -> Result<Vec<Arc<K>>, Error> {
     let mut claimed = Vec::new();
     let mut failed = None;
     let mut may_adopt = None;
@@ -100,9 +112,12 @@ pub(crate) async fn claim_all<O: Kind, K: Kind>(
                 if may_adopt == Some(false) {
                     continue;
                 }
-                let patch = json!({"metadata": {
+                let mut patch = json!({"metadata": {
                     "uid": object.uid(), "ownerReferences": [reference(owner)],
                 }});
+                if let Some(finalizer) = finalizer {
+                    patch["metadata"]["finalizers"] = json!([finalizer]);
+                }
                 match informer.patch(client, &*object, &patch).await {
                     Ok(adopted) => claimed.push(Arc::new(adopted)),
                     Err(error) if error.is_not_found() => {}

@@ -13,6 +13,8 @@ const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 const FAILURES: &str = "batch.kubernetes.io/job-index-failure-count";
 const IGNORED: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
 const VARIABLE: &str = "JOB_COMPLETION_INDEX";
+/// The API server cuts a longer `generateName`, which would lose the index.
+const MAX_PREFIX: usize = 58;
 
 /// Whether a pod waits to be counted.
 #[must_use]
@@ -97,7 +99,9 @@ pub fn new(job: &Job, index: Option<i32>, before: Option<(i32, i32)>) -> Pod {
     }
     let Some(index) = index else { return pod };
     let name = job.name_any();
-    pod.metadata.generate_name = Some(format!("{name}-{index}-"));
+    let suffix = format!("-{index}-");
+    let start = name.get(..MAX_PREFIX - suffix.len()).unwrap_or(&name);
+    pod.metadata.generate_name = Some(format!("{start}{suffix}"));
     pod.annotations_mut()
         .insert(INDEX.to_owned(), index.to_string());
     pod.labels_mut().insert(INDEX.to_owned(), index.to_string());

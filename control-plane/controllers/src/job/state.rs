@@ -24,6 +24,7 @@ use super::policy::{self, Failure};
 use crate::pods;
 
 pub use actions::Actions;
+pub(super) use actions::backoff;
 pub use verdict::Verdict;
 
 /// A Job and its pods, as one reconcile sees them.

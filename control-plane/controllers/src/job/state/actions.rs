@@ -42,7 +42,9 @@ impl JobState<'_> {
         if self.job.metadata.deletion_timestamp.is_some() {
             return actions;
         }
-        if self.verdict().is_some() {
+        if let Some(verdict) = self.verdict() {
+            // Pods that a success policy makes unnecessary have not failed.
+            actions.is_uncounted = verdict.is_success;
             actions.delete.clone_from(&self.active);
             actions.next = None;
             return actions;
@@ -164,7 +166,7 @@ impl JobState<'_> {
 }
 
 /// The remaining backoff after this many failures; `None` if it has passed.
-pub(super) fn backoff(failures: i32, last: Timestamp, now: Timestamp) -> Option<Duration> {
+pub(in crate::job) fn backoff(failures: i32, last: Timestamp, now: Timestamp) -> Option<Duration> {
     let times = u32::try_from(failures - 1).ok()?;
     let backoff = BACKOFF
         .0

@@ -21,10 +21,13 @@ impl JobState<'_> {
         let mut status = self.status.clone();
         let verdict = self.verdict();
         let is_deleted = self.job.metadata.deletion_timestamp.is_some();
-        if status.start_time.is_none() && !self.is_suspended() {
+        if verdict.is_none() {
+            self.suspend(&mut status);
+        }
+        // A finished Job must have a start time, even if it is suspended.
+        if status.start_time.is_none() && (!self.is_suspended() || verdict.is_some()) {
             status.start_time = Some(Time(self.now));
         }
-        self.suspend(&mut status);
         let mut released = Vec::new();
         let waiting = status.uncounted_terminated_pods.get_or_insert_default();
         for pod in self.pods.iter().filter(|it| pod::is_tracked(it)) {
@@ -108,6 +111,7 @@ impl JobState<'_> {
                 "Job suspended",
                 self.now,
             );
+            status.start_time = None;
         } else if find(status, KIND).is_some_and(|it| it.status == "True") {
             set(status, KIND, "False", "JobResumed", "Job resumed", self.now);
             status.start_time = Some(Time(self.now));

@@ -1,6 +1,5 @@
 use serde_json::{Value, json};
 
-use super::actions::backoff;
 use super::*;
 use jiff::SignedDuration;
 use std::time::Duration;
@@ -178,4 +177,19 @@ fn a_suspended_job_has_no_pods_and_counts_none() {
         Some("JobSuspended")
     );
     assert_eq!(status.start_time, None);
+}
+
+#[test]
+fn suspension_restarts_the_deadline() {
+    let status = json!({"startTime": "2025-01-01T00:00:00Z", "conditions": [{"type": "Suspended", "status": "True"}]});
+    let suspended = job(json!({"suspend": true}), status.clone());
+    assert_eq!(
+        JobState::new(&suspended, &[], now()).status().0.start_time,
+        None
+    );
+    let resumed = job(json!({"activeDeadlineSeconds": 20}), status);
+    let state = JobState::new(&resumed, &[], now());
+    assert_eq!(state.verdict(), None);
+    assert_eq!(state.actions().next, Some(Duration::from_secs(20)));
+    assert_eq!(state.status().0.start_time.unwrap().0, now());
 }

@@ -131,7 +131,13 @@ impl JobState<'_> {
             .spec
             .active_deadline_seconds
             .filter(|_| !self.is_suspended())?;
-        let start = self.status.start_time.as_ref()?.0;
+        // Resuming restarts the timer.
+        let resumes = find(&self.status, "Suspended").is_some_and(|it| it.status == "True");
+        let start = if resumes {
+            self.now
+        } else {
+            self.status.start_time.as_ref()?.0
+        };
         let end = reconcile::time::add(start, SignedDuration::from_secs(seconds));
         let left = self.now.duration_until(end);
         Some(Duration::try_from(left).unwrap_or_default())
