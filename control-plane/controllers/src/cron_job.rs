@@ -4,6 +4,7 @@
 
 pub mod due;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use k8s_openapi::api::batch::v1::{CronJob, CronJobStatus, Job};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::core::ObjectMeta;
 use kube::{Client, Resource, ResourceExt};
+use parking_lot::Mutex;
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
@@ -59,8 +61,16 @@ impl Controller for CronJobs {
             cron_jobs, jobs, ..
         } = &self.informers;
         let queue = Arc::new(Queue::default().named("cronjob"));
-        let add = queue.clone();
-        let _cron_jobs = cron_jobs.listen(&client, move |change| add.add(change.key.clone()));
+        // These wait for the first time of a new schedule. A resync would start a Job for one that has passed.
+        let rescheduled = Arc::new(Mutex::new(HashSet::new()));
+        let (add, waiting) = (queue.clone(), rescheduled.clone());
+        let _cron_jobs = cron_jobs.listen(&client, move |change| {
+            let delay = until_new_schedule(change);
+            if delay.is_some() {
+                waiting.lock().insert(change.key.clone());
+            }
+            add.add_after(change.key.clone(), delay.unwrap_or_default());
+        });
         let add = queue.clone();
         let _jobs = jobs.listen(&client, move |change: &Change<Job>| {
             for job in change.states() {
@@ -75,12 +85,27 @@ impl Controller for CronJobs {
             informers: &self.informers,
             client,
         };
-        let keys = || cron_jobs.keys();
+        let keys = || {
+            let mut keys = cron_jobs.keys();
+            keys.retain(|key| !rescheduled.lock().contains(key));
+            keys
+        };
         work(&stop, &queue, WORKERS, NAME, keys, |key: Key| {
+            rescheduled.lock().remove(&key);
             sync.sync(key)
         })
         .await
     }
+}
+
+/// The time until a CronJob is next due, if this change edits its schedule.
+fn until_new_schedule(change: &Change<CronJob>) -> Option<Duration> {
+    let (old, new) = (&change.old.as_ref()?.spec, change.new.as_ref()?);
+    if old.schedule == new.spec.schedule && old.time_zone == new.spec.time_zone {
+        return None;
+    }
+    let schedule = Schedule::parse(&new.spec.schedule, new.spec.time_zone.as_deref()).ok()?;
+    Some(due::next(new, &schedule, Timestamp::now())? + DELTA)
 }
 
 struct Sync<'a> {
@@ -147,6 +172,16 @@ impl Sync<'_> {
             }
             end(job).is_none()
         });
+        for job in jobs {
+            let is_running = end(job).is_none() && job.metadata.deletion_timestamp.is_none();
+            if is_running && active.iter().all(|entry| entry.uid != job.metadata.uid) {
+                let name = job.name_any();
+                let message =
+                    format!("Saw a job that the controller did not create or forgot: {name}");
+                self.events
+                    .record(cron, EventType::Warning, "UnexpectedJob", message);
+            }
+        }
         let completed = jobs.iter().filter(|job| end(job) == Some("Complete"));
         let completed = completed.filter_map(|job| job.status.as_ref()?.completion_time.clone());
         let last = completed

@@ -39,28 +39,25 @@ pub fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
     let earliest =
         deadline.map(|seconds| reconcile::time::sub(now, SignedDuration::from_secs(seconds)));
     let since = since(cron);
-    let mut next = schedule.after(earliest.map_or(since, |earliest| earliest.max(since)));
-    let mut due = Due::default();
-    let mut missed = 0;
-    while let Some(time) = next.filter(|time| *time <= now) {
-        due.time = Some(time);
-        missed += 1;
-        if missed > MANY {
-            // Only the last one counts: it is searched for from the end.
-            due.is_many = true;
-            let between = schedule
-                .after(time)
-                .map_or(SignedDuration::ZERO, |it| time.duration_until(it));
-            let near = now - between * 2;
-            if near > time {
-                next = schedule.after(near);
-                missed = 0;
-                continue;
-            }
+    let passed_after = |time: &Timestamp| schedule.after(*time).filter(|next| *next <= now);
+    let first = passed_after(&earliest.map_or(since, |earliest| earliest.max(since)));
+    let missed = std::iter::successors(first, passed_after).take(MANY + 1);
+    let Some((skipped, mut time)) = missed.enumerate().last() else {
+        return Due::default();
+    };
+    // The gaps between times may be uneven, so the last one is found by bisection. None lies between `end` and `now`.
+    let mut end = now;
+    while let Some(next) = passed_after(&time) {
+        let middle = time + time.duration_until(end) / 2;
+        match passed_after(&middle) {
+            Some(later) => time = later.max(next),
+            None => (time, end) = (next, middle),
         }
-        next = schedule.after(time);
     }
-    due
+    Due {
+        time: Some(time),
+        is_many: skipped == MANY,
+    }
 }
 
 /// How long it takes until the next time.

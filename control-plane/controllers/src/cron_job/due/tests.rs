@@ -45,3 +45,24 @@ fn the_latest_time_since_the_last_job_counts() {
         );
     }
 }
+
+#[test]
+fn an_uneven_schedule_catches_up_with_its_last_time_only() {
+    let cron = json!({"metadata": {}, "status": {"lastScheduleTime": "2020-01-01T00:00:00Z"},
+        "spec": {"schedule": "", "jobTemplate": {}}});
+    let cron: CronJob = serde_json::from_value(cron).unwrap();
+    let now = "2026-01-04T10:30:20Z".parse().unwrap();
+    for (schedule, expected) in [
+        ("* 4 * * *", "2026-01-04T04:59:00Z"),
+        ("*/5 9-17 * * 1-5", "2026-01-02T17:55:00Z"),
+        ("* * 29 2 *", "2024-02-29T23:59:00Z"),
+        ("* * * * *", "2026-01-04T10:30:00Z"),
+    ] {
+        let due = latest(&cron, &Schedule::parse(schedule, Some("UTC")).unwrap(), now);
+        assert_eq!(
+            (due.time, due.is_many),
+            (expected.parse().ok(), true),
+            "{schedule}"
+        );
+    }
+}
