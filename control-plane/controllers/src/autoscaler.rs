@@ -4,6 +4,7 @@
 
 pub mod behavior;
 mod metrics;
+mod selectors;
 mod status;
 pub mod usage;
 
@@ -14,7 +15,7 @@ use std::time::Duration;
 use api::selector::LabelSelector;
 use async_trait::async_trait;
 use jiff::Timestamp;
-use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
+use k8s_openapi::api::autoscaling::v2::{HorizontalPodAutoscaler, MetricStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Client;
 use parking_lot::Mutex;
@@ -30,6 +31,7 @@ use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use behavior::Past;
 use metrics::Workload;
+use selectors::Selectors;
 use status::{is_true, reason, set};
 
 #[allow(deprecated, reason = "alias of a released name")]
@@ -79,6 +81,7 @@ impl Controller for Autoscalers {
             informers: &self.informers,
             client,
             past: Mutex::default(),
+            selectors: Mutex::default(),
             failures: FailureLog::default(),
         };
         let keys = || autoscalers.keys();
@@ -94,6 +97,7 @@ struct Sync<'a> {
     events: Recorder,
     informers: &'a SharedInformers,
     past: Mutex<HashMap<Key, Past>>,
+    selectors: Mutex<Selectors>,
     failures: FailureLog,
 }
 
@@ -101,6 +105,7 @@ impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
         let Some(known) = self.informers.autoscalers.get(&key) else {
             self.past.lock().remove(&key);
+            self.selectors.lock().remove(&key);
             return Ok(Next::Done);
         };
         let mut autoscaler = HorizontalPodAutoscaler::clone(&known);
@@ -128,6 +133,9 @@ impl Sync<'_> {
         let (path, scale) = match self.target(key, autoscaler).await {
             Ok(found) => found,
             Err(error) => {
+                if error.is_not_found() {
+                    self.selectors.lock().remove(key);
+                }
                 self.events.record(
                     autoscaler,
                     EventType::Warning,
@@ -157,6 +165,7 @@ impl Sync<'_> {
         );
         let status = autoscaler.status.get_or_insert_default();
         status.current_replicas = Some(current).filter(|current| *current > 0);
+        status.current_metrics = None;
         status.observed_generation = autoscaler.metadata.generation;
         let (wanted, why) = if current == 0 && !is_true(autoscaler, SCALED_TO_ZERO) {
             let message = "scaling is disabled since the replica count of the target is zero";
@@ -179,7 +188,12 @@ impl Sync<'_> {
                 "Current number of replicas below Spec.MinReplicas".to_owned(),
             )
         } else {
-            self.measure(key, autoscaler, &scale, current).await?
+            let measured = self.measure(key, autoscaler, &scale, current).await;
+            measured.inspect_err(|error| {
+                let reason = "FailedComputeMetricsReplicas";
+                self.events
+                    .record(autoscaler, EventType::Warning, reason, error.to_string());
+            })?
         };
         if wanted != current {
             let written = call::edit(&self.client, &path, |scale| {
@@ -256,7 +270,7 @@ impl Sync<'_> {
             ("apps/v1", "ReplicaSet") => apps("replicasets", "ReplicaSet"),
             (version, kind) => {
                 let catalog = discovery::discover(&self.client).await?;
-                let found = catalog.by_kind(version, kind).cloned();
+                let found = catalog.by_group_kind(version, kind).cloned();
                 found.ok_or_else(|| Error::NoMapping {
                     api_version: version.to_owned(),
                     kind: kind.to_owned(),
@@ -289,14 +303,28 @@ impl Sync<'_> {
             return Err(Error::Malformed("selector is required".to_owned()));
         }
         let metrics = autoscaler.spec.metrics.clone().unwrap_or_default();
-        LabelSelector::parse(&selector).map_err(|error| Error::Malformed(error.to_string()))?;
+        let parsed =
+            LabelSelector::parse(&selector).map_err(|error| Error::Malformed(error.to_string()))?;
+        self.selectors.lock().insert(key.clone(), parsed);
+        let pods = metrics::list_pods(&self.client, &key.namespace, &selector).await?;
+        let owners = self.selectors.lock().selecting(&key.namespace, &pods);
+        if owners.len() > 1 {
+            let owners = owners.join(" ");
+            let message =
+                format!("pods by selector {selector} are controlled by multiple HPAs: [{owners}]");
+            let reason = "AmbiguousSelector";
+            self.events
+                .record(autoscaler, EventType::Warning, reason, message.clone());
+            set(autoscaler, "ScalingActive", false, reason, &message);
+            return Err(Error::Malformed(message));
+        }
         let behavior = autoscaler.spec.behavior.clone();
         let status_replicas = scale["status"]["replicas"].as_i64().unwrap_or_default();
         let workload = Workload {
             client: &self.client,
             namespace: &key.namespace,
             selector: &selector,
-            pods: metrics::list_pods(&self.client, &key.namespace, &selector).await?,
+            pods,
             spec_replicas: current,
             status_replicas: i32::try_from(status_replicas).unwrap_or(i32::MAX),
             behavior: behavior.as_ref(),
@@ -315,7 +343,17 @@ impl Sync<'_> {
                         best = Some((found.replicas, found.description));
                     }
                 }
-                Err(error) => failed = failed.or(Some((reason(metric), error))),
+                Err(error) => {
+                    // Clients pair `currentMetrics` with `spec.metrics` by position.
+                    statuses.push(MetricStatus::default());
+                    self.events.record(
+                        autoscaler,
+                        EventType::Warning,
+                        reason(metric),
+                        error.clone(),
+                    );
+                    failed = failed.or(Some((reason(metric), error)));
+                }
             }
         }
         autoscaler.status.get_or_insert_default().current_metrics =
@@ -326,8 +364,6 @@ impl Sync<'_> {
         // What is not known might speak against fewer pods.
         if let Some((reason, error)) = failed.filter(|_| shrinks) {
             let message = format!("the HPA was unable to compute the replica count: {error}");
-            self.events
-                .record(autoscaler, EventType::Warning, reason, error.clone());
             set(autoscaler, "ScalingActive", false, reason, &message);
             return Err(Error::Malformed(error));
         }

@@ -141,7 +141,7 @@ impl Collector {
     /// The resource of a kind.
     fn resource(&self, api_version: &str, kind: &str) -> Result<Resource, Error> {
         let catalog = self.catalog.borrow();
-        let found = catalog.by_kind(api_version, kind).cloned();
+        let found = catalog.by_reference(api_version, kind).cloned();
         found.ok_or_else(|| Error::NoMapping {
             api_version: api_version.to_owned(),
             kind: kind.to_owned(),

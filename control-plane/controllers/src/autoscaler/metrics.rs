@@ -200,7 +200,10 @@ impl Workload<'_> {
         let (replicas, current) = self.for_total(total, &source.target)?;
         Ok(Recommendation {
             replicas,
-            description: format!("external metric {name}({selector})"),
+            description: match source.metric.selector {
+                Some(_) => format!("external metric {name}({selector})"),
+                None => format!("external metric {name}(nil)"),
+            },
             status: MetricStatus {
                 external: Some(ExternalMetricStatus {
                     current,
@@ -314,7 +317,7 @@ impl Workload<'_> {
     async fn resource_of(&self, api_version: &str, kind: &str) -> Result<String, String> {
         let catalog = discovery::discover(self.client).await;
         let catalog = catalog.map_err(|error| error.to_string())?;
-        let found = catalog.by_kind(api_version, kind);
+        let found = catalog.by_group_kind(api_version, kind);
         let found = found
             .ok_or_else(|| format!("no matches for kind {kind:?} in version {api_version:?}"))?;
         Ok(match &*found.group {

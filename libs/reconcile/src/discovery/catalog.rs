@@ -55,6 +55,10 @@ impl Resource {
     pub fn has_verbs(&self, verbs: &[&str]) -> bool {
         verbs.iter().all(|verb| self.verbs.contains(*verb))
     }
+
+    fn has_kind(&self, kind: &str) -> bool {
+        self.kind == kind || self.kind.to_lowercase() == kind
+    }
 }
 
 /// A group and its versions, as `v1` or `apps/v1`, the preferred one first.
@@ -108,6 +112,24 @@ impl Catalog {
     #[must_use]
     pub fn by_kind(&self, api_version: &str, kind: &str) -> Option<&Resource> {
         self.by_kind.get(&(api_version.to_owned(), kind.to_owned()))
+    }
+
+    /// As [`Catalog::by_kind`], but the kind may also be in lower case, which Kubernetes resolves in ownerReferences.
+    #[must_use]
+    pub fn by_reference(&self, api_version: &str, kind: &str) -> Option<&Resource> {
+        self.by_kind(api_version, kind).or_else(|| {
+            let mut all = self.by_kind.values();
+            all.find(|it| it.has_kind(kind) && it.api_version() == api_version)
+        })
+    }
+
+    /// The resource of a kind in the preferred version of its group, whichever version `api_version` names.
+    #[must_use]
+    pub fn by_group_kind(&self, api_version: &str, kind: &str) -> Option<&Resource> {
+        let group = api_version.split_once('/').map_or("", |(group, _)| group);
+        self.preferred
+            .iter()
+            .find(|it| it.group == group && it.has_kind(kind))
     }
 
     /// A resource in its preferred version.

@@ -89,3 +89,14 @@ fn what_cannot_be_read_is_named_as_upstream_does() {
     );
     assert_eq!(Catalog::default().failure(), None);
 }
+
+#[test]
+fn references_resolve_lower_case_kinds_and_scale_targets_any_version() {
+    let catalog = catalog();
+    assert_eq!(catalog.by_reference("v1", "node").unwrap().kind, "Node");
+    assert_eq!(catalog.by_reference("v1", "NODE"), None);
+    assert_eq!(catalog.by_reference("v2", "node"), None);
+    let found = catalog.by_group_kind("autoscaling/v1beta1", "Khorizontalpodautoscalers");
+    assert_eq!(found.unwrap().version, "v2");
+    assert_eq!(catalog.by_group_kind("autoscaling/v2", "Node"), None);
+}
