@@ -57,12 +57,7 @@ impl EphemeralVolumes {
                             "ephemeral volume {}: create PVC {name}: {error}",
                             volume.name
                         );
-                        events.record(
-                            &*pod,
-                            EventType::Warning,
-                            "EphemeralVolumeCreateFailed",
-                            message,
-                        );
+                        events.record(&*pod, EventType::Warning, "FailedBinding", message);
                         return Err(error);
                     }
                 },
@@ -72,6 +67,8 @@ impl EphemeralVolumes {
                         "PVC {}/{name} was not created for pod {}/{} (pod is not owner)",
                         key.namespace, key.namespace, key.name
                     );
+                    let note = format!("ephemeral volume {}: {message}", volume.name);
+                    events.record(&*pod, EventType::Warning, "FailedBinding", note);
                     return Err(Error::Malformed(message));
                 }
             }
@@ -121,7 +118,17 @@ impl Controller for EphemeralVolumes {
                 add.add(change.key.clone());
             }
         });
-        let _claims = claims.keep(&client);
+        let add = queue.clone();
+        let _claims = claims.listen(&client, move |change| {
+            let Key { namespace, name } = &change.key;
+            // The name is that of a pod and a volume, and both may have dashes.
+            for (dash, _) in name.match_indices('-').filter(|_| change.new.is_none()) {
+                add.add(Key {
+                    namespace: namespace.clone(),
+                    name: name[..dash].to_owned(),
+                });
+            }
+        });
         tokio::join!(pods.synced(), claims.synced());
         let events = Recorder::new(&client, "ephemeral_volume");
         let keys = || pods.keys_where(|pod| volumes(pod).next().is_some());

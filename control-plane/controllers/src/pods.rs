@@ -85,6 +85,18 @@ pub(crate) fn node(pod: &Pod) -> &str {
         .unwrap_or_default()
 }
 
+/// The names of the PVCs that a pod's volumes refer to.
+pub(crate) fn claim_names(pod: &Pod) -> impl Iterator<Item = String> {
+    let volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
+    volumes.filter_map(
+        |volume| match (&volume.persistent_volume_claim, &volume.ephemeral) {
+            (Some(claim), _) => Some(claim.claim_name.clone()),
+            (None, Some(_)) => Some(format!("{}-{}", pod.name_any(), volume.name)),
+            (None, None) => None,
+        },
+    )
+}
+
 /// Removes the large parts of a pod that no controller reads. The pods of StatefulSets stay whole: theirs is the only
 /// controller that writes a cached pod back.
 pub(crate) fn trim(pod: &mut Pod) {
@@ -254,6 +266,7 @@ pub(crate) async fn set_condition(
     }
     if let Some(phase) = phase {
         patch["status"]["phase"] = phase.into();
+        patch["status"]["observedGeneration"] = pod.metadata.generation.into();
     }
     informer.patch_status(client, pod, &patch).await
 }

@@ -17,6 +17,7 @@ pub mod matching;
 mod volume;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
@@ -28,6 +29,7 @@ use reconcile::queue::Queue;
 use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
+use crate::pods;
 use crate::shared_informer::Change;
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
@@ -35,6 +37,8 @@ use crate::work::work;
 const NAME: &str = "persistentvolume-binder-controller";
 /// One after the other: two claims may want the same volume.
 const WORKERS: usize = 1;
+/// When the claims of a new pod report that it is still not scheduled.
+const SCHEDULING_DELAY: Duration = Duration::from_secs(15);
 /// That a claim has been bound, once and for all.
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
 /// That the other end was chosen here, and not by people.
@@ -114,6 +118,17 @@ impl Controller for VolumeBinder {
             for (key, claim) in all.all() {
                 if !claim::is_bound(&claim) {
                     add.add(Work::Claim(key));
+                }
+            }
+        });
+        let add = queue.clone();
+        let _pods = self.informers.pods.listen(&client, move |change| {
+            if let (None, Some(pod)) = (&change.old, &change.new)
+                && pods::node(pod).is_empty()
+            {
+                for name in pods::claim_names(pod) {
+                    let namespace = change.key.namespace.clone();
+                    add.add_after(Work::Claim(Key { namespace, name }), SCHEDULING_DELAY);
                 }
             }
         });

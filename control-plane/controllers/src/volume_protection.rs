@@ -18,11 +18,11 @@ use reconcile::{Controller, Error, call};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::pods;
 use crate::resync;
 use crate::shared_informer::{Change, Kind, SharedInformer};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
+use crate::{owner, pods};
 
 const CLAIM: &str = "kubernetes.io/pvc-protection";
 const VOLUME: &str = "kubernetes.io/pv-protection";
@@ -56,13 +56,13 @@ impl ClaimProtection {
             let pods = &self.informers.pods;
             pods.check_decodable(|it| it.namespace == claim.metadata.namespace)?;
             if !pods
-                .within(&key.namespace, |pod| uses(pod, &key.name))
+                .within(&key.namespace, |pod| uses(pod, &claim))
                 .is_empty()
             {
                 return Ok(Next::Done);
             }
             // The cache may never see that pod, so no event can be relied on.
-            if has_live_user(client, &key).await? {
+            if has_live_user(client, &claim).await? {
                 return Ok(Next::Retry);
             }
         }
@@ -114,40 +114,32 @@ async fn protect<K: Kind>(
     }
 }
 
-/// The claims that a pod has on its node: before it has one, it can still be kept from starting.
-fn claims(pod: &Pod) -> Vec<String> {
-    let volumes = pod.spec.as_ref().and_then(|spec| spec.volumes.as_ref());
-    let volumes = volumes
-        .into_iter()
-        .flatten()
-        .filter(|_| !pods::node(pod).is_empty());
-    let claims = volumes.filter_map(|volume| {
-        let own = volume
-            .ephemeral
-            .as_ref()
-            .filter(|_| !pods::is_finished(pod));
-        let own = own.map(|_| format!("{}-{}", pod.name_any(), volume.name));
-        let named = volume.persistent_volume_claim.as_ref();
-        named.map(|claim| claim.claim_name.clone()).or(own)
-    });
-    claims.collect()
-}
-
-fn uses(pod: &Pod, claim: &str) -> bool {
-    claims(pod).iter().any(|name| name == claim)
+/// Whether a pod needs a claim. One without a node does not: it can still be kept from starting. Nor does an ephemeral
+/// volume use a claim that merely has its name.
+fn uses(pod: &Pod, claim: &PersistentVolumeClaim) -> bool {
+    let name = claim.metadata.name.as_ref();
+    let volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
+    let mut named = volumes.filter_map(|it| it.persistent_volume_claim.as_ref());
+    let is_ephemeral = owner::controls(pod, claim)
+        && !pods::is_finished(pod)
+        && pods::claim_names(pod).any(|it| Some(&it) == name);
+    !pods::node(pod).is_empty() && (is_ephemeral || named.any(|it| Some(&it.claim_name) == name))
 }
 
 /// Whether the API server has a pod that uses the claim.
-async fn has_live_user(client: &Client, claim: &Key) -> Result<bool, Error> {
-    let path = format!("/api/v1/namespaces/{}/pods", claim.namespace);
+async fn has_live_user(client: &Client, claim: &PersistentVolumeClaim) -> Result<bool, Error> {
+    let path = format!(
+        "/api/v1/namespaces/{}/pods",
+        claim.namespace().unwrap_or_default()
+    );
     let is_user = |pod: &Value| {
         // Only what decides, so that no other field can fail to decode.
         let (spec, phase) = (&pod["spec"], &pod["status"]["phase"]);
         let pod = json!({
-            "metadata": {"name": pod["metadata"]["name"]}, "status": {"phase": phase},
+            "metadata": {"name": pod["metadata"]["name"], "uid": pod["metadata"]["uid"]}, "status": {"phase": phase},
             "spec": {"containers": [], "nodeName": spec["nodeName"], "volumes": spec["volumes"]},
         });
-        serde_json::from_value(pod).map_or(true, |pod| uses(&pod, &claim.name))
+        serde_json::from_value(pod).map_or(true, |pod| uses(&pod, claim))
     };
     let mut is_used = false;
     call::for_each_page(client, &path, |page| is_used |= page.iter().any(is_user)).await?;
@@ -171,7 +163,7 @@ impl Controller for ClaimProtection {
         let _pods = pods.listen(&client, move |change: &Change<Pod>| {
             let is_over = change.new.as_ref().is_none_or(|pod| pods::is_finished(pod));
             let states = change.states().filter(|_| is_over);
-            for name in states.flat_map(|pod| self::claims(pod)) {
+            for name in states.flat_map(|pod| pods::claim_names(pod)) {
                 let namespace = change.key.namespace.clone();
                 add.add(Key { namespace, name });
             }

@@ -11,7 +11,7 @@ use reconcile::informer::Key;
 use reconcile::queue::Next;
 
 use super::{BIND_COMPLETED, BOUND_BY_CONTROLLER, Sync, matching};
-use crate::live;
+use crate::{live, pods};
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
@@ -44,6 +44,11 @@ impl Sync<'_> {
         let volume = self.informers.volumes.find("", name);
         match (is_bound(&claim), volume) {
             (true, Some(volume)) if matching::is_open_to(&volume, &claim) => {
+                if matching::is_too_small(&volume, &claim) {
+                    let message = "waiting for an external controller to expand this PVC";
+                    self.events
+                        .record(&*claim, EventType::Normal, "ExternalExpanding", message);
+                }
                 self.bind(&claim, &volume).await
             }
             (true, volume) => self.lost(&claim, volume.as_deref()).await,
@@ -127,9 +132,7 @@ impl Sync<'_> {
             (Some(_), Some(_))
                 if is_delayed && !claim.annotations().contains_key(SELECTED_NODE) =>
             {
-                let message = "waiting for first consumer to be created before binding";
-                self.events
-                    .record(claim, EventType::Normal, "WaitForFirstConsumer", message);
+                self.report_delay(claim);
             }
             (Some(name), None) => {
                 let message = format!("storageclass.storage.k8s.io {name:?} not found");
@@ -139,6 +142,27 @@ impl Sync<'_> {
             (Some(_), Some(class)) => return self.provision(claim, &class).await,
         }
         self.pending(claim).await
+    }
+
+    /// Emits an Event that says whether a claim waits for a pod, or for the scheduler.
+    fn report_delay(&self, claim: &PersistentVolumeClaim) {
+        let name = claim.name_any();
+        let consumer = self.informers.pods.on_node("").into_iter().find(|pod| {
+            pod.metadata.namespace == claim.metadata.namespace
+                && pods::claim_names(pod).any(|it| it == name)
+        });
+        let (reason, message) = match consumer.map(|pod| pod.name_any()) {
+            Some(pod) => (
+                "WaitForPodScheduled",
+                format!("waiting for pod {pod} to be scheduled"),
+            ),
+            None => (
+                "WaitForFirstConsumer",
+                "waiting for first consumer to be created before binding".to_owned(),
+            ),
+        };
+        self.events
+            .record(claim, EventType::Normal, reason, message);
     }
 
     /// A claim that leaves its class open has the default one, from when there is one.
@@ -178,6 +202,9 @@ impl Sync<'_> {
     ) -> Result<Next, Error> {
         let who = &class.provisioner;
         if who == NO_PROVISIONER {
+            let message = format!("no volume plugin matched name: {who}");
+            self.events
+                .record(claim, EventType::Warning, "ProvisioningFailed", message);
             return self.pending(claim).await;
         }
         let mut changed = claim.clone();

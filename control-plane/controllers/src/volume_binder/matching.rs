@@ -59,7 +59,13 @@ fn bytes(text: &str) -> i64 {
     Quantity::parse(text).map_or(0, |quantity| quantity.value())
 }
 
-/// Checks whether a volume can serve a claim.
+pub(super) fn is_too_small(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
+    let resources = claim.spec.as_ref().and_then(|it| it.resources.as_ref());
+    let request = resources.and_then(|it| it.requests.as_ref()?.get("storage"));
+    request.is_some_and(|request| size(volume) < bytes(&request.0))
+}
+
+/// Checks whether a volume can serve a claim. One that is reserved for the claim may be of any class.
 ///
 /// # Errors
 ///
@@ -67,8 +73,6 @@ fn bytes(text: &str) -> i64 {
 pub fn check(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Result<(), String> {
     let wanted = claim.spec.clone().unwrap_or_default();
     let spec = volume.spec.clone().unwrap_or_default();
-    let requests = wanted.resources.and_then(|resources| resources.requests);
-    let least = requests.and_then(|all| all.get("storage").map(|storage| bytes(&storage.0)));
     let mode = |mode: Option<String>| mode.unwrap_or_else(|| "Filesystem".to_owned());
     let modes = spec.access_modes.unwrap_or_default();
     let needed = wanted.access_modes.unwrap_or_default();
@@ -77,9 +81,9 @@ pub fn check(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Result
             "the volume is marked for deletion {:?}",
             volume.name_any()
         ));
-    } else if size(volume) < least.unwrap_or_default() {
+    } else if is_too_small(volume, claim) {
         "requested PV is too small"
-    } else if class(volume) != class_of(claim).unwrap_or_default() {
+    } else if !is_for(volume, claim) && class(volume) != class_of(claim).unwrap_or_default() {
         "storageClassName does not match"
     } else if wanted.volume_attributes_class_name.unwrap_or_default()
         != spec.volume_attributes_class_name.unwrap_or_default()

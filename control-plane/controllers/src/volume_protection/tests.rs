@@ -9,10 +9,18 @@ fn pods_use_claims_while_they_are_on_a_node() {
         ("n", "Running", vec!["data", "p-b"]),
         ("n", "Succeeded", vec!["data"]),
     ] {
-        let pod = json!({"metadata": {"name": "p"}, "status": {"phase": phase},
+        let pod = json!({"metadata": {"name": "p", "uid": "u"}, "status": {"phase": phase},
                          "spec": {"nodeName": node, "containers": [], "volumes": volumes}});
         let pod: Pod = serde_json::from_value(pod).unwrap();
-        assert_eq!(claims(&pod), expected, "{node} {phase}");
+        let is_used = |name: &str, uid: &str| {
+            let owners = json!([{"uid": uid, "controller": true}]);
+            let claim = json!({"metadata": {"name": name, "ownerReferences": owners}});
+            uses(&pod, &serde_json::from_value(claim).unwrap())
+        };
+        let mut used = vec!["data", "p-b", "p-c"];
+        used.retain(|name| is_used(name, "u"));
+        assert_eq!(used, expected, "{node} {phase}");
+        assert!(!is_used("p-b", "another"));
     }
 }
 
