@@ -167,9 +167,12 @@ impl Sync<'_> {
         let spec = budget.spec.clone().unwrap_or_default();
         let expected = if budget::needs_scale(&spec) {
             self.expected(&budget, &pods).await
+        } else if spec.min_available.is_none() {
+            Ok(0)
         } else {
             Ok(i32::try_from(pods.len()).unwrap_or(i32::MAX))
         };
+        let has_failed = expected.is_err();
         let (status, next) = match expected {
             Ok(expected) => budget::status(&budget, &pods, expected, now),
             Err(error) => {
@@ -191,6 +194,10 @@ impl Sync<'_> {
                 Err(error) if !error.is_not_found() => return Err(error),
                 Ok(_) | Err(_) => {}
             }
+        }
+        // Otherwise a transient failure would block evictions until a pod changes.
+        if has_failed {
+            return Ok(Next::Retry);
         }
         Ok(next.map_or(Next::Done, Next::After))
     }
@@ -259,13 +266,20 @@ impl Sync<'_> {
         }
         // Whatever else has a size tells it in one way.
         let catalog = reconcile::discovery::discover(&self.client).await?;
-        let resource = catalog.by_kind(&owner.api_version, &owner.kind);
+        let resource = catalog.by_reference(&owner.api_version, &owner.kind);
         let resource = resource.ok_or_else(|| Error::NoMapping {
             api_version: owner.api_version.clone(),
             kind: owner.kind.clone(),
         })?;
         let path = format!("{}/scale", resource.object(namespace, name));
-        let scale = call::get(&self.client, &path).await?;
+        let scale = match call::get(&self.client, &path).await {
+            Err(error) if error.is_not_found() && matches!(&*owner.kind, "Job" | "DaemonSet") => {
+                let (plural, group) = (&resource.plural, &resource.group);
+                let message = format!("{plural}.{group} does not implement the scale subresource");
+                return Err(Error::Malformed(message));
+            }
+            scale => scale?,
+        };
         let size = scale["spec"]["replicas"].as_i64().unwrap_or_default();
         Ok((uid, i32::try_from(size).unwrap_or(i32::MAX)))
     }

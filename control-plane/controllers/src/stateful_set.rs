@@ -74,10 +74,10 @@ impl Controller for StatefulSets {
                     add.add(key);
                 }
             }
+            // An orphan may be adopted, and its deletion may free a name.
             let orphan = change
-                .new
-                .as_ref()
-                .filter(|pod| owner::controller(&pod.metadata).is_none());
+                .states()
+                .find(|pod| owner::controller(&pod.metadata).is_none());
             let Some(pod) = orphan else { return };
             for set in all.within(&change.key.namespace, |set| pod::is_member(set, pod)) {
                 add.add(shared_informer::key(&*set));
@@ -283,6 +283,7 @@ impl Sync<'_> {
                 Ok(())
             }
             Err(error) if error.is_namespace_terminating() => Ok(()),
+            Err(error) if error.is_already_exists() => Err(error),
             Err(error) if error.is_not_found() && verb == "delete" => Ok(()),
             Err(error) => {
                 let message = format!("{what} failed error: {error}");

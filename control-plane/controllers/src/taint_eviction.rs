@@ -108,7 +108,7 @@ impl Eviction<'_> {
             .informers
             .pods
             .get(&key)
-            .filter(|pod| pods::is_active(pod));
+            .filter(|pod| pod.metadata.deletion_timestamp.is_none());
         let node = pod
             .as_ref()
             .and_then(|pod| self.informers.nodes.find("", pods::node(pod)));
@@ -179,21 +179,15 @@ fn no_execute_taints(node: &Node) -> Vec<Taint> {
         .collect()
 }
 
-/// How long a pod tolerates the taints: `None` for ever, zero if one is not tolerated.
+/// How long a pod tolerates the taints: `None` for ever, zero if one is not tolerated. For each taint, the first
+/// matching toleration decides.
 fn toleration_time(taints: &[Taint], tolerations: &[Toleration]) -> Option<Duration> {
     let mut least: Option<i64> = None;
     for taint in taints {
-        let bearing: Vec<_> = tolerations
-            .iter()
-            .filter(|it| tolerates(it, taint))
-            .collect();
-        if bearing.is_empty() {
+        let Some(first) = tolerations.iter().find(|it| tolerates(it, taint)) else {
             return Some(Duration::ZERO);
-        }
-        let seconds = bearing
-            .iter()
-            .filter_map(|toleration| toleration.toleration_seconds);
-        least = least.into_iter().chain(seconds).min();
+        };
+        least = least.into_iter().chain(first.toleration_seconds).min();
     }
     least.map(|seconds| Duration::from_secs(u64::try_from(seconds).unwrap_or_default()))
 }

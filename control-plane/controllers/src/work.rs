@@ -49,7 +49,7 @@ pub(crate) fn outcome(
     const ACTION: &str = "reconcile";
     match &result {
         Ok(_) => failures.clear(ACTION, format_args!("{key:?} in {name}")),
-        Err(error) if error.is_conflict() => {
+        Err(error) if error.is_conflict() || error.is_namespace_terminating() => {
             failures.transient(ACTION, format_args!("{key:?} in {name}"), error);
         }
         Err(error) => failures.warn(ACTION, format_args!("{key:?} in {name}"), error),

@@ -220,7 +220,12 @@ impl<'a> DaemonSetState<'a> {
         let mut plan = Plan::default();
         let (mut missing, mut extra) = (0, 0);
         let (mut useless, mut working) = (Vec::new(), Vec::new());
-        for (node, _) in self.nodes.iter().filter(|(_, fit)| *fit == Fit::Runs) {
+        // An old pod is also removed from a node that takes no new one.
+        let nodes = self
+            .nodes
+            .iter()
+            .filter(|(node, fit)| *fit == Fit::Runs || !self.on(node).is_empty());
+        for (node, fit) in nodes {
             let there = self.on(node).iter().copied();
             let there = there.filter(|pod| pod.metadata.deletion_timestamp.is_none());
             let (new, old): (Vec<&Arc<Pod>>, Vec<&Arc<Pod>>) =
@@ -229,10 +234,10 @@ impl<'a> DaemonSetState<'a> {
                 (Some(new), None) if self.is_available(new) => {}
                 (Some(_), Some(_)) => extra += 1,
                 (_, None) => missing += 1,
-                (None, Some(old)) if self.is_available(old) => working.push((node, *old)),
+                (None, Some(old)) if self.is_available(old) => working.push((node, fit, *old)),
                 (None, Some(old)) => {
                     missing += 1;
-                    useless.push((node, *old));
+                    useless.push((node, fit, *old));
                 }
             }
         }
@@ -241,8 +246,8 @@ impl<'a> DaemonSetState<'a> {
         } else {
             unavailable.saturating_sub(missing)
         };
-        for (node, old) in useless.into_iter().chain(working.into_iter().take(free)) {
-            if surge > 0 {
+        for (node, fit, old) in useless.into_iter().chain(working.into_iter().take(free)) {
+            if surge > 0 && *fit == Fit::Runs {
                 plan.create.push(node.name_any());
             } else {
                 plan.delete.push(old.clone());

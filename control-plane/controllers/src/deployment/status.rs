@@ -188,7 +188,9 @@ pub(super) fn requeue_after(
 ) -> Option<Duration> {
     let deadline = conditions::deadline(deployment)?;
     let known = conditions::find(status, PROGRESSING)?;
-    if is_complete(deployment, status) || known.reason.as_deref() == Some(TIMED_OUT) {
+    // A finished rollout has no deadline, even if pods become unavailable later.
+    if is_complete(deployment, status) || matches!(known.reason.as_deref(), Some(TIMED_OUT | DONE))
+    {
         return None;
     }
     let left = now.duration_until(due(known, deadline));

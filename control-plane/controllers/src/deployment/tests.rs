@@ -172,3 +172,15 @@ fn progress_is_told_until_all_is_new() {
     assert_eq!(reason, "NewReplicaSetAvailable");
     assert_eq!(message, "ReplicaSet \"s2\" has successfully progressed.");
 }
+
+#[test]
+fn a_finished_rollout_with_an_unavailable_pod_is_not_polled() {
+    let status = json!({"replicas": 1, "updatedReplicas": 1, "conditions": [{"type": "Progressing", "status": "True",
+        "reason": "NewReplicaSetAvailable", "lastUpdateTime": "2020-01-01T00:00:00Z"}]});
+    let status = serde_json::from_value(status).unwrap();
+    let deployment = deployment(1, json!(1), json!(0));
+    assert_eq!(
+        status::requeue_after(&deployment, &status, Timestamp::now()),
+        None
+    );
+}

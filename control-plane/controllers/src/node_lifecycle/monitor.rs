@@ -68,6 +68,11 @@ impl<'a> Monitor<'a> {
             let is_there = all.binary_search_by(|(key, _)| key.name.cmp(name)).is_ok();
             if !is_there {
                 tracing::info!(node = name, "node removed");
+                let mut node = Node::default();
+                node.metadata.name = Some(name.clone());
+                let message = format!("Node {name} event: Removing Node {name} from Controller");
+                self.events
+                    .record(&node, EventType::Normal, "RemovingNode", message);
             }
             is_there
         });
@@ -150,14 +155,13 @@ impl<'a> Monitor<'a> {
             node = Arc::new(written);
         }
         let ready = nodes::ready(&node).unwrap_or("True");
-        let has_fallen = health.was_ready && ready != "True";
-        if has_fallen {
+        if health.was_ready && ready == "Unknown" {
             let message = format!("Node {name} status is now: NodeNotReady");
             self.events
                 .record(&*node, EventType::Normal, "NodeNotReady", message);
         }
         // A kubelet that speaks looks after the conditions of its pods itself.
-        if has_fallen || ready == "Unknown" {
+        if ready == "Unknown" {
             self.mark_pods(&name).await?;
         }
         if let Some(health) = self.known.get_mut(&name) {

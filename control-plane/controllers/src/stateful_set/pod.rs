@@ -63,7 +63,6 @@ pub fn new(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32) -> Po
     let template = history::stored(revision).unwrap_or(spec.template);
     let mut pod = pods::from_template(&template, set);
     let name = format!("{}-{ordinal}", set.name_any());
-    pod.metadata.generate_name = None;
     pod.metadata.name = Some(name.clone());
     pod.labels_mut()
         .insert(history::HASH.to_owned(), revision.name_any());

@@ -11,6 +11,7 @@ use kube::ResourceExt;
 use reconcile::Error;
 use reconcile::events::EventType;
 
+use super::pod::{ordinal, ordinals};
 use super::{Sync, claims};
 use crate::live;
 
@@ -111,8 +112,13 @@ impl Sync<'_> {
             return Ok(());
         }
         match self.informers.claims.replace(&self.client, &changed).await {
-            Err(error) if !error.is_not_found() => Err(error),
-            Ok(_) | Err(_) => Ok(()),
+            Err(error) if error.is_not_found() => return Ok(()),
+            written => written?,
+        };
+        let stays = |pod: &&Pod| ordinal(set, pod).is_some_and(|it| ordinals(set).contains(&it));
+        match pod.filter(stays) {
+            Some(pod) => self.record_event(set, "update", &pod.name_any(), Ok(())),
+            None => Ok(()),
         }
     }
 

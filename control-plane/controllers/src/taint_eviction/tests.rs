@@ -19,6 +19,16 @@ fn pods_stay_as_long_as_they_bear_all_taints() {
     let (a, b) = (taint("a"), taint("b"));
     for (taints, tolerations, expected) in [
         (vec![], vec![], None),
+        (
+            vec![a.clone()],
+            vec![bears("", None), bears("a", Some(5))],
+            None,
+        ),
+        (
+            vec![a.clone()],
+            vec![bears("a", Some(5)), bears("", None)],
+            seconds(5),
+        ),
         (vec![a.clone()], vec![], seconds(0)),
         (vec![a.clone()], vec![bears("a", None)], None),
         (vec![a.clone()], vec![bears("a", Some(300))], seconds(300)),
