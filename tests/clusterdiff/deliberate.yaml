@@ -47,3 +47,11 @@
 # A restarted kubelet neither repeats a startup probe that has passed, nor drops the IPs of finished pods.
 - scenarios: [node-faults/kubelet-restarts-with-startup-probes, node-faults/kubelet-keeps-finished-pods]
   facts: [files.repeated, Pod/*.podIP*]
+
+# A static pod that refers to an API object does not run either, but an Event says why.
+- scenarios: [lifecycle/static-pod-refers-to-a-secret]
+  facts: [events.Pod/a-node.FailedMount]
+
+# A known gap, not a decision: the kubelet makes no links in /var/log/containers.
+- scenarios: [lifecycle/log-links]
+  facts: [files.links=]
