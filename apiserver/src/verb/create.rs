@@ -190,7 +190,7 @@ async fn create_named(
 }
 
 fn has_template_labels(object: &Value) -> bool {
-    object.pointer(TEMPLATE_LABELS) == Some(&object["metadata"]["labels"])
+    object.pointer(TEMPLATE_LABELS).unwrap_or(&Value::Null) == &object["metadata"]["labels"]
 }
 
 pub(super) fn clear_system_fields(object: &mut Value) {
