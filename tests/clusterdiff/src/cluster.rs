@@ -130,11 +130,14 @@ impl Cluster {
 
     pub(crate) async fn inject(&mut self, fault: Fault) -> anyhow::Result<()> {
         match (fault, &mut self.containerd) {
-            (Fault::Stop(Component::Network), _) => {
-                self.script(&format!("ip -n server route add blackhole {NODE}"))?
-            }
+            (Fault::Stop(Component::Network), _) => self.script(&format!(
+                "ip netns exec server nft 'table ip outage {{
+                     chain input {{ type filter hook input priority 0; ip saddr {NODE} drop; }}
+                     chain output {{ type filter hook output priority 0; ip daddr {NODE} drop; }}
+                 }}'"
+            ))?,
             (Fault::Start(Component::Network), _) => {
-                self.script(&format!("ip -n server route delete blackhole {NODE}"))?
+                self.script("ip netns exec server nft delete table ip outage")?
             }
             (Fault::Stop(Component::Runtime), Some(containerd)) => containerd.kill(),
             (Fault::Start(Component::Runtime), Some(containerd)) => containerd.launch()?,
