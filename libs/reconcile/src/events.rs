@@ -1,6 +1,7 @@
 //! The event recorder: writes Kubernetes Events in the background.
 //!
-//! Recording never blocks. As in client-go, an event is dropped if the queue is full or its write fails.
+//! Recording never blocks. An event is dropped if the queue is full or its write fails, but a `v1` Event waits about
+//! 100 s for a server that cannot be reached.
 //!
 //! Each component uses the API that its Kubernetes counterpart uses, which is also what its RBAC role allows:
 //!

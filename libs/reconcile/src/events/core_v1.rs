@@ -1,5 +1,7 @@
 //! The writer of `v1` Events: creates one, and patches its `count` when it repeats.
 
+use std::time::Duration;
+
 use failures::FailureLog;
 use jiff::Timestamp;
 use kube::Client;
@@ -11,6 +13,9 @@ use super::correlator::{Correlated, Correlator, Policy};
 use super::{Event, reference_json, track};
 use crate::discovery::Resource;
 use crate::{Error, call, informer};
+
+/// The seconds before each retry of a write that got no response.
+const RETRY_DELAYS: [u64; 12] = [1, 2, 4, 8, 10, 10, 10, 10, 10, 10, 10, 10];
 
 /// The `source` of an Event.
 pub(super) struct Source {
@@ -29,8 +34,19 @@ pub(super) async fn run(
     let failures = FailureLog::default();
     while let Some(event) = events.recv().await {
         let now = Timestamp::now();
-        if let Some(correlated) = correlator.correlate(event, now) {
-            let result = write(&client, &source, &mut correlator, correlated, now).await;
+        if let Some(mut correlated) = correlator.correlate(event, now) {
+            let mut delays = RETRY_DELAYS.into_iter().map(Duration::from_secs);
+            let result = loop {
+                let result = write(&client, &source, &mut correlator, &mut correlated, now).await;
+                match (result, delays.next()) {
+                    (Err(error), Some(delay)) if error.code().is_none() && !events.is_closed() => {
+                        tokio::time::sleep(delay).await
+                    }
+                    // Only the response to an earlier attempt was lost.
+                    (Err(error), _) if error.is_already_exists() => break Ok(()),
+                    (result, _) => break result,
+                }
+            };
             track(
                 &failures,
                 source.host.as_deref().unwrap_or(source.component),
@@ -44,7 +60,7 @@ async fn write(
     client: &Client,
     source: &Source,
     correlator: &mut Correlator,
-    mut correlated: Correlated,
+    correlated: &mut Correlated,
     now: Timestamp,
 ) -> Result<(), Error> {
     let resource = Resource::core("events", "Event", true);
@@ -59,12 +75,12 @@ async fn write(
             .patch(&correlated.name, &PatchParams::default(), &patch)
             .await;
         match patched.map_err(Error::from) {
-            Err(error) if error.is_not_found() => correlator.expired(&mut correlated, now),
+            Err(error) if error.is_not_found() => correlator.expired(correlated, now),
             result => return result.map(drop),
         }
     }
     let path = resource.collection(correlated.event.namespace());
-    call::submit(client, &path, &object(source, &correlated, now)).await
+    call::submit(client, &path, &object(source, correlated, now)).await
 }
 
 fn seconds(time: Timestamp) -> String {

@@ -69,6 +69,26 @@ async fn a_repeated_core_event_is_patched() {
     assert_eq!(patch["count"], 2);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_core_event_outlasts_an_outage() {
+    let ((client, mut requests), mut attempts) = (server(200), 0);
+    let service = tower::service_fn(move |request| {
+        attempts += 1;
+        let client = client.clone();
+        async move {
+            match attempts {
+                ..=3 => Err(kube::Error::Service("unreachable".into())),
+                _ => client.send(request).await,
+            }
+        }
+    });
+    let recorder = Recorder::on_node(&Client::new(service, "default"), "kubelet", "n1");
+    for reason in ["First", "Second", "Third", "Fourth"] {
+        recorder.record_ref(pod("web"), EventType::Warning, reason, "x");
+    }
+    assert_eq!(requests.recv().await.unwrap().2["reason"], "First");
+}
+
 #[tokio::test]
 async fn an_expired_core_event_is_created_again() {
     let (client, mut requests) = server(404);
