@@ -28,6 +28,8 @@ use crate::up::{Up, claim, memory};
 pub(super) fn run(up: &Up, known: Known, out: &mut dyn Write) -> anyhow::Result<()> {
     let node_config = up.node.resolve(&up.data_dir)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
+        // The node's roles get the stack that they have on a server.
+        .thread_stack_size(apiserver::run::THREAD_STACK)
         .enable_all()
         .build()
         .context("failed to start the async runtime")?;

@@ -184,7 +184,8 @@ impl Worker {
             let readiness = self.report_readiness();
             let round = pin!(async {
                 tokio::select! {
-                    next = self.round() => next,
+                    // Boxed, so that an idle worker is small, and its callers' frames are too.
+                    next = Box::pin(self.round()) => next,
                     () = readiness => Next::Again,
                 }
             });
@@ -241,7 +242,7 @@ impl Worker {
         });
         tokio::select! {
             Ok(_) = deleted => Next::Again,
-            next = self.sync(&pod) => next,
+            next = Box::pin(self.sync(&pod)) => next,
         }
     }
 
@@ -336,7 +337,7 @@ impl Worker {
         let starts = steps
             .iter()
             .any(|it| matches!(it, Step::Renew { .. } | Step::Start { .. }));
-        let setup = self.set_up(pod, &observed, starts).await?;
+        let setup = Box::pin(self.set_up(pod, &observed, starts)).await?;
         let mut retry: Option<Timestamp> = None;
         for step in steps {
             let done = match step {
@@ -351,7 +352,7 @@ impl Worker {
                     after,
                 } => {
                     let started = self.start(pod, &observed, &setup, name, *attempt, *after);
-                    started.await
+                    Box::pin(started).await
                 }
                 Step::Resize { id, name } => self.resize(pod, id, name).await,
                 Step::Kill { .. } | Step::Wait { .. } => Ok(()),
