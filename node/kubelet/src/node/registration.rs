@@ -15,7 +15,7 @@ use crate::retry::Backoff;
 use crate::shared::Shared;
 
 const ATTACH_DETACH: &str = "volumes.kubernetes.io/controller-managed-attach-detach";
-/// Tells a cloud controller manager which addresses to prefer.
+/// The annotation with the addresses that a cloud controller manager should prefer.
 const PROVIDED_IP: &str = "alpha.kubernetes.io/provided-node-ip";
 /// The taint that a cloud controller manager removes.
 const UNINITIALIZED: &str = "node.cloudprovider.kubernetes.io/uninitialized";

@@ -20,7 +20,7 @@ pub(crate) struct Runtime {
     books: Arc<Mutex<Books>>,
     events: broadcast::Sender<cri::ContainerEventResponse>,
     endpoint: String,
-    /// Whoever makes a sandbox or stops a container takes it for that long.
+    /// Held while a sandbox is created or a container is stopped.
     door: Arc<tokio::sync::Mutex<()>>,
 }
 
