@@ -33,7 +33,7 @@ pub(crate) struct Source {
     settings: Settings,
     resolv_conf: PathBuf,
     /// The addresses of this server, which it never forwards to.
-    own: [IpAddr; 2],
+    own: [SocketAddr; 2],
     services: Store<Service>,
     slices: Store<Slice>,
     namespaces: Store<()>,
@@ -67,7 +67,7 @@ impl Source {
                 pods,
             },
             resolv_conf: dns.resolv_conf.clone(),
-            own: [dns.listen.ip(), dns.cluster_ip],
+            own: [dns.listen, SocketAddr::new(dns.cluster_ip, resolv::PORT)],
             services: Store::default(),
             slices: Store::default(),
             namespaces: Store::default(),

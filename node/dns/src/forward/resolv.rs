@@ -1,22 +1,23 @@
 //! Upstream name servers from `resolv.conf`.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{SocketAddr, SocketAddrV6};
+use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::time::Duration;
 
-const DNS: u16 = 53;
+pub(crate) const PORT: u16 = 53;
 /// As many as the C library reads.
 const MAX_SERVERS: usize = 3;
 /// How often the file is read.
 pub(crate) const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The servers in a file; none if it cannot be read.
-pub(crate) fn read(file: &Path, own: &[IpAddr]) -> Vec<SocketAddr> {
+pub(crate) fn read(file: &Path, own: &[SocketAddr]) -> Vec<SocketAddr> {
     parse(&std::fs::read_to_string(file).unwrap_or_default(), own)
 }
 
 /// The servers that a file names, without ourselves. `address#port` is understood as well.
-pub(super) fn parse(text: &str, own: &[IpAddr]) -> Vec<SocketAddr> {
+pub(super) fn parse(text: &str, own: &[SocketAddr]) -> Vec<SocketAddr> {
     let named = text.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
         let server = words
@@ -24,11 +25,23 @@ pub(super) fn parse(text: &str, own: &[IpAddr]) -> Vec<SocketAddr> {
             .filter(|word| *word == "nameserver")
             .and(words.next())?;
         let (address, port) = server.split_once('#').unwrap_or((server, ""));
-        let address: IpAddr = address.parse().ok()?;
-        Some(SocketAddr::new(address, port.parse().unwrap_or(DNS)))
+        let port = port.parse().unwrap_or(PORT);
+        Some(match address.split_once('%') {
+            Some((ip, zone)) => {
+                SocketAddrV6::new(ip.parse().ok()?, port, 0, scope_id(zone)?).into()
+            }
+            None => SocketAddr::new(address.parse().ok()?, port),
+        })
     });
     named
-        .filter(|server| server.port() != DNS || !own.contains(&server.ip()))
+        .filter(|server| !own.contains(server))
         .take(MAX_SERVERS)
         .collect()
+}
+
+/// The index of the interface of a link-local address.
+fn scope_id(zone: &str) -> Option<u32> {
+    let by_name =
+        || rustix::net::netdevice::name_to_index(UnixDatagram::unbound().ok()?, zone).ok();
+    zone.parse().ok().or_else(by_name)
 }

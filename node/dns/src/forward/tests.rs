@@ -125,10 +125,10 @@ async fn without_servers_there_is_a_failure() {
 #[test]
 fn servers_are_read_as_the_c_library_does() {
     let text = "# nameserver 1.1.1.1\nsearch a b\nnameserver 10.96.0.10\nnameserver\t192.0.2.1 # x\n\
-                nameserver fe80::1%eth0\nnameserver 2001:db8::1\nnameserver 192.0.2.2\nnameserver 192.0.2.3\n";
-    let own = ["10.96.0.10".parse().unwrap()];
+                nameserver fe80::1%absent\nnameserver fe80::1%lo\nnameserver 2001:db8::1\nnameserver 192.0.2.2\nnameserver 192.0.2.3\n";
+    let own = ["10.96.0.10:53", "192.0.2.1:0"].map(|it| it.parse().unwrap());
     let servers = resolv::parse(text, &own);
-    let wanted = ["192.0.2.1:53", "[2001:db8::1]:53", "192.0.2.2:53"];
+    let wanted = ["192.0.2.1:53", "[fe80::1%1]:53", "[2001:db8::1]:53"];
     assert_eq!(
         servers,
         wanted.map(|server| server.parse::<SocketAddr>().unwrap())
