@@ -1,7 +1,8 @@
 //! Keeps the external addresses of Services off the ports that the cluster's machines use themselves.
 //!
 //! Whoever may write a Service chooses its `externalIPs`, and their rules apply before any socket sees a packet. Only a
-//! node knows what listens on it, so each decides for its own addresses, and leaves those of other nodes to them.
+//! node knows what listens on it, so each decides for its own addresses, and leaves those of other nodes to them. By the
+//! same rule it adds its further addresses, such as a VPN's, to the built-in load balancers.
 
 mod host;
 #[cfg(test)]
@@ -53,6 +54,14 @@ pub(crate) struct Machines {
 /// An address, protocol and port of a Service that gets no rule here, with the cause if users need to know it.
 type Exclusions = BTreeMap<(IpAddr, u8, u16), Option<Cause>>;
 
+/// What this node makes of a Service's external addresses.
+#[derive(Default, PartialEq, Eq)]
+struct Decision {
+    /// Further load balancer addresses.
+    aliases: Vec<IpAddr>,
+    exclusions: Exclusions,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 enum Cause {
     #[error("the port is reserved for Pintle")]
@@ -71,12 +80,16 @@ pub(crate) struct Guard {
     failures: FailureLog,
     host: Host,
     machines: Machines,
-    exposed: BTreeMap<Key, (Arc<Service>, Exclusions)>,
+    exposed: BTreeMap<Key, (Arc<Service>, Decision)>,
+    /// Limits the aliases, as it does node ports.
+    node_ports_at: Vec<Prefix>,
 }
 
 impl Guard {
-    pub(crate) fn new(reserved: Reserved, node: &str, client: &kube::Client) -> Self {
+    pub(crate) fn new(reserved: Reserved, proxy: &crate::Proxy, client: &kube::Client) -> Self {
+        let node = &proxy.node;
         Self {
+            node_ports_at: proxy.node_ports_at.clone(),
             reserved,
             node: node.to_owned(),
             events: Recorder::on_node(client, "kube-proxy", node),
@@ -116,11 +129,14 @@ impl Guard {
             }
         }
         for (key, (service, _)) in changed {
-            let exclusions = self.exposed.get(key).map(|it| &it.1);
-            if let Some((service, exclusions)) =
-                service.as_mut().zip(exclusions.filter(|it| !it.is_empty()))
+            let decision = self.exposed.get(key).map(|it| &it.1);
+            if let Some((service, decision)) = service
+                .as_mut()
+                .zip(decision.filter(|it| **it != Decision::default()))
             {
-                Arc::make_mut(service).excluded = exclusions.keys().copied().collect();
+                let service = Arc::make_mut(service);
+                service.excluded = decision.exclusions.keys().copied().collect();
+                service.balancer_ips.extend(&decision.aliases);
             }
         }
     }
@@ -136,28 +152,32 @@ impl Guard {
             if let Some(service) = service.as_ref().filter(|it| it.is_exposed()) {
                 has_news |= old.as_ref().is_none_or(|it| it.0 != *service);
                 let old = old.filter(|it| it.0.uid == service.uid);
-                let exclusions = old.map(|it| it.1).unwrap_or_default();
+                let decision = old.map(|it| it.1).unwrap_or_default();
                 self.exposed
-                    .insert(key.clone(), (service.clone(), exclusions));
+                    .insert(key.clone(), (service.clone(), decision));
             }
         }
         has_news
     }
 
-    /// Updates all exclusions, and returns the Services that have other ones than before.
+    /// Updates all decisions, and returns the Services that have other ones than before.
     fn review(&mut self) -> Vec<Key> {
         let view = View {
             reserved: &self.reserved,
             machines: &self.machines,
             host: &self.host,
         };
-        let mut affected = Vec::new();
+        let services = self.exposed.values().map(|it| &*it.0);
+        let (spare, mut affected) = (
+            view.spare_addresses(services, &self.node_ports_at),
+            Vec::new(),
+        );
         for (key, (service, known)) in &mut self.exposed {
-            let exclusions = view.exclusions(service);
-            if exclusions == *known {
+            let decision = view.decide(service, &spare);
+            if decision == *known {
                 continue;
             }
-            if let Some(message) = describe(&exclusions, &self.node) {
+            if let Some(message) = describe(&decision.exclusions, &self.node) {
                 let object = ObjectReference {
                     api_version: Some("v1".to_owned()),
                     kind: Some("Service".to_owned()),
@@ -169,7 +189,7 @@ impl Guard {
                 self.events
                     .record_ref(object, EventType::Warning, "PortUnavailable", message);
             }
-            *known = exclusions;
+            *known = decision;
             affected.push(key.clone());
         }
         affected
@@ -193,6 +213,52 @@ struct View<'a> {
 }
 
 impl View<'_> {
+    /// The host's addresses that built-in load balancers may add. One that a Service names is that Service's.
+    fn spare_addresses<'a>(
+        &self,
+        services: impl Iterator<Item = &'a Service>,
+        allowed: &[Prefix],
+    ) -> BTreeSet<IpAddr> {
+        let mut spare = self.host.addresses.clone();
+        spare.retain(|ip| {
+            let is_in = |networks: &[Prefix]| networks.iter().any(|it| it.contains(*ip));
+            ip.is_ipv4()
+                && !ip.is_loopback()
+                && !is_in(&self.reserved.networks)
+                && (allowed.is_empty() || is_in(allowed))
+        });
+        for ip in services.flat_map(|it| it.external_ips.iter().chain(&it.balancer_ips)) {
+            spare.remove(ip);
+        }
+        spare
+    }
+
+    fn decide(&self, service: &Service, spare: &BTreeSet<IpAddr>) -> Decision {
+        let mut exclusions = self.exclusions(service);
+        let is_here = service
+            .balancer_ips
+            .iter()
+            .any(|ip| self.machines.own.contains(ip));
+        let has_aliases = is_here && service.has_built_in_balancer && !service.requests_balancer_ip;
+        let aliases = Vec::from_iter(spare.iter().copied().filter(|_| has_aliases));
+        for &ip in &aliases {
+            // The add-on holds sockets only at the node's own address.
+            let origin = match self.machines.own.contains(&ip) {
+                true => Origin::BuiltInBalancer,
+                false => Origin::ExternalIps,
+            };
+            let taken = service
+                .ports
+                .iter()
+                .filter(|port| self.exclusion(ip, port, origin).is_some());
+            exclusions.extend(taken.map(|port| ((ip, port.protocol, port.port), None)));
+        }
+        Decision {
+            aliases,
+            exclusions,
+        }
+    }
+
     fn exclusions(&self, service: &Service) -> Exclusions {
         let balancer = match service.has_built_in_balancer {
             true => Origin::BuiltInBalancer,

@@ -112,7 +112,7 @@ impl Proxy {
     ) -> Result<(), Error> {
         let ipv6 = self.pods.is_empty() || self.pods.iter().any(Prefix::is_ipv6);
         netlink::blocking(move || host::prepare(ipv6)).await;
-        let guard = reserved.map(|it| Guard::new(it, &self.node, &client));
+        let guard = reserved.map(|it| Guard::new(it, self, &client));
         let all_nodes = guard.is_some();
         let settings = Settings {
             place: NodeTopology {

@@ -24,6 +24,8 @@ pub(crate) struct Service {
     pub(crate) balancer_ips: Vec<IpAddr>,
     /// Whether the add-on has written `balancer_ips`.
     pub(crate) has_built_in_balancer: bool,
+    /// Whether it has a `loadBalancerIP`.
+    pub(crate) requests_balancer_ip: bool,
     /// The external addresses, protocols and ports that [`crate::guard`] withholds.
     pub(crate) excluded: BTreeSet<(IpAddr, u8, u16)>,
     /// For Events; only if it has external addresses.
@@ -126,6 +128,7 @@ impl Service {
                 .collect(),
             internal_local: is_local(spec.internal_traffic_policy.as_deref()),
             external_local,
+            requests_balancer_ip: spec.load_balancer_ip.is_some_and(|it| !it.is_empty()),
             affinity: sticky.then(|| Duration::from_secs(timeout)),
             health_port: spec
                 .health_check_node_port
