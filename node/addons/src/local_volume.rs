@@ -13,6 +13,7 @@ mod agent;
 mod disk;
 mod error;
 mod image;
+mod missing_class;
 mod objects;
 mod provisioner;
 mod record;

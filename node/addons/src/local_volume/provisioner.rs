@@ -11,6 +11,7 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use super::disk::Disk;
+use super::missing_class::{self, ForeignClaim};
 use super::objects::{
     Claim, FINALIZER, PENDING, Placement, SELECTED_NODE, Volume, manifest, quantity,
 };
@@ -62,7 +63,9 @@ impl Controller for DirectoryProvisioner {
 
 async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error> {
     let changes = Changes::default();
-    let claims = changes.watch(Api::all(client.clone()), in_process(), Claim::of);
+    let claims = changes.watch(Api::all(client.clone()), in_process(), |claim| {
+        (ForeignClaim::of(&claim), Claim::of(claim))
+    });
     let volumes = changes.watch(
         Api::all(client.clone()),
         in_process().labels(LABEL),
@@ -74,9 +77,12 @@ async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error
     volumes.synced().await;
     loop {
         let claims = claims.all();
-        let is_used = !volumes.is_empty() || claims.iter().any(|it| it.1.is_some());
+        let is_used = !volumes.is_empty() || claims.iter().any(|(_, it)| it.1.is_some());
         let start = || changes.watch(Api::all(client.clone()), in_process(), NodeInfo::of);
-        let mut has_failed = false;
+        let foreign = Vec::from_iter(claims.iter().filter_map(|(_, it)| it.0.as_ref()));
+        let warned = missing_class::warn(&client, &foreign, &mut warnings).await;
+        failures.track("get the StorageClasses of", "unbound claims", &warned);
+        let mut has_failed = warned.is_err();
         if let Some(nodes) = on_demand(&mut nodes, is_used, start) {
             nodes.synced().await;
             let mut pass = Pass {
@@ -87,7 +93,7 @@ async fn reconcile(client: Client, default_type: VolumeType) -> Result<(), Error
                 warnings: &mut warnings,
             };
             for (key, claim) in &claims {
-                let Some(claim) = &**claim else { continue };
+                let Some(claim) = &claim.1 else { continue };
                 let synced = pass.sync_claim(key, claim).await;
                 failures.track("provision PersistentVolumeClaim", key, &synced);
                 has_failed |= synced.is_err();
