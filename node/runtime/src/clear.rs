@@ -20,6 +20,7 @@ pub async fn clear(settings: &Settings) -> Result<(), Error> {
     let runtime = server::Runtime::open(settings, Default::default(), images, network.clone())
         .await
         .map_err(|error| Error::Containers(error.to_string()))?;
+    runtime.release_plugins().await?;
     let service = server::Service(runtime, CancellationToken::new());
     pods(&service)
         .await

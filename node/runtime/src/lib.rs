@@ -132,6 +132,20 @@ pub async fn serve_with_handlers(
     handlers: Handlers,
     stop: CancellationToken,
 ) -> Result<(), Error> {
+    serve_with_network(settings, handlers, network::Mode::Auto, stop).await
+}
+
+/// Like [`serve_with_handlers`], with a fixed choice between the built-in bridge and CNI plugins.
+///
+/// # Errors
+///
+/// As [`serve`].
+pub async fn serve_with_network(
+    settings: Settings,
+    handlers: Handlers,
+    mode: network::Mode,
+    stop: CancellationToken,
+) -> Result<(), Error> {
     if let Some(registries) = &settings.images.registries {
         image::check_registries(registries).log();
     }
@@ -141,7 +155,7 @@ pub async fn serve_with_handlers(
         let names = images.import(archive).await?;
         tracing::info!(archive = %archive.display(), ?names, "imported images");
     }
-    let network = network::Network::open(settings.network.clone()).await?;
+    let network = network::Network::with_mode(settings.network.clone(), mode)?;
     let runtime = server::Runtime::open(&settings, handlers, images.clone(), network)
         .await
         .map_err(|error| Error::Containers(error.to_string()))?;

@@ -1,4 +1,4 @@
-//! Pod networking: the built-in bridge, or CNI plugins if a CNI configuration exists.
+//! Pod networking: the built-in bridge, CNI plugins, or plugins that are chained to the bridge.
 //!
 //! The caller creates a pod's network namespace; [`Network`] connects it to the node and to other pods, and records the
 //! IP allocations on disk.
@@ -8,6 +8,7 @@ mod bridge;
 mod cni;
 mod error;
 mod netlink;
+pub(crate) mod netns;
 mod ports;
 mod range;
 
@@ -26,6 +27,7 @@ use serde::{Deserialize, Serialize};
 use addresses::Addresses;
 use bridge::Bridge;
 use cni::Cni;
+pub(crate) use cni::capabilities::Capabilities;
 pub use error::Error;
 use netlink::Netlink;
 use ports::Rules;
@@ -34,6 +36,27 @@ use ports::Rules;
 const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 /// Failed repairs between warnings.
 const WARN_EVERY: u32 = 60;
+
+/// How long plugins get for a pod when the node is taken down.
+const FINAL_DELETE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The plugin type that stands for the built-in bridge, at the start of a CNI configuration list.
+pub const BUILT_IN_PLUGIN: &str = "pintle";
+/// Why the network is not ready while there is no CNI configuration, as containerd reports it.
+pub const NO_CNI: &str = "cni plugin not initialized";
+
+/// What gives pods their interfaces.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
+pub enum Mode {
+    /// CNI plugins while there is a configuration, and otherwise the built-in bridge
+    #[default]
+    Auto,
+    /// The built-in bridge, and the plugins that are chained to it
+    Bridge,
+    /// CNI plugins; the network is not ready without a configuration
+    Cni,
+}
 
 /// What can be chosen about the network of pods.
 #[derive(Clone, Debug)]
@@ -65,6 +88,16 @@ impl Settings {
             cni_conf_dir: "/etc/cni/net.d".into(),
             cni_bin_dirs: vec!["/opt/cni/bin".into(), "/usr/lib/cni".into()],
         }
+    }
+
+    /// The number of pods on the built-in bridge, by the state on disk; `None` if it has never had one.
+    #[must_use]
+    pub fn bridged_pods(&self) -> Option<usize> {
+        let addresses = self
+            .state
+            .exists()
+            .then(|| Addresses::open(&self.state).ok())??;
+        addresses.has_been_used().then(|| addresses.pods().len())
     }
 }
 
@@ -119,6 +152,7 @@ pub struct Network {
 #[derive(Debug)]
 struct Inner {
     settings: Settings,
+    mode: Mode,
     ranges: Mutex<Result<Vec<Prefix>, String>>,
     addresses: Mutex<Addresses>,
     bridge: Bridge,
@@ -136,12 +170,17 @@ impl Network {
     ///
     /// If the state cannot be read.
     pub async fn open(settings: Settings) -> Result<Self, Error> {
+        Self::with_mode(settings, Mode::Auto)
+    }
+
+    pub(crate) fn with_mode(settings: Settings, mode: Mode) -> Result<Self, Error> {
         let network = Self {
             inner: Arc::new(Inner {
                 ranges: Mutex::new(Ok(Vec::new())),
                 addresses: Mutex::new(Addresses::open(&settings.state)?),
                 bridge: Bridge::new(&settings.bridge),
-                cni: Cni::open(&settings)?,
+                cni: Cni::open(&settings, mode)?,
+                mode,
                 rules: Mutex::default(),
                 cni_error: Mutex::default(),
                 settings,
@@ -173,11 +212,36 @@ impl Network {
     ///
     /// If there is no address left, or the kernel or a plugin refuses.
     pub async fn attach(&self, pod: &Pod) -> Result<Vec<IpAddr>, Error> {
-        if let Some(list) = self.inner.cni.list()? {
+        self.attach_with(pod, None).await
+    }
+
+    /// As [`Self::attach`]. The plugins of a sandbox get its `capabilities`, and its namespace under a [name](netns).
+    pub(crate) async fn attach_with(
+        &self,
+        pod: &Pod,
+        capabilities: Option<Capabilities<'_>>,
+    ) -> Result<Vec<IpAddr>, Error> {
+        let Some(mut list) = self.inner.cni.list()? else {
+            return self.attach_to_bridge(pod).await;
+        };
+        let (mut pod, ranges) = (pod.clone(), self.ranges().unwrap_or_default());
+        if let Some(capabilities) = capabilities {
+            capabilities.fill(&mut list, &ranges)?;
+            pod.netns = netns::create(&pod.id, &pod.netns)
+                .map_err(Error::io("name the network namespace", &pod.netns))?;
+        }
+        let previous = if list.starts_with_bridge() {
+            let addresses = self.attach_to_bridge(&pod).await?;
+            Some(self.inner.bridge.cni_result(&pod, &addresses, &ranges))
+        } else {
             // Plugins leave that to the runtime, or to a plugin of its own.
             Netlink::within(&pod.netns).await?.up("lo").await?;
-            return self.inner.cni.add(list, pod).await;
-        }
+            None
+        };
+        self.inner.cni.add(list, &pod, previous).await
+    }
+
+    async fn attach_to_bridge(&self, pod: &Pod) -> Result<Vec<IpAddr>, Error> {
         let ranges = self.ranges()?;
         let given = self
             .inner
@@ -205,7 +269,9 @@ impl Network {
     ///
     /// If the kernel or a plugin refuses; to be tried again.
     pub async fn detach(&self, pod: &Pod) -> Result<(), Error> {
-        if self.inner.cni.delete(pod).await? {
+        if self.inner.cni.delete(pod).await?
+            && !self.inner.addresses.lock().pods().contains_key(&pod.id)
+        {
             return Ok(());
         }
         self.inner.bridge.detach(&pod.id).await?;
@@ -215,6 +281,20 @@ impl Network {
             self.sync_rules(ports).await?;
         }
         Ok(())
+    }
+
+    /// Runs the plugins' last DEL for a pod. One that fails is given up, since it may need the API server.
+    pub(crate) async fn release_plugins(&self, pod: &Pod) -> Result<(), Error> {
+        match tokio::time::timeout(FINAL_DELETE_TIMEOUT, self.inner.cni.delete(pod)).await {
+            Ok(Ok(_)) => Ok(()),
+            _ => self.inner.cni.forget(&pod.id),
+        }
+    }
+
+    /// If the built-in bridge is turned off, the sandboxes that are still on it.
+    pub(crate) fn stranded(&self) -> Option<Vec<String>> {
+        (self.inner.mode == Mode::Cni)
+            .then(|| self.inner.addresses.lock().pods().keys().cloned().collect())
     }
 
     /// Releases the network resources of pods that disappeared without being detached: all but the sandbox IDs in
@@ -277,6 +357,9 @@ impl Network {
         let ready = match self.inner.cni.list() {
             Ok(None) => return self.ranges().map(drop).map_err(|error| error.to_string()),
             Ok(Some(list)) => {
+                if list.starts_with_bridge() {
+                    self.ranges().map_err(|error| error.to_string())?;
+                }
                 let ready = self.inner.cni.ready(&list);
                 // The answer is for the next time; nobody waits for plugins here.
                 if let Ok(runtime) = tokio::runtime::Handle::try_current() {
@@ -291,7 +374,7 @@ impl Network {
         let logged = std::mem::replace(&mut *self.inner.cni_error.lock(), error.clone());
         if let Some(error) = error.filter(|error| logged.as_ref() != Some(error)) {
             let directory = self.inner.settings.cni_conf_dir.display();
-            tracing::warn!(%directory, error, "the node is not ready until its CNI configuration works or is removed");
+            tracing::warn!(%directory, error, "the node is not ready until its CNI configuration works");
         }
         ready
     }

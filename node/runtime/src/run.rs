@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use tokio_util::sync::CancellationToken;
 
+use crate::network::Mode;
 use crate::{Handlers, Settings};
 
 /// Run containers for a kubelet: a CRI v1 server.
@@ -23,7 +24,10 @@ struct Flags {
     /// Directory for runtime state that does not survive a reboot
     #[arg(long, default_value = "/run/pintle/runtime")]
     state: PathBuf,
-    /// CNI configuration directory; a configuration found there replaces the built-in bridge
+    /// What gives pods their interfaces; pass `cni` if a CNI plugin will be installed later
+    #[arg(long, value_enum, default_value_t)]
+    network: Mode,
+    /// CNI configuration directory
     #[arg(long, default_value = "/etc/cni/net.d")]
     cni_conf_dir: PathBuf,
     /// Directory of CNI plugin binaries; can be repeated (default: /opt/cni/bin and /usr/lib/cni)
@@ -66,8 +70,8 @@ impl Flags {
 /// Runs it until a signal comes. The first argument is the name it goes by.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let (handlers, settings) = match Flags::try_parse_from(arguments) {
-        Ok(flags) => (flags.handlers.clone(), flags.settings()),
+    let (handlers, network, settings) = match Flags::try_parse_from(arguments) {
+        Ok(flags) => (flags.handlers.clone(), flags.network, flags.settings()),
         Err(error) => {
             // Without a terminal there is nobody to tell.
             let _ = error.print();
@@ -79,7 +83,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         .with_ansi(false);
     // Whoever has installed another one before keeps it.
     let _ = subscriber.try_init();
-    match serve(settings, handlers) {
+    match serve(settings, handlers, network) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let _ = writeln!(std::io::stderr(), "runtime: {error}");
@@ -89,7 +93,11 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 }
 
 #[tokio::main]
-async fn serve(settings: Settings, handlers: Handlers) -> Result<(), Box<dyn std::error::Error>> {
+async fn serve(
+    settings: Settings,
+    handlers: Handlers,
+    network: Mode,
+) -> Result<(), Box<dyn std::error::Error>> {
     use tokio::signal::unix::{SignalKind, signal};
     handlers.check()?;
     let (mut terminate, mut interrupt) = (
@@ -105,5 +113,5 @@ async fn serve(settings: Settings, handlers: Handlers) -> Result<(), Box<dyn std
         }
         told.cancel();
     });
-    Ok(crate::serve_with_handlers(settings, handlers, stop).await?)
+    Ok(crate::serve_with_network(settings, handlers, network, stop).await?)
 }

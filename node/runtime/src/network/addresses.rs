@@ -56,6 +56,10 @@ impl Addresses {
         Ok(Self { path, table })
     }
 
+    pub(crate) fn has_been_used(&self) -> bool {
+        !self.table.last.is_empty()
+    }
+
     /// Gives a pod an address of each range, or what it has already.
     pub(crate) fn give(
         &mut self,

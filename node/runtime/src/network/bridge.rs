@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use nftables::Prefix;
+use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::addresses::Allocation;
@@ -83,6 +84,24 @@ impl Bridge {
             inner.add_default_route(index, gateway(range)).await?;
         }
         Ok(())
+    }
+
+    /// What a plugin would have returned for an attached pod, without the version.
+    pub(super) fn cni_result(&self, pod: &Pod, addresses: &[IpAddr], ranges: &[Prefix]) -> Value {
+        let ips = addresses.iter().zip(ranges).map(|(address, range)| {
+            // Results before CNI 1.0 need the `version`, and later plugins ignore it.
+            let version = if address.is_ipv6() { "6" } else { "4" };
+            json!({"version": version, "interface": 2, "address": format!("{address}/{}", range.length()), "gateway": gateway(range)})
+        });
+        let routes = ranges.iter().map(|range| {
+            let all = if range.is_ipv6() { "::/0" } else { "0.0.0.0/0" };
+            json!({"dst": all, "gw": gateway(range)})
+        });
+        json!({
+            "interfaces": [{"name": self.name}, {"name": interface(&pod.id)}, {"name": INTERFACE, "sandbox": pod.netns}],
+            "ips": Value::from_iter(ips),
+            "routes": Value::from_iter(routes),
+        })
     }
 
     /// Disconnects a pod, whether its namespace is still there or not.

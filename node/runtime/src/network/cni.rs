@@ -4,6 +4,7 @@
 //! changed, and the runtime may have restarted.
 
 mod call;
+pub(super) mod capabilities;
 mod config;
 #[cfg(test)]
 mod tests;
@@ -11,14 +12,14 @@ mod tests;
 use std::fs;
 use std::io;
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Error, Pod, Settings};
+use super::{Error, Mode, NO_CNI, Pod, Settings, netns};
 use config::{List, kind};
 
 /// The version that brought the commands `STATUS` and `GC`.
@@ -30,6 +31,7 @@ const STATUS_TTL: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(super) struct Cni {
     configuration: PathBuf,
+    mode: Mode,
     programs: Vec<PathBuf>,
     /// A file for each pod that is connected.
     pods: PathBuf,
@@ -44,34 +46,46 @@ struct Attachment {
 }
 
 impl Cni {
-    pub(super) fn open(settings: &Settings) -> Result<Self, Error> {
+    pub(super) fn open(settings: &Settings, mode: Mode) -> Result<Self, Error> {
         let pods = settings.state.join("cni");
         fs::create_dir_all(&pods).map_err(Error::io("create", &pods))?;
         Ok(Self {
             configuration: settings.cni_conf_dir.clone(),
             programs: settings.cni_bin_dirs.clone(),
             pods,
+            mode,
             status: Mutex::default(),
         })
     }
 
     /// The configuration that counts now, if there is any.
     pub(super) fn list(&self) -> Result<Option<List>, Error> {
-        config::find(&self.configuration).map_err(Error::Configuration)
+        match config::find(&self.configuration, self.mode) {
+            Ok(None) if self.mode == Mode::Cni => Err(Error::Configuration(NO_CNI.to_owned())),
+            found => found.map_err(Error::Configuration),
+        }
     }
 
-    /// Connects a pod: one plugin after the other, each of which sees what came of the last.
-    pub(super) async fn add(&self, list: List, pod: &Pod) -> Result<Vec<IpAddr>, Error> {
+    /// Connects a pod: one plugin after the other, each of which sees what came of the last. `result` is that of the
+    /// built-in bridge, if they are chained to it.
+    pub(super) async fn add(
+        &self,
+        list: List,
+        pod: &Pod,
+        mut result: Option<Value>,
+    ) -> Result<Vec<IpAddr>, Error> {
         let mut kept = Attachment { list, result: None };
         // Before anything happens, so that whatever happens can be undone.
         self.keep(&pod.id, &kept)?;
-        let mut result: Option<Value> = None;
-        for plugin in &kept.list.plugins {
-            let told = kept
+        if let Some(result) = &mut result {
+            result["cniVersion"] = kept.list.cni_version.clone().into();
+        }
+        for plugin in kept.list.programs() {
+            let input = kept
                 .list
                 .plugin_input(plugin, Some(pod), result.as_ref(), None);
             let kind = kind(plugin).unwrap_or_default();
-            result = call::call(&self.programs, kind, "ADD", Some(pod), &told).await?;
+            result = call::call(&self.programs, kind, "ADD", Some(pod), &input).await?;
         }
         let addresses = result.as_ref().map(call::addresses).unwrap_or_default();
         kept.result = result;
@@ -89,24 +103,31 @@ impl Cni {
             Ok(bytes) => match serde_json::from_slice(&bytes) {
                 Ok(kept) => kept,
                 // Torn by a loss of power, which has taken the pod as well.
-                Err(_) => return self.forget(&path).map(|()| true),
+                Err(_) => return self.forget(&pod.id).map(|()| true),
             },
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return self.forget(&pod.id).map(|()| false);
+            }
             Err(error) => return Err(Error::io("read", &path)(error)),
         };
-        for plugin in kept.list.plugins.iter().rev() {
+        let netns = netns::find(&pod.id).unwrap_or_else(|| pod.netns.clone());
+        let pod = &Pod {
+            netns,
+            ..pod.clone()
+        };
+        for plugin in kept.list.programs().iter().rev() {
             let previous = kept.result.as_ref().filter(|_| kept.list.knows("0.4.0"));
-            let told = kept.list.plugin_input(plugin, Some(pod), previous, None);
+            let input = kept.list.plugin_input(plugin, Some(pod), previous, None);
             let kind = kind(plugin).unwrap_or_default();
-            call::call(&self.programs, kind, "DEL", Some(pod), &told).await?;
+            call::call(&self.programs, kind, "DEL", Some(pod), &input).await?;
         }
-        self.forget(&path)?;
+        self.forget(&pod.id)?;
         Ok(true)
     }
 
     /// Has plugins free what belongs to none of these pods.
     pub(super) async fn collect(&self, alive: &[String]) -> Result<(), Error> {
-        let Some(list) = self.list()? else {
+        let Ok(Some(list)) = self.list() else {
             return Ok(());
         };
         if list.disable_gc || !list.knows(STATUS_SINCE) {
@@ -116,11 +137,11 @@ impl Cni {
             .iter()
             .map(|id| json!({"containerID": id, "ifname": call::INTERFACE}))
             .collect();
-        for plugin in &list.plugins {
+        for plugin in list.programs() {
             let valid = ("cni.dev/valid-attachments", Value::from(valid.clone()));
-            let told = list.plugin_input(plugin, None, None, Some(valid));
+            let input = list.plugin_input(plugin, None, None, Some(valid));
             let kind = kind(plugin).unwrap_or_default();
-            call::call(&self.programs, kind, "GC", None, &told).await?;
+            call::call(&self.programs, kind, "GC", None, &input).await?;
         }
         Ok(())
     }
@@ -136,7 +157,7 @@ impl Cni {
 
     /// Whether this configuration is ready for pods, according to the latest `STATUS` result.
     pub(super) fn ready(&self, list: &List) -> Result<(), String> {
-        for kind in list.plugins.iter().filter_map(kind) {
+        for kind in list.programs().iter().filter_map(kind) {
             if call::program(&self.programs, kind).is_none() {
                 return Err(format!("cni plugin {kind:?} is not installed"));
             }
@@ -158,10 +179,10 @@ impl Cni {
             return;
         }
         let mut outcome = Ok(());
-        for plugin in &list.plugins {
-            let told = list.plugin_input(plugin, None, None, None);
+        for plugin in list.programs() {
+            let input = list.plugin_input(plugin, None, None, None);
             let kind = kind(plugin).unwrap_or_default();
-            if let Err(error) = call::call(&self.programs, kind, "STATUS", None, &told).await {
+            if let Err(error) = call::call(&self.programs, kind, "STATUS", None, &input).await {
                 outcome = Err(error.to_string());
                 break;
             }
@@ -182,11 +203,12 @@ impl Cni {
             .map_err(Error::io("write", &path))
     }
 
-    fn forget(&self, path: &Path) -> Result<(), Error> {
+    /// Removes the record of a sandbox, and the name of its namespace.
+    pub(super) fn forget(&self, id: &str) -> Result<(), Error> {
+        let path = &self.path(id);
+        netns::remove(id).map_err(Error::io("remove the network namespace of", path))?;
         match fs::remove_file(path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                Err(Error::io("remove", path)(error))
-            }
+            Err(error) if path.exists() => Err(Error::io("remove", path)(error)),
             _ => Ok(()),
         }
     }

@@ -24,6 +24,9 @@ pub async fn end_shims(state: &Path) -> usize {
         if let Ok(Ok(())) = tokio::time::timeout(END_TIMEOUT, ending).await {
             ended += 1;
         }
+        if let Err(error) = crate::network::netns::remove(&entry.file_name().to_string_lossy()) {
+            tracing::warn!(%error, "failed to remove a pod's network namespace");
+        }
     }
     ended
 }

@@ -7,7 +7,7 @@ use proto::cri::{ContainerEventType, NamespaceMode, PodSandboxConfig, Protocol};
 
 use super::{Error, Pod, Runtime, files, new_id, now, shim, store};
 use crate::message;
-use crate::network::{self, Port};
+use crate::network::{self, Capabilities, Port};
 use crate::oci::{OciRuntime, gvisor};
 use crate::plan::mounts::namespaces;
 use crate::plan::users;
@@ -97,7 +97,10 @@ impl Runtime {
         };
         record.shim = shim::start(&self.launcher, &pod, self::parent(&record.config)).await?;
         if pod.network {
-            let addresses = self.network.attach(&network_of(record)).await?;
+            let addresses = self
+                .network
+                .attach_with(&network_of(record), Some(Capabilities(&record.config)))
+                .await?;
             record.addresses = addresses.iter().map(ToString::to_string).collect();
         }
         if record.is_gvisor {

@@ -12,6 +12,9 @@ use crate::shim::files::{self, End};
 
 /// The exit code reported when a container's real one is unknown.
 const UNKNOWN: i32 = 255;
+/// How long containers get to exit when their network is replaced.
+const MAX_GRACE_SECONDS: i64 = 30;
+const GRACE_ANNOTATION: &str = "io.kubernetes.pod.terminationGracePeriod";
 
 fn unknown_end() -> End {
     End {
@@ -43,7 +46,11 @@ impl Runtime {
         }
         let alive: Vec<String> = pods.iter().map(|pod| pod.id.clone()).collect();
         match self.network.collect(&alive).await {
-            Err(error) if retry::is_disk_full(&error) => {
+            // A plugin may need its agent, which is a pod.
+            Err(error)
+                if retry::is_disk_full(&error)
+                    || matches!(error, crate::network::Error::Plugin { .. }) =>
+            {
                 tracing::warn!(%error, "failed to release the addresses of removed pods");
             }
             result => result?,
@@ -70,7 +77,36 @@ impl Runtime {
                 self.lost(&id).await;
             }
         }
-        Ok(())
+        self.leave_bridge().await
+    }
+
+    /// Stops the sandboxes on a built-in bridge that has been turned off, and removes it. Otherwise plugins would give
+    /// the same addresses to other pods.
+    async fn leave_bridge(self: &Arc<Self>) -> Result<(), Error> {
+        let Some(sandboxes) = self.network.stranded() else {
+            return Ok(());
+        };
+        let containers = sandboxes.iter().flat_map(|id| self.containers_of(id));
+        let records = Vec::from_iter(containers.map(|it| it.record.lock().clone()));
+        let stops = records.iter().map(|record| {
+            let grace = record
+                .config
+                .annotations
+                .get(GRACE_ANNOTATION)
+                .and_then(|it| it.parse().ok());
+            self.stop_container(&record.id, grace.unwrap_or(i64::MAX).min(MAX_GRACE_SECONDS))
+        });
+        futures::future::try_join_all(stops).await?;
+        for pod in &sandboxes {
+            tracing::warn!(
+                pod,
+                "stopping a pod sandbox on the built-in bridge, which is turned off"
+            );
+            self.stop_pod(pod).await?;
+        }
+        // Before the plugin's agent mounts it.
+        crate::network::netns::share_directory()?;
+        Ok(self.network.clear().await?)
     }
 
     /// Watches a pod's shim for container exits until the shim exits.

@@ -112,6 +112,14 @@ impl Runtime {
         Ok(())
     }
 
+    /// Detaches all pods from their CNI plugins for good, while the plugins' agents are still running.
+    pub(crate) async fn release_plugins(&self) -> Result<(), crate::network::Error> {
+        let pods = Vec::from_iter(self.pods.lock().values().cloned());
+        let pods = Vec::from_iter(pods.iter().map(|it| pod::network_of(&it.record.lock())));
+        let releases = pods.iter().map(|it| self.network.release_plugins(it));
+        futures::future::try_join_all(releases).await.map(drop)
+    }
+
     /// Removes a pod with its containers, and ends them before if need be.
     pub(super) async fn remove_pod(self: &Arc<Self>, id: &str) -> Result<(), Error> {
         self.stop_pod(id).await?;

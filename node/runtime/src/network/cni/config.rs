@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::network::{Pod, Protocol};
+use crate::network::{BUILT_IN_PLUGIN, Mode, Pod, Protocol};
 
 /// A list of plugins, as a `.conflist` has it. Other files have one plugin, and are lists of one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -33,7 +33,9 @@ const NEWEST: &str = "1.1.0";
 
 /// Finds the configuration that counts: the first by name that can be used, as containerd has it. The error says
 /// what is wrong if there are files and none can be used.
-pub(super) fn find(directory: &Path) -> Result<Option<List>, String> {
+///
+/// The built-in bridge ignores the files of other networks, so a chain for it has [`BUILT_IN_PLUGIN`] in its file name.
+pub(super) fn find(directory: &Path, mode: Mode) -> Result<Option<List>, String> {
     let Ok(entries) = fs::read_dir(directory) else {
         return Ok(None);
     };
@@ -44,11 +46,19 @@ pub(super) fn find(directory: &Path) -> Result<Option<List>, String> {
             matches!(extension, Some("conf" | "conflist" | "json"))
         })
         .collect();
+    if mode == Mode::Bridge {
+        paths.retain(|it| {
+            it.file_name()
+                .is_some_and(|name| name.to_string_lossy().contains(BUILT_IN_PLUGIN))
+        });
+    }
     paths.sort();
     let mut wrong = None;
     for path in paths {
         let read = fs::read(&path).map_err(|error| error.to_string());
         match read.and_then(|bytes| parse(&bytes)) {
+            Ok(list)
+                if mode != Mode::Auto && list.starts_with_bridge() != (mode == Mode::Bridge) => {}
             Ok(list) => return Ok(Some(list)),
             Err(why) => {
                 wrong.get_or_insert_with(|| {
@@ -102,7 +112,26 @@ fn numbers(version: &str) -> Vec<u32> {
     version.split('.').map(|n| n.parse().unwrap_or(0)).collect()
 }
 
+/// Gives a plugin the value of a capability.
+pub(super) fn set_runtime_config(plugin: &mut Map<String, Value>, capability: &str, value: Value) {
+    let config = plugin.entry("runtimeConfig").or_insert(Value::Null);
+    if !config.is_object() {
+        *config = Value::Null;
+    }
+    config[capability] = value;
+}
+
 impl List {
+    /// Whether the plugins are chained to the built-in bridge.
+    pub(in crate::network) fn starts_with_bridge(&self) -> bool {
+        self.plugins.first().and_then(kind) == Some(BUILT_IN_PLUGIN)
+    }
+
+    /// The plugins that are programs.
+    pub(super) fn programs(&self) -> &[Map<String, Value>] {
+        &self.plugins[usize::from(self.starts_with_bridge())..]
+    }
+
     /// Whether plugins of this list know a command that came with this version.
     pub(super) fn knows(&self, since: &str) -> bool {
         numbers(&self.cni_version) >= numbers(since)
@@ -116,24 +145,24 @@ impl List {
         previous: Option<&Value>,
         more: Option<(&str, Value)>,
     ) -> Value {
-        let mut told = plugin.clone();
-        told.insert("name".to_owned(), self.name.clone().into());
-        told.insert("cniVersion".to_owned(), self.cni_version.clone().into());
+        let mut input = plugin.clone();
+        input.insert("name".to_owned(), self.name.clone().into());
+        input.insert("cniVersion".to_owned(), self.cni_version.clone().into());
         if let Some(previous) = previous {
-            told.insert("prevResult".to_owned(), previous.clone());
+            input.insert("prevResult".to_owned(), previous.clone());
         }
         if let Some((key, value)) = more {
-            told.insert(key.to_owned(), value);
+            input.insert(key.to_owned(), value);
         }
         let capabilities = plugin.get("capabilities").and_then(Value::as_object);
         let maps = capabilities.and_then(|c| c.get("portMappings")?.as_bool()) == Some(true);
         let ports = pod.map(mappings).filter(|ports| maps && !ports.is_empty());
         if let Some(ports) = ports {
-            told.insert("runtimeConfig".to_owned(), json!({ "portMappings": ports }));
+            set_runtime_config(&mut input, "portMappings", ports.into());
         }
         // That is for the runtime to read.
-        told.remove("capabilities");
-        told.into()
+        input.remove("capabilities");
+        input.into()
     }
 }
 

@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::{find, parse};
-use crate::network::{Pod, Port, Protocol};
+use crate::network::{Capabilities, Mode, Pod, Port, Protocol};
 
 fn text(value: &Value) -> Vec<u8> {
     value.to_string().into_bytes()
@@ -10,14 +10,14 @@ fn text(value: &Value) -> Vec<u8> {
 #[test]
 fn the_first_file_that_can_be_used_counts() {
     let directory = tempfile::tempdir().unwrap();
-    assert_eq!(find(directory.path()), Ok(None));
+    assert_eq!(find(directory.path(), Mode::Auto), Ok(None));
     let write = |name: &str, content: &str| {
         std::fs::write(directory.path().join(name), content).unwrap();
     };
     write("00-readme.txt", "hello");
     write("05-broken.conf", "{");
     assert!(
-        find(directory.path())
+        find(directory.path(), Mode::Auto)
             .unwrap_err()
             .contains("05-broken.conf")
     );
@@ -29,7 +29,7 @@ fn the_first_file_that_can_be_used_counts() {
         "10-a.conf",
         r#"{"cniVersion":"0.4.0","name":"a","type":"ptp"}"#,
     );
-    let list = find(directory.path()).unwrap().unwrap();
+    let list = find(directory.path(), Mode::Auto).unwrap().unwrap();
     assert_eq!(
         (list.name.as_str(), list.cni_version.as_str()),
         ("a", "0.4.0")
@@ -91,4 +91,23 @@ fn plugins_hear_of_ports_if_they_ask_for_them() {
         json!({"portMappings": [{"hostPort": 5353, "containerPort": 53, "protocol": "udp", "hostIP": ""}]})
     );
     assert_eq!(told[1].get("capabilities"), None);
+}
+
+#[test]
+fn plugins_get_the_bandwidth_of_a_pod() {
+    let list = json!({"name": "x", "plugins": [{"type": "bandwidth", "capabilities": {"bandwidth": true, "dns": false}}]});
+    let input = |rate: &str| {
+        let sandbox = proto::cri::PodSandboxConfig {
+            annotations: [("kubernetes.io/egress-bandwidth".to_owned(), rate.to_owned())].into(),
+            ..Default::default()
+        };
+        let mut list = parse(&text(&list)).unwrap();
+        Capabilities(&sandbox).fill(&mut list, &[]).ok()?;
+        Some(list.plugin_input(&list.plugins[0], None, None, None)["runtimeConfig"].take())
+    };
+    assert_eq!(
+        input("2M"),
+        Some(json!({"bandwidth": {"egressRate": 2_000_000, "egressBurst": u32::MAX}}))
+    );
+    assert_eq!(input("fast"), None);
 }
