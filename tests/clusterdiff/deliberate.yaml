@@ -51,7 +51,3 @@
 # A static pod that refers to an API object does not run either, but an Event says why.
 - scenarios: [lifecycle/static-pod-refers-to-a-secret]
   facts: [events.Pod/a-node.FailedMount]
-
-# A known gap, not a decision: the kubelet makes no links in /var/log/containers.
-- scenarios: [lifecycle/log-links]
-  facts: [files.links=]

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::hardening::Hardening;
 use crate::image::provider::config::Provider;
+use crate::log_links::LogLinks;
 use crate::settings::Settings;
 use crate::sysctls::Allowlist;
 use crate::thresholds::policy::{Amount, Policy, Signal};
@@ -26,6 +27,18 @@ pub struct Config {
     pub(crate) tuning: Tuning,
     /// Where an issued serving certificate is kept, if not in `pki` in the root directory.
     pub(crate) cert_dir: Option<PathBuf>,
+    pub(crate) log_links: Option<LogLinks>,
+}
+
+impl Config {
+    /// Keeps a link to each container's log in `directory`, as in `/var/log/containers`. `pod_logs` is the path under
+    /// which their readers find [`Settings::pod_logs_dir`].
+    pub fn link_logs(&mut self, directory: PathBuf, pod_logs: PathBuf) {
+        self.log_links = Some(LogLinks {
+            directory,
+            pod_logs,
+        });
+    }
 }
 
 /// The options for eviction, images, logs, sysctls and cloud providers.
@@ -73,6 +86,7 @@ impl From<Settings> for Config {
             hardening: Hardening::default(),
             tuning: Tuning::default(),
             cert_dir: None,
+            log_links: None,
         }
     }
 }

@@ -8,7 +8,7 @@ use proto::cri;
 use crate::budget::{Budget, Exceeded};
 use crate::env::Variables;
 use crate::expand::expand;
-use crate::plan::{HASH, RESOURCES, amounts, hash};
+use crate::plan::{HASH, RESOURCES, amounts_in, hash};
 use crate::pod::{Member, PodExt};
 use crate::security::{self, ImageUser};
 use crate::{resources, sandbox};
@@ -117,7 +117,7 @@ fn annotations(pod: &Pod, member: &Member<'_>, attempt: u32) -> HashMap<String, 
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     let mut all = HashMap::from([
         (HASH.to_owned(), hash(member)),
-        (RESOURCES.to_owned(), amounts(member)),
+        (RESOURCES.to_owned(), amounts_in(pod, member)),
         (RESTART_COUNT.to_owned(), attempt.to_string()),
         (
             MESSAGE_PATH.to_owned(),

@@ -37,6 +37,7 @@ mod hook;
 mod hooks;
 pub mod hosts;
 mod image;
+mod log_links;
 pub mod machine;
 mod metrics;
 mod node;

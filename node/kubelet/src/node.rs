@@ -37,6 +37,12 @@ const NOT_READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(4);
 /// Changes of devices within this time go into one status update.
 const DEVICE_BATCH_DELAY: Duration = Duration::from_millis(200);
+/// What the API server and the scheduler allow only on nodes that declare it; sorted.
+const DECLARED_FEATURES: [&str; 3] = [
+    "InPlacePodLevelResourcesVerticalScaling",
+    "InPlacePodVerticalScalingInitContainers",
+    "RestartAllContainersOnContainerExits",
+];
 
 /// The last successful status update.
 struct Report {
@@ -200,6 +206,7 @@ async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth
                 port: shared.settings.port.into(),
             }),
         }),
+        declared_features: Some(DECLARED_FEATURES.map(str::to_owned).into()),
         images: images(shared).await,
         node_info: Some(machine.info.clone()),
         ..NodeStatus::default()

@@ -275,7 +275,7 @@ impl Draft<'_> {
         let id = &found.status.id;
         let made = found.status.annotations.get(RESOURCES);
         let has = self.memory.resized.get(id).or(made)?;
-        let wanted = amounts(member);
+        let wanted = amounts_in(self.pod, member);
         if *has == wanted {
             return None;
         }
@@ -396,6 +396,38 @@ pub fn amounts(member: &Member<'_>) -> String {
     numbers
         .map(|(name, number)| format!("{name}={}", number.unwrap_or(0)))
         .join(" ")
+}
+
+/// [`amounts`], and in a pod with pod-level resources the limits that the container inherits. The pod's own values follow
+/// under a name that matches no resize policy, so that their change is actuated without a restart.
+pub(crate) fn amounts_in(pod: &Pod, member: &Member<'_>) -> String {
+    let own = amounts(member);
+    let Some(of_pod) = &pod.spec().resources else {
+        return own;
+    };
+    let numbers = |list| {
+        [
+            resources::milli(list, "cpu"),
+            resources::whole(list, "memory"),
+        ]
+        .map(Option::unwrap_or_default)
+    };
+    let limits = numbers(
+        member
+            .container
+            .resources
+            .as_ref()
+            .and_then(|it| it.limits.as_ref()),
+    );
+    let (pod_requests, pod_limits) = (
+        numbers(of_pod.requests.as_ref()),
+        numbers(of_pod.limits.as_ref()),
+    );
+    let [cpu, memory] = [0, 1].map(|at| if limits[at] == 0 { pod_limits[at] } else { 0 });
+    let all = [pod_requests, pod_limits]
+        .map(|[cpu, memory]| format!("{cpu},{memory}"))
+        .join(",");
+    format!("{own} inherited.cpu={cpu} inherited.memory={memory} pod={all}")
 }
 
 fn has_changed(member: &Member<'_>, found: &RuntimeContainer) -> bool {

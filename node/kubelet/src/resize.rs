@@ -20,10 +20,11 @@ pub(crate) const PENDING: &str = "PodResizePending";
 pub(crate) const IN_PROGRESS: &str = "PodResizeInProgress";
 pub(crate) const CONDITIONS: [&str; 2] = [PENDING, IN_PROGRESS];
 
-/// Whether the containers of two versions of a pod differ in their resources.
+/// Whether two versions of a pod differ in their own resources or in those of a container.
 pub(crate) fn is_requested(wanted: &Pod, allocated: &Pod) -> bool {
     let mut pairs = containers(wanted).zip(containers(allocated));
-    pairs.any(|(wanted, allocated)| wanted.resources != allocated.resources)
+    wanted.spec().resources != allocated.spec().resources
+        || pairs.any(|(wanted, allocated)| wanted.resources != allocated.resources)
 }
 
 /// Checks that the requests which a resize raises fit beside those of `others`.
@@ -64,9 +65,22 @@ pub(crate) fn admit(
     deferred
 }
 
-/// The pod `wanted` with the container resources of `allocated`.
+/// The order in which deferred resizes are retried: by priority, then Guaranteed pods, then the longest waiting.
+pub(crate) fn retry_order(pod: &Pod) -> impl Ord + use<> {
+    let mut conditions = pod.status().conditions.iter().flatten();
+    let since = conditions
+        .find(|it| it.type_ == PENDING)
+        .and_then(|it| it.last_transition_time.as_ref());
+    (
+        std::cmp::Reverse(pod.spec().priority.unwrap_or(0)),
+        resources::class(pod) != resources::Class::Guaranteed,
+        since.map_or(Timestamp::MAX, |it| it.0),
+    )
+}
+
+/// The pod `wanted` with the resources of `allocated`.
 pub(crate) fn without_resize(wanted: &Pod, allocated: &Pod) -> Pod {
-    with_resources(wanted, |name| {
+    with_resources(wanted, allocated.spec().resources.as_ref(), |name| {
         let container = containers(allocated).find(|it| it.name == name);
         container.map(|it| it.resources.clone().unwrap_or_default())
     })
@@ -75,7 +89,12 @@ pub(crate) fn without_resize(wanted: &Pod, allocated: &Pod) -> Pod {
 /// The pod with the resources that its status reports, which is what an earlier kubelet has allocated to it.
 pub(crate) fn as_reported(pod: &Pod) -> Pod {
     let status = pod.status();
-    with_resources(pod, |name| {
+    let own = pod
+        .spec()
+        .resources
+        .as_ref()
+        .map(|it| status.resources.as_ref().unwrap_or(it));
+    with_resources(pod, own, |name| {
         let all = [&status.init_container_statuses, &status.container_statuses];
         let container = all
             .into_iter()
@@ -121,9 +140,14 @@ fn containers(pod: &Pod) -> impl Iterator<Item = &Container> {
         .chain(&spec.containers)
 }
 
-fn with_resources(pod: &Pod, of: impl Fn(&str) -> Option<ResourceRequirements>) -> Pod {
+fn with_resources(
+    pod: &Pod,
+    own: Option<&ResourceRequirements>,
+    of: impl Fn(&str) -> Option<ResourceRequirements>,
+) -> Pod {
     let mut pod = pod.clone();
     let spec = pod.spec.get_or_insert_default();
+    spec.resources = own.cloned();
     let inits = spec.init_containers.iter_mut().flatten();
     for container in inits.chain(&mut spec.containers) {
         if let Some(resources) = of(&container.name) {

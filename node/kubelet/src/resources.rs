@@ -14,7 +14,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use proto::cri::LinuxContainerResources;
 use reconcile::pod_resources::TypedPod;
 
-use crate::pod::PodExt;
+use crate::pod::{Kind, PodExt};
 
 /// The period of which processor time is a part, in microseconds.
 const PERIOD: i64 = 100_000;
@@ -135,13 +135,13 @@ pub fn of_container(pod: &Pod, container: &Container, capacity: i64) -> LinuxCon
         memory_limit_in_bytes: whole(limits, "memory")
             .or(whole(pod_limits, "memory"))
             .unwrap_or(0),
-        oom_score_adj: oom_score_adj(pod, requests, capacity),
+        oom_score_adj: oom_score_adj(pod, container, capacity),
         ..LinuxContainerResources::default()
     }
 }
 
 /// How readily the kernel ends a container when memory is short.
-fn oom_score_adj(pod: &Pod, requests: Option<&List>, capacity: i64) -> i64 {
+fn oom_score_adj(pod: &Pod, container: &Container, capacity: i64) -> i64 {
     let is_critical = pod
         .spec()
         .priority
@@ -151,12 +151,42 @@ fn oom_score_adj(pod: &Pod, requests: Option<&List>, capacity: i64) -> i64 {
         Class::Guaranteed => -997,
         Class::BestEffort => 1000,
         Class::Burstable => {
-            let asked = whole(requests, "memory").unwrap_or(0);
-            let part = i128::from(asked) * 1000 / i128::from(capacity.max(1));
+            let part =
+                i128::from(protected_memory(pod, container)) * 1000 / i128::from(capacity.max(1));
             let part = i64::try_from(part).unwrap_or(1000);
             (1000 - part).clamp(3, 999)
         }
     }
+}
+
+/// The memory request by which a container is spared. Containers share what only the pod requests, and a sidecar is not
+/// killed before all the containers that it serves.
+fn protected_memory(pod: &Pod, container: &Container) -> i64 {
+    let request = |of: Option<&ResourceRequirements>| {
+        whole(of.and_then(|it| it.requests.as_ref()), "memory").unwrap_or(0)
+    };
+    let (spec, mut own) = (pod.spec(), request(container.resources.as_ref()));
+    if pod
+        .member(&container.name)
+        .is_some_and(|it| it.kind == Kind::Sidecar)
+    {
+        let regulars = spec
+            .containers
+            .iter()
+            .map(|it| request(it.resources.as_ref()));
+        own = own.max(regulars.min().unwrap_or(0));
+    }
+    let of_pod = request(spec.resources.as_ref());
+    if of_pod == 0 {
+        return own;
+    }
+    let mut containers = pod.clone();
+    let bare = containers.spec.get_or_insert_default();
+    (bare.resources, bare.overhead) = (None, None);
+    let unassigned =
+        of_pod.saturating_sub(requests(&containers).get("memory").copied().unwrap_or(0));
+    let count = i64::try_from(pod.inits().count() + spec.containers.len()).unwrap_or(1);
+    own.saturating_add(unassigned.max(0) / count.max(1))
 }
 
 /// What a pod asks for: processors in thousandths, all else in whole units.

@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use proto::cri::ReopenContainerLogRequest;
 
+use crate::log_links::LogLinks;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
 use crate::sandbox;
@@ -24,6 +25,12 @@ pub(crate) async fn follow(shared: &Shared) {
     let max_size = u64::try_from(policy.max_size).unwrap_or(u64::MAX).max(1);
     loop {
         tokio::time::sleep(policy.interval).await;
+        // In this task, because a link dangles while its log is rotated.
+        if let Some(Err(error)) = shared.log_links.as_ref().map(LogLinks::prune) {
+            shared
+                .failures
+                .warn("remove stale log links", &shared.settings.node_name, error);
+        }
         for pod in shared.table.all() {
             let folder = sandbox::log_directory(&shared.settings.pod_logs_dir, &pod);
             for (id, file) in running(&pod, &folder) {

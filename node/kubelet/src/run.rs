@@ -121,6 +121,7 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), St
     let config = Config {
         tuning,
         cert_dir: options.cert_dir.clone(),
+        log_links: None,
         hardening: hardening.map_err(|error| error.to_string())?,
         settings,
         pod_pids_limit,
@@ -133,6 +134,10 @@ fn start(options: &Options, mut warnings: Warnings) -> Result<(), String> {
     let flags = &options.flags;
     process::log(flags.v);
     let (mut config, file) = load(options, &mut warnings)?;
+    config.link_logs(
+        crate::log_links::DEFAULT_DIRECTORY.into(),
+        config.settings.pod_logs_dir.clone(),
+    );
     warnings.log();
     let settings = &mut config.settings;
     check(settings)?;

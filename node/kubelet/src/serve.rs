@@ -254,6 +254,7 @@ fn share(
         qos: QosWeights::new(&machine.allocatable),
         limits: NodeLimits::new(&settings, machine.memory, config.pod_pids_limit),
         cleanups: Cleanups::default(),
+        log_links: config.log_links,
         machine,
         pressures: Pressures::new(tuning.eviction.transition_period),
         images: Images::new(cri.clone(), events.clone(), &settings.root_dir)

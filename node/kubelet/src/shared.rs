@@ -18,6 +18,7 @@ use crate::devices::DeviceManager;
 use crate::events::Recorder;
 use crate::hooks::Hooks;
 use crate::image::Images;
+use crate::log_links::LogLinks;
 use crate::machine::Machine;
 use crate::objects::{Collection, Objects};
 use crate::pressure::Pressures;
@@ -30,6 +31,8 @@ pub(crate) struct Shared {
     pub(crate) settings: Settings,
     /// The rest of it.
     pub(crate) tuning: Tuning,
+    /// Where the logs of containers are linked for log shippers.
+    pub(crate) log_links: Option<LogLinks>,
     /// The API server.
     pub(crate) client: Client,
     /// The container runtime.

@@ -5,20 +5,24 @@
 //! <root>/pods/<uid>/volumes/kubernetes.io~empty-dir/<name>
 //! <root>/pods/<uid>/volumes/kubernetes.io~csi/<name>/mount   mounted by a driver ([external])
 //! <root>/pods/<uid>/volumes/kubernetes.io~local-volume/<pv>  a `local` PersistentVolume ([local])
+//! <root>/pods/<uid>/volumes/kubernetes.io~nfs/<name>         an export of an NFS server ([nfs])
 //! <root>/pods/<uid>/etc-hosts, containers/<name>/<random>    what [mounts] adds
 //! ```
 //!
 //! The [manager] keeps the state of each volume. Those in the pod's directory are refreshed on every pod sync, and
 //! [external] ones are set up once per mount.
 
+mod default_paths;
 mod external;
 mod host_path;
 mod local;
 pub(crate) mod manager;
 mod mount;
 pub mod mounts;
+mod nfs;
 pub(crate) mod owner;
 pub mod payload;
+mod program;
 mod sub_path;
 pub mod writer;
 

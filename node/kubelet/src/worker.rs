@@ -264,6 +264,16 @@ impl Worker {
             Ok(observed) => observed,
             Err(error) => return self.trouble(pod, &error),
         };
+        if let Some(links) = &self.shared.log_links
+            && let Err(error) = observed
+                .containers
+                .iter()
+                .try_for_each(|it| links.ensure(pod, it))
+        {
+            self.shared
+                .failures
+                .warn("link the logs of the pod", pod.full_name(), error);
+        }
         let Plan {
             steps,
             wake,
@@ -354,7 +364,7 @@ impl Worker {
                     let started = self.start(pod, &observed, &setup, name, *attempt, *after);
                     Box::pin(started).await
                 }
-                Step::Resize { id, name } => self.resize(pod, id, name).await,
+                Step::Resize { id, name } => self.resize(pod, &observed, id, name).await,
                 Step::Kill { .. } | Step::Wait { .. } => Ok(()),
             };
             if let Err(time) = done {

@@ -215,11 +215,11 @@ impl Workers {
         }
     }
 
-    /// Allocates the pending resizes that fit now, those of higher priority first.
+    /// Allocates the pending resizes that fit now.
     fn retry_resizes(&self, all: &mut HashMap<String, Handle>) {
         let pending = all.values().filter_map(|handle| handle.resizing.clone());
         let mut pending: Vec<Arc<Pod>> = pending.filter(|pod| !pod.is_deleting()).collect();
-        pending.sort_by_key(|pod| std::cmp::Reverse(pod.spec().priority));
+        pending.sort_by_key(|pod| resize::retry_order(pod));
         for pod in pending {
             self.update(&pod, all);
         }

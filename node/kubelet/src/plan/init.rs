@@ -1,6 +1,6 @@
 //! Init container sequencing: each runs once, in order. Sidecar containers keep running and are restarted.
 
-use super::Draft;
+use super::{Draft, Step};
 use crate::observed::RuntimeContainer;
 use crate::pod::{Kind, Member, PodExt};
 use crate::restart;
@@ -88,7 +88,13 @@ impl Draft<'_> {
         };
         match member.kind {
             Kind::Sidecar => self.sidecar(member, found),
-            _ if found.is_running() => Progress::Wait,
+            _ if found.is_running() => {
+                if self.resized(member, found).is_some() {
+                    let (id, name) = (found.status.id.clone(), member.container.name.clone());
+                    self.plan.steps.push(Step::Resize { id, name });
+                }
+                Progress::Wait
+            }
             _ if found.has_succeeded() => Progress::Done,
             _ if restart::is_due(self.pod, member, self.observed) => Progress::Start,
             _ => Progress::Failed,

@@ -342,3 +342,27 @@ fn other_resources_come_while_a_container_runs_unless_it_wants_a_restart() {
         assert_eq!(steps(&plan), expected, "{cpu} {amount}");
     }
 }
+
+#[test]
+fn a_pod_level_resize_restarts_only_for_an_inherited_limit() {
+    let of = |cpu: &str, memory: &str| {
+        let policy = ["cpu", "memory"]
+            .map(|it| json!({ "resourceName": it, "restartPolicy": "RestartContainer" }));
+        pod(json!({
+            "resources": { "limits": { "cpu": cpu, "memory": memory } },
+            "containers": [{ "name": "a", "resources": { "limits": { "cpu": "1" } }, "resizePolicy": policy }],
+        }))
+    };
+    let (mut observed, before) = (observed(&[("a", Running)]), of("2", "1Gi"));
+    let made = super::amounts_in(&before, &before.member("a").unwrap());
+    let annotations = &mut observed.containers[0].status.annotations;
+    annotations.insert(super::RESOURCES.to_owned(), made);
+    for (cpu, amount, expected) in [
+        ("2", "1Gi", ""),
+        ("3", "1Gi", "resize:a"),
+        ("2", "2Gi", "kill:a"),
+    ] {
+        let plan = plan(&of(cpu, amount), &observed, &memory(), at(11));
+        assert_eq!(steps(&plan), expected, "{cpu} {amount}");
+    }
+}

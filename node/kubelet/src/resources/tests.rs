@@ -111,3 +111,18 @@ fn a_container_without_limits_has_those_of_its_pod() {
     assert_eq!(resources.cpu_quota, 50_000);
     assert_eq!(resources.memory_limit_in_bytes, 32 << 20);
 }
+
+#[test]
+fn oom_scores_count_the_pods_request_and_spare_sidecars() {
+    let pod = pod(json!({
+        "resources": { "requests": { "memory": "400" } },
+        "initContainers": [{ "name": "sidecar", "restartPolicy": "Always" }],
+        "containers": [{ "name": "a", "resources": { "requests": { "memory": "200" } } }],
+    }));
+    for member in pod.members() {
+        assert_eq!(
+            of_container(&pod, &member.container, 1000).oom_score_adj,
+            700
+        );
+    }
+}

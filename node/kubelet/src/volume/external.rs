@@ -1,4 +1,4 @@
-//! The volumes of a pod that live outside its directory or belong to a driver: PVCs and inline CSI volumes.
+//! The volumes of a pod that live outside its directory or belong to a driver: PVCs, and inline CSI and NFS volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 
 use super::host_path;
 use super::local::{self, LocalVolume};
+use super::nfs::NfsVolume;
 use super::owner::FsGroup;
 use crate::csi::{self, Mounter, Spec};
 use crate::pod::PodExt;
@@ -20,6 +21,8 @@ use crate::shared::Shared;
 
 /// The annotation of a PersistentVolume with a supplemental group for its pods.
 const GROUP: &str = "pv.beta.kubernetes.io/gid";
+/// The two would share a mount point.
+const NAME_CONFLICT: &str = "an inline volume has the name of a PersistentVolume of this pod";
 
 /// The state of a pod's external volumes, by the names of its volumes.
 #[derive(Default)]
@@ -66,10 +69,21 @@ impl ExternalVolumes {
         let source = match (
             self.resolved.get(name).filter(|it| !it.is_lost()),
             &volume.csi,
+            &volume.nfs,
         ) {
-            (Some(source), _) => source.clone(),
-            (None, Some(inline)) => Source::Csi(Box::new(Spec::inline(pod, name, inline))),
-            (None, None) => {
+            (Some(source), ..) => source.clone(),
+            (None, Some(inline), _) => Source::Csi(Box::new(Spec::inline(pod, name, inline))),
+            (None, None, Some(source)) => {
+                let volume = NfsVolume {
+                    name,
+                    source,
+                    mount_options: &[],
+                    is_read_only: false,
+                };
+                let folder = super::pod_folder(&shared.settings.root_dir, pod.uid());
+                Source::Mounted(volume.set_up(&folder).await.map_err(|it| it.to_string())?)
+            }
+            (None, None, None) => {
                 let claim = claim_name(pod, volume).unwrap_or_default();
                 resolve(shared, pod, volume, &claim, fs_group, &mut self.groups).await?
             }
@@ -82,9 +96,7 @@ impl ExternalVolumes {
         let start = || Mounter::start(shared, pod, Spec::clone(&spec), fs_group, wake);
         let mounter = self.mounters.entry(spec.name.clone()).or_insert_with(start);
         if mounter.spec != *spec {
-            return Err(
-                "an inline volume has the name of a PersistentVolume of this pod".to_owned(),
-            );
+            return Err(NAME_CONFLICT.to_owned());
         }
         Ok(mounter.sync())
     }
@@ -103,14 +115,18 @@ impl ExternalVolumes {
 }
 
 pub(super) fn is_external(volume: &Volume) -> bool {
-    volume.csi.is_some() || volume.persistent_volume_claim.is_some() || volume.ephemeral.is_some()
+    volume.csi.is_some()
+        || volume.nfs.is_some()
+        || volume.persistent_volume_claim.is_some()
+        || volume.ephemeral.is_some()
 }
 
 /// Whether a pod's volume is read-only for all its containers.
 pub(super) fn is_read_only(volume: &Volume) -> bool {
     let claim = volume.persistent_volume_claim.as_ref();
     let inline = volume.csi.as_ref().and_then(|it| it.read_only);
-    claim.and_then(|it| it.read_only).or(inline) == Some(true)
+    let nfs = volume.nfs.as_ref().and_then(|it| it.read_only);
+    claim.and_then(|it| it.read_only).or(inline).or(nfs) == Some(true)
 }
 
 /// The PVC of a volume. That of a generic ephemeral volume is named after the pod and the volume.
@@ -174,13 +190,28 @@ async fn resolve(
     if let Some(csi) = Spec::persistent(&bound, &spec, name, is_read_only) {
         return Ok(Source::Csi(Box::new(csi)));
     }
+    let root = &shared.settings.root_dir;
+    let mount_options = spec.mount_options.as_deref().unwrap_or_default();
+    if let Some(source) = spec.nfs.as_ref().filter(|_| !is_block) {
+        let mut volumes = pod.spec().volumes.iter().flatten();
+        if volumes.any(|it| it.nfs.is_some() && it.name == bound) {
+            return Err(NAME_CONFLICT.to_owned());
+        }
+        let volume = NfsVolume {
+            name: &bound,
+            source,
+            mount_options,
+            is_read_only,
+        };
+        let mounted = volume.set_up(&super::pod_folder(root, pod.uid())).await;
+        return mounted.map(Source::Mounted).map_err(|it| it.to_string());
+    }
     let Some(local) = spec.local else {
         let unsupported =
-            "PersistentVolume type is not supported: only csi, local and hostPath are";
+            "PersistentVolume type is not supported: only csi, local, nfs and hostPath are";
         let host = spec.host_path.ok_or(unsupported)?;
         return host_path::set_up(host).await.map(Source::Plain);
     };
-    let root = &shared.settings.root_dir;
     let target = local::target(root, pod.uid(), &bound);
     if !sys::fs::is_mount_point(&target).map_err(super::text)? {
         // Other mount namespaces may have copies of an earlier mount, which keep a device busy. This detaches them.
@@ -196,7 +227,7 @@ async fn resolve(
         let volume = LocalVolume {
             path: &path,
             fs_type: local.fs_type.as_deref().unwrap_or_default(),
-            mount_options: spec.mount_options.as_deref().unwrap_or_default(),
+            mount_options,
             is_read_only,
         };
         volume.set_up(&target).await.map_err(super::text)?;
@@ -240,28 +271,4 @@ fn check_mode(pod: &Pod, name: &str, is_block: bool) -> Result<(), String> {
         ));
     }
     Ok(())
-}
-
-/// Manifests of drivers and plugins assume the default root directory, and would wait for ever in another.
-pub(super) fn warn_of_other_root(shared: &Shared, pod: &Pod) {
-    let (default, root) = (Path::new(csi::DEFAULT_ROOT), &shared.settings.root_dir);
-    let volumes = pod.spec().volumes.iter().flatten();
-    let mut paths = volumes.filter_map(|volume| volume.host_path.as_ref());
-    if paths.any(|it| Path::new(&it.path).starts_with(default))
-        && default.canonicalize().ok() != root.canonicalize().ok()
-    {
-        let (default, root) = (default.display(), root.display());
-        let message = format!(
-            "The pod mounts {default}, but the kubelet's root directory is {root}: use that path in the manifest, or \
-             make {default} a symlink to it"
-        );
-        let events = &shared.events;
-        events.pod(
-            pod,
-            None,
-            EventType::Warning,
-            "KubeletRootMismatch",
-            message,
-        );
-    }
 }

@@ -6,10 +6,10 @@ use std::fs;
 use std::io::{self, Read as _};
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Output, Stdio};
 
-use tokio::process::Command;
 use tokio::sync::Mutex;
+
+use super::program::{command, output, run};
 
 /// Two pods that start together must not both find a device blank.
 static FORMATTING: Mutex<()> = Mutex::const_new(());
@@ -100,33 +100,6 @@ impl LocalVolume<'_> {
             _ => fail(&format!("could not be probed: blkid {}", probed.status)),
         }
     }
-}
-
-fn command(program: &str) -> Command {
-    let inherited = std::env::var("PATH").unwrap_or_else(|_| "/usr/bin:/bin".to_owned());
-    let mut command = Command::new(program);
-    command.env("PATH", format!("{inherited}:/usr/sbin:/sbin"));
-    command.stdin(Stdio::null());
-    command
-}
-
-async fn output(command: &mut Command) -> io::Result<Output> {
-    command.output().await.map_err(|error| {
-        let program = command.as_std().get_program().display();
-        io::Error::other(format!("failed to run {program}: {error}"))
-    })
-}
-
-async fn run(command: &mut Command) -> io::Result<()> {
-    let Output { status, stderr, .. } = output(command).await?;
-    if status.success() {
-        return Ok(());
-    }
-    let program = command.as_std().get_program().display();
-    let cause = String::from_utf8_lossy(stderr.trim_ascii());
-    Err(io::Error::other(format!(
-        "{program} failed with {status}: {cause}"
-    )))
 }
 
 #[cfg(test)]

@@ -107,7 +107,7 @@ impl VolumeManager {
         Ok(failures)
     }
 
-    /// Mounts PVCs and CSI volumes, and returns the failures. `wake` is notified when a driver has finished.
+    /// Mounts PVCs, CSI and NFS volumes, and returns the failures. `wake` is notified when a driver has finished.
     ///
     /// A pod that `is_running` got its `fsGroup` before it started, perhaps from an earlier kubelet process.
     pub(crate) async fn mount_external(
@@ -149,7 +149,7 @@ impl VolumeManager {
     /// Checks each `hostPath` until it has passed once, and returns the failures.
     pub(crate) async fn check_host_paths(&mut self, shared: &Shared, pod: &Pod) -> Vec<Unmounted> {
         if !std::mem::replace(&mut self.is_root_checked, true) {
-            external::warn_of_other_root(shared, pod);
+            super::default_paths::warn_of_mismatch(shared, pod);
         }
         let mut failures = Vec::new();
         for volume in volumes(pod) {

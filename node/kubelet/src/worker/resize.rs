@@ -9,8 +9,8 @@ use reconcile::events::EventType;
 
 use super::{RETRY_INTERVAL, Worker, after};
 use crate::observed::RuntimePodStatus;
-use crate::plan::{RESOURCES, amounts};
-use crate::pod::{Kind, Member, PodExt, is_terminal_phase};
+use crate::plan::{RESOURCES, amounts_in};
+use crate::pod::{Member, PodExt, is_terminal_phase};
 use crate::worker_state::Failure;
 use crate::{cgroup, resize, resources};
 
@@ -19,20 +19,23 @@ impl Worker {
     pub(super) async fn resize(
         &mut self,
         pod: &Arc<Pod>,
+        observed: &RuntimePodStatus,
         id: &str,
         name: &str,
     ) -> Result<(), Timestamp> {
         let Some(member) = pod.member(name) else {
             return Ok(());
         };
-        if let Err(message) = self.try_resize(pod, &member, id).await {
+        if let Err(message) = self.try_resize(pod, observed, &member, id).await {
             let text = format!("Error: {message}");
             self.container_event(pod, &member, EventType::Warning, "ResizeError", &text);
             self.resize_error = Some(Failure::new("Error", message));
             return Err(after(RETRY_INTERVAL));
         }
         self.resize_error = None;
-        self.memory.resized.insert(id.to_owned(), amounts(&member));
+        self.memory
+            .resized
+            .insert(id.to_owned(), amounts_in(pod, &member));
         // Setup has raised the pod's limits. On cgroup v1, its CPU quota can be lowered only after its containers'.
         if let Err(error) = cgroup::prepare(&self.shared.settings, &self.shared.limits, pod) {
             tracing::warn!(pod = pod.full_name(), %error, "failed to resize the pod cgroup");
@@ -79,6 +82,11 @@ impl Worker {
                 }
             }
         }
+        if let Some(allocated) = &pod.spec().resources {
+            let actuated = previous.resources.as_ref().filter(|_| is_in_progress);
+            status.resources = Some(actuated.unwrap_or(allocated).clone());
+            status.allocated_resources.clone_from(&allocated.requests);
+        }
         let mut conditions = previous.conditions.iter().flatten();
         if is_active && !is_in_progress && conditions.any(|it| it.type_ == resize::IN_PROGRESS) {
             let events = &self.shared.events;
@@ -101,16 +109,22 @@ impl Worker {
     }
 
     fn awaits_resize(&self, pod: &Pod, observed: &RuntimePodStatus, name: &str) -> bool {
-        let member = pod.member(name).filter(|it| it.kind != Kind::Init);
+        let member = pod.member(name);
         let running = observed.latest(name).filter(|it| it.is_running());
         member.zip(running).is_some_and(|(member, running)| {
             let actuated = self.memory.resized.get(&running.status.id);
             let actuated = actuated.or(running.status.annotations.get(RESOURCES));
-            actuated.is_some_and(|actuated| *actuated != amounts(&member))
+            actuated.is_some_and(|actuated| *actuated != amounts_in(pod, &member))
         })
     }
 
-    async fn try_resize(&self, pod: &Pod, member: &Member<'_>, id: &str) -> Result<(), String> {
+    async fn try_resize(
+        &self,
+        pod: &Pod,
+        observed: &RuntimePodStatus,
+        member: &Member<'_>,
+        id: &str,
+    ) -> Result<(), String> {
         let resources = self.resources(pod, member);
         let limit = resources.memory_limit_in_bytes.unsigned_abs();
         // On cgroup v2 the kernel would meet the new limit by killing the container.
@@ -121,6 +135,22 @@ impl Worker {
             return Err(format!(
                 "cannot decrease memory limits: attempting to set container {name:?} memory limit ({limit}) below current usage ({usage})"
             ));
+        }
+        let of_pod = pod
+            .spec()
+            .resources
+            .as_ref()
+            .and_then(|it| it.limits.as_ref());
+        if let Some(limit) = resources::whole(of_pod, "memory").map(i64::unsigned_abs) {
+            let mut usage = 0;
+            for container in observed.containers.iter().filter(|it| it.is_running()) {
+                usage += self.working_set(&container.status.id).await.unwrap_or(0);
+            }
+            if usage > limit {
+                return Err(format!(
+                    "cannot decrease memory limits: attempting to set pod memory limit ({limit}) below current usage ({usage})"
+                ));
+            }
         }
         let updated = self.shared.cri.update_container(id, resources).await;
         updated.map_err(|error| error.message().to_owned())
