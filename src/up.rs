@@ -32,16 +32,20 @@ mod monitor;
 pub(crate) mod node;
 pub(crate) mod node_config;
 pub(crate) mod node_name;
+mod node_network;
 pub(crate) mod pods;
 pub(crate) mod rbac;
+pub(crate) mod readiness;
 mod refusal;
 mod renewal;
 pub(crate) mod role_args;
+mod role_label;
 mod runtimes;
 mod safe_mode;
 mod serve;
 pub(crate) mod service_cidr;
 pub(crate) mod shared_flags;
+mod standard_paths;
 pub(crate) mod storage;
 pub(crate) mod store;
 pub(crate) mod teardown;
@@ -137,6 +141,7 @@ impl Up {
         data_dir::rotation::apply(&self.data_dir)?;
         services.settle(&self.data_dir)?;
         self.server.pods.settle(&self.data_dir, pods)?;
+        self.server.addons.replaced().record(&self.data_dir)?;
         let node_config = match self.server.no_node {
             true => None,
             false => Some(self.node.resolve(&self.data_dir)?),

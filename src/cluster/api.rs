@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::state::{Cluster, Node};
 use super::wait::POLL_INTERVAL;
+use crate::up::readiness::State;
 use crate::user_kubeconfig::UserKubeconfig;
 
 pub(super) const API_PORT: u16 = 6443;
@@ -59,7 +60,7 @@ pub(super) async fn client(cluster: &Cluster, server: &Node) -> anyhow::Result<C
     Ok(reconcile::client::connect(config)?)
 }
 
-/// Waits until pods of the default namespace can be admitted, and scheduled to these nodes.
+/// Waits until pods of the default namespace can be admitted, and scheduled to these nodes unless they lack a CNI plugin.
 pub(super) async fn await_schedulable(client: &Client, nodes: &[Node]) {
     await_object(
         client,
@@ -76,8 +77,11 @@ pub(super) async fn await_schedulable(client: &Client, nodes: &[Node]) {
     for node in nodes {
         let is_schedulable = |object: &Value| {
             let mut taints = array(object, "/spec/taints").iter();
+            let conditions: Vec<_> =
+                serde_json::from_value(object["status"]["conditions"].clone()).unwrap_or_default();
             object["spec"]["podCIDR"].is_string()
-                && !taints.any(|taint| TAINTS.iter().any(|key| taint["key"] == *key))
+                && (State::of(&conditions) == Some(State::AwaitingCni)
+                    || !taints.any(|taint| TAINTS.iter().any(|key| taint["key"] == *key)))
         };
         await_object(
             client,

@@ -17,6 +17,7 @@ use rustix::mount::{
 use super::cgroup::Cgroup;
 use super::dns;
 use super::state::{Cluster, Node};
+use crate::up::addons::Addon;
 
 /// The same on every node, so that paths in objects and records stay right in a clone.
 pub(super) const DATA_DIR: &str = "/var/lib/pintle";
@@ -42,17 +43,28 @@ pub(super) fn set_up(cluster: &Cluster, node: &Node, cgroup: &Cgroup) -> anyhow:
     );
     let directory = cluster.home.node_dir(node);
     // Opened before anything covers them.
-    let binds = [
+    let mut binds = vec![
         (osutil::fs::parent(&program).to_owned(), PROGRAM_DIR),
         (cluster.home.images_dir(), IMAGES_DIR),
         (directory.join("log"), "/var/log"),
         (directory.join("lib"), "/var/lib"),
     ];
-    let binds = binds.map(|(from, to)| {
+    // CNI plugins install their programs in /opt/cni/bin.
+    let pod_network = Addon::PodNetwork.name();
+    if cluster
+        .spec
+        .arguments
+        .iter()
+        .flat_map(|it| it.split(['=', ',']))
+        .any(|it| it == pod_network)
+    {
+        binds.push((directory.join("opt"), "/opt"));
+    }
+    let binds = Vec::from_iter(binds.into_iter().map(|(from, to)| {
         fs::create_dir_all(&from)
             .and(File::open(from))
             .map(|it| (it, to))
-    });
+    }));
     new("tmpfs", "/run", "mode=755")?;
     for bind in binds {
         let (from, to) = bind.context("failed to open the node's directories")?;
@@ -73,12 +85,7 @@ fn populate(program: &Path) -> io::Result<()> {
     fs::create_dir(BIN_DIR)?;
     let program = Path::new(PROGRAM_DIR).join(program.file_name().unwrap_or_default());
     symlink(program, Path::new(BIN_DIR).join("pintle"))?;
-    fs::write(CONFIG, format!("data-dir: {DATA_DIR}\n"))?;
-    // Where CSI drivers and device plugins expect it.
-    match symlink("pintle/kubelet", "/var/lib/kubelet") {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        _ => Ok(()),
-    }
+    fs::write(CONFIG, format!("data-dir: {DATA_DIR}\n"))
 }
 
 /// Mounts a sysfs that shows the node's links, with the host's mounts below it and the node's cgroups as the roots.

@@ -1,7 +1,7 @@
-//! How a joining node learns the cluster's address ranges.
+//! How a joining node learns the cluster's address ranges, and which parts of its network are [replaced](Replaced).
 //!
-//! The Service CIDR is in the ServiceCIDR `kubernetes`. The pod CIDR is in no standard object, so servers publish their
-//! record of it in a ConfigMap; a cluster with the default has neither.
+//! The Service CIDR is in the ServiceCIDR `kubernetes`. The rest is in no standard object, so servers publish their
+//! records in a ConfigMap; a cluster with the defaults has neither.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,16 +10,18 @@ use std::{fs, io};
 use anyhow::{Context, anyhow};
 use kube::Client;
 use reconcile::call;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::credentials;
 use crate::token::objects::NETWORK;
+use crate::up::addons::replaced::{self, Replaced};
 use crate::up::service_cidr::ServiceCidr;
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/kube-public/configmaps";
 pub(super) const SERVICE_CIDRS: &str = "/apis/networking.k8s.io/v1/servicecidrs";
 const RECORD: &str = "pki/cluster-cidr";
 const KEY: &str = "cluster-cidr";
+const REPLACED_KEY: &str = "replaced-addons";
 /// An admission webhook whose pods are not running yet must not hold up a server's start.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -27,6 +29,7 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Network {
     services: Option<ServiceCidr>,
     pods: Option<String>,
+    replaced: Replaced,
 }
 
 impl Network {
@@ -38,19 +41,24 @@ impl Network {
         };
         let cidrs = found.iter().flat_map(|it| call::array(it, "/spec/cidrs"));
         let mut cidrs = cidrs.filter_map(|cidr| cidr.as_str()?.parse().ok().map(ServiceCidr));
-        let pods = match call::get(joining, &format!("{CONFIG_MAPS}/{NETWORK}")).await {
-            Ok(config_map) => config_map["data"][KEY].as_str().map(str::to_owned),
-            Err(error) if error.is_not_found() => None,
+        let data = match call::get(joining, &format!("{CONFIG_MAPS}/{NETWORK}")).await {
+            Ok(mut config_map) => config_map["data"].take(),
+            Err(error) if error.is_not_found() => Value::Null,
             Err(error) => return Err(anyhow!("failed to get the pod CIDR: {error}")),
         };
         let services = cidrs.find(|cidr| !cidr.0.is_ipv6());
-        Ok(Self { services, pods })
+        Ok(Self {
+            services,
+            pods: data[KEY].as_str().map(str::to_owned),
+            replaced: Replaced::named(data[REPLACED_KEY].as_str().unwrap_or_default().lines()),
+        })
     }
 
     pub(super) fn record(&self, data_dir: &Path) -> anyhow::Result<()> {
         if let Some(services) = self.services {
             services.record(data_dir)?;
         }
+        self.replaced.record(data_dir)?;
         let path = data_dir.join(RECORD);
         match &self.pods {
             Some(text) => credentials::write(&path, text),
@@ -60,13 +68,22 @@ impl Network {
     }
 }
 
-/// Publishes a server's record of the pod CIDR, if it has one.
+/// Publishes a server's records, if it has any.
 pub(crate) async fn publish(client: &Client, data_dir: &Path) -> anyhow::Result<()> {
-    let text = match fs::read_to_string(data_dir.join(RECORD)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        text => text.with_context(|| format!("failed to read {RECORD}"))?,
-    };
-    let (data, path) = (json!({KEY: text}), format!("{CONFIG_MAPS}/{NETWORK}"));
+    let (mut data, path) = (Value::Null, format!("{CONFIG_MAPS}/{NETWORK}"));
+    for (key, record) in [(KEY, RECORD), (REPLACED_KEY, replaced::RECORD)] {
+        match fs::read_to_string(data_dir.join(record)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            text => {
+                data[key] = text
+                    .with_context(|| format!("failed to read {record}"))?
+                    .into()
+            }
+        }
+    }
+    if data.is_null() {
+        return Ok(());
+    }
     let publishing = async {
         let edited = call::edit(client, &path, |found| {
             Ok(std::mem::replace(&mut found["data"], data.clone()) != data)

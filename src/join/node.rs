@@ -21,6 +21,7 @@ use crate::service::{notify, shutdown};
 use crate::up::address::{self, Exit};
 use crate::up::node::{self, KubeletTlsConfig};
 use crate::up::node_config::NodeConfig;
+use crate::up::readiness::Readiness;
 use crate::up::service_cidr::ServiceCidr;
 use crate::up::{Up, claim, memory};
 
@@ -56,11 +57,12 @@ async fn run_until_signal(
     };
     let stop = CancellationToken::new();
     let services = ServiceCidr::read(data_dir)?;
-    let ready = node_config.ready(kubelet.clone());
+    let readiness = Readiness::new(node_config, kubelet.clone());
+    let replaced = node_config.replaced.changed(proxy.clone(), data_dir);
     let mut components = node::start(kubelet, proxy, None, &tls, node_config, services, &stop)?;
     writeln!(out, "The node {} has joined.", node_config.name)?;
-    tokio::spawn(async {
-        ready.await;
+    tokio::spawn(async move {
+        readiness.started().await;
         notify::ready();
         memory::release_after_start();
     });
@@ -69,6 +71,7 @@ async fn run_until_signal(
         () = address::changed(Some(node_config)) => Ok(Exit::Restart),
         rotated = rotated => rotated.map(|()| Exit::Restart).map_err(Into::into),
         () = own_node::rejected_at_start(data_dir) => Ok(Exit::Restart),
+        recorded = replaced => recorded.map(|()| Exit::Restart),
         () = terminated => Ok(Exit::Stop),
         _ = interrupt.recv() => {
             crate::up::greeting::say_that_pods_go_on(data_dir);

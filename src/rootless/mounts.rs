@@ -24,7 +24,7 @@ pub(super) fn make_proc() -> io::Result<()> {
     Ok(mount("proc", "/proc", "proc", flags, None)?)
 }
 
-/// Mounts `/sys`, `/run` and `/etc/resolv.conf`, and hides the host's CNI configuration.
+/// Mounts `/sys`, `/run`, `/var/log` and `/etc/resolv.conf`, and hides the host's CNI configuration.
 pub(super) fn make_others() -> anyhow::Result<()> {
     // It shows the node's interfaces, and has nothing at `/sys/fs/cgroup`.
     let flags = RESTRICTED | MountFlags::NOEXEC;
@@ -36,6 +36,9 @@ pub(super) fn make_others() -> anyhow::Result<()> {
     if let Ok(path) = resolv_conf {
         replace_resolv_conf(&path, &hosts)
             .with_context(|| format!("failed to replace {RESOLV_CONF}"))?;
+    }
+    if Path::new("/var/log").is_dir() {
+        tmpfs("/var/log").context("failed to mount /var/log")?;
     }
     if Path::new("/etc/cni").is_dir() {
         tmpfs("/etc/cni").context("failed to hide /etc/cni")?;

@@ -2,6 +2,7 @@
 
 pub(crate) mod agents;
 pub(crate) mod controllers;
+pub(crate) mod replaced;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,15 +18,23 @@ const DIRECTORY_VOLUMES: &str = "local volumes are directories by default";
 /// A feature that a third-party program can replace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Addon {
+    Dns,
     GatewayApi,
     Ingress,
+    KubeProxy,
     LoadBalancer,
     LocalStorage,
     NetworkPolicy,
+    PodNetwork,
 }
 
 impl Addon {
-    fn name(self) -> String {
+    /// Whether a cluster does not work without it or a replacement. These are on by default in every cluster.
+    pub(crate) fn is_essential(self) -> bool {
+        matches!(self, Self::Dns | Self::KubeProxy | Self::PodNetwork)
+    }
+
+    pub(crate) fn name(self) -> String {
         let value = self.to_possible_value();
         value.map(|it| it.get_name().to_owned()).unwrap_or_default()
     }
@@ -73,13 +82,19 @@ impl AddonFlags {
         let has_defaults = data_dir.join(MARKER).exists();
         let marker = std::fs::read_to_string(data_dir.join(MARKER)).unwrap_or_default();
         let mut addons: BTreeSet<Addon> = Addon::value_variants().iter().copied().collect();
-        addons
-            .retain(|it| (has_defaults || self.enable.contains(it)) && !self.disable.contains(it));
+        addons.retain(|it| {
+            (has_defaults || it.is_essential() || self.enable.contains(it))
+                && !self.disable.contains(it)
+        });
         Enabled {
             addons,
             has_defaults,
             has_directory_volumes: marker.lines().any(|line| line == DIRECTORY_VOLUMES),
         }
+    }
+
+    pub(crate) fn replaced(&self) -> replaced::Replaced {
+        self.disable.iter().copied().collect()
     }
 
     pub(crate) fn manifests(&self, data_dir: &Path) -> Option<PathBuf> {

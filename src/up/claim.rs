@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
-use super::{daemons, node, teardown};
+use super::{daemons, node, standard_paths, teardown};
 
 const RECORD: &str = "claim.json";
 /// Abstract sockets belong to the network namespace.
@@ -76,6 +76,7 @@ pub(crate) async fn take(node_config: &NodeConfig) -> anyhow::Result<NetworkLock
     }
     for (other, mut record) in neighbours(Some(id)) {
         daemons::end(other).await?;
+        standard_paths::release(other)?;
         inherit_firewall(other, id)?;
         record.netns = None;
         record.write(other)?;

@@ -55,7 +55,12 @@ impl Up {
     pub(crate) fn cidrs(&self) -> anyhow::Result<(ServiceCidr, ClusterCidr)> {
         let services = ServiceCidr::choose(&self.data_dir, self.server.service_cidr)?;
         // The configuration of CNI plugins may rely on the default.
-        let routes = match !self.server.no_node && self.node.has_own_bridge() {
+        let has_plugin = self
+            .server
+            .addons
+            .replaced()
+            .has(super::addons::Addon::PodNetwork);
+        let routes = match !self.server.no_node && !has_plugin && self.node.has_own_bridge() {
             true => machine::routes(),
             false => Vec::new(),
         };

@@ -18,10 +18,11 @@ use super::greeting::next_steps;
 use super::identity::NodeId;
 use super::node::{self, KubeletTlsConfig, OwnServer};
 use super::node_config::NodeConfig;
+use super::readiness::{Readiness, State};
 use super::runtimes::Runtimes;
 use super::serve::Handles;
 use super::service_cidr::ServiceCidr;
-use super::{Up, memory, rbac, safe_mode, say, usage};
+use super::{Up, memory, rbac, role_label, safe_mode, say, usage};
 use crate::admin_kubeconfig::Access;
 use crate::control_plane;
 use crate::data_dir::membership::Peer;
@@ -110,7 +111,7 @@ impl Up {
         let Some(node_config) = node_config else {
             super::dns::allow_nodes(&server, &stop);
             if let Ok(Some(id)) = NodeId::find(&self.data_dir) {
-                super::daemons::end_gateway(id).await;
+                super::daemons::Kind::Gateway.end(id).await;
             }
             addons.installed().await;
             say(&next_steps(&url, &self.data_dir, "namespaces"));
@@ -146,16 +147,36 @@ impl Up {
             node::start(kubelet, proxy, own, &tls, node_config, services, &stop)?
         };
         components.spawn(released);
-        let (name, ready) = (node_config.name.clone(), node_config.ready(admin.clone()));
+        let (name, readiness) = (
+            node_config.name.clone(),
+            Readiness::new(node_config, admin.clone()),
+        );
+        tokio::spawn(
+            stop.clone()
+                .run_until_cancelled_owned(role_label::set(admin.clone(), name.clone())),
+        );
         let greeting = next_steps(&url, &self.data_dir, "nodes");
         tokio::spawn(async move {
-            tokio::join!(ready, addons.installed());
-            let took = began.elapsed().as_secs_f64();
-            say(&format!(
-                "{greeting}\n\nThe node {name} is ready after {took:.1} s."
-            ));
+            let (state, ()) = tokio::join!(readiness.started(), addons.installed());
+            let is_ready = || {
+                format!(
+                    "The node {name} is ready after {:.1} s.",
+                    began.elapsed().as_secs_f64()
+                )
+            };
+            let line = match state {
+                State::Ready => is_ready(),
+                State::AwaitingCni => {
+                    format!("The node {name} is NotReady until you install a CNI plugin.")
+                }
+            };
+            say(&format!("{greeting}\n\n{line}"));
             notify::ready();
             memory::release_after_start();
+            if state == State::AwaitingCni {
+                readiness.ready().await;
+                say(&is_ready());
+            }
         });
         Ok(Running {
             stop,

@@ -62,6 +62,14 @@ impl Kind {
         Supervisor::adopt(daemon).await
     }
 
+    /// For a process without this daemon: one of an earlier start would serve its last state for ever.
+    pub(super) async fn end(self, id: NodeId) {
+        let name = self.settings().name;
+        if let Err(error) = directory(id).end(Some(name)).await {
+            tracing::warn!(daemon = name, %error, "failed to end a daemon");
+        }
+    }
+
     fn settings(self) -> Settings {
         match self {
             Self::Dns => Settings {
@@ -84,13 +92,6 @@ impl Kind {
 pub(crate) async fn end(id: NodeId) -> anyhow::Result<()> {
     let ended = directory(id).end(None).await;
     ended.context("failed to end DNS and the gateway")
-}
-
-/// For a process without a gateway: one of an earlier start would serve its routes for ever.
-pub(super) async fn end_gateway(id: NodeId) {
-    if let Err(error) = directory(id).end(Some(Kind::Gateway.settings().name)).await {
-        tracing::warn!(%error, "failed to end the gateway");
-    }
 }
 
 /// Runs the hidden role. The server logs what it prints.

@@ -13,6 +13,7 @@ use reconcile::supervise;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::addons::Addon;
 use super::daemons::Kind;
 use super::node_config::NodeConfig;
 use super::rbac;
@@ -62,7 +63,17 @@ pub(super) fn start(
     let networks = others.copied().chain([own.as_str()]);
     let networks = networks.filter_map(|it| it.parse().ok()).collect();
     let (id, stop) = (node_config.id, stop.clone());
+    // Only the built-in kube-proxy leads pods to a server that is not published.
+    let replaced = &node_config.replaced;
+    let is_off = replaced.has(Addon::Dns) || (replaced.has(Addon::KubeProxy) && server.is_none());
     async move {
+        if is_off {
+            if let Some(server) = &server {
+                allow_nodes(server, &stop);
+            }
+            Kind::Dns.end(id).await;
+            return receiver;
+        }
         let daemon = Kind::Dns.adopt(id).await;
         let dns = NodeDns::new(dns, None, report)
             .only_for(networks)
@@ -80,7 +91,7 @@ pub(super) fn start(
     }
 }
 
-/// On a server without a node: creates the roles that joined nodes need.
+/// On a server without a DNS server: creates the roles that joined nodes need.
 pub(super) fn allow_nodes(server: &Arc<Server>, stop: &CancellationToken) {
     let (server, stop) = (server.clone(), stop.clone());
     tokio::spawn(async move { stop.run_until_cancelled(rbac::nodes(&server, &stop)).await });

@@ -22,20 +22,23 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) fn start(node_config: Option<&NodeConfig>, peer: Option<&Peer>) -> Option<DropGuard> {
     let node_config = node_config.filter(|config| config.firewall_rules)?;
     let stop = CancellationToken::new();
-    let (sender, servers) = watch::channel(peer.map(other_servers).unwrap_or_default());
-    let firewall = of(node_config);
-    tokio::spawn(firewall.run_with_servers(servers, stop.clone()));
-    if peer.is_some() {
-        let data_dir = node_config.data_dir.clone();
-        tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
-            loop {
-                tokio::time::sleep(POLL_INTERVAL).await;
-                if let Some(peer) = Membership::read(&data_dir).ok().and_then(|it| it.peer) {
-                    sender.send_replace(other_servers(&peer));
-                }
+    let (firewall, nodes) = (of(node_config), node_config.other_nodes.subscribe());
+    let Some(mut servers) = peer.map(other_servers) else {
+        tokio::spawn(firewall.run_with_servers(nodes, stop.clone()));
+        return Some(stop.drop_guard());
+    };
+    let (sender, machines) = watch::channel(servers.clone());
+    tokio::spawn(firewall.run_with_servers(machines, stop.clone()));
+    let data_dir = node_config.data_dir.clone();
+    tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            if let Some(peer) = Membership::read(&data_dir).ok().and_then(|it| it.peer) {
+                servers = other_servers(&peer);
             }
-        }));
-    }
+            sender.send_replace(&servers | &nodes.borrow());
+        }
+    }));
     Some(stop.drop_guard())
 }
 
@@ -45,7 +48,7 @@ pub(super) fn of(node_config: &NodeConfig) -> Firewall {
     let pods = ClusterCidr::read(&node_config.data_dir).unwrap_or_default();
     Firewall {
         cluster_cidr: pods.network,
-        ..node::firewall(node_config.id, node_config.runtime.is_none())
+        ..node::firewall(node_config.id, node_config.has_own_bridge())
     }
 }
 

@@ -17,7 +17,7 @@ use super::container_runtime::ContainerRuntime;
 use crate::data_dir::NODE_ID as NAME;
 
 /// Emptied at boot, and short, as the paths of sockets have to be.
-const STATE_ROOT: &str = "/run/pintle";
+pub(super) const STATE_ROOT: &str = "/run/pintle";
 
 /// A node ID; 16 hexadecimal digits as text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,25 +15,22 @@ use addons::annotations::NodeAnnotations;
 use addons::host_ports::HostPorts;
 use anyhow::{Context, anyhow};
 use apiserver::server::Server;
-use k8s_openapi::api::core::v1::Node;
-use kube::{Api, Client};
+use kube::Client;
 use proxy::firewall::Firewall;
-use proxy::routes::PodRoutes;
 use proxy::uplink::Uplink;
 use proxy::{Proxy, Reserved};
-use reconcile::informer::wait_for;
 use reconcile::supervise;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::addons::agents;
+use super::addons::{Addon, agents};
 use super::cluster_cidr::ClusterCidr;
 use super::dns::{self, ZONE};
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use super::role_args::path_flag;
 use super::service_cidr::ServiceCidr;
-use super::{daemons, node_name};
+use super::{daemons, node_name, node_network, standard_paths};
 
 /// The default bridge of the CNI `bridge` plugin, which another runtime attaches pods to.
 const CNI_BRIDGE: &str = "cni0";
@@ -51,27 +48,9 @@ impl NodeConfig {
         self.runtime.clone().unwrap_or_else(own)
     }
 
-    /// Returns a future that completes when the runtime listens and the Node is Ready.
-    pub(crate) fn ready(&self, client: Client) -> impl Future<Output = ()> + use<> {
-        let (name, socket) = (
-            self.name.clone(),
-            self.runtime.is_none().then(|| self.id.socket()),
-        );
-        async move {
-            // After a restart the Node is still Ready from before, while the runtime may not listen yet.
-            while let Some(socket) = &socket
-                && tokio::net::UnixStream::connect(socket).await.is_err()
-            {
-                tokio::time::sleep(RUNTIME_POLL_INTERVAL).await;
-            }
-            let nodes: Api<Node> = Api::all(client);
-            wait_for(nodes, &name, |node| is_ready(node).then_some(())).await;
-        }
-    }
-
     /// Whether Pintle gives the pods their addresses.
     pub(super) fn has_own_bridge(&self) -> bool {
-        self.runtime.is_none() && self.cni_conf_dir.is_none()
+        self.network.mode == runtime::network::Mode::Bridge
     }
 
     /// The kubelet's HTTPS port.
@@ -185,19 +164,28 @@ pub(crate) fn start(
     if node_config.runtime.is_none() {
         let mut settings = runtime(&node_config.data_dir, node_config.id);
         settings.images.registries = Some(node_config.registries.clone());
-        settings.network.cni_conf_dir = node_config.cni_conf_dir.clone().unwrap_or_default();
-        let serving =
-            runtime::serve_with_handlers(settings, node_config.handlers.clone(), stop.clone());
+        settings.network.cni_conf_dir = node_config.network.conf_dir.clone();
+        let serving = runtime::serve_with_network(
+            settings,
+            node_config.handlers.clone(),
+            node_config.network.mode,
+            stop.clone(),
+        );
         spawn_component(&mut components, "container runtime", serving);
         if let Some(directory) = node_config.images.clone() {
             let importing = super::images_dir::follow(directory, node_config.endpoint());
             tokio::spawn(stop.clone().run_until_cancelled_owned(importing));
         }
     }
-    let (config, shutdown) = (
+    let (mut config, shutdown) = (
         node_config.kubelet(tls, services)?,
         node_config.shutdown.subscribe(),
     );
+    standard_paths::take(node_config, &mut config);
+    if node_config.has_own_bridge() {
+        let reporting = node_network::report_ignored_plugins(node_config.clone(), client.clone());
+        tokio::spawn(stop.clone().run_until_cancelled_owned(reporting));
+    }
     let (server, context) = own.map(|it| (it.server, it.agents)).unzip();
     let mut context = context.unwrap_or_else(|| agents::Context {
         client: proxy.clone(),
@@ -217,20 +205,33 @@ pub(crate) fn start(
     let restoring = async move { owners.restore(reader, &name, has_gateway).await };
     tokio::spawn(stop.clone().run_until_cancelled_owned(restoring));
     if !has_gateway {
-        tokio::spawn(daemons::end_gateway(node_config.id));
+        tokio::spawn(daemons::Kind::Gateway.end(node_config.id));
     }
     let hooks = agents::start(context, client.clone(), node_config, services, stop);
     let serving = config.serve(client, stop.clone(), shutdown, hooks);
     spawn_component(&mut components, "kubelet", serving);
     // A server has started it before its store.
     if node_config.firewall_rules && server.is_none() {
-        tokio::spawn(super::firewall::of(node_config).run(stop.clone()));
+        tokio::spawn(
+            super::firewall::of(node_config)
+                .run_with_servers(node_config.other_nodes.subscribe(), stop.clone()),
+        );
     }
     let local_dns = dns::start(proxy.clone(), server, node_config, (services, pods), stop);
-    let node = node_config.name.clone();
-    let routes = PodRoutes { node: node.clone() }.within(pods);
+    tokio::spawn(node_network::route(
+        node_config.clone(),
+        proxy.clone(),
+        pods,
+        stop.clone(),
+    ));
+    node_network::settle_proxy_rules(node_config)
+        .context("failed to remove the rules of Services")?;
+    if node_config.replaced.has(Addon::KubeProxy) {
+        tokio::spawn(local_dns);
+        return Ok(components);
+    }
     let rules = Proxy {
-        node,
+        node: node_config.name.clone(),
         pods: vec![pods],
         ..node_config.roles.proxy()?
     };
@@ -238,15 +239,9 @@ pub(crate) fn start(
     tokio::spawn(async move {
         // Rules without an adopted DNS server would take it from the pods.
         let rules = rules.guarded(local_dns.await, reserved);
-        supervise(vec![Arc::new(rules), Arc::new(routes)], proxy, stop).await;
+        supervise(vec![Arc::new(rules)], proxy, stop).await;
     });
     Ok(components)
-}
-
-fn is_ready(node: Option<&Node>) -> bool {
-    let conditions = node.and_then(|node| node.status.as_ref()?.conditions.as_ref());
-    let mut conditions = conditions.into_iter().flatten();
-    conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }
 
 /// Spawns a component and turns its exit into an error, which the caller ignores during shutdown.

@@ -1,17 +1,21 @@
 //! Node configuration: the node flags of `pintle up` and `pintle join`, and the settings resolved from them.
 
-use std::net::IpAddr;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
 use tokio::sync::watch;
 
+use super::addons::Addon;
 use super::addons::agents::VolumeFlags;
+use super::addons::replaced::Replaced;
+use super::cni::PodNetwork;
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
 use super::role_args::NodeArgs;
-use super::{addons, cni, machine, node_name, storage};
+use super::{addons, machine, node_name, storage};
 
 const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
 
@@ -34,8 +38,12 @@ pub(crate) struct NodeConfig {
     pub(crate) runtime: Option<String>,
     /// The embedded runtime's registry configuration directory.
     pub(crate) registries: PathBuf,
-    /// The embedded runtime's CNI configuration directory; `None` for the built-in bridge.
-    pub(crate) cni_conf_dir: Option<PathBuf>,
+    /// What gives pods their interfaces.
+    pub(super) network: PodNetwork,
+    /// The essential add-ons that do not run.
+    pub(crate) replaced: Replaced,
+    /// The other nodes' addresses for the host's firewall, while no route of Pintle's names them.
+    pub(super) other_nodes: watch::Sender<BTreeSet<Ipv4Addr>>,
     /// The embedded runtime's handlers.
     pub(crate) handlers: runtime::Handlers,
     /// The directory of static pod manifests.
@@ -71,7 +79,7 @@ pub(crate) struct NodeFlags {
     #[arg(long, default_value = REGISTRY_CONFIG_DIR)]
     registry_config_dir: PathBuf,
     /// Directory of CNI configuration, such as /etc/cni/net.d, for the embedded runtime to use instead of the built-in
-    /// bridge
+    /// bridge; the node is NotReady until it has one
     #[arg(long)]
     cni_conf_dir: Option<PathBuf>,
     /// Do not add rules for cluster traffic to the host's firewall (Docker's iptables policy, ufw, firewalld, nftables)
@@ -194,15 +202,18 @@ impl NodeFlags {
         // In this order: a runtime record without an ID marks a directory of release 565fbf1.
         let id = NodeId::ensure(&data_dir)?;
         ContainerRuntime::new(self.container_runtime_endpoint.as_deref()).note(&data_dir)?;
-        let mut cni_conf_dir = None;
-        if self.container_runtime_endpoint.is_none() {
+        let replaced = Replaced::read(&data_dir)?;
+        let network = if self.is_embedded() {
             storage::prepare(&data_dir)?;
             let flag = self.cni_conf_dir.as_deref().map(absolute).transpose()?;
-            cni_conf_dir = cni::conf_dir(flag, &data_dir);
-            if cni_conf_dir.is_none() {
-                cni::warn_of_ignored();
-            }
-        }
+            PodNetwork::choose(
+                flag,
+                replaced.has(Addon::PodNetwork),
+                &super::node::runtime(&data_dir, id).network,
+            )
+        } else {
+            PodNetwork::of_external_runtime()
+        };
         Ok(NodeConfig {
             name: self.valid_name(&data_dir)?,
             address,
@@ -213,7 +224,9 @@ impl NodeFlags {
             data_dir,
             runtime: self.container_runtime_endpoint.clone(),
             registries: absolute(&self.registry_config_dir)?,
-            cni_conf_dir,
+            network,
+            replaced,
+            other_nodes: watch::Sender::default(),
             handlers: self.handlers.clone(),
             volumes: self.volumes.clone(),
             roles: self.roles.clone(),

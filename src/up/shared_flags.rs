@@ -45,18 +45,16 @@ impl SharedFlags {
     pub(crate) fn of(flags: &ServerFlags, data_dir: &Path) -> Self {
         let enabled = flags.addons.enabled(data_dir);
         let are_on_by_default = data_dir.join("pki/addons").exists();
-        let switched = Addon::value_variants().iter();
-        let switched = switched.filter(|it| enabled.has(**it) != are_on_by_default);
-        let switched =
-            switched.filter_map(|it| Some(it.to_possible_value()?.get_name().to_owned()));
-        let switch = if are_on_by_default {
-            "--disable"
-        } else {
-            "--enable"
+        let switched = |is_on: bool| {
+            let is_default = |it: Addon| are_on_by_default || it.is_essential();
+            let all = Addon::value_variants().iter().copied();
+            let switched = all.filter(|it| enabled.has(*it) == is_on && is_default(*it) != is_on);
+            Vec::from_iter(switched.map(Addon::name)).join(",")
         };
         let duration = |it: Duration| format!("{}s", it.as_secs_f64());
         let own = [
-            (switch, Vec::from_iter(switched).join(",")),
+            ("--disable", switched(false)),
+            ("--enable", switched(true)),
             (API_PORT, flags.api_port.to_string()),
             (
                 "--certificate-lifetime",

@@ -13,7 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::claim::{NetworkLock, Record};
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
-use super::{daemons, node, storage};
+use super::{daemons, node, standard_paths, storage};
 
 /// The kernel releases the cgroups and interfaces of killed processes asynchronously: how often and at what interval
 /// that is checked.
@@ -102,6 +102,7 @@ pub(crate) async fn host(id: NodeId, holds_network: bool) -> anyhow::Result<usiz
         let firewall = node::firewall(id, true).clear().await;
         firewall.context("failed to remove the rules in the host firewall")?;
     }
+    standard_paths::release(id).context("failed to release the paths in /var")?;
     sys::mount::unmount_below(&id.state_dir())?;
     sys::fs::remove_tree(&id.state_dir())?;
     Ok(ended)

@@ -122,3 +122,25 @@ fn a_released_node_opens_with_its_volume_image_and_secret() {
         text,
     );
 }
+
+#[test]
+fn charts_find_the_node_as_they_expect_it() {
+    let text = include_str!("host/charts.txt");
+    run("charts_find_the_node_as_they_expect_it", text);
+}
+
+#[test]
+fn the_built_in_network_gives_way() {
+    let text = include_str!("host/replacements.txt");
+    run("the_built_in_network_gives_way", text);
+}
+
+/// The second script needs the kernel's NFS server, which the guest has.
+#[test]
+fn pods_use_nfs_volumes() {
+    let mut text = include_str!("host/nfs.txt").to_owned();
+    if netns::script("test -x /usr/sbin/rpc.nfsd && modprobe -a nfsd nfsv4").is_ok() {
+        text += include_str!("host/nfs-server.txt");
+    }
+    run("pods_use_nfs_volumes", &text);
+}

@@ -6,6 +6,7 @@ mod external_ips;
 mod ingress;
 mod load_balancer;
 mod network_policy;
+mod replaced;
 mod volumes;
 
 use std::io::{Read as _, Write as _};

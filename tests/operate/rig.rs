@@ -40,9 +40,8 @@ impl Network {
     /// The network of a process that is already isolated.
     pub(crate) fn new() -> Self {
         assert!(netns::is_alone());
-        let setup = "mkdir -p /run/pintle
-            mount -t tmpfs none /run/pintle
-            echo 1 > /proc/sys/net/ipv4/ip_forward
+        netns::private_node_paths().unwrap();
+        let setup = "echo 1 > /proc/sys/net/ipv4/ip_forward
             for subnet in 0 1; do
                 ip link add subnet$subnet type bridge
                 ip link set subnet$subnet address 02:00:00:00:00:0$subnet

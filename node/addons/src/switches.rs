@@ -35,6 +35,16 @@ pub async fn publish(client: &Client, states: &BTreeMap<String, bool>) -> Result
     Ok(())
 }
 
+/// Waits until `check` returns a value for the names of the disabled add-ons. It is not called without the ConfigMap.
+pub async fn wait_for<T>(client: Client, check: impl Fn(Vec<&str>) -> Option<T>) -> T {
+    let api: Api<ConfigMap> = Api::namespaced(client, "kube-system");
+    informer::wait_for(api, NAME, |map| {
+        let disabled = map?.data.as_ref()?.iter().filter(|it| it.1 == DISABLED);
+        check(disabled.map(|it| it.0.as_str()).collect())
+    })
+    .await
+}
+
 /// A watch of the ConfigMap.
 pub(crate) struct Switches(Informer<BTreeMap<String, String>>);
 

@@ -33,6 +33,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use crate::node::NodeDns;
 use crate::place::Place;
+pub use crate::publish::unpublish;
 pub use crate::server::run_daemon;
 use crate::source::Source;
 

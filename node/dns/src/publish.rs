@@ -62,6 +62,32 @@ pub(crate) async fn withdraw(client: &Client, dns: &Dns) {
     }
 }
 
+/// Deletes the Service and the EndpointSlices that these servers have published, so that another DNS server can have
+/// the address. A Service that the user has created or given a selector stays.
+///
+/// # Errors
+/// If a request fails.
+pub async fn unpublish(client: &Client) -> Result<(), Error> {
+    let is_ours = |service: &Value| {
+        let mut managers = call::array(service, "/metadata/managedFields").iter();
+        service["spec"]["selector"].is_null() && managers.any(|it| it["manager"] == "pintle")
+    };
+    if let Some(service) = call::find(client, SERVICES, NAME).await?.filter(is_ours) {
+        let options = delete_options(Propagation::Background, text(&service, "/metadata/uid"), "");
+        call::delete(client, &format!("{SERVICES}/{NAME}"), &options).await?;
+    }
+    call::delete_collection(
+        client,
+        &own_slices(),
+        &delete_options(Propagation::Background, "", ""),
+    )
+    .await
+}
+
+fn own_slices() -> String {
+    format!("{SLICES}?labelSelector=endpointslice.kubernetes.io/managed-by%3D{MANAGER}")
+}
+
 /// Deletes the EndpointSlices of other servers whose node is unreachable or gone, for as long as it is polled. A server
 /// that is killed cannot withdraw its own, and one that is running publishes itself again.
 pub(crate) async fn prune(client: &Client, reader: &Client, dns: &Dns, source: &Source) {
@@ -81,8 +107,7 @@ pub(crate) async fn prune(client: &Client, reader: &Client, dns: &Dns, source: &
 
 /// Returns how many other servers were published.
 async fn prune_once(client: &Client, reader: &Client, dns: &Dns) -> Result<usize, Error> {
-    let ours = format!("{SLICES}?labelSelector=endpointslice.kubernetes.io/managed-by%3D{MANAGER}");
-    let listed = call::get(client, &ours).await?;
+    let listed = call::get(client, &own_slices()).await?;
     let mut others = 0;
     for slice in call::array(&listed, "/items") {
         let node = text(slice, "/endpoints/0/nodeName");

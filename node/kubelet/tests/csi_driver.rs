@@ -13,8 +13,8 @@ fn pods_write_to_a_volume_of_the_test_driver() {
         return;
     }
     netns::machine().unwrap();
-    // In this mount namespace only: shared mounts as under systemd, and room for /var/lib/kubelet.
-    netns::script("mount -t tmpfs none /var/lib; mount --make-rshared /").unwrap();
+    // In this mount namespace only: shared mounts as under systemd.
+    netns::script("mount --make-rshared /").unwrap();
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     harness::image::write(folder, "localhost/busybox:1").unwrap();

@@ -115,6 +115,9 @@ impl Controllers {
     async fn install_classes(&self) -> Result<(), Error> {
         let (client, enabled) = (&self.client, &self.enabled);
         let installed = async {
+            if !enabled.has(Addon::Dns) {
+                dns::unpublish(client).await?;
+            }
             local_volume::CLASS
                 .sync(
                     client,

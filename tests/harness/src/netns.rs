@@ -82,15 +82,33 @@ pub fn again_with_host_pids() -> Result<Command, Error> {
 /// # Errors
 /// [`Error::Network`] with what went wrong.
 pub fn machine() -> Result<(), Error> {
+    private_node_paths()?;
     let made = script(
-        "mkdir -p /run/pintle
-         mount -t tmpfs none /run/pintle
-         ip link add uplink type bridge
+        "ip link add uplink type bridge
          ip address add 10.99.0.1/24 dev uplink
          ip link set uplink up
          ip route add default via 10.99.0.254",
     );
     made.map(drop)
+}
+
+/// Keeps what nodes create in `/run/pintle`, `/var/lib` and `/var/log` in this mount namespace.
+///
+/// # Errors
+/// [`Error::Network`] if a mount fails.
+pub fn private_node_paths() -> Result<(), Error> {
+    let mounted = script(
+        "mkdir -p /run/pintle
+         mount -t tmpfs none /run/pintle
+         for name in lib log; do
+             upper=/run/pintle/$name
+             mkdir -m 755 $upper $upper.work
+             for hidden in kubelet pods containers; do mknod $upper/$hidden c 0 0; done
+             mount -t overlay -o lowerdir=/var/$name,upperdir=$upper,workdir=$upper.work none /var/$name
+         done
+         mount -t tmpfs none /run/pintle",
+    );
+    mounted.map(drop)
 }
 
 /// Runs lines of a shell script, each of which has to succeed, and returns what they print.

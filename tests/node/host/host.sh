@@ -13,7 +13,7 @@ up) # DIRECTORY [FLAG...]: starts a cluster, and prints why if it does not come 
   "$PINTLE" up --node-name=one --data-dir "$directory" "$@" >>out 2>>log </dev/null &
   process=$!
   for _ in $(seq 900); do
-    if grep -q ' is ready after ' out; then
+    if grep -q -e ' is ready after ' -e ' is NotReady until ' out; then
       echo "$process" >pid
       cp "$directory/admin.kubeconfig" kubeconfig
       exec "$PINTLE" image import --data-dir "$directory" image.tar >/dev/null
