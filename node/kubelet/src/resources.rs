@@ -195,6 +195,15 @@ pub fn requests(pod: &Pod) -> BTreeMap<String, i64> {
     total(pod, Field::Requests)
 }
 
+/// A pod's requests as its status reports them, if it has any.
+pub(crate) fn allocated(pod: &Pod) -> Option<List> {
+    let total = pod_resources::total(&TypedPod(pod), Field::Requests, Options::default());
+    let list = total
+        .into_iter()
+        .map(|(name, amount)| (name, Quantity(amount.to_string())));
+    Some(List::from_iter(list)).filter(|it| !it.is_empty())
+}
+
 /// What a pod may use, of those resources that all of its containers have a limit for.
 #[must_use]
 pub fn limits(pod: &Pod) -> BTreeMap<String, i64> {

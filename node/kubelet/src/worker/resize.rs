@@ -85,8 +85,8 @@ impl Worker {
         if let Some(allocated) = &pod.spec().resources {
             let actuated = previous.resources.as_ref().filter(|_| is_in_progress);
             status.resources = Some(actuated.unwrap_or(allocated).clone());
-            status.allocated_resources.clone_from(&allocated.requests);
         }
+        status.allocated_resources = resources::allocated(pod);
         let mut conditions = previous.conditions.iter().flatten();
         if is_active && !is_in_progress && conditions.any(|it| it.type_ == resize::IN_PROGRESS) {
             let events = &self.shared.events;
