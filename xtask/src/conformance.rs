@@ -36,7 +36,7 @@ pub(crate) struct Options {
     /// Test this binary instead of a release build of the workspace
     #[arg(long, value_name = "FILE")]
     pintle: Option<PathBuf>,
-    /// Take e2e.test, ginkgo, agnhost and sample-apiserver from this directory instead of building them
+    /// Take e2e.test, ginkgo and the programs of the images from this directory instead of building them
     #[arg(long, value_name = "DIR")]
     programs: Option<PathBuf>,
     /// Use the real images of registry.k8s.io instead of stand-ins
@@ -100,7 +100,7 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: PathBuf) -> anyhow:
     ))?;
     let before = Host::state()?;
     let host = Host { pintle, directory };
-    let cluster = Cluster::start(&host, options.ha, images)?;
+    let cluster = Cluster::start(&host, options.ha, options.selection.suite, images)?;
     test(workspace, options, cluster, &programs, &host.directory)?;
     let after = Host::state()?;
     ensure!(
@@ -137,6 +137,7 @@ fn test(
         kubectl: &kubectl,
         directory,
         selection: &options.selection,
+        has_real_images: options.real_images,
     };
     let mut report = Report::default();
     let outcome = ginkgo.run(&cluster, &mut report);
@@ -147,8 +148,7 @@ fn test(
     fs::write(directory.join("summary.txt"), &summary)?;
     write!(std::io::stdout(), "{summary}")?;
     outcome?;
-    // Many of the other tests skip themselves where a cloud provider or a feature is missing.
-    let verdict = report.verdict(options.selection.others || options.selection.suite.is_some());
+    let verdict = report.verdict(options.selection.may_skip());
     verdict.with_context(|| format!("the suite failed; see {}", directory.display()))
 }
 

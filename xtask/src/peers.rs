@@ -30,10 +30,14 @@ const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 const API_SERVER: [(&str, &str); 1] = [("k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")];
 
 /// Kubernetes' e2e suite, its runner, and the programs of its images. A name in `.test` is a package's test binary.
-pub(crate) const E2E: [(&str, &str); 4] = [
+pub(crate) const E2E: [(&str, &str); 5] = [
     ("k8s.io/kubernetes/test/e2e", "e2e.test"),
     ("github.com/onsi/ginkgo/v2/ginkgo", "ginkgo"),
     ("k8s.io/kubernetes/test/images/agnhost", "agnhost"),
+    (
+        "k8s.io/kubernetes/test/images/regression-issue-74839",
+        "regression-issue-74839",
+    ),
     ("k8s.io/sample-apiserver", "sample-apiserver"),
 ];
 

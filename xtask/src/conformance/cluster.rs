@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 
-use super::Images;
+use super::{Images, Suite};
 use crate::images::Registry;
 use crate::local_cluster::{Host, LocalCluster, Node};
 use crate::process::wait_for;
@@ -28,8 +28,13 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a server and a node, or three servers and two nodes.
-    pub(super) fn start(host: &Host, is_ha: bool, images: Images) -> anyhow::Result<Self> {
+    /// Starts a server and a node, or three servers and two nodes, with what the suite's tests require.
+    pub(super) fn start(
+        host: &Host,
+        is_ha: bool,
+        suite: Option<Suite>,
+        images: Images,
+    ) -> anyhow::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0))?;
         let log = host.directory.join("registry.log");
         let registry = Registry::start(listener, &log, move |wanted| images.resolve(wanted))?;
@@ -37,10 +42,14 @@ impl Cluster {
         registry.write_hosts(&hosts, GATEWAY.into())?;
         let size = match is_ha {
             true => ["--servers=3", "--nodes=2"],
+            false if suite == Some(Suite::Network) => ["--servers=1", "--nodes=2"],
             false => ["--servers=1", "--nodes=1"],
         };
         let hosts = format!("--registry-config-dir={}", hosts.display());
-        let flags = [&size[..], &["--subnet", SUBNET, "--", &hosts]].concat();
+        let mut flags = [&size[..], &["--subnet", SUBNET, "--", &hosts]].concat();
+        flags.extend(
+            (suite == Some(Suite::Slow)).then_some("--runtime-handler=test-handler=pintle"),
+        );
         let mut cluster = Self {
             local: host.create("e2e", &flags)?,
             is_ha,

@@ -12,21 +12,24 @@ use rustix::process::Signal;
 use super::{Cluster, Report};
 use crate::local_cluster::LocalCluster;
 use crate::process::{Process, wait_for};
-use crate::say;
+use crate::{run_quietly, say};
 
 const CONFORMANCE: &str = "Conformance";
 
-/// The other tests that upstream runs by default, in the areas that need no cloud provider.
-const OTHERS: &str = "Feature: isEmpty && !Serial && !Slow && !Disruptive && !Flaky && !Conformance \
-    && (sig-api-machinery || sig-apps || sig-auth || sig-cli || sig-node)";
+/// The other tests that upstream runs by default.
+const DEFAULT: &str =
+    "Feature: isEmpty && !Serial && !Slow && !Disruptive && !Flaky && !Conformance";
+const OTHER_AREAS: &str = "(sig-api-machinery || sig-apps || sig-auth || sig-cli || sig-node)";
+const SLOW: &str =
+    "(Slow || Serial) && !Conformance && !Alpha && (sig-apps || sig-node || sig-scheduling)";
 
-/// Never among the others: dynamic resource allocation is not implemented, and SSH would leave the namespaces.
+/// Never beside the conformance tests: dynamic resource allocation is not implemented, and SSH would leave the namespaces.
 const OTHERS_SKIPPED: &str = r"\[DRA\]|SSH";
 
-/// The tests of local PVs, of ephemeral storage, and of the built-in provisioner, among those that run by default.
-const STORAGE: &str =
-    "sig-storage && Feature: isEmpty && !Serial && !Slow && !Disruptive && !Flaky";
-const STORAGE_FOCUS: &str = "PersistentVolumes-local|Ephemeralstorage|External Storage";
+/// The tests whose images have no stand-in: CSI sidecars, an NFS server, CockroachDB, and a registry with its images.
+const WITHOUT_STAND_IN: &str = "CSI Mock|csi-hostpath|MutableCSINode|Volume metrics (PVC |Ephemeral)|Driver: nfs|PersistentVolumes NFS|\
+    CockroachDB|pull from private registry with secret";
+
 const LOCAL_DRIVER: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/src/conformance/local-driver.yaml"
@@ -46,7 +49,7 @@ pub(super) struct Selection {
     /// Run upstream's other default tests instead of the conformance tests
     #[arg(long)]
     pub(super) others: bool,
-    /// Run the tests of a built-in add-on instead of the conformance tests
+    /// Run the tests of another suite instead of the conformance tests
     #[arg(long, conflicts_with = "others")]
     pub(super) suite: Option<Suite>,
     /// Run only the tests whose name matches; can be repeated
@@ -67,8 +70,12 @@ pub(super) struct Selection {
 pub(super) enum Suite {
     /// The e2e suite's NetworkPolicy tests
     Netpol,
-    /// The e2e suite's tests of local and ephemeral volumes
+    /// The e2e suite's default tests of sig-network, on three nodes
+    Network,
+    /// The e2e suite's default tests of sig-storage, and those of the built-in provisioner
     Storage,
+    /// The e2e suite's slow and serial tests of sig-apps, sig-node and sig-scheduling
+    Slow,
     /// Gateway API's conformance suite
     Gateway,
     /// The three-tier example
@@ -83,6 +90,7 @@ pub(super) struct Ginkgo<'a> {
     /// Receives a log and a JSON report for each phase.
     pub(super) directory: &'a Path,
     pub(super) selection: &'a Selection,
+    pub(super) has_real_images: bool,
 }
 
 /// One invocation of ginkgo.
@@ -94,6 +102,17 @@ struct Phase {
 impl Ginkgo<'_> {
     /// Runs the tests. Their results go to `report`, also if the run is cut short; a failed test is not an error.
     pub(super) fn run(&self, cluster: &Cluster, report: &mut Report) -> anyhow::Result<()> {
+        if matches!(self.selection.suite, Some(Suite::Network | Suite::Slow)) {
+            for node in cluster.local.nodes()? {
+                let zone = format!("topology.kubernetes.io/zone={}", node.name);
+                run_quietly(
+                    cluster
+                        .local
+                        .client(self.kubectl)
+                        .args(["label", "node", &node.name, &zone]),
+                )?;
+            }
+        }
         for phase in self.selection.phases() {
             let log = self.directory.join(format!("{}.log", phase.name));
             say(&format!(
@@ -129,6 +148,7 @@ impl Ginkgo<'_> {
             .arg(format!("--timeout={}s", TIMEOUT.as_secs()))
             .arg(format!("--json-report={}.json", phase.name))
             .arg(format!("--output-dir={}", self.directory.display()))
+            .args((!self.has_real_images).then(|| format!("--skip={WITHOUT_STAND_IN}")))
             .args(&phase.flags)
             .arg(self.programs.join("e2e.test"))
             .args(["--", "--provider=skeleton"])
@@ -139,6 +159,9 @@ impl Ginkgo<'_> {
             // Dumps use SSH. And no system pods are to be waited for, since Pintle's roles are not pods.
             .args(["--disable-log-dump", "--dump-logs-on-failure=false"])
             .arg("--minStartupPods=-1");
+        if self.selection.suite.is_some() {
+            command.arg(format!("--num-nodes={}", cluster.nodes()?.len()));
+        }
         if self.selection.suite == Some(Suite::Storage) {
             command.arg(format!("--storage.testdriver={LOCAL_DRIVER}"));
         }
@@ -147,44 +170,42 @@ impl Ginkgo<'_> {
 }
 
 impl Selection {
+    /// Whether tests may skip themselves, as many do where a cloud provider or a feature is missing.
+    pub(super) fn may_skip(&self) -> bool {
+        self.others || self.suite.is_some()
+    }
+
     fn phases(&self) -> Vec<Phase> {
         let phase = |name, procs: NonZeroU16, labels: &str| {
             let mut flags = vec![
                 format!("--procs={procs}"),
                 format!("--label-filter={labels}"),
             ];
-            let own = match self.suite {
-                Some(Suite::Netpol) => Some("Netpol"),
-                Some(Suite::Storage) => Some(STORAGE_FOCUS),
-                _ => None,
-            };
+            let own = (self.suite == Some(Suite::Netpol)).then_some("Netpol");
             let focus = self.focus.iter().map(String::as_str);
             let focus = focus.chain(own.filter(|_| self.focus.is_empty()));
             flags.extend(focus.map(|regex| format!("--focus={regex}")));
             let skipped = self.skip.iter().map(String::as_str);
-            let skipped = skipped.chain(self.others.then_some(OTHERS_SKIPPED));
+            let skipped = skipped.chain(self.may_skip().then_some(OTHERS_SKIPPED));
             flags.extend(skipped.map(|regex| format!("--skip={regex}")));
             flags.extend(self.flags.iter().cloned());
             Phase { name, flags }
         };
+        let parallel = |labels: &str| phase("parallel", self.procs, labels);
         let labels = match self.suite {
-            Some(Suite::Storage) => Some(STORAGE),
-            Some(_) => Some("sig-network"),
-            None => self.others.then_some(OTHERS),
+            Some(Suite::Slow) => SLOW,
+            Some(Suite::Network) => return vec![parallel(&format!("{DEFAULT} && sig-network"))],
+            Some(Suite::Storage) => return vec![parallel(&format!("{DEFAULT} && sig-storage"))],
+            Some(_) => return vec![parallel("sig-network")],
+            None if self.others => return vec![parallel(&format!("{DEFAULT} && {OTHER_AREAS}"))],
+            None => CONFORMANCE,
         };
-        if let Some(labels) = labels {
-            return vec![phase("parallel", self.procs, labels)];
-        }
         vec![
-            phase(
-                "parallel",
-                self.procs,
-                &format!("{CONFORMANCE} && !{EXCLUSIVE}"),
-            ),
+            parallel(&format!("{labels} && !{EXCLUSIVE}")),
             phase(
                 "serial",
                 NonZeroU16::MIN,
-                &format!("{CONFORMANCE} && {EXCLUSIVE}"),
+                &format!("{labels} && {EXCLUSIVE}"),
             ),
         ]
     }

@@ -12,7 +12,7 @@ use super::{Blob, Image, Layer, Manifest, Reference};
 use crate::run_quietly;
 
 /// Files that the images are made of, and the Debian package each comes from.
-pub(crate) const PACKAGES: [(&str, &str); 9] = [
+pub(crate) const PACKAGES: [(&str, &str); 11] = [
     // Other packages have a busybox that needs libraries.
     ("/usr/share/doc/busybox-static", "busybox-static"),
     ("/usr/bin/dig", "bind9-dnsutils"),
@@ -23,10 +23,13 @@ pub(crate) const PACKAGES: [(&str, &str); 9] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/openssl", "openssl"),
     ("/usr/bin/cc", "gcc"),
+    ("/usr/bin/wget", "wget"),
+    ("/usr/sbin/conntrack", "conntrack"),
 ];
 
 /// Programs that busybox lacks, or has without options that tests use, and their files on this machine.
-const TOOLS: [(&str, &str); 11] = [
+const TOOLS: [(&str, &str); 12] = [
+    ("conntrack", "/usr/sbin/conntrack"),
     ("curl", "/usr/bin/curl"),
     ("dig", "/usr/bin/dig"),
     ("getent", "/usr/bin/getent"),
@@ -98,7 +101,7 @@ impl StandIns {
         Ok(Self::new(&["gcr.io", "registry.k8s.io"], images))
     }
 
-    /// The images of the e2e suite. `programs` holds agnhost and sample-apiserver; `scratch` receives temporary files.
+    /// The images of the e2e suite. `programs` holds [those of upstream](crate::peers::E2E); `scratch` receives temporary files.
     pub(crate) fn for_e2e(programs: &Path, scratch: &Path) -> anyhow::Result<Self> {
         let (base, shell, tools) = (&base()?, &shell()?, &tools()?);
         let agnhost = &agnhost(programs, scratch)?;
@@ -106,6 +109,7 @@ impl StandIns {
             |path: &str, source: &Path| Layer::default().program(path, 0o755, source).build();
         let etcd = &single("usr/local/bin/etcd", Path::new("/usr/bin/etcd"))?;
         let apiserver = &single("sample-apiserver", &programs.join("sample-apiserver"))?;
+        let resets = &single("server", &programs.join("regression-issue-74839"))?;
         let with_agnhost = |extra: &[&Blob], command: &str| {
             let layers = [&[base, shell, tools, agnhost], extra].concat();
             Image::new(
@@ -122,6 +126,10 @@ impl StandIns {
             HashMap::from([
                 ("agnhost", with_agnhost(&[], "pause")),
                 ("busybox", running(&[base, &shell_on_path()?], &["sh"])),
+                (
+                    "distroless-iptables",
+                    running(&[base, shell, tools], &["sh"]),
+                ),
                 ("etcd", running(&[base, etcd], &[])),
                 ("glibc-dns-testing", running(&[base, shell, tools], &["sh"])),
                 ("ipc-utils", running(&[base, shell, tools], &["sh"])),
@@ -140,6 +148,10 @@ impl StandIns {
                     Image::new(&[base], json!({"User": "1234", "Cmd": ["sh"]})),
                 ),
                 ("pause", entered(&[base], &["sh", "-c", PAUSE])),
+                (
+                    "regression-issue-74839",
+                    entered(&[base, resets], &["/server"]),
+                ),
                 (
                     "sample-apiserver",
                     entered(&[base, apiserver], &["/sample-apiserver"]),
@@ -178,6 +190,7 @@ pub(crate) fn base() -> anyhow::Result<Blob> {
         .directory("tmp", 0o1777)
         .directory("var/log", 0o755)
         .directory("var/run", 0o755)
+        .directory("var/tmp", 0o1777)
         .file("etc/group", 0o644, GROUP)
         .file("etc/nsswitch.conf", 0o644, "hosts: files dns\n")
         .file("etc/passwd", 0o644, PASSWD)
@@ -237,6 +250,9 @@ fn agnhost(programs: &Path, scratch: &Path) -> anyhow::Result<Blob> {
     )?;
     Layer::default()
         .program("agnhost", 0o755, programs.join("agnhost"))
+        // That of Debian's static busybox crashes with `-T`.
+        .program("usr/bin/wget", 0o755, "/usr/bin/wget")
+        .file("etc/wgetrc", 0o644, "tries = 1\n")
         .symlink("agnhost-2", "agnhost")
         .directory("uploads", 0o755)
         .file(
