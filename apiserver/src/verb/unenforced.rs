@@ -39,8 +39,6 @@ const NO_SELINUX: &str = "the built-in container runtime applies no SELinux labe
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
     (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic without the network-policy add-on"),
-    (Kind("networking.k8s.io", "ServiceCIDR"), "", |it| it["metadata"]["name"] != "kubernetes",
-        "cluster IPs are allocated only from --service-cluster-ip-range"),
     (Kind(RESOURCE, "DeviceClass"), "", any, NO_DRA),
     (Kind(RESOURCE, "DeviceTaintRule"), "", any, NO_DRA),
     (Kind(RESOURCE, "ResourceClaim"), "", any, NO_DRA),

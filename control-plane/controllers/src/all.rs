@@ -30,6 +30,7 @@ use crate::replica_set::Replicas;
 use crate::resource_quota::ResourceQuotas;
 use crate::root_ca::RootCa;
 use crate::service_account::ServiceAccounts;
+use crate::service_cidr::ServiceCidrs;
 use crate::shared_informer::SharedInformer;
 use crate::shared_informers::SharedInformers;
 use crate::stateful_set::StatefulSets;
@@ -93,6 +94,7 @@ pub(crate) fn all_with(
             "clusterrole-aggregation-controller",
             Arc::new(ClusterRoleAggregation),
         ),
+        ("service-cidrs-controller", Arc::new(ServiceCidrs)),
         ("resourcequota-controller", Arc::new(ResourceQuotas)),
         ("ttl-after-finished-controller", Arc::new(TtlAfterFinished)),
         (

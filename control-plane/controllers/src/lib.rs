@@ -22,6 +22,7 @@
 //! | [`autoscaler`] | HorizontalPodAutoscalers |
 //! | [`job`], [`cron_job`] | the pods of Jobs, and the Jobs of CronJobs |
 //! | [`endpoint_slice`], [`endpoints`], [`endpoint_slice_mirroring`] | the endpoints of Services |
+//! | [`service_cidr`] | the `status` and the finalizer of additional ServiceCIDRs |
 //! | [`node_lifecycle`], [`taint_eviction`] | nodes that miss their heartbeats, and their pods |
 //! | [`node_ipam`] | the pod CIDRs of nodes |
 //! | [`pod_gc`] | orphaned and terminated pods |
@@ -67,6 +68,7 @@ pub mod run;
 mod selector;
 pub mod service_account;
 pub mod service_account_token;
+mod service_cidr;
 pub mod shared_informer;
 pub mod shared_informers;
 pub mod stateful_set;

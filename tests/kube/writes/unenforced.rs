@@ -5,14 +5,13 @@ use crate::cluster::Cluster;
 use crate::wire::Reply;
 
 /// The kinds whose sample gets a warning.
-const UNENFORCED: [&str; 8] = [
+const UNENFORCED: [&str; 7] = [
     "DeviceClass",
     "DeviceTaintRule",
     "NetworkPolicy",
     "ResourceClaim",
     "ResourceClaimTemplate",
     "ResourceSlice",
-    "ServiceCIDR",
     "StorageVersionMigration",
 ];
 

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use api::status::Reason;
+use api::validate::tree::items;
 use rand::Rng as _;
 use serde_json::{Value, json};
 
@@ -54,15 +55,52 @@ pub(crate) async fn take(io: Loopback<'_>, ip: IpAddr, of: (&str, &str)) -> Resu
     }
 }
 
+/// The ranges that new Services get IPs from: `default`, then those of its family in the additional ServiceCIDRs that
+/// are not being deleted.
+pub(crate) fn ranges(io: Loopback<'_>, default: Cidr) -> Vec<Cidr> {
+    let mut ranges = vec![default];
+    for entry in io
+        .cache
+        .snapshot("servicecidrs")
+        .from("", "")
+        .filter(|it| it.name() != "kubernetes")
+    {
+        if let Ok(object) = entry.tree()
+            && object["metadata"]["deletionTimestamp"].is_null()
+        {
+            let cidrs = items(&object["spec"]["cidrs"])
+                .iter()
+                .filter_map(|it| Cidr::read(it.as_str()?));
+            ranges.extend(
+                cidrs.filter(|it| it.family() == default.family() && it.size() > it.band()),
+            );
+        }
+    }
+    ranges
+}
+
+/// Allocates an IP of the first range that is not full.
+///
+/// # Errors
+/// The store cannot be written.
+pub(crate) async fn take_first_free(
+    io: Loopback<'_>,
+    ranges: &[Cidr],
+    of: (&str, &str),
+) -> Result<Option<IpAddr>> {
+    for cidr in ranges {
+        if let Some(ip) = take_any(io, *cidr, of).await? {
+            return Ok(Some(ip));
+        }
+    }
+    Ok(None)
+}
+
 /// Allocates any free IP of a CIDR, using its lowest addresses last. Returns `None` if the CIDR is full.
 ///
 /// # Errors
 /// The store cannot be written.
-pub(crate) async fn take_any(
-    io: Loopback<'_>,
-    cidr: Cidr,
-    of: (&str, &str),
-) -> Result<Option<IpAddr>> {
+async fn take_any(io: Loopback<'_>, cidr: Cidr, of: (&str, &str)) -> Result<Option<IpAddr>> {
     let taken = io.cache.bucket("ipaddresses");
     let (size, band) = (cidr.size(), cidr.band());
     for _ in 0..TRIES {

@@ -85,7 +85,7 @@ async fn reserve_ips(
         let Some(cidr) = io.ctx.shared.ranges.of_family(text(&families[at])) else {
             continue;
         };
-        let requested = text(&ips[at]);
+        let (requested, ranges) = (text(&ips[at]), addresses::ranges(io, cidr));
         let unavailable = |why: &str| {
             let detail = format!("failed to allocate IP {requested}")
                 .trim_end()
@@ -105,7 +105,7 @@ async fn reserve_ips(
             _ => status,
         };
         let ip = if requested.is_empty() {
-            let taken = addresses::take_any(io, cidr, owner).await;
+            let taken = addresses::take_first_free(io, &ranges, owner).await;
             taken.map_err(explain)?.ok_or_else(|| {
                 let name = object::name(new);
                 Status::internal(format!(
@@ -114,7 +114,7 @@ async fn reserve_ips(
             })?
         } else {
             let ip = requested.parse::<IpAddr>().ok();
-            let Some(ip) = ip.filter(|ip| cidr.holds(*ip)) else {
+            let Some(ip) = ip.filter(|ip| ranges.iter().any(|it| it.holds(*ip))) else {
                 return Err(unavailable(
                     "the provided network does not match the current range",
                 ));
