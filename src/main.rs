@@ -215,8 +215,7 @@ fn end(name: &str, done: anyhow::Result<()>) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // A failed write to stderr cannot be reported anywhere.
-            let _ = writeln!(std::io::stderr(), "pintle {name}: {error:#}");
+            telemetry::log::fatal(&format!("pintle {name}"), format_args!("{error:#}"));
             ExitCode::FAILURE
         }
     }

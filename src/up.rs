@@ -28,6 +28,7 @@ pub(crate) mod imported;
 mod log;
 pub(crate) mod machine;
 pub(crate) mod memory;
+pub(crate) mod metrics;
 mod monitor;
 pub(crate) mod node;
 pub(crate) mod node_config;
@@ -93,8 +94,7 @@ impl Up {
         match self.start() {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
-                // A failed write to stderr cannot be reported anywhere.
-                let _ = writeln!(std::io::stderr(), "pintle up: {error:#}");
+                telemetry::log::fatal("pintle up", format_args!("{error:#}"));
                 ExitCode::FAILURE
             }
         }
@@ -144,6 +144,7 @@ impl Up {
         addons::settle(&self.data_dir)?;
         encryption::settle(&self.data_dir)?;
         self.server.snapshots.record(&self.data_dir)?;
+        metrics::export_certificates(&self.data_dir);
         let runtimes = Runtimes::start()?;
         self.node.warn_unused(self.server.no_node);
         role_args::log(warnings);

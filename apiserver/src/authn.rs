@@ -15,6 +15,7 @@ mod anonymous;
 mod chain;
 pub(crate) mod config;
 mod error;
+pub(crate) mod expiration;
 mod front_proxy;
 pub mod impersonate;
 pub(crate) mod oidc;

@@ -31,6 +31,8 @@ pub struct Options {
     pub apiserver_count: usize,
     #[command(flatten)]
     pub(crate) production: production::ProductionFlags,
+    #[command(flatten)]
+    pub(crate) logging: telemetry::log::Logging,
     /// Write status.typeChecking of ValidatingAdmissionPolicies, as Kubernetes' controller manager does
     #[arg(long)]
     pub(crate) type_check_admission_policies: bool,
@@ -54,6 +56,7 @@ pub struct Options {
 impl From<Flags> for Options {
     fn from(flags: Flags) -> Self {
         Self {
+            logging: telemetry::log::Logging::default(),
             flags,
             endpoint_reconciler_type: "lease".to_owned(),
             apiserver_count: 1,

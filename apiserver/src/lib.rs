@@ -54,6 +54,7 @@ pub mod storage;
 pub mod tokens;
 mod user;
 pub mod verb;
+mod wait_time;
 mod webhook;
 mod webhook_endpoint;
 

@@ -5,10 +5,12 @@ use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Instant;
 
 use bytes::Bytes;
 use http::header::USER_AGENT;
 use http::{HeaderValue, Method, Request, Response};
+use telemetry::rest_client::Requests;
 
 use crate::authn::User;
 use crate::serve::Body;
@@ -22,6 +24,7 @@ pub struct Local {
     /// The user for read requests, if different.
     reader: Option<User>,
     user_agent: Option<HeaderValue>,
+    metrics: Option<&'static Requests>,
 }
 
 impl std::fmt::Debug for Local {
@@ -41,6 +44,7 @@ impl Local {
             user,
             reader: None,
             user_agent: None,
+            metrics: None,
         }
     }
 
@@ -55,6 +59,7 @@ impl Local {
     /// Sends this `User-Agent`, which names the field manager of writes and appears in the audit log.
     #[must_use]
     pub fn with_user_agent(mut self, user_agent: HeaderValue) -> Self {
+        self.metrics = Requests::of(&user_agent);
         self.user_agent = Some(user_agent);
         self
     }
@@ -89,6 +94,18 @@ where
             parts.headers.insert(USER_AGENT, user_agent.clone());
         }
         let server = self.server.clone();
-        Box::pin(async move { Ok(server.handle(parts, body).await) })
+        let (metrics, method, started) = (self.metrics, parts.method.clone(), Instant::now());
+        Box::pin(async move {
+            let response = server.handle(parts, body).await;
+            if let Some(metrics) = metrics {
+                metrics.record(
+                    "in-process",
+                    &method,
+                    Some(response.status()),
+                    started.elapsed(),
+                );
+            }
+            Ok(response)
+        })
     }
 }

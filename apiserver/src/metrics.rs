@@ -1,9 +1,10 @@
 //! Prometheus metrics of the API server, under kube-apiserver's names.
 //!
 //! Dashboards and load tests written for Kubernetes depend on these names, labels and histogram buckets, so they match
-//! exactly. Recording is one map lookup and an atomic addition; there are no globals.
+//! exactly. Recording is one map lookup and an atomic addition.
 //! A scrape also returns the process-wide registry, where controllers and a scheduler in this process keep theirs.
 
+mod aggregator;
 mod process;
 mod request;
 
@@ -11,6 +12,8 @@ use std::sync::Arc;
 
 use prometheus::core::Collector;
 use prometheus::{IntGaugeVec, Opts, Registry, TextEncoder};
+use telemetry::health::HealthMetrics;
+use telemetry::targets::Host;
 
 pub use crate::storage::timings::{Operation, Timings};
 pub use request::{RequestLabels, Requests, Running};
@@ -40,6 +43,8 @@ pub struct Metrics {
     /// Calls of the store.
     pub store: Arc<Timings>,
     pub(crate) webhooks: crate::webhook_endpoint::Metrics,
+    pub(crate) aggregator: aggregator::Aggregator,
+    pub(crate) health: HealthMetrics,
     objects: IntGaugeVec,
     resources: IntGaugeVec,
     process: process::Process,
@@ -74,6 +79,8 @@ impl Metrics {
             requests: Requests::new(&register)?,
             store: Arc::new(Timings::new(&register.0, &SECONDS)?),
             webhooks: crate::webhook_endpoint::Metrics::new(&register.0)?,
+            aggregator: aggregator::Aggregator::new(&register)?,
+            health: HealthMetrics::default(),
             objects: register.gauges(
                 "apiserver_storage_objects",
                 "Number of stored objects, by resource.",
@@ -87,6 +94,7 @@ impl Metrics {
             process: process::Process::new(&register)?,
             registry: register.0.clone(),
         };
+        register.add(Ok(crate::authn::expiration::SECONDS_LEFT.clone()))?;
         build(&register)?;
         Ok(made)
     }
@@ -119,11 +127,7 @@ impl Metrics {
         TextEncoder::new().encode_utf8(&self.registry.gather(), &mut text)?;
         // A kubelet in this process exports those of the node, which would otherwise be counted twice.
         let mut components = prometheus::gather();
-        components.retain(|family| {
-            !["kubelet_", "kubeproxy_"]
-                .iter()
-                .any(|it| family.name().starts_with(it))
-        });
+        components.retain(|family| Host::ApiServer.exports(family.name()));
         TextEncoder::new().encode_utf8(&components, &mut text)?;
         Ok(text)
     }

@@ -64,6 +64,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         let _ = writeln!(std::io::stdout(), "Kubernetes {VERSION}");
         return ExitCode::SUCCESS;
     }
+    options.logging.apply();
     log(options.flags.v.max(1));
     warnings.log();
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -77,7 +78,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let _ = writeln!(std::io::stderr(), "Error: {error}");
+            telemetry::log::fatal("Error", error);
             ExitCode::FAILURE
         }
     }
@@ -103,18 +104,7 @@ fn parse(
 
 /// Sets up logging to stderr at verbosity `v`.
 pub fn log(v: u8) {
-    let level = match v {
-        0 => tracing::Level::WARN,
-        1..=2 => tracing::Level::INFO,
-        3..=5 => tracing::Level::DEBUG,
-        _ => tracing::Level::TRACE,
-    };
-    let subscriber = tracing_subscriber::fmt()
-        .with_writer(std::io::stderr)
-        .with_ansi(false)
-        .with_max_level(level);
-    // Whoever has installed another one before keeps it.
-    let _ = subscriber.try_init();
+    telemetry::log::init(v);
 }
 
 /// Serves until a signal comes.

@@ -29,6 +29,7 @@ use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
 use jiff::Timestamp;
 use rand::Rng as _;
+use telemetry::targets;
 use tokio::sync::watch;
 
 use crate::authn::User;
@@ -137,6 +138,7 @@ impl Server {
     {
         let line = RequestLine::of(&parts);
         let responding = pin!(self.respond(&line, parts, body));
+        let responding = pin!(crate::wait_time::scope(responding));
         let response = containment::catch_async(Unit::Request, &line, responding).await;
         response.unwrap_or_else(|_| panics::response())
     }
@@ -170,6 +172,7 @@ impl Server {
             Ok(Some(longest)) => {
                 let ended = tokio::time::timeout(longest, filtered).await;
                 ended.unwrap_or_else(|_| {
+                    requests.terminated(&asked, "504");
                     let why = "request did not complete within the allotted timeout";
                     Err(Status::timeout(why, 0))
                 })
@@ -272,7 +275,11 @@ impl Server {
             .await
         {
             Ok(place) => place,
-            Err(retry_after) => return Ok(concurrency::too_many_requests(retry_after)),
+            Err(retry_after) => {
+                let labels = self.request_labels(&parts, &query, &info);
+                self.shared.metrics.requests.terminated(&labels, "429");
+                return Ok(concurrency::too_many_requests(retry_after));
+            }
         };
         self.authorize(&user, &info, &query).await?;
         let served = self.served();
@@ -284,13 +291,8 @@ impl Server {
             if let Some((name, check)) = crate::health::named(&info.path) {
                 return health::answer(self, name, check, &query).await;
             }
-            if info.path == "/metrics" {
-                let text = self.shared.metrics.gather(&served, &self.cache);
-                return Ok(response::bytes(
-                    200,
-                    metrics::MEDIA,
-                    text.map_err(Status::internal)?,
-                ));
+            if matches!(&*info.path, "/metrics" | "/metrics/slis") {
+                return self.scrape(&info.path, &query).await;
             }
             if let Some(published) = &self.shared.gate.published
                 && let Some(found) = published.answer(&parts)
@@ -360,6 +362,27 @@ impl Server {
             Some(is_revoked) => Ok(outcome?.map(|body| revocation::until(is_revoked, body))),
             None => outcome,
         }
+    }
+
+    /// Serves `/metrics` and `/metrics/slis`.
+    async fn scrape(&self, path: &str, query: &Query) -> Result<Response<Body>> {
+        let own = &self.shared.metrics;
+        let text = match query.get(targets::PARAMETER) {
+            _ if path != "/metrics" => own.health.render(),
+            None => own
+                .gather(&self.served(), &self.cache)
+                .map_err(Status::internal)?,
+            Some(component) => match targets::Host::ApiServer.scrape(component).await {
+                Ok(text) => text,
+                Err(error) => {
+                    return Ok(chain::reply::error_text(
+                        error.status().as_u16(),
+                        format!("{error}\n"),
+                    ));
+                }
+            },
+        };
+        Ok(response::bytes(200, metrics::MEDIA, text))
     }
 
     async fn verb<B>(&self, ctx: &Arc<RequestContext>, body: B) -> Result<Response<Body>>

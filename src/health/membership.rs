@@ -39,22 +39,35 @@ impl View {
 
     /// One message for each other member whose address serves another cluster.
     pub(crate) async fn problems(&self, data_dir: &Path) -> Vec<String> {
-        let check = async |member: &pb::Member| {
+        self.splits(&self.others(data_dir).await)
+    }
+
+    /// The name of each other member, and its view if it responds. One that has never started has its ID as its name.
+    pub(crate) async fn others(&self, data_dir: &Path) -> Vec<(String, Option<Self>)> {
+        let read = async |member: &pb::Member| {
             let route = admin::store_at(data_dir, member.client_ur_ls.get(..1)?).ok()?;
-            let (other, name) = (Self::read(route).await.ok()?, &member.name);
-            self.is_split_from(&other).then(|| {
-                format!(
-                    "the membership is split: the address of server {name} serves a separate cluster. Stop the \
-                     servers whose data you do not want, and join them again"
-                )
-            })
+            Self::read(route).await.ok()
         };
         let others = self.members.iter().filter(|it| it.id != self.member_id);
-        join_all(others.map(check))
-            .await
-            .into_iter()
-            .flatten()
-            .collect()
+        let names = others.clone().map(|it| match it.name.as_str() {
+            "" => format!("{:x}", it.id),
+            name => name.to_owned(),
+        });
+        names.zip(join_all(others.map(read)).await).collect()
+    }
+
+    /// As [`Self::problems`], from the result of [`Self::others`].
+    pub(crate) fn splits(&self, others: &[(String, Option<Self>)]) -> Vec<String> {
+        let split = others
+            .iter()
+            .filter(|(_, view)| view.as_ref().is_some_and(|it| self.is_split_from(it)));
+        let messages = split.map(|(name, _)| {
+            format!(
+                "the membership is split: the address of server {name} serves a separate cluster. Stop the \
+                 servers whose data you do not want, and join them again"
+            )
+        });
+        messages.collect()
     }
 
     fn is_split_from(&self, other: &Self) -> bool {

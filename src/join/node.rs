@@ -33,6 +33,7 @@ pub(super) fn run(up: &Up, known: Known, out: &mut dyn Write) -> anyhow::Result<
         .enable_all()
         .build()
         .context("failed to start the async runtime")?;
+    crate::up::metrics::export_certificates(&up.data_dir);
     up.node.warn_unused(false);
     runtime
         .block_on(run_until_signal(&node_config, known, out))?

@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
 use kube::Client;
+use kubelet::certificate_metrics;
 use reconcile::call;
 
 use super::connection::{KeyPair, connect_as};
@@ -47,6 +48,8 @@ impl Rotation {
     pub(super) async fn run(&self) {
         let client = self.failover.client(&self.kubelet);
         let mut backoff = MIN_PAUSE;
+        let client_errors = certificate_metrics::client(self.expiry(Kind::Kubelet));
+        let server_errors = certificate_metrics::server(self.expiry(Kind::Serving));
         loop {
             let mut has_failed = false;
             for kind in Kind::ALL {
@@ -56,6 +59,10 @@ impl Rotation {
                     let error = format!("{error:#}");
                     tracing::warn!(certificate = kind.stem(), %error, "failed to renew certificate");
                     has_failed = true;
+                    match kind {
+                        Kind::Serving => server_errors.inc(),
+                        Kind::Kubelet | Kind::Proxy => client_errors.inc(),
+                    }
                 }
             }
             let pause = if has_failed {
@@ -71,6 +78,15 @@ impl Rotation {
                 times.fold(MAX_PAUSE, Duration::min)
             };
             tokio::time::sleep(pause.max(MIN_PAUSE)).await;
+        }
+    }
+
+    /// Returns a function that reads when a certificate expires.
+    fn expiry(&self, kind: Kind) -> impl Fn() -> Option<jiff::Timestamp> + use<> {
+        let data_dir = self.data_dir.clone();
+        move || {
+            let pair = credentials::load(&data_dir, kind).ok()?;
+            pair.info().ok()?.not_after().try_into().ok()
         }
     }
 

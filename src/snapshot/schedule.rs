@@ -41,6 +41,10 @@ static FAILURES: LazyLock<IntCounterVec> = LazyLock::new(|| {
     let help = "Failed attempts to take, upload or prune scheduled snapshots.";
     metrics::counter("pintle_snapshot_failures_total", help, NO_LABELS)
 });
+static INTERVAL: LazyLock<GaugeVec> = LazyLock::new(|| {
+    let help = "Time between scheduled snapshots; 0 if there are none.";
+    metrics::gauge("pintle_snapshot_interval_seconds", help, NO_LABELS)
+});
 static LAST_SUCCESS: LazyLock<GaugeVec> = LazyLock::new(|| {
     let help = "Creation time of this server's newest scheduled snapshot in each storage.";
     metrics::gauge(
@@ -123,6 +127,9 @@ impl ScheduleFlags {
         store: Route,
         condition: watch::Sender<Condition>,
     ) -> Infallible {
+        INTERVAL
+            .with_label_values(NO_LABELS)
+            .set(self.snapshot_interval.as_secs_f64());
         if self.snapshot_interval.is_zero() {
             condition.send_replace(Condition::Healthy);
             return std::future::pending().await;

@@ -89,6 +89,7 @@ impl Up {
                 manifests,
                 &stop,
             );
+            super::metrics::export_control_plane();
             usage::start(&server, &stop);
             let flags = (&self.server, pods);
             tokio::spawn(control_plane::run(

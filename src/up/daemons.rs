@@ -5,15 +5,17 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, bail};
+use clap::ValueEnum as _;
 use daemon::{Child, Daemon, Directory, Supervisor};
 use runtime::confine::Confinement;
+use telemetry::log::Format;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
 use super::identity::NodeId;
 use super::log;
 
-/// The hidden role: `pintle pintle-daemon NAME NODE-ID LOG-LEVEL`.
+/// The hidden role: `pintle pintle-daemon NAME NODE-ID LOG-LEVEL LOG-FORMAT`.
 pub(crate) const ROLE: &str = "pintle-daemon";
 /// Their cgroups are in this one, below the node's.
 pub(super) const CGROUP: &str = "daemons";
@@ -43,6 +45,7 @@ impl Kind {
             name,
             &id.to_string(),
             &LevelFilter::current().to_string(),
+            &format!("{:?}", Format::current()),
         ];
         // The binary may need this to find its libraries.
         let libraries = std::env::var("LD_LIBRARY_PATH").ok();
@@ -58,6 +61,10 @@ impl Kind {
             directory: directory(id),
             arguments: arguments.map(str::to_owned).into(),
             environment: libraries.into_iter().chain(allocator).collect(),
+            on_statistics: match self {
+                Self::Dns => dns::record_statistics,
+                Self::Gateway => |_| (),
+            },
         };
         Supervisor::adopt(daemon).await
     }
@@ -108,7 +115,8 @@ pub(crate) fn run(arguments: Vec<OsString>) -> ExitCode {
 
 fn serve(arguments: &[String]) -> anyhow::Result<()> {
     let parsed = match arguments {
-        [_, name, id, level] => {
+        [_, name, id, level, format] => {
+            Format::from_str(format, true).unwrap_or_default().choose();
             let mut kinds = [Kind::Dns, Kind::Gateway].into_iter();
             let kind = kinds.find(|it| it.settings().name == name);
             kind.zip(NodeId::parse(id)).zip(level.parse().ok())

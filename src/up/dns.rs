@@ -48,6 +48,7 @@ pub(super) fn start(
         resolv_conf: "/etc/resolv.conf".into(),
     };
     let (sender, receiver) = watch::channel(None);
+    super::metrics::export_dns(receiver.clone());
     let report = move |ports: Option<Ports>| {
         sender.send_replace(ports.map(|ports| LocalDns {
             cluster_ip,

@@ -1,5 +1,6 @@
-//! The log of `pintle up` and `pintle join`: text on stderr, at one level for all roles.
+//! The log of `pintle up` and `pintle join`: on stderr, in one format and at one level for all roles.
 
+use telemetry::log::{Format, Formatter};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
@@ -33,17 +34,26 @@ pub(crate) enum Level {
     Debug,
 }
 
-/// The flag that sets the log level.
+/// The flags that configure the log.
 #[derive(clap::Args)]
 pub(crate) struct LogFlags {
     /// Least severe messages to log, for all roles in this process
     #[arg(long, value_name = "LEVEL", default_value = "warn", ignore_case = true)]
     log_level: Level,
+    /// Format of the log on stderr, for all roles and daemons
+    #[arg(
+        long,
+        alias = "logging-format",
+        value_name = "FORMAT",
+        default_value = "text"
+    )]
+    log_format: Format,
 }
 
 impl LogFlags {
     /// Starts logging. Only the first call in a process has an effect.
     pub(crate) fn init(&self) {
+        self.log_format.choose();
         let level = match self.log_level {
             Level::Error => LevelFilter::ERROR,
             Level::Warn => LevelFilter::WARN,
@@ -63,11 +73,12 @@ pub(super) fn init(level: LevelFilter, writer: BoxMakeWriter) {
     if level == LevelFilter::WARN {
         filter = filter.with_target(TOKEN_SCHEME, LevelFilter::ERROR);
     }
-    let text = tracing_subscriber::fmt::layer()
+    let lines = tracing_subscriber::fmt::layer()
         .with_writer(writer)
-        .with_ansi(false);
+        .with_ansi(false)
+        .event_format(Formatter);
     let _ = tracing_subscriber::registry()
         .with(filter)
-        .with(text)
+        .with(lines)
         .try_init();
 }

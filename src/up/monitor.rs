@@ -33,6 +33,11 @@ static PROBLEM: LazyLock<GaugeVec> = LazyLock::new(|| {
     metrics::gauge("pintle_server_problem", help, &["reason"])
 });
 
+static REACHABLE: LazyLock<GaugeVec> = LazyLock::new(|| {
+    let help = "Whether another server's store responds to this server.";
+    metrics::gauge("pintle_server_reachable", help, &["server"])
+});
+
 struct Monitor<'a> {
     data_dir: &'a Path,
     store: Route,
@@ -42,6 +47,8 @@ struct Monitor<'a> {
     node: String,
     /// The current problems, with the time of their last Event and the interval to the next.
     reported: BTreeMap<Reason, (Instant, Duration)>,
+    /// The other servers at the last check.
+    servers: Vec<String>,
 }
 
 impl Up {
@@ -82,6 +89,7 @@ impl Up {
                 events: Recorder::on_node(&client, "pintle", &node),
                 node,
                 reported: BTreeMap::new(),
+                servers: Vec::new(),
             };
             monitor.run(backup).await
         };
@@ -96,7 +104,7 @@ impl Monitor<'_> {
         loop {
             let view = View::read(self.store.clone()).await.ok();
             if let Some(view) = view.as_ref().filter(|_| Instant::now() >= membership_due) {
-                membership = Condition::of(&view.problems(self.data_dir).await);
+                membership = self.check_servers(view).await;
                 membership_due = Instant::now() + MEMBERSHIP_INTERVAL;
             }
             let disks = self.check_disks().await;
@@ -116,6 +124,22 @@ impl Monitor<'_> {
             // The sender lives as long as this does.
             let _ = timeout(CHECK_INTERVAL, backup.changed()).await;
         }
+    }
+
+    async fn check_servers(&mut self, view: &View) -> Condition {
+        let others = view.others(self.data_dir).await;
+        let before = std::mem::take(&mut self.servers);
+        for (name, theirs) in &others {
+            REACHABLE
+                .with_label_values(&[name])
+                .set(theirs.is_some().into());
+            self.servers.push(name.clone());
+        }
+        for removed in before.iter().filter(|it| !self.servers.contains(it)) {
+            // It fails only if there is no such series.
+            let _ = REACHABLE.remove_label_values(&[removed]);
+        }
+        Condition::of(&view.splits(&others))
     }
 
     async fn check_disks(&self) -> Condition {

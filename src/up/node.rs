@@ -227,6 +227,7 @@ pub(crate) fn start(
         tokio::spawn(super::firewall::of(node_config).run(stop.clone()));
     }
     let local_dns = dns::start(proxy.clone(), server, node_config, (services, pods), stop);
+    super::metrics::export_proxy();
     let node = node_config.name.clone();
     let routes = PodRoutes { node: node.clone() }.within(pods);
     let rules = Proxy {

@@ -56,7 +56,7 @@ impl Up {
             {
                 encryption::check_not_needed(&self.data_dir, route.clone()).await?;
             }
-            let kv = kv.await.ok();
+            let kv = kv.await.ok().inspect(super::metrics::export_store);
             let (ready, backups) = self.back_up_and_monitor(route.clone(), kv.clone(), ready);
             let mut flags = self.api_flags(pki, node_config, peer)?;
             flags.revocations = Some(handles.revoked.clone());

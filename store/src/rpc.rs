@@ -37,6 +37,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 use std::time::{Duration, Instant};
 
+use prost::Message as _;
 use proto::etcdserverpb as pb;
 use tokio::sync::Semaphore;
 use tonic::Status;
@@ -49,7 +50,7 @@ use crate::auth::{Passwords, Tokens};
 use crate::cluster::Members;
 use crate::command::Command;
 use crate::lease::Lessor;
-use crate::metrics::Metrics;
+use crate::metrics::{Code, Metrics};
 use crate::propose::Proposer;
 use crate::raft::ProposeError;
 use crate::watch::Hub;
@@ -140,8 +141,22 @@ impl LocalKv {
     /// As the gRPC method.
     pub async fn txn(&self, request: pb::TxnRequest) -> Result<pb::TxnResponse, Status> {
         let service = kv::Service(self.0.clone());
-        let response = pb::kv_server::Kv::txn(&service, tonic::Request::new(request)).await?;
-        Ok(response.into_inner())
+        let Metrics { grpc, network, .. } = &*self.0.metrics;
+        let call = grpc
+            .start("/etcdserverpb.KV/Txn")
+            .expect("Txn is a known method");
+        call.received();
+        network
+            .grpc_received_bytes
+            .inc_by(request.encoded_len() as u64);
+        let response = pb::kv_server::Kv::txn(&service, tonic::Request::new(request)).await;
+        call.handled(Code::of(&response));
+        let response = response?.into_inner();
+        call.sent();
+        network
+            .grpc_sent_bytes
+            .inc_by(response.encoded_len() as u64);
+        Ok(response)
     }
 
     /// Whether the member's disk has no space for its next WAL segment.

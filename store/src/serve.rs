@@ -22,6 +22,7 @@ mod godebug;
 mod handshake;
 mod lanes;
 mod listen;
+pub(crate) mod local;
 mod measured;
 mod messages;
 mod read_ahead;

@@ -176,6 +176,7 @@ impl Configurations {
         };
         let labels = [&*hook.name, step, attributes.operation.as_str()];
         let metrics = &attributes.webhooks.metrics;
+        crate::wait_time::add(started, Instant::now());
         metrics.admission(labels, recorded, started.elapsed());
         result
     }

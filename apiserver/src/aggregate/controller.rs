@@ -56,6 +56,13 @@ pub(super) async fn follow(server: &Arc<Server>) {
         let mut cursor = cache.bucket(STORAGE_PREFIX).follow_on(&snapshot);
         let objects = snapshot.from("", "").filter_map(|entry| entry.tree().ok());
         let objects: Vec<Value> = objects.collect();
+        let probed = objects
+            .iter()
+            .filter(|it| it["status"]["conditions"].is_array());
+        shared
+            .metrics
+            .aggregator
+            .update(probed.map(|it| (object::name(it), available::outage(it))));
         let mut steps = autoregister::steps(&autoregister::wanted(&registry), &objects, is_start);
         let leftovers = objects
             .iter()

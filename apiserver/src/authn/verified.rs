@@ -38,14 +38,14 @@ impl Verified {
         entry.is_some_and(|entry| entry.valid.contains(&now.as_secs()))
     }
 
-    /// The user of a chain that is known to be valid at `now`.
-    pub(super) fn user(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Option<User> {
+    /// The user of a chain that is known to be valid at `now`, and the end of its validity.
+    pub(super) fn user(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Option<(User, u64)> {
         let known = self.0.read();
         let entry = known.get(&print(chain))?;
         entry
             .valid
             .contains(&now.as_secs())
-            .then(|| entry.user.clone())?
+            .then(|| entry.user.clone().zip(Some(*entry.valid.end())))?
     }
 
     /// Remembers that a chain held at a moment.
@@ -72,7 +72,7 @@ fn print(chain: &[CertificateDer<'_>]) -> Fingerprint {
 }
 
 /// When the first of the certificates ends; nothing if one cannot be read.
-fn end(chain: &[CertificateDer<'_>]) -> Option<u64> {
+pub(super) fn end(chain: &[CertificateDer<'_>]) -> Option<u64> {
     let ends = chain.iter().map(|certificate| {
         let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
         u64::try_from(parsed.validity().not_after.timestamp()).ok()

@@ -9,8 +9,8 @@ use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use x509_parser::x509::AttributeTypeAndValue;
 
-use super::verified::Verified;
-use super::{AuthnError, CREDENTIAL_ID, User};
+use super::verified::{self, Verified};
+use super::{AuthnError, CREDENTIAL_ID, User, expiration};
 
 /// The attribute of a subject that holds the user's UID.
 const UID: &str = "1.3.6.1.4.1.57683.2";
@@ -92,8 +92,13 @@ impl ClientRoots {
         chain: &[CertificateDer<'_>],
         now: SystemTime,
     ) -> Result<Option<User>, AuthnError> {
-        if let Some(user) = self.verified.user(chain, unix_time(now)) {
+        if let Some((user, end)) = self.verified.user(chain, unix_time(now)) {
+            expiration::observe(end, unix_time(now));
             return Ok(Some(user));
+        }
+        // Also for a chain that is rejected, as an expired one is.
+        if let Some(end) = verified::end(chain) {
+            expiration::observe(end, unix_time(now));
         }
         self.verify(chain, now)?;
         chain.first().map_or(Ok(None), user_of)

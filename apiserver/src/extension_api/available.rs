@@ -99,6 +99,12 @@ pub(crate) fn is_available(object: &Value) -> bool {
     condition(object).is_some_and(|it| it["status"] == "True")
 }
 
+/// Why an APIService is unavailable, once it has been found to be.
+pub(crate) fn outage(object: &Value) -> Option<&str> {
+    let failed = condition(object).filter(|it| it["status"] != "True")?;
+    Some(failed["reason"].as_str().unwrap_or_default())
+}
+
 /// Returns whether an APIService already has this condition.
 pub(crate) fn says(object: &Value, verdict: &Availability) -> bool {
     let same = |it: &Value| {

@@ -21,7 +21,7 @@ const LABELS: [&str; 8] = [
     "verb",
     "version",
 ];
-/// The labels of the long-running request metric, which has no `dry_run`.
+/// The labels of the metrics without `dry_run`.
 const LONG_LABELS: [&str; 7] = [
     "component",
     "group",
@@ -39,6 +39,8 @@ const COMPONENT: &str = "apiserver";
 pub struct Requests {
     count: IntCounterVec,
     seconds: HistogramVec,
+    sli_seconds: HistogramVec,
+    terminations: IntCounterVec,
     mutating: IntGauge,
     reading: IntGauge,
     long: IntGaugeVec,
@@ -180,6 +182,10 @@ impl Requests {
             "apiserver_request_duration_seconds",
             "Request latency in seconds.",
         );
+        let sli_seconds = HistogramOpts::new(
+            "apiserver_request_sli_duration_seconds",
+            "Request latency in seconds, without the waits for admission webhooks and flow control.",
+        );
         let inflight = register.gauges(
             "apiserver_current_inflight_requests",
             "Number of requests in flight.",
@@ -198,6 +204,15 @@ impl Requests {
                 seconds.buckets(SECONDS.to_vec()),
                 &LABELS,
             ))?,
+            sli_seconds: register.add(HistogramVec::new(
+                sli_seconds.buckets(SECONDS[2..].to_vec()),
+                &LONG_LABELS,
+            ))?,
+            terminations: counters(
+                "apiserver_request_terminations_total",
+                "Requests that were rejected for overload, or timed out.",
+                &[&["code"], LONG_LABELS.as_slice()].concat(),
+            )?,
             mutating: inflight.with_label_values(&["mutating"]),
             reading: inflight.with_label_values(&["readOnly"]),
             long: register.gauges(
@@ -234,10 +249,21 @@ impl Requests {
         all[1..].copy_from_slice(&labels);
         self.count.with_label_values(&all).inc();
         if !asked.is_long {
+            let took = since.elapsed();
             self.seconds
                 .with_label_values(&labels)
-                .observe(since.elapsed().as_secs_f64());
+                .observe(took.as_secs_f64());
+            let own = took.saturating_sub(crate::wait_time::total());
+            self.sli_seconds
+                .with_label_values(&asked.long_labels())
+                .observe(own.as_secs_f64());
         }
+    }
+
+    /// Counts a request that the server has ended to protect itself.
+    pub(crate) fn terminated(&self, request: &RequestLabels, code: &str) {
+        let labels = [&[code], request.long_labels().as_slice()].concat();
+        self.terminations.with_label_values(&labels).inc();
     }
 
     /// Counts a long-running request for as long as the returned guard is held.

@@ -82,3 +82,39 @@ fn calls_of_the_store_are_told_apart_by_resource() {
         assert!(text.contains(line), "{line}\n{text}");
     }
 }
+
+#[tokio::test]
+async fn the_sli_leaves_out_waits_and_counts_parallel_ones_once() {
+    use crate::wait_time;
+    let metrics = Metrics::new().unwrap();
+    let info = Info::read(&Method::POST, "/api/v1/namespaces", ListQuery::default());
+    let start = Instant::now();
+    let at = |hours: u64| start + std::time::Duration::from_secs(hours * 3600);
+    wait_time::scope(async {
+        for (from, to) in [(0, 1), (0, 2), (3, 4)] {
+            wait_time::add(at(from), at(to));
+        }
+        assert_eq!(wait_time::total(), at(3) - start);
+        metrics
+            .requests
+            .answered(&RequestLabels::resource(&info, false, false), 201, start);
+    })
+    .await;
+    let line = "apiserver_request_sli_duration_seconds_sum{component=\"apiserver\",group=\"\",resource=\"namespaces\",scope=\"resource\",subresource=\"\",verb=\"POST\",version=\"v1\"} 0\n";
+    assert!(shown(&metrics).contains(line));
+}
+
+#[test]
+fn an_outage_of_an_api_service_counts_once_and_its_gauge_goes_with_it() {
+    let metrics = Metrics::new().unwrap();
+    for reason in [Some("Down"), None, Some("Down"), Some("Down")] {
+        metrics.aggregator.update([("v1.a", reason)].into_iter());
+    }
+    let text = shown(&metrics);
+    assert!(text.contains("aggregator_unavailable_apiservice{name=\"v1.a\"} 1"));
+    assert!(
+        text.contains("aggregator_unavailable_apiservice_total{name=\"v1.a\",reason=\"Down\"} 1")
+    );
+    metrics.aggregator.update([].into_iter());
+    assert!(!shown(&metrics).contains("aggregator_unavailable_apiservice{"));
+}

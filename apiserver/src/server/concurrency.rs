@@ -61,9 +61,12 @@ impl Server {
             patience: (timeout.unwrap_or(self.longest) / 4).min(PATIENCE_MAX),
         };
         let schema: &'a Arc<Schema> = matched.insert(flow_control.classify(user, info));
+        let queued = std::time::Instant::now();
+        let seats = schema.admit(arrival).await;
+        crate::wait_time::add(queued, std::time::Instant::now());
         Ok(Place {
             _permit: None,
-            _seats: Some(schema.admit(arrival).await?),
+            _seats: Some(seats?),
         })
     }
 

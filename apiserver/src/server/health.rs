@@ -128,7 +128,13 @@ pub async fn answer(
             lines.push_str(&format!("[+]{known} excluded: ok\n"));
             continue;
         }
-        match holds(server, *check).await {
+        let result = holds(server, *check).await;
+        server
+            .shared()
+            .metrics
+            .health
+            .record(name, known, result.is_ok());
+        match result {
             Ok(()) => lines.push_str(&format!("[+]{known} ok\n")),
             Err(why) => {
                 // Anybody may ask, so that why is for the log alone.

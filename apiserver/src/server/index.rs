@@ -10,12 +10,13 @@ use crate::registry::Served;
 use crate::response;
 use crate::serve::Body;
 
-const FIXED: [&str; 9] = [
+const FIXED: [&str; 10] = [
     "/api",
     "/api/v1",
     "/apis",
     "/apis/",
     "/metrics",
+    "/metrics/slis",
     "/openapi/v2",
     "/openapi/v3",
     "/openapi/v3/",

@@ -4,11 +4,12 @@
 //! Service, pods, nodes ─▶ endpoint: one per pod ─▶ pack: slices of up to 100 ─▶ writes
 //! ```
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/endpointslice` and `k8s.io/endpointslice`. The last-change trigger
-//! time is not recorded, and the `topology-mode` annotation produces no hints.
+//! Source of the rules: Kubernetes, `pkg/controller/endpointslice` and `k8s.io/endpointslice`. The `topology-mode`
+//! annotation produces no hints.
 
 pub(crate) mod endpoint;
 pub(crate) mod pack;
+mod trigger;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,6 +88,7 @@ impl EndpointSlices {
             .iter()
             .filter(|slice| !types.contains(&slice.address_type));
         plan.delete.extend(others.cloned());
+        trigger::annotate(&mut plan, &service, &pods, &existing);
         if let Err(error) = plan.apply(client, slices).await {
             if error.is_namespace_terminating() {
                 return Ok(Next::Done);

@@ -23,6 +23,8 @@ pub(crate) struct Options {
     pub(crate) service_cluster_ip_range: Vec<String>,
     #[command(flatten)]
     pub(crate) serving: ServingFlags,
+    #[command(flatten)]
+    pub(crate) logging: telemetry::log::Logging,
 }
 
 /// Runs the built-in Kubernetes controllers, which reconcile the cluster's actual state with the desired state.

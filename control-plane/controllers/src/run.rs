@@ -50,6 +50,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         let _ = writeln!(std::io::stdout(), "Kubernetes {}", serving::VERSION);
         return ExitCode::SUCCESS;
     }
+    options.logging.apply();
     process::log(options.flags.v);
     warnings.log();
     process::run(|stop| lead(&options, stop))

@@ -74,6 +74,8 @@ impl Actor {
 
     async fn bind(&self, pod: &Arc<Pod>, placement: &Placement, started: Instant) {
         let node = &placement.node;
+        // The watch may remove a bound pod from the queue before the response arrives.
+        let attempts = self.shared.access(|state| state.attempts(pod));
         let bound = match self.bind_volumes(&placement.volumes).await {
             Ok(()) => self.bind_pod(pod, node).await,
             Err(error) => Err(format!("running PreBind plugin \"VolumeBinding\": {error}")),
@@ -84,6 +86,7 @@ impl Actor {
             started,
         );
         let Err(message) = bound else {
+            metrics::scheduled(attempts.unwrap_or((1, started)));
             let (namespace, name) = (pod.namespace(), &pod.name);
             tracing::debug!(namespace, name, node, "pod bound to node");
             let note = format!("Successfully assigned {namespace}/{name} to {node}");

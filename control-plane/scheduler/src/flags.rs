@@ -47,6 +47,8 @@ pub(crate) struct Flags {
 
     #[command(flatten)]
     pub(crate) serving: ServingFlags,
+    #[command(flatten)]
+    pub(crate) logging: telemetry::log::Logging,
 
     /// Log verbosity: 0 warnings, 1-2 info, 3-5 debug, 6 and above trace
     #[arg(short, long, default_value_t = 0)]

@@ -28,6 +28,18 @@ static METRICS: LazyLock<Metrics> = LazyLock::new(|| {
             &[],
             &seconds,
         ),
+        pod_seconds: histogram(
+            "scheduler_pod_scheduling_sli_duration_seconds",
+            "Time from a pod's first attempt until it is bound.",
+            &["attempts"],
+            &exponential(0.01, 2.0, 20),
+        ),
+        pod_attempts: histogram(
+            "scheduler_pod_scheduling_attempts",
+            "Attempts that a bound pod has needed.",
+            &[],
+            &exponential(1.0, 2.0, 5),
+        ),
         pending: gauge(
             "scheduler_pending_pods",
             "Pods that wait to be scheduled, by queue.",
@@ -51,6 +63,8 @@ struct Metrics {
     attempts: IntCounterVec,
     attempt_seconds: HistogramVec,
     algorithm_seconds: HistogramVec,
+    pod_seconds: HistogramVec,
+    pod_attempts: HistogramVec,
     pending: GaugeVec,
     preemptions: IntCounterVec,
     victims: HistogramVec,
@@ -91,6 +105,20 @@ pub(crate) fn attempted(pod: &Pod, result: &str, started: Instant) {
     METRICS.attempts.with_label_values(&labels).inc();
     let seconds = METRICS.attempt_seconds.with_label_values(&labels);
     seconds.observe(started.elapsed().as_secs_f64());
+}
+
+/// Records a bound pod, with the number of its attempts and the time of the first.
+pub(crate) fn scheduled((attempts, first): (u32, Instant)) {
+    let label = match attempts {
+        ..15 => attempts.to_string(),
+        _ => "15+".to_owned(),
+    };
+    let seconds = METRICS.pod_seconds.with_label_values(&[label]);
+    seconds.observe(first.elapsed().as_secs_f64());
+    METRICS
+        .pod_attempts
+        .with_label_values(NO_LABELS)
+        .observe(attempts.into());
 }
 
 /// Records a search for pods to preempt, and the number of victims if it found some.

@@ -73,6 +73,8 @@ struct Entry {
     pod: Arc<Pod>,
     state: QueueState,
     since: Instant,
+    /// How often it has been popped, and when first.
+    attempts: Option<(u32, Instant)>,
     refusals: u32,
     failures: u32,
     unschedulable_plugins: UnschedulablePlugins,
@@ -110,6 +112,7 @@ impl Queue {
                 pod,
                 state: QueueState::Gated,
                 since: now,
+                attempts: None,
                 refusals: 0,
                 failures: 0,
                 unschedulable_plugins: UnschedulablePlugins::new(),
@@ -177,7 +180,14 @@ impl Queue {
                 .cloned()
         })?;
         self.put(&next, QueueState::Taken);
-        self.get(&next).cloned()
+        let entry = self.entries.get_mut(&next)?;
+        entry.attempts.get_or_insert((0, now)).0 += 1;
+        Some(entry.pod.clone())
+    }
+
+    /// How often a pod has been popped, and when first.
+    pub(crate) fn attempts(&self, uid: &str) -> Option<(u32, Instant)> {
+        self.entries.get(uid)?.attempts
     }
 
     /// When [`Queue::take`] may have something that it does not have now.

@@ -43,6 +43,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         let _ = writeln!(std::io::stdout(), "Kubernetes {}", serving::VERSION);
         return ExitCode::SUCCESS;
     }
+    flags.logging.apply();
     process::log(flags.v.max(1));
     process::run(|stop| schedule(flags, warnings, stop))
 }

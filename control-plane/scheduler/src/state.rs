@@ -116,6 +116,11 @@ impl State {
         self.queue.lengths()
     }
 
+    /// See [`Queue::attempts`].
+    pub(crate) fn attempts(&self, pod: &Pod) -> Option<(u32, Instant)> {
+        self.queue.attempts(&pod.uid)
+    }
+
     fn place(&mut self, pod: &Arc<Pod>, placement: &Placement) {
         self.world.nominated.remove(&pod.uid);
         self.world.set_pod(Arc::new(pod.on(&placement.node)));

@@ -7,7 +7,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::header::USER_AGENT;
@@ -16,37 +16,14 @@ use kube::client::Body;
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
 use parking_lot::Mutex;
-use prometheus::{HistogramVec, IntCounterVec};
+use telemetry::rest_client;
 use tokio::time::Instant;
 use tracing::instrument::WithSubscriber as _;
-
-use crate::metrics::{counter, histogram};
 
 /// The longest time of a request, or until the headers of a watch: the server's own limit of 60 s and a margin.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(65);
 /// A request that is given up after waiting this long, here or by its caller, discards the pool.
 const SUSPECT_AFTER: Duration = Duration::from_secs(3);
-
-static REQUESTS: LazyLock<IntCounterVec> = LazyLock::new(|| {
-    let help = "Requests to the API server, by status code, host and method.";
-    counter(
-        "rest_client_requests_total",
-        help,
-        &["code", "host", "method"],
-    )
-});
-static LATENCY: LazyLock<HistogramVec> = LazyLock::new(|| {
-    let help = "Latency of requests to the API server; of a watch, until its headers.";
-    let buckets = [
-        0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0,
-    ];
-    histogram(
-        "rest_client_request_duration_seconds",
-        help,
-        &["host", "verb"],
-        &buckets,
-    )
-});
 
 /// Makes a client for the server of `config`. It buffers all responses except watches, so it does not suit logs
 /// or other streams.
@@ -57,8 +34,11 @@ static LATENCY: LazyLock<HistogramVec> = LazyLock::new(|| {
 pub fn connect(config: Config) -> Result<Client, kube::Error> {
     let namespace = config.default_namespace.clone();
     let host = config.cluster_url.authority().map(ToString::to_string);
+    let is_kube_proxy = config
+        .headers
+        .contains(&(USER_AGENT, user_agent("kube-proxy")));
     let open = move || Client::try_from(config.clone());
-    reconnecting(open, namespace, host.unwrap_or_default())
+    reconnecting(open, namespace, host.unwrap_or_default(), is_kube_proxy)
 }
 
 /// The configuration of a kubeconfig's current context. It ignores `HTTPS_PROXY`, which is meant for registries and
@@ -102,11 +82,13 @@ fn reconnecting(
     open: impl Fn() -> Result<Client, kube::Error> + Send + Sync + 'static,
     namespace: String,
     host: String,
+    is_kube_proxy: bool,
 ) -> Result<Client, kube::Error> {
     let pool = Arc::new(Pool {
         current: Mutex::new(Some(Arc::new(open()?))),
         open: Box::new(open),
         host,
+        is_kube_proxy,
     });
     let service = tower::service_fn(move |request| send(pool.clone(), request));
     Ok(Client::new(service, namespace))
@@ -125,6 +107,8 @@ struct Pool {
     current: Mutex<Option<Arc<Client>>>,
     /// The server's host and port, for metrics.
     host: String,
+    /// On a joined node, kube-proxy shares its process and has metrics of its own.
+    is_kube_proxy: bool,
 }
 
 impl Pool {
@@ -172,11 +156,11 @@ async fn send(pool: Arc<Pool>, request: Request<Body>) -> Result<Response<Body>,
     };
     let response = response.unwrap_or_else(|_| Err(timed_out(REQUEST_TIMEOUT)));
     let status = response.as_ref().map(Response::status).ok();
-    let code = status.as_ref().map_or("<error>", http::StatusCode::as_str);
-    let (host, method) = (in_flight.pool.host.as_str(), method.as_str());
-    REQUESTS.with_label_values(&[code, host, method]).inc();
-    let seconds = in_flight.started.elapsed().as_secs_f64();
-    LATENCY.with_label_values(&[host, method]).observe(seconds);
+    let (pool, took) = (&in_flight.pool, in_flight.started.elapsed());
+    rest_client::PROCESS.record(&pool.host, &method, status, took);
+    if pool.is_kube_proxy {
+        rest_client::PROXY.record(&pool.host, &method, status, took);
+    }
     let response = response?;
     in_flight.is_answered = true;
     Ok(response)

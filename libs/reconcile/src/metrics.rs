@@ -40,7 +40,5 @@ pub fn exponential(first: f64, factor: f64, count: usize) -> Vec<f64> {
 }
 
 pub(crate) fn register<C: Collector + Clone + 'static>(metric: prometheus::Result<C>) -> C {
-    let metric = metric.expect("the names and buckets are valid constants");
-    prometheus::register(Box::new(metric.clone())).expect("each metric is defined once");
-    metric
+    telemetry::registry::register(prometheus::default_registry(), metric)
 }

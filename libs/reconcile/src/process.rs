@@ -1,7 +1,6 @@
 //! Process setup for a standalone component: logging, the client from a kubeconfig, signal handling and the exit code.
 
 use std::future::Future;
-use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -15,18 +14,7 @@ pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Initializes logging to stderr, at the level for the verbosity `v`.
 pub fn log(v: u8) {
-    let level = match v {
-        0 => tracing::Level::WARN,
-        1..=2 => tracing::Level::INFO,
-        3..=5 => tracing::Level::DEBUG,
-        _ => tracing::Level::TRACE,
-    };
-    let subscriber = tracing_subscriber::fmt()
-        .with_writer(std::io::stderr)
-        .with_ansi(false)
-        .with_max_level(level);
-    // Whoever has installed another one before keeps it.
-    let _ = subscriber.try_init();
+    telemetry::log::init(v);
 }
 
 /// Builds a client from a kubeconfig, or from the in-cluster configuration without one. `server` overrides the URL.
@@ -78,8 +66,7 @@ where
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Without a stderr there is nobody to tell.
-            let _ = writeln!(std::io::stderr(), "Error: {error}");
+            telemetry::log::fatal("Error", error);
             ExitCode::FAILURE
         }
     }

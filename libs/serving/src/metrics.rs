@@ -3,13 +3,12 @@
 use std::fmt::{Display, Write as _};
 
 use osutil::process::{self, Stat};
-use prometheus::TextEncoder;
 
 use crate::VERSION;
 use crate::server::{Response, respond};
 
 /// The content type of the Prometheus text format.
-const MEDIA: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
+pub(crate) const MEDIA: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
 
 /// A response with all metrics.
 #[must_use]
@@ -22,10 +21,7 @@ pub fn response() -> Response {
 pub fn render(is_wanted: impl Fn(&str) -> bool) -> String {
     let mut families = prometheus::gather();
     families.retain(|family| is_wanted(family.name()));
-    let mut text = String::new();
-    if let Err(error) = TextEncoder::new().encode_utf8(&families, &mut text) {
-        tracing::warn!(%error, "failed to encode metrics");
-    }
+    let mut text = telemetry::registry::encode(&families);
     let mut put = |name: &str, labels: &str, help: &str, value: &dyn Display| {
         let kind = if name.ends_with("_total") {
             "counter"

@@ -11,6 +11,7 @@ use http::{Method, StatusCode};
 use kube::Client;
 use reconcile::process::{self, Failure};
 use serde_json::json;
+use telemetry::health::HealthMetrics;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -56,6 +57,7 @@ pub async fn start(
         ),
         authorizer: reviews.map(|client| Authorizer::new(client, allowed_ttl, denied_ttl)),
         open_paths: flags.authorization_always_allow_paths.clone(),
+        checks: HealthMetrics::default(),
         stop: stop.clone(),
     });
     let acceptor = Acceptor::new(flags, component)?;
@@ -90,6 +92,7 @@ struct Handler {
     authenticator: Authenticator,
     authorizer: Option<Authorizer>,
     open_paths: Vec<String>,
+    checks: HealthMetrics,
     stop: CancellationToken,
 }
 
@@ -115,14 +118,17 @@ impl Handler {
         }
         let query = request.uri.query().unwrap_or_default();
         let ping = ("ping", true);
+        let check = |checks: &[(&str, bool)]| {
+            for (name, has_passed) in checks {
+                self.checks.record(&path[1..], name, *has_passed);
+            }
+            health(path, query, checks)
+        };
         match path {
             "/metrics" => metrics::response(),
-            "/healthz" | "/livez" => health(path, query, &[ping]),
-            "/readyz" => health(
-                path,
-                query,
-                &[ping, ("shutdown", !self.stop.is_cancelled())],
-            ),
+            "/metrics/slis" => respond(StatusCode::OK, metrics::MEDIA, self.checks.render()),
+            "/healthz" | "/livez" => check(&[ping]),
+            "/readyz" => check(&[ping, ("shutdown", !self.stop.is_cancelled())]),
             _ => not_found(),
         }
     }

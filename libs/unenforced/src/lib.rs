@@ -49,8 +49,8 @@ pub const fn accepted(names: &'static str, instead: &'static str) -> Rule {
 /// The logging, metrics and debugging flags that the Kubernetes components have in common.
 #[rustfmt::skip]
 pub const COMPONENT_FLAGS: [Rule; 4] = [
-    accepted("logging-format", "the log is text").unless("text"),
-    accepted("log-flush-frequency log-json-info-buffer-size log-json-split-stream log-text-info-buffer-size log-text-split-stream vmodule", "the log goes unbuffered to stderr, and -v sets its level"),
+    accepted("vmodule", "-v sets the level of the whole log"),
+    accepted("log-flush-frequency log-json-info-buffer-size log-json-split-stream log-text-info-buffer-size log-text-split-stream", "the log goes unbuffered to stderr, and -v sets its level"),
     accepted("allow-metric-labels allow-metric-labels-manifest disabled-metrics show-hidden-metrics-for-version", "the set of metrics is fixed"),
     accepted("contention-profiling", "/debug/pprof is not served").unless("false"),
 ];

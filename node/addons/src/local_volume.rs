@@ -13,6 +13,7 @@ mod agent;
 mod disk;
 mod error;
 mod image;
+mod metrics;
 mod objects;
 mod provisioner;
 mod record;

@@ -39,6 +39,11 @@ pub trait Service {
 
     /// Called once, after all sockets were closed. The future completes when the last client has been served.
     fn drain(&mut self) -> LocalBoxFuture<'static, ()>;
+
+    /// What it has counted since the last call, in pieces of at most 16 KiB for [`crate::Daemon::on_statistics`].
+    fn take_statistics(&mut self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// A process that a [`crate::Supervisor`] has started.
@@ -145,14 +150,27 @@ impl Child {
         };
         let logging = async { while send(Report::Log(self.log.next().await)).await {} };
         let obeying = async {
+            let mut is_same_build = false;
             loop {
                 let report = match channel.receive().await {
-                    Ok(Some((command, beside))) => state.borrow_mut().execute(command, beside)?,
+                    Ok(Some((command, beside))) => {
+                        is_same_build |= matches!(command, Command::Update(_));
+                        state.borrow_mut().execute(command, beside)?
+                    }
                     Err(error) if error.kind() == io::ErrorKind::InvalidData => return Err(error),
                     Ok(None) | Err(_) => return Ok(()),
                 };
-                if !send(report).await {
-                    return Ok(());
+                let statistics = match is_same_build && report == Report::Pong {
+                    true => state.borrow_mut().service.take_statistics(),
+                    false => Vec::new(),
+                };
+                for report in [report]
+                    .into_iter()
+                    .chain(statistics.into_iter().map(Report::Statistics))
+                {
+                    if !send(report).await {
+                        return Ok(());
+                    }
                 }
             }
         };

@@ -43,7 +43,7 @@ impl Directory {
                 for (stream, pid) in running {
                     if pid.is_some() {
                         link::kill(pid);
-                    } else if let Ok((mut link, ..)) = Link::adopt(stream, pid).await {
+                    } else if let Ok((mut link, ..)) = Link::adopt(stream, pid, |_| ()).await {
                         // It is in another PID namespace. If this fails, the timeout reports it.
                         let _ = link.drain().await;
                     }

@@ -39,6 +39,7 @@ struct Shared {
     done: Notify,
     missed_pings: AtomicU32,
     closed: CancellationToken,
+    on_statistics: fn(&str),
 }
 
 impl Link {
@@ -46,14 +47,16 @@ impl Link {
     pub(crate) async fn adopt(
         stream: UnixStream,
         pid: Option<Pid>,
+        on_statistics: fn(&str),
     ) -> io::Result<(Self, Hello, Sockets)> {
-        Self::greet(Channel::new(stream), pid).await
+        Self::greet(Channel::new(stream), pid, on_statistics).await
     }
 
     /// Receives what a process says first. One that does not say it is killed.
     pub(crate) async fn greet(
         channel: Channel,
         pid: Option<Pid>,
+        on_statistics: fn(&str),
     ) -> io::Result<(Self, Hello, Sockets)> {
         let channel = channel.with_limit(MAX_REPORT_BYTES);
         let greeting = tokio::time::timeout(HELLO_TIMEOUT, receive_hello(&channel)).await;
@@ -65,6 +68,7 @@ impl Link {
             done: Notify::new(),
             missed_pings: AtomicU32::new(0),
             closed: CancellationToken::new(),
+            on_statistics,
         });
         tokio::spawn(shared.clone().watch(pid));
         let open = sockets.keys().copied().collect();
@@ -162,6 +166,7 @@ impl Shared {
         loop {
             match self.channel.receive().await {
                 Ok(Some((Report::Log(line), _))) => log::relay(&line),
+                Ok(Some((Report::Statistics(text), _))) => (self.on_statistics)(&text),
                 Ok(Some((Report::Done, _))) => self.done.notify_one(),
                 Ok(Some((Report::Pong, _))) => self.missed_pings.store(0, Ordering::Relaxed),
                 Ok(Some(_)) => return unexpected(),

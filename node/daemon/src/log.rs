@@ -53,8 +53,9 @@ impl Write for LogWriter {
 
 /// Writes a daemon's line to this process's stderr.
 pub(crate) fn relay(line: &str) {
+    let line = telemetry::log::Format::current().relayed("daemon", printable(line));
     // A failed write to stderr cannot be reported anywhere.
-    let _ = io::stderr().write_all((printable(line) + "\n").as_bytes());
+    let _ = io::stderr().write_all((line + "\n").as_bytes());
 }
 
 /// Without line breaks and a terminal's escape sequences.

@@ -1,11 +1,12 @@
 //! The messages between a server and a daemon, framed by [`wire`].
 //!
 //! ```text
-//! daemon: Hello, then Socket for each of its sockets     then Done for each command but Ping; Pong; Log
+//! daemon: Hello, then Socket for each of its sockets     then Done for each command but Ping; Pong; Log; Statistics
 //! server:                                                Update, Open, Close, Drain; Ping
 //! ```
 //! A server takes over from the daemons of every earlier release, so all messages but `Update` only ever gain optional
-//! fields. An `Update` goes only to a daemon with the server's own version and build.
+//! fields. An `Update` goes only to a daemon with the server's own version and build. `Statistics` go only to a
+//! server that has sent one.
 
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +34,8 @@ pub(crate) enum Report {
     Done,
     Pong,
     Log(String),
+    /// What the service has counted since the last ping.
+    Statistics(String),
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]

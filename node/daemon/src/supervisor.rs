@@ -41,6 +41,8 @@ pub struct Daemon {
     pub arguments: Vec<String>,
     /// All of its environment.
     pub environment: Vec<(String, String)>,
+    /// Receives each piece of [`crate::Service::take_statistics`], which it must not trust.
+    pub on_statistics: fn(&str),
 }
 
 /// Keeps a daemon running. Dropping it leaves the process as it is.
@@ -64,7 +66,8 @@ impl Supervisor {
         let own = build(&daemon.arguments).ok();
         for (stream, pid) in daemon.directory.connect(Some(daemon.name)).await {
             // It has exited, or has been killed with a warning.
-            let Ok((link, hello, served)) = Link::adopt(stream, pid).await else {
+            let Ok((link, hello, served)) = Link::adopt(stream, pid, daemon.on_statistics).await
+            else {
                 continue;
             };
             sockets.extend(served);
@@ -169,7 +172,9 @@ impl Supervisor {
                 tracing::warn!(daemon = name, %status, "a daemon has ended");
             }
         });
-        Ok(Link::greet(channel, pid).await?.0)
+        Ok(Link::greet(channel, pid, self.daemon.on_statistics)
+            .await?
+            .0)
     }
 
     async fn drain_predecessors(&mut self) {

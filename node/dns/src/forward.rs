@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 use reconcile::FailureLog;
 
 use crate::config::Config;
+use crate::metrics::Metrics;
 use cache::Cache;
 pub(crate) use exchange::PAYLOAD;
 
@@ -66,6 +67,7 @@ pub(crate) struct Forwarder {
     /// The server that responded last, which is tried first.
     preferred: AtomicUsize,
     failures: FailureLog,
+    pub(crate) metrics: Metrics,
     cache: Mutex<Cache>,
     asking: Mutex<HashMap<Question, Shared<BoxFuture<'static, Arc<Reply>>>>>,
 }
@@ -85,6 +87,12 @@ impl Forwarder {
         }
     }
 
+    /// All metrics of the server.
+    pub(crate) fn render_metrics(&self) -> String {
+        let cached = self.cache.lock().counts();
+        self.metrics.render(cached)
+    }
+
     /// Resolves a query from the cache or upstream.
     pub(crate) async fn resolve(self: &Arc<Self>, query: &Query, signed: bool) -> Reply {
         let mut query = query.clone();
@@ -93,7 +101,10 @@ impl Forwarder {
             return reply;
         }
         let question = (query, signed);
-        if let Some(reply) = self.cache.lock().get(&question) {
+        let cached = self.cache.lock().get(&question);
+        self.metrics
+            .looked_up(cached.as_ref().map(|it| !it.answers.is_empty()));
+        if let Some(reply) = cached {
             return reply;
         }
         let shared = {
@@ -101,6 +112,7 @@ impl Forwarder {
             if let Some(shared) = asking.get(&question) {
                 shared.clone()
             } else if asking.len() >= MAX_IN_FLIGHT {
+                self.metrics.rejected();
                 return Reply::of(ResponseCode::ServFail);
             } else {
                 let (this, own) = (self.clone(), question.clone());
@@ -134,9 +146,11 @@ impl Forwarder {
             let Some(index) = (first + attempt).checked_rem(servers.len()) else {
                 break;
             };
+            let started = Instant::now();
             let asked = exchange::exchange(servers[index], query, *signed);
             match tokio::time::timeout(UPSTREAM_TIMEOUT, asked).await {
                 Ok(Ok(reply)) => {
+                    self.metrics.forwarded(servers[index], reply.code, started);
                     self.failures.clear(FORWARD, servers[index]);
                     let failed =
                         matches!(reply.code, ResponseCode::ServFail | ResponseCode::Refused);

@@ -13,6 +13,7 @@ mod clients;
 mod config;
 mod forward;
 mod listen;
+mod metrics;
 mod model;
 mod node;
 mod place;
@@ -20,6 +21,7 @@ mod publish;
 mod serve;
 mod server;
 mod source;
+mod statistics;
 mod update;
 mod zone;
 
@@ -35,6 +37,7 @@ pub use crate::node::NodeDns;
 use crate::place::Place;
 pub use crate::server::run_daemon;
 use crate::source::Source;
+pub use crate::statistics::{daemon_metrics, record_statistics};
 
 /// Where the server listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

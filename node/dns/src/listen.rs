@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use containment::{Unit, catch_async};
 use futures::StreamExt as _;
@@ -119,12 +119,16 @@ async fn respond(
     if header.message_type != MessageType::Query {
         return None;
     }
+    let (started, length) = (Instant::now(), query.len());
     let Ok(request) = Request::from_bytes(query, client, protocol) else {
         let error = Message::error_msg(header.id, header.op_code, ResponseCode::FormErr);
         return error.to_vec().ok();
     };
     let (sender, mut responses) = BufDnsStreamHandle::with_buffer_size(client, 0);
     let out = ResponseHandle::new(client, sender, protocol);
-    handler.handle(&request, out).await;
-    Some(responses.next().await?.into_parts().0)
+    let code = handler.handle(&request, out).await;
+    let response = responses.next().await?.into_parts().0;
+    let metrics = &handler.forwarder.metrics;
+    metrics.served(&request, code, [length, response.len()], started);
+    Some(response)
 }

@@ -25,7 +25,11 @@ pub(crate) struct Handler {
 }
 
 impl Handler {
-    pub(crate) async fn handle(&self, request: &Request, mut out: impl ResponseHandler) {
+    pub(crate) async fn handle(
+        &self,
+        request: &Request,
+        mut out: impl ResponseHandler,
+    ) -> ResponseCode {
         let mut metadata = Metadata::response_from_request(&request.metadata);
         metadata.recursion_available = true;
         let mut edns = None;
@@ -70,6 +74,7 @@ impl Handler {
         if let Err(error) = out.send_response(response).await {
             tracing::debug!(%error, "failed to send DNS response");
         }
+        reply.code
     }
 
     async fn reply(&self, request: &Request, signed: bool, metadata: &mut Metadata) -> Reply {

@@ -6,6 +6,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use daemon::{Address, Child, Service, Socket};
 use futures::future::LocalBoxFuture;
@@ -79,6 +80,12 @@ impl Service for Server {
             }
         }
         let handler = self.handler()?;
+        // The update may be from a new server, or empty the cache.
+        handler
+            .forwarder
+            .metrics
+            .has_changed
+            .store(true, Ordering::Relaxed);
         if let Some(data) = update.config {
             let config = Config::parse(&data).map_err(io::Error::other)?;
             handler.forwarder.configure(config);
@@ -110,6 +117,14 @@ impl Service for Server {
 
     fn close(&mut self, address: Address) {
         self.open.remove(&address);
+    }
+
+    fn take_statistics(&mut self) -> Vec<String> {
+        let forwarder = self.handler.as_ref().map(|it| &it.forwarder);
+        let changed = forwarder.filter(|it| it.metrics.has_changed.swap(false, Ordering::Relaxed));
+        changed.map_or_else(Vec::new, |it| {
+            crate::statistics::pieces(&it.render_metrics())
+        })
     }
 
     fn drain(&mut self) -> LocalBoxFuture<'static, ()> {

@@ -16,8 +16,10 @@ pub(crate) mod usage;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use k8s_openapi::api::core::v1::Pod;
+use telemetry::cadvisor::Cgroup;
 
 use crate::pod::PodExt;
 use crate::resources::{self, Class};
@@ -40,6 +42,21 @@ pub(crate) fn parent(settings: &Settings, pod: &Pod) -> String {
         return String::new();
     }
     path(settings, resources::class(pod), pod.uid())
+}
+
+/// The cgroups of all pods, and of the lower QoS classes.
+pub(crate) fn classes(settings: &Settings) -> [String; 3] {
+    [Class::Guaranteed, Class::Burstable, Class::BestEffort]
+        .map(|class| class_path(settings, class))
+}
+
+/// Opens a cgroup for its metrics; `None` if it does not exist or has had no process.
+pub(crate) fn measure(path: &str) -> Option<Cgroup> {
+    let controllers = ["memory", "cpu", "cpuacct", "blkio", "pids"];
+    let mut directories = Vec::from(controllers.map(|it| limits::directory(it, path)));
+    directories.dedup();
+    let mut cgroup = Cgroup::new(directories, Path::new(UNIFIED).exists());
+    cgroup.is_used().then_some(cgroup)
 }
 
 fn path(settings: &Settings, class: Class, uid: &str) -> String {
@@ -68,8 +85,11 @@ pub(crate) fn prepare(settings: &Settings, limits: &NodeLimits, pod: &Pod) -> io
         return Ok(());
     }
     let path = parent(settings, pod);
-    create(path.trim_start_matches('/'), pod)?;
-    limits.apply(settings, &path)
+    let (started, exists) = (Instant::now(), limits::directory("memory", &path).exists());
+    let prepared =
+        create(path.trim_start_matches('/'), pod).and_then(|()| limits.apply(settings, &path));
+    crate::metrics::cgroup_changed(if exists { "update" } else { "create" }, started);
+    prepared
 }
 
 fn create(path: &str, pod: &Pod) -> io::Result<()> {
@@ -104,6 +124,7 @@ fn create(path: &str, pod: &Pod) -> io::Result<()> {
 
 /// Removes the cgroups of a pod, of whatever class it was. Those in use stay.
 pub(crate) fn remove(settings: &Settings, uid: &str) {
+    let started = Instant::now();
     let trees = if Path::new(UNIFIED).exists() {
         vec![PathBuf::from(MOUNT)]
     } else {
@@ -115,6 +136,7 @@ pub(crate) fn remove(settings: &Settings, uid: &str) {
             remove_tree(&tree.join(path.trim_start_matches('/')));
         }
     }
+    crate::metrics::cgroup_changed("destroy", started);
 }
 
 /// Creates a cgroup in the CPU hierarchy, and sets its weight.

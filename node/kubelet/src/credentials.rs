@@ -22,9 +22,7 @@ use jiff::Timestamp;
 use kube::client::Body;
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
-use prometheus::PullingGauge;
 use reconcile::client::REQUEST_TIMEOUT;
-use reconcile::metrics::{NO_LABELS, counter};
 use reconcile::process::Failure;
 use serde_json::json;
 use tokio::sync::watch;
@@ -83,7 +81,6 @@ pub(crate) async fn connect(sources: Sources) -> Result<Client, String> {
         .filter(|_| sources.rotates)
         .map(|it| it.renewal_time(rand::random()));
     let (sender, receiver) = watch::channel(own);
-    export_ttl(receiver.clone());
     tokio::spawn(sources.rotate(sender, renewal));
     let service = tower::service_fn(move |request| send(receiver.clone(), request));
     Ok(Client::new(service, "default"))
@@ -128,13 +125,9 @@ impl Sources {
         current: watch::Sender<Option<Connection>>,
         mut renewal: Option<Timestamp>,
     ) {
-        let help = "Failed attempts to obtain a client certificate.";
-        let errors = counter(
-            "kubelet_certificate_manager_client_expiration_renew_errors",
-            help,
-            &[],
-        );
-        let errors = errors.with_label_values(NO_LABELS);
+        let connection = current.subscribe();
+        let errors =
+            crate::certificate_metrics::client(move || connection.borrow().as_ref()?.expires);
         let mut delay = MIN_DELAY;
         loop {
             while let Some(left) = renewal.and_then(time_until) {
@@ -248,24 +241,6 @@ async fn send(
         .flatten();
     let client = client.ok_or("the TLS bootstrap has not finished")?;
     Ok(client.send(request).await?)
-}
-
-fn export_ttl(current: watch::Receiver<Option<Connection>>) {
-    let seconds = move || {
-        let expires = current.borrow().as_ref().and_then(|it| it.expires);
-        expires.map_or(f64::INFINITY, |end| {
-            (end.as_second() - Timestamp::now().as_second()) as f64
-        })
-    };
-    let help = "Time until the client certificate expires; +Inf if there is none.";
-    let gauge = PullingGauge::new(
-        "kubelet_certificate_manager_client_ttl_seconds",
-        help,
-        Box::new(seconds),
-    );
-    if let Err(error) = gauge.and_then(|gauge| prometheus::register(Box::new(gauge))) {
-        tracing::warn!(%error, "failed to register the certificate's metric");
-    }
 }
 
 /// `None` if the time has come.

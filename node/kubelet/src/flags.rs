@@ -30,6 +30,8 @@ const ENDPOINT: &str = "unix:///run/containerd/containerd.sock";
 pub(crate) struct Options {
     #[command(flatten)]
     pub(crate) flags: Flags,
+    #[command(flatten)]
+    pub(crate) logging: telemetry::log::Logging,
     /// Kubeconfig with which to request a client certificate if --kubeconfig is missing or expired; --kubeconfig is then written
     #[arg(long, value_name = "FILE")]
     pub(crate) bootstrap_kubeconfig: Option<PathBuf>,

@@ -15,6 +15,7 @@ pub mod admit;
 pub mod back_off;
 mod blocking;
 mod budget;
+pub mod certificate_metrics;
 mod cgroup;
 mod clean;
 mod cleanups;

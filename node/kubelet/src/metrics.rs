@@ -5,8 +5,12 @@ use std::time::Instant;
 
 use prometheus::{HistogramVec, IntCounterVec};
 use reconcile::metrics::{NO_LABELS, counter, exponential, histogram};
+use telemetry::health::HealthMetrics;
 
 use crate::pod::Kind;
+
+/// The results of the kubelet's health checks.
+pub(crate) static HEALTH: LazyLock<HealthMetrics> = LazyLock::new(HealthMetrics::default);
 
 static METRICS: LazyLock<Metrics> = LazyLock::new(|| {
     let (operation, seconds) = (["operation_type"], prometheus::DEFAULT_BUCKETS);
@@ -50,6 +54,18 @@ static METRICS: LazyLock<Metrics> = LazyLock::new(|| {
             &[],
             seconds,
         ),
+        relist_interval: histogram(
+            "kubelet_pleg_relist_interval_seconds",
+            "Time between the starts of two relists.",
+            &[],
+            seconds,
+        ),
+        cgroup_seconds: histogram(
+            "kubelet_cgroup_manager_duration_seconds",
+            "Time to create, update or destroy a pod's cgroup.",
+            &operation,
+            seconds,
+        ),
         pods: counter(
             "kubelet_started_pods_total",
             "Attempts to start a pod sandbox.",
@@ -75,6 +91,8 @@ struct Metrics {
     sync_seconds: HistogramVec,
     start_seconds: HistogramVec,
     relist_seconds: HistogramVec,
+    relist_interval: HistogramVec,
+    cgroup_seconds: HistogramVec,
     pods: IntCounterVec,
     containers: IntCounterVec,
     evictions: IntCounterVec,
@@ -103,6 +121,15 @@ pub(crate) fn pod_synced(is_first: bool, started: Instant) {
 
 pub(crate) fn pod_running(first_seen: Instant) {
     observe(&METRICS.start_seconds, NO_LABELS, first_seen);
+}
+
+pub(crate) fn cgroup_changed(operation: &str, started: Instant) {
+    observe(&METRICS.cgroup_seconds, &[operation], started);
+}
+
+/// Records the start of a relist that follows another.
+pub(crate) fn relisting(previous: Instant) {
+    observe(&METRICS.relist_interval, NO_LABELS, previous);
 }
 
 pub(crate) fn relisted(started: Instant) {

@@ -1,7 +1,9 @@
 //! The pod lifecycle event generator (PLEG): wakes a pod's worker when one of its containers starts or exits. It uses CRI
-//! container events if the runtime supports them, and otherwise relists every second while the node has pods.
+//! container events if the runtime supports them, and relists while the node has pods: every minute with events, and
+//! every second without.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::time::Duration;
 
 use proto::cri;
@@ -12,16 +14,21 @@ use crate::sandbox::UID;
 
 /// The relist interval for runtimes without container events.
 const RELIST_PERIOD: Duration = Duration::from_secs(1);
+/// The relist interval with events, in case one is lost.
+const RESYNC_PERIOD: Duration = Duration::from_secs(60);
+const RUNTIME: &str = "container runtime";
 
 /// Calls `wake` with the UID of each pod that has changed, for as long as it is polled. Does not relist while there are
 /// no pods.
 pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -> bool) {
     const ACTION: &str = "watch container events";
-    const RUNTIME: &str = "container runtime";
     let failures = reconcile::FailureLog::default();
     loop {
         let started = tokio::time::Instant::now();
-        let ended = watch_events(cri, &wake).await;
+        let ended = tokio::select! {
+            ended = watch_events(cri, &wake) => ended,
+            never = relist_every(RESYNC_PERIOD, cri, &wake, &has_pods) => match never {},
+        };
         if ended.code() == Code::Unimplemented {
             break;
         }
@@ -32,13 +39,27 @@ pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -
         tokio::time::sleep(RELIST_PERIOD).await;
     }
     tracing::debug!("container runtime does not support events, falling back to relisting");
-    let mut known = HashMap::new();
+    match relist_every(RELIST_PERIOD, cri, &wake, &has_pods).await {}
+}
+
+async fn relist_every(
+    period: Duration,
+    cri: &Cri,
+    wake: &impl Fn(&str),
+    has_pods: &impl Fn() -> bool,
+) -> Infallible {
+    let failures = reconcile::FailureLog::default();
+    let (mut known, mut previous) = (HashMap::new(), None);
     loop {
-        tokio::time::sleep(RELIST_PERIOD).await;
+        tokio::time::sleep(period).await;
         if !has_pods() {
+            previous = None;
             continue;
         }
         let started = std::time::Instant::now();
+        if let Some(previous) = previous.replace(started) {
+            crate::metrics::relisting(previous);
+        }
         let listed = relist(cri).await;
         crate::metrics::relisted(started);
         match listed {

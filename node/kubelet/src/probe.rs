@@ -3,6 +3,7 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/prober`.
 
+pub(crate) mod metrics;
 mod tally;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -57,6 +58,7 @@ pub(crate) struct Probes {
     events: Recorder,
     verdicts: watch::Sender<Results>,
     terminating: CancellationToken,
+    series: Arc<metrics::Series>,
     tasks: HashMap<String, AbortHandle>,
     /// Woken by every verdict that changes.
     wake: Arc<Notify>,
@@ -77,6 +79,7 @@ impl Probes {
             events,
             verdicts: watch::Sender::default(),
             terminating: CancellationToken::new(),
+            series: Arc::default(),
             tasks: HashMap::new(),
             wake,
         }
@@ -134,6 +137,7 @@ impl Probes {
                 verdicts: self.verdicts.clone(),
                 terminating: self.terminating.clone(),
                 wake: self.wake.clone(),
+                series: self.series.clone(),
                 pod: pod.clone(),
                 name: found.name().to_owned(),
                 id: id.clone(),
@@ -176,6 +180,7 @@ struct Round {
     verdicts: watch::Sender<Results>,
     terminating: CancellationToken,
     wake: Arc<Notify>,
+    series: Arc<metrics::Series>,
     pod: Arc<Pod>,
     name: String,
     id: String,
@@ -235,7 +240,12 @@ impl Round {
                     text,
                 )
             };
-            let outcome = match self.run_probe(member, probe, probe_kind).await {
+            let started = std::time::Instant::now();
+            let outcome = self.run_probe(member, probe, probe_kind).await;
+            let has_passed = outcome.as_ref().ok().map(|it| it.good);
+            self.series
+                .record(&self.pod, &self.name, probe_kind, has_passed, started);
+            let outcome = match outcome {
                 Ok(outcome) => outcome,
                 Err(error) => {
                     warn(format!(

@@ -1,7 +1,6 @@
 //! The `kubelet` command: parses flags, creates the API client, and handles signals.
 
 use std::ffi::OsString;
-use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -40,7 +39,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     match start(&options, warnings) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let _ = writeln!(std::io::stderr(), "kubelet: {error}");
+            telemetry::log::fatal("kubelet", error);
             ExitCode::FAILURE
         }
     }
@@ -83,6 +82,9 @@ pub fn configure_all(arguments: Vec<String>) -> Result<(Config, Warnings), Strin
     let parsed = unenforced::parse::<Options>(arguments, &ignored::flags());
     let (options, mut warnings) = parsed.map_err(|error| error.to_string())?;
     let (config, file) = load(&options, &mut warnings)?;
+    if file.logging.and_then(|it| it.logging_format) == Some(telemetry::log::Format::Json) {
+        warnings.add_field("logging.format", "the embedding program sets up the log");
+    }
     if file.rotate_certificates == Some(true) {
         warnings.add_field(
             "rotateCertificates",
@@ -131,8 +133,10 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), St
 
 fn start(options: &Options, mut warnings: Warnings) -> Result<(), String> {
     let flags = &options.flags;
+    options.logging.apply();
     process::log(flags.v);
     let (mut config, file) = load(options, &mut warnings)?;
+    file.logging.unwrap_or_default().apply();
     warnings.log();
     let settings = &mut config.settings;
     check(settings)?;

@@ -43,6 +43,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
 use crate::credentials::serving::Issued;
+use crate::metrics::HEALTH;
 use crate::pods::Pods;
 use reply::{Reply, Response};
 use route::Route;
@@ -71,6 +72,15 @@ pub struct Settings {
     pub config: serde_json::Value,
 }
 
+/// What [`Settings`] has no field for.
+#[derive(Default)]
+pub(crate) struct Options {
+    /// Streams that are idle for this long are closed.
+    pub(crate) stream_idle_timeout: Option<Duration>,
+    /// The settings that locate the pods' cgroups, if they have any.
+    pub(crate) cgroups: Option<crate::settings::Settings>,
+}
+
 /// The state shared by request handlers.
 struct Server {
     node: String,
@@ -84,6 +94,7 @@ struct Server {
     config: serde_json::Value,
     figures: stats::StatsState,
     stream_idle_timeout: Option<Duration>,
+    cgroups: Option<crate::settings::Settings>,
 }
 
 /// Serves until `stop`. `runtime` is the CRI channel, and `client` calls the API server as this node.
@@ -98,13 +109,22 @@ pub async fn serve(
     stop: CancellationToken,
 ) -> io::Result<()> {
     let issued = watch::channel(None).1;
-    serve_with(settings, None, issued, pods, runtime, client, stop).await
+    serve_with(
+        settings,
+        Options::default(),
+        issued,
+        pods,
+        runtime,
+        client,
+        stop,
+    )
+    .await
 }
 
-/// As [`serve`], and closes streams that are idle for this long. A valid `issued` certificate replaces that of `settings`.
+/// As [`serve`], with options. A valid `issued` certificate replaces that of `settings`.
 pub(crate) async fn serve_with(
     settings: Settings,
-    stream_idle_timeout: Option<Duration>,
+    options: Options,
     issued: watch::Receiver<Issued>,
     pods: Arc<dyn Pods>,
     runtime: Channel,
@@ -125,7 +145,8 @@ pub(crate) async fn serve_with(
         root: settings.root,
         config: settings.config,
         figures: stats::StatsState::default(),
-        stream_idle_timeout,
+        stream_idle_timeout: options.stream_idle_timeout,
+        cgroups: options.cgroups,
     });
     if let Some(health) = settings.health {
         tokio::spawn(front::health(health, stop.clone()));
@@ -152,7 +173,7 @@ impl Server {
         let path = parts.uri.path().to_owned();
         let answered = match Route::of(&parts.method, &path) {
             Err(refused) => Err(refused),
-            Ok(Route::Healthz) => Ok(reply::text("ok")),
+            Ok(Route::Healthz) => Ok(reply::text(ping())),
             Ok(Route::Pods) => Ok(info::pods(self)),
             Ok(Route::RunningPods) => info::running(self).await,
             Ok(Route::Config) => Ok(info::config(self)),
@@ -166,11 +187,18 @@ impl Server {
                 "checkpointing of containers is not supported",
             )),
             Ok(Route::Summary) => stats::summary(self, parts.uri.query()).await,
-            Ok(Route::Metrics) => Ok(stats::own(self).await),
+            Ok(Route::Metrics) => stats::own(self, parts.uri.query()).await,
             Ok(Route::Resource) => Ok(stats::resource(self).await),
-            Ok(Route::Cadvisor) => Ok(stats::cadvisor(self).await),
+            Ok(Route::Cadvisor) => stats::cadvisor(self).await,
+            Ok(Route::Slis) => Ok(reply::metrics(HEALTH.render())),
             Ok(Route::Probes) => Ok(stats::probes(self)),
         };
         answered.unwrap_or_else(Into::into)
     }
+}
+
+/// The only health check, which passes whenever the kubelet responds.
+fn ping() -> &'static str {
+    HEALTH.record("healthz", "ping", true);
+    "ok"
 }

@@ -15,6 +15,7 @@ mod external;
 mod host_path;
 mod local;
 pub(crate) mod manager;
+mod metrics;
 mod mount;
 pub mod mounts;
 pub(crate) mod owner;

@@ -7,9 +7,12 @@ mod tests;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
+use jiff::Timestamp;
 use k8s_openapi::api::discovery::v1 as discovery;
 
 use crate::service::{Port, Service, port, protocol};
+
+const TRIGGER_TIME: &str = "endpoints.kubernetes.io/last-change-trigger-time";
 
 /// What counts of an EndpointSlice.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,6 +22,8 @@ pub(crate) struct Slice {
     /// Name, protocol and number of its ports.
     pub(crate) ports: Vec<(String, u8, u16)>,
     pub(crate) endpoints: Vec<Endpoint>,
+    /// Whether it is of IPv6, and the time of the change that its last write results from.
+    pub(crate) trigger: Option<(bool, Timestamp)>,
 }
 
 /// One address of a Service.
@@ -52,10 +57,13 @@ impl Slice {
                 Some((one.name.unwrap_or_default(), protocol, port(one.port?)?))
             });
         let endpoints = object.endpoints.unwrap_or_default();
+        let annotations = object.metadata.annotations.unwrap_or_default();
+        let triggered = annotations.get(TRIGGER_TIME).and_then(|it| it.parse().ok());
         Self {
             service: label.unwrap_or_default(),
             ports: ports.collect(),
             endpoints: endpoints.into_iter().filter_map(Endpoint::of).collect(),
+            trigger: triggered.map(|time| (object.address_type == "IPv6", time)),
         }
     }
 }

@@ -16,7 +16,21 @@ const FAMILIES: [&str; 2] = ["IPv4", "IPv6"];
 static METRICS: LazyLock<Metrics> = LazyLock::new(|| {
     let family = ["ip_family"];
     let seconds = |name, help| histogram(name, help, &family, &exponential(0.001, 2.0, 15));
+    let whole = (1..60)
+        .chain((60..120).step_by(5))
+        .chain((120..=300).step_by(30));
+    let latencies = Vec::from_iter(
+        [0.25, 0.5]
+            .into_iter()
+            .chain(whole.map(|it: u16| it.into())),
+    );
     Metrics {
+        programming: histogram(
+            "kubeproxy_network_programming_duration_seconds",
+            "Time from a change of a pod or Service until the rules have it.",
+            &family,
+            &latencies,
+        ),
         all: seconds(
             "kubeproxy_sync_proxy_rules_duration_seconds",
             "Time to sync the rules.",
@@ -61,6 +75,7 @@ static METRICS: LazyLock<Metrics> = LazyLock::new(|| {
 static STATUS: Mutex<[Option<SyncStatus>; 2]> = Mutex::new([None; 2]);
 
 struct Metrics {
+    programming: HistogramVec,
     all: HistogramVec,
     full: HistogramVec,
     partial: HistogramVec,
@@ -119,6 +134,22 @@ pub(crate) fn synced(is_ipv6: bool, is_full: bool, started: Instant, has_succeed
         (status.updated, status.failing_since) = (Some(now), None);
     } else {
         status.failing_since.get_or_insert(started);
+    }
+}
+
+/// Records that the rules have the changes of these IP families and times.
+pub(crate) fn programmed(triggers: &[(bool, Timestamp)]) {
+    for (is_ipv6, time) in triggers {
+        // The time is from another machine's clock.
+        let seconds = Timestamp::now()
+            .duration_since(*time)
+            .as_secs_f64()
+            .max(0.0);
+        let family = [FAMILIES[usize::from(*is_ipv6)]];
+        METRICS
+            .programming
+            .with_label_values(&family)
+            .observe(seconds);
     }
 }
 

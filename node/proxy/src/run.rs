@@ -83,6 +83,8 @@ struct Flags {
     /// Log verbosity; higher levels log more
     #[arg(short, long, default_value_t = 0)]
     v: u8,
+    #[command(flatten)]
+    logging: telemetry::log::Logging,
     /// Print the version and exit
     #[arg(long, num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     version: Option<String>,
@@ -110,6 +112,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     }
     process::log(flags.v);
     let merged = flags.merge_file(&mut warnings);
+    flags.logging.apply();
     warnings.log();
     process::run(async |stop| {
         merged?;

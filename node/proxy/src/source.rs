@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use futures::future::join3;
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Service as ServiceObject};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Api, Client};
@@ -55,6 +56,8 @@ struct SourceState {
     nodes: BTreeMap<String, Arc<NodeInfo>>,
     zone: String,
     dirty: BTreeSet<Key>,
+    /// The triggers of changed slices. `None` until the first sync, whose slices may have changed long ago.
+    triggers: Option<Vec<(bool, Timestamp)>>,
     /// The API servers that have failed their probe.
     excluded: BTreeSet<SocketAddr>,
     local_dns: Option<LocalDns>,
@@ -106,6 +109,15 @@ impl Source {
         let mut known = self.known.lock();
         let dirty = std::mem::take(&mut known.dirty);
         dirty.into_iter().map(|key| known.facts(key)).collect()
+    }
+
+    /// The [triggers](Slice::trigger) of the slices that have changed since the last call.
+    pub(crate) fn take_triggers(&self) -> Vec<(bool, Timestamp)> {
+        self.known
+            .lock()
+            .triggers
+            .replace(Vec::new())
+            .unwrap_or_default()
     }
 
     /// All Services; their changes count as taken.
@@ -207,7 +219,12 @@ impl Source {
             Change::Applied(key, slice) => {
                 let service = owner(&key, &slice);
                 let slices = known.slices.entry(service.clone()).or_default();
-                slices.insert(key.name, slice);
+                let old = slices.insert(key.name, slice.clone());
+                if let Some(triggers) = &mut known.triggers
+                    && old.as_ref() != Some(&slice)
+                {
+                    triggers.extend(slice.trigger);
+                }
                 known.dirty.insert(service);
             }
             Change::Deleted(key, slice) => {

@@ -48,6 +48,7 @@ pub(crate) async fn keep(
         let zone = source.zone();
         whole |= zone != settings.place.zone;
         settings.place.zone = zone;
+        let triggers = source.take_triggers();
         let mut facts = if whole { source.all() } else { source.take() };
         if let Some(guard) = &mut guard {
             guard
@@ -75,6 +76,9 @@ pub(crate) async fn keep(
             taken.push(state);
         }
         states = taken;
+        if !refused {
+            metrics::programmed(&triggers);
+        }
         first = false;
         whole = refused;
         health.written(!refused);

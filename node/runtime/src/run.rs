@@ -1,7 +1,6 @@
 //! The `pintle runtime` command: flags and startup of the standalone CRI server, for a kubelet or `crictl`.
 
 use std::ffi::OsString;
-use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -43,6 +42,8 @@ struct Flags {
     registry_config_dir: PathBuf,
     #[command(flatten)]
     handlers: Handlers,
+    #[command(flatten)]
+    logging: telemetry::log::Logging,
 }
 
 impl Flags {
@@ -67,22 +68,21 @@ impl Flags {
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let (handlers, settings) = match Flags::try_parse_from(arguments) {
-        Ok(flags) => (flags.handlers.clone(), flags.settings()),
+        Ok(flags) => {
+            flags.logging.apply();
+            (flags.handlers.clone(), flags.settings())
+        }
         Err(error) => {
             // Without a terminal there is nobody to tell.
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(1));
         }
     };
-    let subscriber = tracing_subscriber::fmt()
-        .with_writer(std::io::stderr)
-        .with_ansi(false);
-    // Whoever has installed another one before keeps it.
-    let _ = subscriber.try_init();
+    telemetry::log::init(1);
     match serve(settings, handlers) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let _ = writeln!(std::io::stderr(), "runtime: {error}");
+            telemetry::log::fatal("runtime", error);
             ExitCode::FAILURE
         }
     }

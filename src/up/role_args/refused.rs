@@ -12,7 +12,8 @@ const MEMBERSHIP: &str =
 /// Roles (`*` for all), flags and the reason. A flag that ends in `*` is a prefix.
 #[rustfmt::skip]
 const FLAGS: &[(&str, &str, &str)] = &[
-    ("*", "v vmodule log-level log-format log-outputs log-rotation-config-json logger logging-format enable-log-rotation", "use --log-level"),
+    ("*", "v vmodule log-level log-outputs log-rotation-config-json logger enable-log-rotation", "use --log-level"),
+    ("*", "log-format logging-format", "use Pintle's --log-format"),
     ("*", "h help version cleanup write-config-to", "it is a command, not a setting"),
     ("*", "kubeconfig bootstrap-kubeconfig master", IN_PROCESS),
     ("*", "hostname-override", "use --node-name"),

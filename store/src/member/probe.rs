@@ -1,5 +1,8 @@
 //! Implements `Probe` for a member, which feeds the HTTP health and version endpoints.
 
+use std::io;
+use std::sync::Arc;
+
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
@@ -8,7 +11,7 @@ use crate::cluster::Members;
 use crate::http::{Alarm, Probe};
 use crate::metrics::Metrics;
 use crate::mvcc::RangeQuery;
-use crate::rpc::Member;
+use crate::rpc::{LocalKv, Member};
 use crate::{quota, read};
 
 impl Probe for Member {
@@ -115,6 +118,18 @@ impl Probe for Member {
             .mvcc
             .db_size_in_use
             .set(self.db_size_in_use(&state) as i64);
+    }
+}
+
+impl LocalKv {
+    /// Returns a function that renders the member's `/metrics`. It does not keep a stopped member's files open.
+    pub fn metrics(&self) -> impl Fn() -> io::Result<String> + Send + Sync + use<> {
+        let member = Arc::downgrade(&self.0);
+        move || {
+            let member = member.upgrade().ok_or(io::ErrorKind::NotConnected)?;
+            member.refresh(&member.metrics);
+            member.metrics.render().map_err(io::Error::other)
+        }
     }
 }
 

@@ -148,7 +148,11 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
             // The receivers may have been dropped.
             let _ = kv.send(LocalKv(running.member.clone()));
             if let Some(routes) = routes {
-                let _ = routes.send(running.member.routes());
+                let member = &running.member;
+                let _ = routes.send(serve::local::measured(
+                    member.routes(),
+                    member.metrics.clone(),
+                ));
             }
             let listeners = Listeners {
                 services: clients::services(&running, &config, spans.clone()),

@@ -131,6 +131,14 @@ impl Code {
     /// The outcome is not known.
     pub const UNKNOWN: Code = Code(2);
 
+    pub(crate) fn of<T>(result: &tonic::Result<T>) -> Self {
+        Self(
+            result
+                .as_ref()
+                .map_or_else(|status| status.code() as u8, |_| 0),
+        )
+    }
+
     /// Returns the numeric status code.
     #[must_use]
     pub fn number(self) -> i32 {

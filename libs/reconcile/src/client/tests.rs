@@ -15,7 +15,7 @@ fn client(first: fn() -> Reply) -> (Client, Arc<AtomicUsize>) {
         })
     };
     (
-        reconnecting(open, "default".to_owned(), String::new()).unwrap(),
+        reconnecting(open, "default".to_owned(), String::new(), false).unwrap(),
         pools,
     )
 }

@@ -211,6 +211,7 @@ impl VolumeAgent {
                 warnings.finish();
                 warned = Instant::now();
             }
+            super::metrics::update(&current, is_overcommitted);
             self.warn(&mut warnings, &current, is_overcommitted);
             tokio::select! {
                 () = changes.wait(is_used.then_some(RESYNC_INTERVAL)) => {}

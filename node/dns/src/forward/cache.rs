@@ -47,6 +47,15 @@ impl Cache {
         Some(reply)
     }
 
+    /// The numbers of responses with and without records.
+    pub(super) fn counts(&self) -> [i64; 2] {
+        let mut counts = [0; 2];
+        for (_, entry) in &self.0 {
+            counts[usize::from(entry.reply.answers.is_empty())] += 1;
+        }
+        counts
+    }
+
     /// Keeps an answer if it says for how long.
     pub(super) fn put(&mut self, question: &Question, reply: &Reply) {
         let time = time(reply).min(MAX_TTL);

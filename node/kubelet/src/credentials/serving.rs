@@ -30,6 +30,8 @@ pub(crate) async fn rotate(
     issued: watch::Sender<Issued>,
 ) {
     (tls.cert, tls.key) = (Purpose::Server.current(dir), Purpose::Server.current(dir));
+    let current = issued.subscribe();
+    let errors = crate::certificate_metrics::server(move || Some(current.borrow().as_ref()?.1));
     let publish = |certificate: Certificate| -> Result<Certificate, Failure> {
         issued.send_replace(Some((tls::Server::asking(&tls)?, certificate.not_after)));
         Ok(certificate)
@@ -64,9 +66,12 @@ pub(crate) async fn rotate(
                 // A signer that drops a name would drop it again.
                 covered = Some((due, wanted));
             }
-            Err(error) => shared
-                .failures
-                .warn("obtain a serving certificate", node, error),
+            Err(error) => {
+                errors.inc();
+                shared
+                    .failures
+                    .warn("obtain a serving certificate", node, error);
+            }
         }
         tokio::time::sleep(backoff).await;
     }

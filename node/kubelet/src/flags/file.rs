@@ -26,6 +26,7 @@ pub struct File {
     static_pod_path: Option<PathBuf>,
     resolv_conf: Option<PathBuf>,
     pod_logs_dir: Option<PathBuf>,
+    pub(crate) logging: Option<telemetry::log::Logging>,
     max_pods: Option<u32>,
     pub(super) eviction_hard: Option<BTreeMap<String, String>>,
     pub(super) eviction_soft: Option<BTreeMap<String, String>>,

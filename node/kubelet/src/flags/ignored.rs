@@ -43,7 +43,7 @@ pub(super) const FIELDS: &[Rule] = &[
     no_effect("runtimeRequestTimeout", "requests to the runtime time out after 2m").unless("2m0s"),
     no_effect("kubeAPIQPS kubeAPIBurst eventRecordQPS eventBurst", "requests to the API server are not rate-limited").unless("0"),
     no_effect("hairpinMode makeIPTablesUtilChains", "the pod network is left to the runtime and kube-proxy"),
-    no_effect("logging", "the log is text on stderr, and -v sets its level").unless("0"),
+    no_effect("logging", "the log goes to stderr, and -v sets its level").unless("0"),
 ];
 
 /// The flags of Kubernetes' kubelet that are accepted without effect. Most are older forms of [`FIELDS`].

@@ -104,9 +104,13 @@ pub(super) async fn serve(
     };
     let (pods, runtime) = (shared.table.clone(), shared.cri.channel());
     let pods: Arc<dyn crate::pods::Pods> = pods;
-    let (client, timeout) = (shared.client.clone(), hardening.stream_idle_timeout);
+    let client = shared.client.clone();
+    let options = server::Options {
+        stream_idle_timeout: hardening.stream_idle_timeout,
+        cgroups: settings.cgroups_per_qos.then(|| settings.clone()),
+    };
     let (publish, issued) = watch::channel(None);
-    let serving = server::serve_with(own, timeout, issued, pods, runtime, client, stop);
+    let serving = server::serve_with(own, options, issued, pods, runtime, client, stop);
     if !shared.tuning.server_tls_bootstrap {
         return serving.await;
     }

@@ -116,7 +116,7 @@ pub(super) async fn serve(
 pub(super) async fn health(listener: TcpListener, stop: CancellationToken) {
     let handle = |request: Parts, _| {
         std::future::ready(match request.uri.path().starts_with("/healthz") {
-            true => text(StatusCode::OK, "ok"),
+            true => text(StatusCode::OK, super::ping()),
             false => not_found(),
         })
     };

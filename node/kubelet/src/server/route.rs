@@ -34,6 +34,7 @@ pub(super) enum Route<'a> {
     Resource,
     Cadvisor,
     Probes,
+    Slis,
 }
 
 impl<'a> Route<'a> {
@@ -47,6 +48,7 @@ impl<'a> Route<'a> {
             ["metrics", "resource"] => return Ok(Self::Resource),
             ["metrics", "cadvisor"] => return Ok(Self::Cadvisor),
             ["metrics", "probes"] => return Ok(Self::Probes),
+            ["metrics", "slis"] => return Ok(Self::Slis),
             ["configz"] => return Ok(Self::Config),
             ["pods"] => (Self::Pods, GET),
             ["runningpods"] => (Self::RunningPods, GET),

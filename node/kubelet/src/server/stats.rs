@@ -4,7 +4,7 @@
 //! /proc ─▶ node (pure) ─┐
 //! runtime (CRI) ─▶ pods ┴─▶ summary    JSON that eviction tools and autoscalers read
 //!                          ├▶ resource   the metrics that metrics-server reads
-//!                          └▶ cadvisor   the metrics that dashboards read
+//!                          └▶ cadvisor   the metrics that dashboards read, with those of cgroups and sandboxes
 //! ```
 
 mod cadvisor;
@@ -12,6 +12,7 @@ mod kubelet;
 mod node;
 mod pods;
 mod resource;
+mod sandboxes;
 mod summary;
 mod text;
 mod volumes;
@@ -20,6 +21,7 @@ use std::time::Instant;
 
 use jiff::Timestamp;
 use parking_lot::Mutex;
+use telemetry::targets::{self, Host};
 
 use super::Server;
 use super::exec::first;
@@ -32,6 +34,7 @@ pub(super) struct StatsState {
     started: Timestamp,
     /// The previous CPU sample: its time, and the cumulative usage in nanoseconds.
     last: Mutex<Option<(Instant, u64)>>,
+    sandboxes: sandboxes::Cache,
 }
 
 impl Default for StatsState {
@@ -39,6 +42,7 @@ impl Default for StatsState {
         Self {
             started: Timestamp::now(),
             last: Mutex::default(),
+            sandboxes: sandboxes::Cache::default(),
         }
     }
 }
@@ -91,26 +95,36 @@ pub(super) async fn resource(server: &Server) -> Response {
 }
 
 /// The metrics that dashboards read.
-pub(super) async fn cadvisor(server: &Server) -> Response {
+pub(super) async fn cadvisor(server: &Server) -> Result<Response, Reply> {
     let node = Node::read(&server.root).unwrap_or_default();
     let pods = pods::list(server).await.unwrap_or_else(|error| {
         tracing::warn!(%error, "failed to get pod stats from container runtime");
         Vec::new()
     });
-    metrics(cadvisor::write(&node, &pods))
+    let sandboxes = server.figures.sandboxes.of(&server.runtime, &pods).await;
+    let classes = Vec::from_iter(server.cgroups.iter().flat_map(crate::cgroup::classes));
+    let writing =
+        tokio::task::spawn_blocking(move || cadvisor::write(&node, &classes, &pods, &sandboxes));
+    writing.await.map(metrics).map_err(Reply::internal)
 }
 
-/// The kubelet's own metrics.
-pub(super) async fn own(server: &Server) -> Response {
+/// The kubelet's own metrics, or those of another component of its process.
+pub(super) async fn own(server: &Server, query: Option<&str>) -> Result<Response, Reply> {
+    if let Some(component) = first(query.unwrap_or_default(), targets::PARAMETER) {
+        let scraped = Host::Kubelet.scrape(&component).await.map(metrics);
+        return scraped.map_err(|error| Reply::new(error.status(), error.to_string()));
+    }
     let pods = server.pods.all();
     let text =
         kubelet::write(&server.node, &pods) + &volumes::metrics(&volumes::measure(server).await);
-    metrics(text + &kubelet::terminations(&server.pods.terminations()))
+    Ok(metrics(
+        text + &kubelet::terminations(&server.pods.terminations()),
+    ))
 }
 
 /// Handles `/metrics/probes`.
 pub(super) fn probes(server: &Server) -> Response {
-    metrics(kubelet::started(server.figures.started))
+    metrics(crate::probe::metrics::render() + &kubelet::started(server.figures.started))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use std::time::Instant;
 
 use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1::ClusterTrustBundle;
@@ -13,6 +14,7 @@ use k8s_openapi::api::core::v1::{Pod, Volume};
 use tokio::sync::{Mutex, Notify};
 
 use super::external::{self, ExternalVolumes};
+use super::metrics::{self, PodVolumes};
 use super::owner::FsGroup;
 use super::payload::{Certificates, Sources};
 use super::{Unmounted, VolumeLocation, VolumeLocations, host_path, unmounted};
@@ -34,6 +36,7 @@ pub(crate) struct VolumeManager {
     /// Held while a thread changes the pod's directory, which it goes on doing after its sync is cancelled.
     directory: Arc<Mutex<()>>,
     is_root_checked: bool,
+    metrics: PodVolumes,
 }
 
 /// What the files of ConfigMap, Secret, Downward API and projected volumes are made from.
@@ -48,6 +51,11 @@ pub(crate) struct Contents {
 impl VolumeManager {
     pub(crate) fn mounted(&self) -> &VolumeLocations {
         &self.mounted
+    }
+
+    /// Updates the pod's share of the number of volumes.
+    pub(crate) fn count(&mut self, pod: &Pod) {
+        self.metrics.count(volumes(pod), &self.mounted);
     }
 
     /// Adds the supplemental groups that the pod's PersistentVolumes ask for.
@@ -89,15 +97,16 @@ impl VolumeManager {
                     continue;
                 }
                 let was_mounted = mounted.remove(&volume.name).is_some() || is_running;
-                let now = Timestamp::now();
-                let location =
-                    match super::one(&folder, volume, &sources, certificates, &mut budget, now) {
-                        Ok(location) => Some(location),
-                        Err(cause) => {
-                            failures.push(unmounted(&volume.name, &cause));
-                            super::written(&folder, volume).filter(|_| was_mounted)
-                        }
-                    };
+                let (now, started) = (Timestamp::now(), Instant::now());
+                let written = super::one(&folder, volume, &sources, certificates, &mut budget, now);
+                metrics::mount_ended(volume, written.as_ref().ok(), started);
+                let location = match written {
+                    Ok(location) => Some(location),
+                    Err(cause) => {
+                        failures.push(unmounted(&volume.name, &cause));
+                        super::written(&folder, volume).filter(|_| was_mounted)
+                    }
+                };
                 mounted.extend(location.map(|it| (volume.name.clone(), it)));
             }
             (mounted, failures)
@@ -123,7 +132,9 @@ impl VolumeManager {
             if !external::is_external(volume) {
                 continue;
             }
-            self.mounted.remove(&volume.name);
+            if self.mounted.remove(&volume.name).is_none() {
+                self.metrics.begin(volume);
+            }
             // A failure costs API requests, and a pod can name thousands of claims.
             if failures.len() == MAX_FAILURES {
                 continue;
@@ -138,9 +149,10 @@ impl VolumeManager {
                     self.mounted
                         .insert(volume.name.clone(), VolumeLocation::Path(path));
                 }
-                Ok(None) => {}
+                Ok(None) => continue,
                 Err(cause) => failures.push(unmounted(&volume.name, &cause)),
             }
+            self.metrics.end(volume, self.mounted.get(&volume.name));
         }
         shared.table.set_claims(pod.uid(), claims);
         failures
@@ -203,6 +215,7 @@ impl VolumeManager {
     pub(crate) async fn tear_down(&mut self, shared: &Shared, pod: &Pod) -> io::Result<()> {
         drop(self.directory.lock().await);
         self.mounted.clear();
+        self.metrics = PodVolumes::default();
         self.external.tear_down(shared, pod).await
     }
 }

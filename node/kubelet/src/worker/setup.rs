@@ -59,6 +59,7 @@ impl Worker {
         if starts {
             failures.extend(volumes.check_host_paths(shared, pod).await);
         }
+        volumes.count(pod);
         for failure in failures.iter().take(MAX_FAILURES) {
             self.warn(pod, "FailedMount", &failure.message);
         }

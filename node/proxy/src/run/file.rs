@@ -27,7 +27,7 @@ const FIELDS: &[Rule] = &[
     no_effect("iptables.localhostNodePorts", "node ports are not served on loopback").unless("false"),
     no_effect("iptables.masqueradeBit nftables.masqueradeBit", "bit 14 of the packet mark is used").unless("14"),
     no_effect("ipvs winkernel windowsRunAsService", ONLY_MODE).unless("false"),
-    no_effect("logging", "the log is text on stderr, and -v sets its level").unless("0"),
+    no_effect("logging", "the log goes to stderr, and -v sets its level").unless("0"),
     no_effect("oomScoreAdj", "the OOM score is not changed"),
     no_effect("portRange", "no ports are opened for Services"),
     no_effect("showHiddenMetricsForVersion", "the set of metrics is fixed"),
@@ -44,6 +44,7 @@ struct File {
     healthz_bind_address: Option<String>,
     hostname_override: Option<String>,
     iptables: Option<Backend>,
+    logging: Option<telemetry::log::Logging>,
     metrics_bind_address: Option<String>,
     mode: Option<String>,
     nftables: Option<Backend>,
@@ -112,6 +113,9 @@ pub(super) fn merge(path: &Path, flags: &mut Flags, warnings: &mut Warnings) -> 
         (&mut flags.metrics_bind_address, file.metrics_bind_address),
     ] {
         *flag = flag.take().or(set(field));
+    }
+    if flags.logging.logging_format.is_none() {
+        flags.logging = file.logging.unwrap_or_default();
     }
     flags.bind_address_hard_fail = flags.bind_address_hard_fail.or(file.bind_address_hard_fail);
     Ok(())

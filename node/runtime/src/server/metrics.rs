@@ -1,35 +1,21 @@
 //! CRI `ListMetricDescriptors` and `ListPodSandboxMetrics`. Values are read on request; nothing is collected between.
 
-mod table;
-
-use std::collections::HashMap;
-use std::fs;
 use std::path::PathBuf;
 
 use proto::cri::{
-    ContainerMetrics, LinuxContainerResources, Metric, MetricDescriptor, PodSandboxMetrics,
-    UInt64Value,
+    ContainerMetrics, LinuxContainerResources, Metric, MetricDescriptor, MetricType,
+    PodSandboxMetrics, UInt64Value,
 };
+use telemetry::cadvisor::{Cgroup, Interfaces, METRICS, Metric as Definition, Sample};
 
-use self::table::{Computed, Definition, DiskValue, Source};
-use super::{Container, Runtime, State, container, now, pod, stats, store};
-use crate::cgroup::usage;
-use crate::spec::Group;
+use super::{Container, Runtime, State, container, pod, stats, store};
 
 /// The labels of every sample.
 const LABELS: [&str; 6] = ["id", "name", "image", "container", "pod", "namespace"];
 
-/// cgroup v1 shows the absence of a limit as a number above this one.
-const UNLIMITED: u64 = 1 << 60;
-
-/// The values of a metric's own labels, and its value.
-type Sample = (Vec<String>, u64);
-
 /// A running container, while it is measured.
 struct Measured {
-    groups: Vec<Group>,
-    /// The cgroup files that have been read, by name.
-    files: HashMap<&'static str, String>,
+    cgroup: Cgroup,
     resources: LinuxContainerResources,
     upper: PathBuf,
     started_at: i64,
@@ -38,14 +24,14 @@ struct Measured {
 /// Describes all metrics.
 pub(super) fn descriptors() -> Vec<MetricDescriptor> {
     let describe = |metric: &Definition| {
-        let labels = LABELS.iter().chain(metric.source.labels());
+        let labels = LABELS.iter().chain(metric.labels());
         MetricDescriptor {
             name: format!("container_{}", metric.name),
             help: metric.help.to_owned(),
             label_keys: labels.map(ToString::to_string).collect(),
         }
     };
-    table::ALL.iter().map(describe).collect()
+    METRICS.iter().map(describe).collect()
 }
 
 impl Runtime {
@@ -59,7 +45,7 @@ impl Runtime {
     }
 
     fn pod_metrics(&self, pod: &store::Pod) -> PodSandboxMetrics {
-        let interfaces = stats::interfaces(pod.shim).unwrap_or_default();
+        let interfaces = Interfaces::of(pod.shim).unwrap_or_default();
         let metadata = pod.config.metadata.clone().unwrap_or_default();
         let labels = [
             pod::parent(&pod.config),
@@ -69,15 +55,7 @@ impl Runtime {
             &metadata.name,
             &metadata.namespace,
         ];
-        let metrics = collect(labels, |source| match source {
-            Source::Network(column) => {
-                let sample = |(name, row): &(String, Vec<u64>)| {
-                    Some((vec![name.clone()], *row.get(column)?))
-                };
-                interfaces.iter().filter_map(sample).collect()
-            }
-            _ => Vec::new(),
-        });
+        let metrics = collect(labels, |metric| interfaces.samples(metric));
         let containers = self.containers_of(&pod.id);
         let containers = containers
             .iter()
@@ -103,9 +81,10 @@ impl Runtime {
             return None;
         }
         let group = container::group(pod, &record.id);
+        let groups = self.tree.group(&group);
+        let is_v2 = groups.iter().any(|it| it.hierarchy.is_none());
         let mut measured = Measured {
-            groups: self.tree.group(&group),
-            files: HashMap::new(),
+            cgroup: Cgroup::new(groups.into_iter().map(|it| it.directory).collect(), is_v2),
             resources: record.resources.unwrap_or_default(),
             upper: self.paths.container(&record.id).join("upper"),
             started_at: running.at,
@@ -121,138 +100,53 @@ impl Runtime {
             &of_pod.namespace,
         ];
         Some(ContainerMetrics {
-            metrics: collect(labels.map(String::as_str), |source| {
-                measured.samples(source)
+            metrics: collect(labels.map(String::as_str), |metric| {
+                measured.samples(metric)
             }),
             container_id: record.id,
         })
     }
 }
 
-fn collect(labels: [&str; 6], mut samples: impl FnMut(Source) -> Vec<Sample>) -> Vec<Metric> {
+fn collect(labels: [&str; 6], mut samples: impl FnMut(&Definition) -> Vec<Sample>) -> Vec<Metric> {
     let mut metrics = Vec::new();
-    for metric in table::ALL {
-        metrics.extend(
-            samples(metric.source)
-                .into_iter()
-                .map(|(own, value)| Metric {
-                    name: format!("container_{}", metric.name),
-                    // CRI's value for a sample that is not from a cache.
-                    timestamp: 0,
-                    metric_type: metric.kind.into(),
-                    label_values: labels.map(str::to_owned).into_iter().chain(own).collect(),
-                    value: Some(UInt64Value { value }),
-                }),
-        );
+    for metric in METRICS {
+        let kind = if metric.is_counter() {
+            MetricType::Counter
+        } else {
+            MetricType::Gauge
+        };
+        metrics.extend(samples(metric).into_iter().map(|(own, value)| Metric {
+            name: format!("container_{}", metric.name),
+            // CRI's value for a sample that is not from a cache.
+            timestamp: 0,
+            metric_type: kind.into(),
+            label_values: labels.map(str::to_owned).into_iter().chain(own).collect(),
+            value: Some(UInt64Value {
+                value: value as u64,
+            }),
+        }));
     }
     metrics
 }
 
 impl Measured {
-    fn samples(&mut self, source: Source) -> Vec<Sample> {
-        let value = match source {
-            Source::Network(_) => return Vec::new(),
-            Source::Io(v1, v2) => return self.by_device(v1, v2),
-            Source::Other(computed) => return self.computed(computed),
-            Source::Cgroup(versions) => {
-                let (place, units) = versions[usize::from(self.is_v2())];
-                let (file, key) = place.split_once(' ').unwrap_or((place, ""));
-                let mut lines = self.file(file).lines();
-                let value =
-                    lines.find_map(|line| line.strip_prefix(key)?.trim().parse::<u64>().ok());
-                value
-                    .filter(|value| *value < UNLIMITED)
-                    .map(|value| value / units)
-            }
-            Source::Disk(value) => rustix::fs::statvfs(&self.upper)
-                .ok()
-                .map(|disk| match value {
-                    DiskValue::Used => stats::disk(&self.upper).0,
-                    DiskValue::Size => disk.f_blocks * disk.f_frsize,
-                    DiskValue::Inodes => disk.f_files,
-                    DiskValue::FreeInodes => disk.f_ffree,
-                }),
+    fn samples(&mut self, metric: &Definition) -> Vec<Sample> {
+        let disk = || rustix::fs::statvfs(&self.upper);
+        let value = match metric.name {
+            "fs_inodes_free" => disk().map_or(0, |it| it.f_ffree),
+            "fs_inodes_total" => disk().map_or(0, |it| it.f_files),
+            "fs_limit_bytes" => disk().map_or(0, |it| it.f_blocks * it.f_frsize),
+            "fs_usage_bytes" => stats::disk(&self.upper).0,
+            "spec_cpu_period" => self.resources.cpu_period.unsigned_abs(),
+            "spec_cpu_shares" => self.resources.cpu_shares.unsigned_abs(),
+            "start_time_seconds" => self.started_at.unsigned_abs() / 1_000_000_000,
+            _ => match self.cgroup.samples(metric) {
+                // CRI clients expect a sample of each described metric.
+                none if none.is_empty() && metric.labels().is_empty() => 0,
+                samples => return samples,
+            },
         };
-        vec![(Vec::new(), value.unwrap_or(0))]
-    }
-
-    fn computed(&mut self, computed: Computed) -> Vec<Sample> {
-        let seconds = |nanoseconds: i64| nanoseconds.unsigned_abs() / 1_000_000_000;
-        let value = match computed {
-            Computed::BlockBytes => {
-                let mut samples = Vec::new();
-                for (operation, v1, v2) in [
-                    ("Read", "blkio.throttle.io_service_bytes Read", "rbytes"),
-                    ("Write", "blkio.throttle.io_service_bytes Write", "wbytes"),
-                ] {
-                    for (mut labels, value) in self.by_device(v1, v2) {
-                        labels.push(operation.to_owned());
-                        samples.push((labels, value));
-                    }
-                }
-                return samples;
-            }
-            Computed::PageFaults => {
-                let usage = usage::read(&self.groups);
-                let faults = [
-                    ("pgfault", usage.page_faults),
-                    ("pgmajfault", usage.major_page_faults),
-                ];
-                return faults
-                    .map(|(kind, value)| (vec![kind.to_owned()], value))
-                    .into();
-            }
-            Computed::WorkingSet => {
-                let usage = usage::read(&self.groups);
-                usage.memory.saturating_sub(usage.inactive_file)
-            }
-            Computed::CpuPeriod => self.resources.cpu_period.unsigned_abs(),
-            Computed::CpuShares => self.resources.cpu_shares.unsigned_abs(),
-            Computed::LastSeen => seconds(now()),
-            Computed::StartTime => seconds(self.started_at),
-            Computed::Processes => self.file("cgroup.procs").lines().count() as u64,
-            Computed::Descriptors => self.descriptors().count() as u64,
-            Computed::Sockets => {
-                let targets = self
-                    .descriptors()
-                    .filter_map(|entry| fs::read_link(entry.path()).ok());
-                let is_socket = |target: &PathBuf| target.to_string_lossy().starts_with("socket:");
-                targets.filter(is_socket).count() as u64
-            }
-        };
-        vec![(Vec::new(), value)]
-    }
-
-    /// v1 has lines like `8:0 Read 4096`, and v2 like `8:0 rbytes=4096 wbytes=0`.
-    fn by_device(&mut self, v1: &'static str, v2: &str) -> Vec<Sample> {
-        let (file, key) = match v1.split_once(' ') {
-            Some(place) if !self.is_v2() => place,
-            _ => ("io.stat", v2),
-        };
-        let sample = |line: &str| {
-            let mut words = line.split([' ', '=']);
-            let device = words.next()?.to_owned();
-            let value = words.skip_while(|word| *word != key).nth(1)?;
-            Some((vec![device], value.parse().ok()?))
-        };
-        self.file(file).lines().filter_map(sample).collect()
-    }
-
-    fn descriptors(&mut self) -> impl Iterator<Item = fs::DirEntry> {
-        let processes = self.file("cgroup.procs").lines();
-        let directories = processes.filter_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")).ok());
-        directories.flatten().flatten()
-    }
-
-    /// A file of the container's cgroup, from the first hierarchy that has it; empty if none does.
-    fn file(&mut self, name: &'static str) -> &str {
-        self.files.entry(name).or_insert_with(|| {
-            let read = |group: &Group| fs::read_to_string(group.directory.join(name)).ok();
-            self.groups.iter().find_map(read).unwrap_or_default()
-        })
-    }
-
-    fn is_v2(&self) -> bool {
-        self.groups.iter().any(|group| group.hierarchy.is_none())
+        vec![(Vec::new(), value as f64)]
     }
 }

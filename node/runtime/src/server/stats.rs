@@ -1,7 +1,6 @@
 //! CRI container and pod stats: CPU and memory from cgroups, network from the pod's namespace, and disk from the
 //! container's writable layer, with the other files of the runtime's that it can write to.
 
-use std::fs;
 use std::path::Path;
 
 use proto::cri::{
@@ -9,6 +8,7 @@ use proto::cri::{
     LinuxPodSandboxStats, MemoryUsage, NetworkInterfaceUsage, NetworkUsage, PodSandboxAttributes,
     PodSandboxStats, ProcessUsage, UInt64Value,
 };
+use telemetry::cadvisor::Interfaces;
 
 use super::{Container, Error, Runtime, State, container, now, pod, store};
 use crate::cgroup::usage::{self, Usage};
@@ -107,21 +107,9 @@ fn memory(usage: &Usage) -> MemoryUsage {
     }
 }
 
-/// The rows of `/proc/net/dev` in the namespace of a process, without the loopback.
-pub(super) fn interfaces(process: i32) -> Option<Vec<(String, Vec<u64>)>> {
-    let table = fs::read_to_string(format!("/proc/{process}/net/dev")).ok()?;
-    let rows = table.lines().skip(2).filter_map(|line| {
-        let (name, numbers) = line.split_once(':')?;
-        let numbers = numbers
-            .split_whitespace()
-            .filter_map(|number| number.parse().ok());
-        Some((name.trim().to_owned(), numbers.collect()))
-    });
-    Some(rows.filter(|(name, _)| name != "lo").collect())
-}
-
 fn network(process: i32) -> Option<NetworkUsage> {
-    let interfaces = interfaces(process)?
+    let interfaces = Interfaces::of(process)?
+        .0
         .into_iter()
         .filter_map(|(name, numbers)| {
             Some(NetworkInterfaceUsage {

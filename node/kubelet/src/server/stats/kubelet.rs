@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
+use telemetry::targets::Host;
 
 use super::super::container::statuses;
 use super::text::{Kind, Text};
@@ -34,7 +35,13 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>]) -> String {
             };
             *states.entry(state).or_default() += 1;
         }
-        running += u64::from(states["running"] > before);
+        let mut conditions = pod
+            .status
+            .iter()
+            .flat_map(|it| it.conditions.iter().flatten());
+        let has_sandbox =
+            conditions.any(|it| it.type_ == "PodReadyToStartContainers" && it.status == "True");
+        running += u64::from(has_sandbox || states["running"] > before);
     }
     let help = "[ALPHA] Containers on this node, by state.";
     let mut containers = text.family("kubelet_running_containers", Kind::Gauge, help);
@@ -44,9 +51,7 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>]) -> String {
     let help = "[ALPHA] Pods whose sandbox is ready.";
     text.family("kubelet_running_pods", Kind::Gauge, help)
         .put(&[], running, None);
-    // A kube-proxy in this process has no port of its own. An API server in it exports the other components' metrics.
-    let prefixes = ["kubelet_", "kubeproxy_", "rest_client_"];
-    text.finish() + &serving::metrics::render(|name| prefixes.iter().any(|it| name.starts_with(it)))
+    text.finish() + &serving::metrics::render(|name| Host::Kubelet.exports(name))
 }
 
 /// Renders the counters of terminated containers.

@@ -19,6 +19,8 @@ pub(super) struct Node {
     /// The network's interfaces, that of the default route first.
     pub(super) network: Vec<Interface>,
     pub(super) disk: Disk,
+    /// The number of its device.
+    pub(super) device: u64,
     /// Most processes that there may be, and those there are.
     pub(super) processes: (u64, u64),
 }
@@ -86,6 +88,7 @@ impl Node {
             memory: memory(&text("meminfo")?, &text("vmstat")?),
             network: network(&text("net/dev")?, &text("net/route").unwrap_or_default()),
             disk: Disk::of(root)?,
+            device: rustix::fs::stat(root)?.st_dev,
             processes: (
                 number(text("sys/kernel/pid_max")?),
                 processes(&text("loadavg")?),

@@ -23,6 +23,7 @@ pub(super) struct Pod {
     pub(super) uid: String,
     pub(super) started: Option<Timestamp>,
     pub(super) sandbox: String,
+    pub(super) cgroup: Option<String>,
     pub(super) cpu: Option<CpuUsage>,
     pub(super) memory: Option<MemoryUsage>,
     pub(super) network: Option<NetworkUsage>,
@@ -112,7 +113,12 @@ pub(super) async fn list(server: &Server) -> Result<Vec<Pod>, String> {
             }
         };
         let processes = linux.process.unwrap_or_default();
+        let same = known
+            .as_ref()
+            .filter(|it| it.metadata.uid.as_ref() == Some(&metadata.uid));
+        let cgroup = server.cgroups.as_ref().zip(same);
         pods.push(Pod {
+            cgroup: cgroup.map(|(settings, pod)| crate::cgroup::parent(settings, pod)),
             started: status.and_then(|status| Some(status.start_time.as_ref()?.0)),
             namespace: metadata.namespace,
             name: metadata.name,

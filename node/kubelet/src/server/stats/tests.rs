@@ -100,7 +100,7 @@ fn the_summary_leaves_out_what_is_not_known() {
 
 #[test]
 fn dashboards_find_their_series() {
-    let text = cadvisor::write(&Node::default(), &pods());
+    let text = cadvisor::write(&Node::default(), &[], &pods(), &[].into());
     let line = "container_cpu_usage_seconds_total{container=\"c\",cpu=\"total\",id=\"id\",image=\"\",\
                 name=\"id\",namespace=\"n\",pod=\"p\"} 1.5";
     assert!(text.lines().any(|it| it == line), "{text}");
