@@ -17,6 +17,7 @@
 mod chain;
 mod client;
 mod curves;
+pub mod deferred;
 mod deprecated;
 mod error;
 mod files;
