@@ -63,7 +63,7 @@ impl Kind {
             environment: libraries.into_iter().chain(allocator).collect(),
             on_statistics: match self {
                 Self::Dns => dns::record_statistics,
-                Self::Gateway => |_| (),
+                Self::Gateway => gateway::record_statistics,
             },
         };
         Supervisor::adopt(daemon).await

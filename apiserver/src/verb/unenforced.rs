@@ -84,7 +84,7 @@ pub(super) fn warn(cache: &Cache, ctx: &RequestContext, object: &Value) {
             ctx.warn(warning);
         }
         if (&*endpoint.group, &*endpoint.kind) == ("networking.k8s.io", "Ingress") {
-            for warning in ingress::warnings(object, &CacheLookup(cache)) {
+            for warning in ingress::warnings(object, &ctx.info.namespace, &CacheLookup(cache)) {
                 ctx.warn(warning);
             }
         }

@@ -46,7 +46,7 @@ impl Class {
                     .default_annotation
                     .filter(|it| may_be_default && is_unused(it))
                 {
-                    class["metadata"]["annotations"] = json!({key: "true"});
+                    class["metadata"]["annotations"][key] = json!("true");
                 }
                 call::create(client, self.collection, &class).await
             }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// Beyond this many waiting lines, the oldest is dropped.
-const MAX_LINES: usize = 256;
+const MAX_LINES: usize = 4096;
 /// Longer lines are truncated.
 const MAX_LINE_BYTES: usize = 4096;
 

@@ -1,5 +1,6 @@
 //! Backends: the endpoints of a Service's port. They change without a new routing table.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,31 +8,73 @@ use std::sync::{Arc, Weak};
 
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::ResourceExt as _;
 use parking_lot::RwLock;
 use reconcile::informer::Key;
+use serde::{Deserialize, Serialize};
+
+use crate::backend_tls::{BackendTls, Connector};
+use crate::rule::ServicePort;
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct ServiceInfo {
+    pub(crate) ports: Vec<PortInfo>,
+    pub(crate) cluster_ip: Option<IpAddr>,
+    pub(crate) external_name: Option<String>,
+}
 
 /// A TCP port of a Service.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PortInfo {
     pub(crate) name: String,
     pub(crate) number: i32,
+    /// The port at an external name.
+    pub(crate) target: u16,
     pub(crate) app_protocol: String,
 }
 
-/// The TCP ports of a Service. An ExternalName Service has none: it would let a route reach any host as the server.
-pub(crate) fn ports(service: Service) -> Vec<PortInfo> {
-    let spec = service
-        .spec
-        .filter(|it| it.type_.as_deref() != Some("ExternalName"));
-    let ports = spec.and_then(|it| it.ports).into_iter().flatten();
-    let ports = ports.filter(|it| it.protocol.as_deref().is_none_or(|it| it == "TCP"));
-    let info = ports.map(|port| PortInfo {
-        name: port.name.unwrap_or_default(),
-        number: port.port,
-        app_protocol: port.app_protocol.unwrap_or_default(),
-    });
-    info.collect()
+impl ServiceInfo {
+    pub(crate) fn of(service: Service) -> Self {
+        let spec = service.spec.unwrap_or_default();
+        let ports = spec.ports.into_iter().flatten();
+        let ports = ports.filter(|it| it.protocol.as_deref().is_none_or(|it| it == "TCP"));
+        let ports = ports.map(|port| {
+            let target = match port.target_port {
+                Some(IntOrString::Int(number)) => number,
+                _ => port.port,
+            };
+            PortInfo {
+                name: port.name.unwrap_or_default(),
+                number: port.port,
+                target: target.try_into().unwrap_or_default(),
+                app_protocol: port.app_protocol.unwrap_or_default(),
+            }
+        });
+        Self {
+            ports: ports.collect(),
+            cluster_ip: spec.cluster_ip.and_then(|it| it.parse().ok()),
+            external_name: spec
+                .external_name
+                .filter(|_| spec.type_.as_deref() == Some("ExternalName")),
+        }
+    }
+
+    /// An ExternalName Service need not list its ports.
+    pub(crate) fn port(&self, wanted: &ServicePort) -> Option<Cow<'_, PortInfo>> {
+        let listed = self.ports.iter().find(|port| match wanted {
+            ServicePort::Number(number) => port.number == *number,
+            ServicePort::Name(name) => port.name == *name,
+        });
+        match (listed, wanted, &self.external_name) {
+            (None, &ServicePort::Number(number), Some(_)) => Some(Cow::Owned(PortInfo {
+                number,
+                target: number.try_into().ok()?,
+                ..PortInfo::default()
+            })),
+            _ => listed.map(Cow::Borrowed),
+        }
+    }
 }
 
 /// An EndpointSlice.
@@ -65,20 +108,44 @@ impl Slice {
     }
 }
 
-#[derive(Debug, Default)]
+/// How a backend differs from a plain Service.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Transport {
+    pub(crate) tls: Option<BackendTls>,
+    /// Its addresses come from DNS, and may lead back to the gateway.
+    pub(crate) is_external: bool,
+}
+
+#[derive(Default)]
 pub(crate) struct Backend {
-    /// The endpoints speak HTTP/2 without TLS.
     pub(crate) is_http2: bool,
+    pub(crate) is_external: bool,
+    pub(crate) tls: Option<Box<Connector>>,
     endpoints: RwLock<Vec<SocketAddr>>,
     turn: AtomicUsize,
 }
 
 impl Backend {
-    pub(crate) fn new(is_http2: bool) -> Arc<Self> {
+    pub(crate) fn new(is_http2: bool, transport: Transport) -> Arc<Self> {
         Arc::new(Self {
             is_http2,
+            is_external: transport.is_external,
+            tls: transport
+                .tls
+                .map(|it| Box::new(Connector::new(it, is_http2))),
             ..Self::default()
         })
+    }
+
+    pub(crate) fn transport(&self) -> Transport {
+        Transport {
+            tls: self.tls.as_ref().map(|it| it.settings.clone()),
+            is_external: self.is_external,
+        }
+    }
+
+    pub(crate) fn has_endpoints(&self) -> bool {
+        !self.endpoints.read().is_empty()
     }
 
     pub(crate) fn endpoints(&self) -> Vec<SocketAddr> {
@@ -104,12 +171,41 @@ impl Backend {
     }
 }
 
-/// The backends that tables refer to, by Service, then by the port's name and protocol.
+/// The backends that tables refer to, by Service, then by the port's name and protocol. Those with given addresses
+/// are under their host name, without a namespace.
 #[derive(Default)]
 pub(crate) struct Backends(BTreeMap<Key, Vec<(String, Weak<Backend>)>>);
 
 impl Backends {
-    pub(crate) fn get(&mut self, service: &Key, port: &str, is_http2: bool) -> Arc<Backend> {
+    /// The backend at a host, which now has these addresses.
+    pub(crate) fn at(
+        &mut self,
+        (host, port): (&str, u16),
+        addresses: &[IpAddr],
+        is_http2: bool,
+        transport: Transport,
+    ) -> Arc<Backend> {
+        let key = Key {
+            namespace: String::new(),
+            name: host.to_owned(),
+        };
+        let backend = self.get(&key, &port.to_string(), is_http2, transport);
+        backend.set_endpoints(
+            addresses
+                .iter()
+                .map(|it| SocketAddr::new(*it, port))
+                .collect(),
+        );
+        backend
+    }
+
+    pub(crate) fn get(
+        &mut self,
+        service: &Key,
+        port: &str,
+        is_http2: bool,
+        transport: Transport,
+    ) -> Arc<Backend> {
         let known = self
             .0
             .get(service)
@@ -118,11 +214,11 @@ impl Backends {
             .filter(|it| it.0 == port);
         if let Some(found) = known
             .filter_map(|it| it.1.upgrade())
-            .find(|it| it.is_http2 == is_http2)
+            .find(|it| it.is_http2 == is_http2 && it.transport() == transport)
         {
             return found;
         }
-        let backend = Backend::new(is_http2);
+        let backend = Backend::new(is_http2, transport);
         let ports = self.0.entry(service.clone()).or_default();
         ports.push((port.to_owned(), Arc::downgrade(&backend)));
         backend
@@ -145,7 +241,7 @@ impl Backends {
                 .or_default()
                 .push(slice);
         }
-        for (service, ports) in &self.0 {
+        for (service, ports) in self.0.iter().filter(|it| !it.0.namespace.is_empty()) {
             let slices = by_service.get(&(&service.namespace, &service.name));
             for (name, backend) in ports {
                 let mut found = Vec::new();

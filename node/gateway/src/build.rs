@@ -1,25 +1,33 @@
 //! Builds the routing table from a snapshot, and decides what each object's status says. An invalid object affects no
 //! other, and of two in conflict the older wins.
 
+mod annotations;
+mod canaries;
+mod hosts;
+mod ingress_tls;
 mod ingresses;
 mod listeners;
 mod references;
 mod routes;
 #[cfg(test)]
 mod tests;
+mod tls_policies;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use k8s_openapi::api::core::v1::ObjectReference;
 use reconcile::informer::Key;
 
 use crate::backend::Backends;
 use crate::objects::gateway::{Gateway, GatewayClass};
 use crate::objects::ingress::Ingress;
+use crate::objects::ingress_class::IngressClass;
 use crate::objects::route::{Route, RouteKind};
 use crate::objects::{Object, Problem};
 use crate::source::Snapshot;
 use crate::table::Table;
+pub(crate) use tls_policies::TlsPolicyOutcome;
 
 /// What the status of the objects should say, apart from addresses.
 #[derive(Default)]
@@ -28,6 +36,13 @@ pub(crate) struct Outcome {
     pub(crate) gateways: BTreeMap<Key, GatewayOutcome>,
     pub(crate) routes: Vec<RouteOutcome>,
     pub(crate) ingresses: Vec<IngressOutcome>,
+    pub(crate) tls_policies: Vec<TlsPolicyOutcome>,
+    /// For objects whose status is not the gateway's.
+    pub(crate) warnings: Vec<(ObjectReference, Problem)>,
+    pub(crate) hosts: hosts::Hosts,
+    pub(crate) own_class: Option<Arc<IngressClass>>,
+    /// The external names whose addresses the table needs.
+    pub(crate) names: BTreeSet<String>,
 }
 
 pub(crate) struct GatewayOutcome {
@@ -69,6 +84,9 @@ struct Builder<'a> {
     backends: &'a mut Backends,
     table: Table,
     outcome: Outcome,
+    claims: BTreeMap<&'a str, Vec<hosts::Claim<'a>>>,
+    /// For each Service, the port names and indices of its BackendTLSPolicies, oldest first.
+    tls_targets: BTreeMap<Key, Vec<(Option<&'a str>, usize)>>,
 }
 
 pub(crate) fn build(snapshot: &Snapshot, backends: &mut Backends) -> (Table, Outcome) {
@@ -79,7 +97,11 @@ pub(crate) fn build(snapshot: &Snapshot, backends: &mut Backends) -> (Table, Out
         backends,
         table,
         outcome,
+        claims: BTreeMap::new(),
+        tls_targets: BTreeMap::new(),
     };
+    builder.add_settings();
+    builder.add_tls_policies();
     for (key, class) in &snapshot.classes {
         let rejected = class.spec.parameters_ref.as_ref().map(|_| no_parameters());
         builder
@@ -90,14 +112,36 @@ pub(crate) fn build(snapshot: &Snapshot, backends: &mut Backends) -> (Table, Out
     for (key, gateway) in oldest_first(&snapshot.gateways) {
         builder.add_gateway(key, gateway);
     }
+    builder.assign_hosts();
     for (key, route) in oldest_first(snapshot.routes.iter().map(|it| (&it.0, &it.1))) {
         builder.add_route(key, route);
     }
-    for (key, ingress) in oldest_first(&snapshot.ingresses) {
-        builder.add_ingress(key, ingress);
-    }
+    builder.add_ingresses();
     builder.table.finish();
     (builder.table, builder.outcome)
+}
+
+impl Builder<'_> {
+    fn add_settings(&mut self) {
+        let settings = &self.snapshot.settings;
+        self.table.settings = settings.proxy.clone();
+        self.outcome.own_class.clone_from(&self.snapshot.own_class);
+        for key in &settings.invalid {
+            let message = format!("The setting {key} is unknown, or its value is invalid");
+            self.warn(&settings.reference, Problem::new("InvalidSetting", message));
+        }
+    }
+
+    fn warn(&mut self, object: &ObjectReference, problem: Problem) {
+        self.outcome.warnings.push((object.clone(), problem));
+    }
+}
+
+fn key(namespace: &str, name: &str) -> Key {
+    Key {
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+    }
 }
 
 type Keyed<'a, S> = (&'a Key, &'a Arc<Object<S>>);

@@ -1,9 +1,8 @@
 //! The certificates in TLS Secrets.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use k8s_openapi::ByteString;
-use k8s_openapi::api::core::v1::Secret;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{ClientHello, ParsedCertificate};
@@ -28,10 +27,22 @@ impl PartialEq for Certificate {
 }
 
 impl Certificate {
-    pub(crate) fn of(secret: Secret) -> Result<Self, String> {
-        let mut data = secret.data.unwrap_or_default();
-        let mut field = |name: &str| data.remove(name).unwrap_or_default();
-        let (chain, key) = (field("tls.crt"), field("tls.key"));
+    /// For hosts that have no other. It is valid for none.
+    pub(crate) fn self_signed() -> &'static Self {
+        static PLACEHOLDER: LazyLock<Certificate> = LazyLock::new(|| {
+            let pair = rcgen::generate_simple_self_signed(["pintle-gateway.invalid".to_owned()])
+                .expect("the name is valid");
+            Certificate::of(
+                pair.cert.pem().as_bytes(),
+                pair.signing_key.serialize_pem().as_bytes(),
+            )
+            .expect("they are a pair")
+        });
+        &PLACEHOLDER
+    }
+
+    pub(crate) fn of(chain: &[u8], key: &[u8]) -> Result<Self, String> {
+        let [chain, key] = [chain, key].map(|it| ByteString(it.to_vec()));
         Self::parse(Arc::new(Pem { chain, key }))
     }
 
@@ -46,6 +57,10 @@ impl Certificate {
         let certified = certified
             .map_err(|error| format!("tls.crt and tls.key are no usable pair: {error}"))?;
         Ok(Self(Arc::new(certified), pem))
+    }
+
+    pub(crate) fn key(&self) -> Arc<CertifiedKey> {
+        self.0.clone()
     }
 
     pub(crate) fn pem(&self) -> &Arc<Pem> {

@@ -4,9 +4,11 @@ use http::header::HOST;
 use http::request::Parts;
 use http::uri::{Authority, PathAndQuery};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Uri};
+use nginxcompat::Template;
+use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 
-use crate::plain;
+use crate::{path, plain};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Filters {
@@ -18,7 +20,7 @@ pub(crate) struct Filters {
     pub(crate) path: Option<PathChange>,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct HeaderChanges {
     #[serde(with = "plain")]
     pub(crate) set: Vec<(HeaderName, HeaderValue)>,
@@ -28,11 +30,16 @@ pub(crate) struct HeaderChanges {
     pub(crate) remove: Vec<HeaderName>,
 }
 
-/// Both hold a valid path without a query.
+/// A string is a valid path without a query.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum PathChange {
     Full(String),
     Prefix(String),
+    /// A path and perhaps a query, with the captures of an expression in the decoded path.
+    Template(
+        #[serde(with = "plain")] Regex,
+        #[serde(with = "plain")] Template,
+    ),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -45,19 +52,29 @@ pub(crate) struct Redirect {
     pub(crate) path: Option<PathChange>,
 }
 
+/// A filter has made something that is no URL, or a path that leaves its prefix.
+#[derive(Debug)]
+pub(crate) struct InvalidTarget;
+
+impl<E: std::error::Error> From<E> for InvalidTarget {
+    fn from(_: E) -> Self {
+        Self
+    }
+}
+
 impl Filters {
     /// `matched` is the length of the prefix that the request's path has matched.
     pub(crate) fn change_request(
         &self,
         request: &mut Parts,
         matched: usize,
-    ) -> Result<(), http::Error> {
+    ) -> Result<(), InvalidTarget> {
+        if let Some(change) = &self.path {
+            request.uri = change.apply(request, matched)?.into();
+        }
         self.request_headers.apply(&mut request.headers);
         if let Some(host) = &self.host {
             request.headers.insert(HOST, host.clone());
-        }
-        if let Some(change) = &self.path {
-            request.uri = change.apply(&request.uri, matched)?.into();
         }
         Ok(())
     }
@@ -78,8 +95,10 @@ impl HeaderChanges {
 }
 
 impl PathChange {
-    fn apply(&self, uri: &Uri, matched: usize) -> Result<PathAndQuery, http::Error> {
+    fn apply(&self, request: &Parts, matched: usize) -> Result<PathAndQuery, InvalidTarget> {
+        let uri = &request.uri;
         let path = match self {
+            Self::Template(regex, template) => return rewrite(regex, template, request),
             Self::Full(path) => path.clone(),
             Self::Prefix(prefix) => {
                 let rest = uri.path().get(matched..).unwrap_or_default();
@@ -90,8 +109,31 @@ impl PathChange {
     }
 }
 
+/// The request's query follows that of the template, unless the template ends with `?`.
+fn rewrite(
+    regex: &Regex,
+    template: &Template,
+    request: &Parts,
+) -> Result<PathAndQuery, InvalidTarget> {
+    let decoded = path::decoded(request.uri.path());
+    let target = template.url(request, regex.captures(&decoded).as_ref());
+    let (new_path, query) = target.split_once('?').unwrap_or((&target, ""));
+    // `/files(.*)` to `/public/$1` must not turn `/files../private` into a way out.
+    if path::has_parent_segment(&path::decoded(new_path)) {
+        return Err(InvalidTarget);
+    }
+    let mut queries = match template.as_str().ends_with('?') {
+        true => vec![query.trim_end_matches('?')],
+        false => vec![query, request.uri.query().unwrap_or_default()],
+    };
+    queries.retain(|it| !it.is_empty());
+    let mark = if queries.is_empty() { "" } else { "?" };
+    let relative = new_path.strip_prefix('/').unwrap_or(new_path);
+    Ok(format!("/{relative}{mark}{}", queries.join("&")).try_into()?)
+}
+
 /// A path with the query of `uri`.
-pub(crate) fn with_query(path: &str, uri: &Uri) -> Result<PathAndQuery, http::Error> {
+pub(crate) fn with_query(path: &str, uri: &Uri) -> Result<PathAndQuery, InvalidTarget> {
     Ok(match uri.query() {
         Some(query) => format!("{path}?{query}").try_into()?,
         None => path.try_into()?,
@@ -102,11 +144,11 @@ impl Redirect {
     /// The `Location` for a request to `host` on a listener with this scheme and port.
     pub(crate) fn location(
         &self,
-        uri: &Uri,
+        request: &Parts,
         matched: usize,
         host: &str,
         (is_https, port): (bool, u16),
-    ) -> Result<HeaderValue, http::Error> {
+    ) -> Result<HeaderValue, InvalidTarget> {
         let default_port = |is_https| if is_https { 443 } else { 80 };
         let port = self
             .port
@@ -119,8 +161,8 @@ impl Redirect {
             false => format!("{host}:{port}").try_into()?,
         };
         let path = match &self.path {
-            Some(change) => change.apply(uri, matched)?,
-            None => with_query(uri.path(), uri)?,
+            Some(change) => change.apply(request, matched)?,
+            None => with_query(request.uri.path(), &request.uri)?,
         };
         let location = Uri::builder().scheme(if is_https { "https" } else { "http" });
         let location = location.authority(authority).path_and_query(path).build()?;

@@ -1,4 +1,4 @@
-//! API objects for tests, all in the namespace `ns`.
+//! API objects for tests, by default in the namespace `ns`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,9 +10,9 @@ use reconcile::informer::Key;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::backend::{self, Backends, Slice};
+use crate::backend::{Backends, ServiceInfo, Slice};
 use crate::build::{Outcome, build};
-use crate::certificate::Certificate;
+use crate::objects::data::{SecretData, TLS_TYPE};
 use crate::objects::{self, ingress, route};
 use crate::source::Snapshot;
 use crate::table::Table;
@@ -20,18 +20,20 @@ use crate::update::{Decoder, Encoder};
 
 #[derive(Default)]
 pub(crate) struct Objects {
-    snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     slices: Vec<(Key, Arc<Slice>)>,
 }
 
-fn key(name: &str) -> Key {
+/// From `name` or `namespace/name`.
+pub(crate) fn key(name: &str) -> Key {
+    let (namespace, name) = name.split_once('/').unwrap_or(("ns", name));
     Key {
-        namespace: "ns".to_owned(),
+        namespace: namespace.to_owned(),
         name: name.to_owned(),
     }
 }
 
-fn object<K: DeserializeOwned>(spec: Value) -> K {
+pub(crate) fn object<K: DeserializeOwned>(spec: Value) -> K {
     serde_json::from_value(json!({"metadata": {"namespace": "ns"}, "spec": spec})).unwrap()
 }
 
@@ -84,13 +86,13 @@ impl Objects {
         let (host, path) = url.split_at(url.find('/').unwrap());
         let backend = json!({"service": {"name": service, "port": {"number": 80}}});
         let paths = json!([{"path": path, "pathType": path_type, "backend": backend}]);
+        let name = format!("{:02}", self.snapshot.ingresses.len());
         let tls = has_tls.then(|| json!([{"secretName": "tls"}]));
         let ingress = json!({
-            "metadata": {"namespace": "ns", "annotations": annotations},
+            "metadata": {"namespace": "ns", "name": name, "annotations": annotations},
             "spec": {"tls": tls, "rules": [{"host": host, "http": {"paths": paths}}]},
         });
         let ingress = ingress::parse(serde_json::from_value(ingress).unwrap());
-        let name = format!("{:02}", self.snapshot.ingresses.len());
         self.snapshot
             .ingresses
             .insert(key(&name), Arc::new(ingress));
@@ -108,13 +110,13 @@ impl Objects {
     }
 
     pub(crate) fn service(&mut self, name: &str, app_protocol: &str, endpoints: &[SocketAddr]) {
-        let ports = backend::ports(object(
+        let ports = ServiceInfo::of(object(
             json!({"ports": [{"port": 80, "appProtocol": app_protocol}]}),
         ));
         self.snapshot.services.insert(key(name), Arc::new(ports));
         for endpoint in endpoints {
             let slice = json!({
-                "metadata": {"labels": {"kubernetes.io/service-name": name}}, "addressType": "IPv4",
+                "metadata": {"labels": {"kubernetes.io/service-name": key(name).name}}, "addressType": "IPv4",
                 "ports": [{"port": endpoint.port()}], "endpoints": [{"addresses": [endpoint.ip()]}],
             });
             self.slices.push((
@@ -125,21 +127,27 @@ impl Objects {
     }
 
     pub(crate) fn secret(&mut self, name: &str, pair: &CertifiedKey<KeyPair>) {
-        let data = [
-            ("tls.crt", pair.cert.pem()),
-            ("tls.key", pair.signing_key.serialize_pem()),
-        ];
-        let data = Some(
-            data.map(|(field, text)| (field.to_owned(), ByteString(text.into())))
-                .into(),
+        self.secret_data(
+            name,
+            &[
+                ("tls.crt", &pair.cert.pem()),
+                ("tls.key", &pair.signing_key.serialize_pem()),
+            ],
         );
+    }
+
+    pub(crate) fn secret_data(&mut self, name: &str, data: &[(&str, &str)]) {
+        let data = data
+            .iter()
+            .map(|&(field, text)| (field.to_owned(), ByteString(text.into())));
         let secret = Secret {
-            data,
+            data: Some(data.collect()),
+            type_: Some(TLS_TYPE.to_owned()),
             ..Secret::default()
         };
         self.snapshot
             .secrets
-            .insert(key(name), Arc::new(Certificate::of(secret)));
+            .insert(key(name), Arc::new(SecretData::of(secret)));
     }
 
     /// The table is the one that a daemon would have.

@@ -1,22 +1,26 @@
-//! Guards, which keep the requests of a refused Ingress from reaching its Service by another route.
+//! Guards, which keep the requests of a protected Ingress from reaching its Service by another route.
 //!
-//! A refused rule's own entry in the table catches only the requests that spell its path as it does, on its own port
+//! A protected rule's own entry in the table catches only the requests that spell its path as it does, on its own port
 //! and listener. A guard also catches those that the backend, or the controller that the Ingress was written for, would
 //! read as that path. It errs towards refusing, and so applies only to routes to the same Service.
 
-use percent_encoding::percent_decode_str;
 use reconcile::informer::Key;
+use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 
+use crate::path::canonical;
 use crate::plain;
-use crate::rule::{PathMatch, Rule};
+use crate::rule::{Owner, PathMatch, Rule};
 
 /// The characters that make a path a regular expression or a glob. A dot alone does not.
-const PATTERN_CHARACTERS: [char; 10] = ['(', '[', '\\', '$', '^', '|', '*', '+', '?', '{'];
+pub(crate) const PATTERN_CHARACTERS: [char; 10] =
+    ['(', '[', '\\', '$', '^', '|', '*', '+', '?', '{'];
 
 /// The requests of one rule of an Ingress.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Guard {
+    /// Its own rules have the protection.
+    owner: Owner,
     #[serde(with = "plain")]
     service: Option<Key>,
     /// In canonical form.
@@ -31,6 +35,7 @@ enum Extent {
     Exact,
     Segments,
     All,
+    Pattern(#[serde(with = "plain")] Regex),
 }
 
 /// Whether a rule is no fallback, whether it is exact, and the length of its path. The greater is more specific.
@@ -49,8 +54,9 @@ impl Guard {
     /// `ImplementationSpecific`, which other controllers match as a string prefix or a regular expression.
     pub(crate) fn new(rule: &Rule, is_pattern: bool) -> Option<Self> {
         let condition = &rule.matches.first()?.path;
-        let text = condition.key().1;
+        let text = condition.text();
         let (literal, extent) = match (literal_prefix(text), condition) {
+            (_, PathMatch::Pattern(_, regex)) => ("", Extent::Pattern(regex.clone())),
             (_, PathMatch::Exact(_)) => (text, Extent::Exact),
             (Some(literal), _) if literal.ends_with('/') => (literal, Extent::Segments),
             (Some(literal), _) => (literal, Extent::All),
@@ -58,6 +64,7 @@ impl Guard {
             (None, _) => (text, Extent::Segments),
         };
         Some(Self {
+            owner: rule.owner.clone(),
             service: rule.backends.first()?.service.clone(),
             path: canonical(literal),
             extent,
@@ -69,7 +76,8 @@ impl Guard {
     pub(crate) fn refuses(&self, host_rank: usize, path: &str, found: &Found<'_>) -> bool {
         let is_covered = path
             .strip_prefix(&self.path)
-            .is_some_and(|rest| match self.extent {
+            .is_some_and(|rest| match &self.extent {
+                Extent::Pattern(regex) => matches(regex, path),
                 Extent::Exact => rest.is_empty(),
                 Extent::Segments => rest.is_empty() || rest.starts_with('/'),
                 Extent::All => true,
@@ -77,32 +85,28 @@ impl Guard {
         // A more specific route is a deliberate exception, such as an open `/webhook` below a protected `/`.
         let is_exception = || {
             let is_narrower = rank(found.rule, found.path) > self.rank
-                && path.starts_with(&canonical(found.path.key().1));
+                && match found.path {
+                    PathMatch::Pattern(_, regex) => matches(regex, path),
+                    other => path.starts_with(&canonical(other.text())),
+                };
             found.host_rank > host_rank || (found.host_rank == host_rank && is_narrower)
         };
         let mut backends = found.rule.backends.iter();
-        is_covered && backends.any(|it| it.service == self.service) && !is_exception()
+        found.rule.owner != self.owner
+            && is_covered
+            && backends.any(|it| it.service == self.service)
+            && !is_exception()
     }
 }
 
-/// A path as the most lenient backend reads it: decoded, in lower case, and without empty segments, dot segments and
-/// path parameters.
-pub(crate) fn canonical(path: &str) -> String {
-    let decoded = percent_decode_str(path).decode_utf8_lossy().to_lowercase();
-    let mut segments = Vec::new();
-    for segment in decoded.split(['/', '\\']) {
-        match segment.split(';').next().unwrap_or_default() {
-            "" | "." => {}
-            ".." => drop(segments.pop()),
-            name => segments.push(name),
-        }
-    }
-    segments.into_iter().flat_map(|name| ["/", name]).collect()
+/// A canonical path has lost its final slash.
+fn matches(regex: &Regex, path: &str) -> bool {
+    regex.is_match(path.as_bytes()) || regex.is_match(format!("{path}/").as_bytes())
 }
 
 fn rank(rule: &Rule, path: &PathMatch) -> PathRank {
     let is_exact = matches!(path, PathMatch::Exact(_));
-    (!rule.is_fallback, is_exact, path.key().1.len())
+    (!rule.is_fallback, is_exact, path.text().len())
 }
 
 /// What every match of a regular expression begins with; `None` if the path is not one.

@@ -71,6 +71,10 @@ impl<T> HostMap<T> {
         all.collect::<Result<_, E>>().map(HostMap)
     }
 
+    pub(crate) fn values(&self) -> impl Iterator<Item = &T> {
+        self.0.values()
+    }
+
     pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.0.values_mut()
     }

@@ -9,8 +9,10 @@ use serde_json::{Value, json};
 use crate::{CONTROLLER, GROUP};
 
 /// The name of both classes.
-const CLASS: &str = "pintle";
+pub(crate) const CLASS: &str = "pintle";
 pub(crate) const DEFAULT_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
+/// On the IngressClass: the hosts that all namespaces may use, or `*`.
+pub(crate) const SHARED_HOSTS: &str = "pintle.io/shared-hosts";
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
@@ -23,7 +25,7 @@ pub const INGRESS_CLASS: Class = Class {
     object: || {
         json!({
             "apiVersion": "networking.k8s.io/v1", "kind": "IngressClass",
-            "metadata": {"name": CLASS}, "spec": {"controller": CONTROLLER},
+            "metadata": {"name": CLASS, "annotations": {SHARED_HOSTS: ""}}, "spec": {"controller": CONTROLLER},
         })
     },
     implementation: "/spec/controller",

@@ -8,6 +8,7 @@
 //! its class exists, it has no socket and no process.
 
 mod backend;
+mod backend_tls;
 mod build;
 mod certificate;
 mod filter;
@@ -16,16 +17,23 @@ mod fixtures;
 mod guard;
 mod host;
 mod install;
+mod metrics;
+mod names;
 mod objects;
+mod password;
+mod path;
 mod place;
 mod plain;
+mod policy;
 mod ports;
 mod proxy;
 mod regexes;
 mod rule;
+mod settings;
 mod source;
 mod status;
 mod table;
+mod trust;
 mod update;
 
 use std::collections::BTreeMap;
@@ -44,6 +52,7 @@ use tokio_util::sync::CancellationToken;
 
 use backend::Backends;
 pub use install::{INGRESS_CLASS, install_gateway_api};
+pub use metrics::record_statistics;
 use place::Place;
 pub use place::run_daemon;
 use ports::Ports;
@@ -124,12 +133,24 @@ impl Gateway {
         let reserved = &self.reserved_ports;
         let ports = Ports { reserved, owners };
         owners.restored().await;
+        let mut is_first = true;
         loop {
             let outcome = source.changed_snapshot().await.map(|snapshot| {
                 let (built, outcome) = build::build(&snapshot, &mut backends);
                 table = Arc::new(built);
+                metrics::set_table(&table);
                 outcome
             });
+            if let Some(outcome) = &outcome {
+                source.host_owners = Arc::new(outcome.hosts.owners.clone());
+                source.names.follow(&outcome.names, &source.changes);
+                // A daemon may still serve these names, and must not lose their addresses.
+                if std::mem::take(&mut is_first) && !outcome.names.is_empty() {
+                    source.names.resolved().await;
+                    source.is_current = false;
+                    continue;
+                }
+            }
             source.refresh_endpoints(&backends, outcome.is_some());
             let mut retry = None;
             if let Some(annotations) = &self.annotations {

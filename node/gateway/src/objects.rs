@@ -1,8 +1,10 @@
 //! The API objects, parsed once when they change.
 
+pub(crate) mod data;
 mod filters;
 pub(crate) mod gateway;
 pub(crate) mod ingress;
+pub(crate) mod ingress_class;
 pub(crate) mod route;
 
 use jiff::Timestamp;
@@ -67,12 +69,13 @@ pub(crate) fn parse<S: DeserializeOwned + Default>(object: DynamicObject) -> Obj
 
 /// A reference to an object. The CRDs' defaults fill in group and kind.
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 pub(crate) struct Reference {
     pub(crate) group: String,
     pub(crate) kind: String,
     pub(crate) namespace: Option<String>,
     pub(crate) name: Option<String>,
+    pub(crate) section_name: Option<String>,
 }
 
 impl Reference {

@@ -16,7 +16,8 @@ use crate::update::{Decoder, Encoder, Update};
 ///
 /// If an update or a socket cannot be used.
 pub fn run_daemon(child: Child, workers: usize) -> io::Result<()> {
-    child.run(Server::new(workers))
+    let server = Server::new(workers, Box::new(child.log()));
+    child.run(server)
 }
 
 pub(crate) enum Place<'a> {
@@ -32,7 +33,10 @@ pub(crate) struct Server {
 
 impl Place<'_> {
     pub(crate) fn local() -> Self {
-        Self::Local(Box::new(Server::new(proxy::workers())), Sockets::new())
+        Self::Local(
+            Box::new(Server::new(proxy::workers(), Box::new(io::stderr()))),
+            Sockets::new(),
+        )
     }
 
     pub(crate) fn sockets(&mut self) -> &mut Sockets {
@@ -46,6 +50,10 @@ impl Place<'_> {
     pub(crate) async fn update(&mut self, table: &Arc<Table>, encoder: &mut Encoder) -> bool {
         match self {
             Self::Local(server, sockets) => {
+                server
+                    .take_statistics()
+                    .iter()
+                    .for_each(|it| crate::record_statistics(it));
                 let updated = server.update(table, sockets);
                 updated
                     .inspect_err(|error| tracing::warn!(%error, "failed to start the gateway"))
@@ -74,9 +82,9 @@ impl Place<'_> {
 }
 
 impl Server {
-    fn new(workers: usize) -> Self {
+    fn new(workers: usize, access_log: Box<dyn io::Write + Send>) -> Self {
         Self {
-            proxy: Proxy::new(workers),
+            proxy: Proxy::new(workers, access_log),
             decoder: Decoder::default(),
         }
     }
@@ -117,6 +125,10 @@ impl Service for Server {
 
     fn drain(&mut self) -> LocalBoxFuture<'static, ()> {
         Box::pin(self.proxy.drain())
+    }
+
+    fn take_statistics(&mut self) -> Vec<String> {
+        self.proxy.take_statistics()
     }
 }
 

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use http::{HeaderName, HeaderValue, Method, StatusCode};
+use nginxcompat::Template;
 use reconcile::informer::Key;
 use regex::bytes::Regex;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::certificate::{Certificate, Pem};
 use crate::regexes;
 
 /// A value that has a form which serde can write.
@@ -28,7 +30,7 @@ pub(crate) fn deserialize<'de, T: Plain, D: Deserializer<'de>>(input: D) -> Resu
 }
 
 /// Serialized as its content.
-pub(crate) struct Shared<T>(pub(crate) Arc<T>);
+pub(crate) struct Shared<T: ?Sized>(pub(crate) Arc<T>);
 
 impl<T: Serialize> Serialize for Shared<T> {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
@@ -82,6 +84,27 @@ plain!(
     |it| (it.namespace.clone(), it.name.clone()),
     |(namespace, name)| Some(Key { namespace, name })
 );
+
+plain!(Template as String, |it| it.as_str().to_owned(), |it| {
+    Template::parse(&it)
+});
+plain!(
+    Certificate as Shared<Pem>,
+    |it| Shared(it.pem().clone()),
+    |it| Certificate::parse(it.0).ok()
+);
+
+impl<T: Serialize + DeserializeOwned> Plain for Arc<T> {
+    type Form = Shared<T>;
+
+    fn to_form(&self) -> Self::Form {
+        Shared(self.clone())
+    }
+
+    fn from_form(form: Self::Form) -> Option<Self> {
+        Some(form.0)
+    }
+}
 
 impl<T: Plain> Plain for Option<T> {
     type Form = Option<T::Form>;

@@ -4,13 +4,22 @@
 //! accept ─▶ a worker ─▶ connection: TLS, HTTP/1 or 2 ─▶ forward: route, filters, retries ─▶ the worker's pool
 //! ```
 
+mod access_log;
 mod activity;
+mod annotated;
 mod body;
 mod connection;
+mod counters;
+mod exchange;
 mod forward;
 mod framing;
+mod handshake;
+mod limiter;
 mod message;
+mod meter;
+mod origin;
 mod pool;
+mod proxy_protocol;
 mod retry;
 #[cfg(test)]
 mod tests;
@@ -31,11 +40,15 @@ use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::table::Table;
+use counters::Counters;
+use limiter::Limiter;
 use pool::Pool;
 
 /// The most client connections. More wait in the kernel's queue.
 const MAX_CONNECTIONS: u64 = 10_000;
 const MAX_WORKERS: usize = 16;
+/// The most passwords that are hashed at a time.
+const HASHING_THREADS: usize = 2;
 /// The delay after a failed accept, which is usually a lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// The most bytes of a message's header, and of a connection's buffer in each direction.
@@ -52,15 +65,25 @@ pub(crate) struct Proxy {
     workers: Arc<[Worker]>,
     max_connections: u32,
     connections: Arc<Semaphore>,
-    is_draining: Arc<AtomicBool>,
+    shared: Arc<Shared>,
     listeners: BTreeMap<u16, DropGuard>,
     tasks: JoinSet<()>,
     stop: CancellationToken,
 }
 
+/// What all ports and workers share.
+struct Shared {
+    /// Another process has taken over the ports.
+    is_draining: AtomicBool,
+    access_log: access_log::Sink,
+    limiter: Arc<Limiter>,
+    hashing: Arc<Semaphore>,
+}
+
 struct Worker {
     runtime: Handle,
     pool: Arc<Pool>,
+    counters: Arc<Counters>,
 }
 
 /// How many threads should serve connections on this machine.
@@ -73,7 +96,7 @@ pub fn workers() -> usize {
 }
 
 impl Proxy {
-    pub(crate) fn new(worker_count: usize) -> Self {
+    pub(crate) fn new(worker_count: usize, access_log: Box<dyn io::Write + Send>) -> Self {
         // Each may have a connection to a backend, and the rest of the process needs descriptors too.
         let share = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX) / 4;
         let max_connections = share.min(MAX_CONNECTIONS) as u32;
@@ -83,7 +106,12 @@ impl Proxy {
             workers: Arc::default(),
             max_connections,
             connections: Arc::new(Semaphore::new(max_connections as usize)),
-            is_draining: Arc::default(),
+            shared: Arc::new(Shared {
+                is_draining: AtomicBool::new(false),
+                access_log: Arc::new(access_log.into()),
+                limiter: Limiter::new(),
+                hashing: Arc::new(Semaphore::new(HASHING_THREADS)),
+            }),
             listeners: BTreeMap::new(),
             tasks: JoinSet::new(),
             stop: CancellationToken::new(),
@@ -93,6 +121,10 @@ impl Proxy {
     pub(crate) fn set_table(&self, table: impl Into<Arc<Table>>) {
         // The old one is freed after the lock is released.
         let _old = std::mem::replace(&mut *self.table.write(), table.into());
+    }
+
+    pub(crate) fn take_statistics(&self) -> Vec<String> {
+        counters::take(self.workers.iter().map(|it| &*it.counters))
     }
 
     pub(crate) fn ports(&self) -> BTreeSet<u16> {
@@ -108,7 +140,7 @@ impl Proxy {
     /// Closes all ports, and asks each client to reconnect after its next request. The future completes when all have.
     pub(crate) fn drain(&mut self) -> impl Future<Output = ()> + use<> {
         self.listeners.clear();
-        self.is_draining.store(true, Ordering::Relaxed);
+        self.shared.is_draining.store(true, Ordering::Relaxed);
         let mut accepting = std::mem::take(&mut self.tasks);
         let (connections, all) = (self.connections.clone(), self.max_connections);
         async move {
@@ -123,7 +155,7 @@ impl Proxy {
             let workers = (0..self.worker_count.max(1)).map(|_| Worker::start(self.stop.clone()));
             self.workers = workers.collect::<io::Result<_>>()?;
         }
-        let site = connection::Site::new(port, self.table.clone(), self.is_draining.clone());
+        let site = connection::Site::new(port, self.table.clone(), self.shared.clone());
         let (site, closed) = (Arc::new(site?), CancellationToken::new());
         self.listeners.insert(port, closed.clone().drop_guard());
         let (workers, connections) = (self.workers.clone(), self.connections.clone());
@@ -145,8 +177,12 @@ impl Proxy {
                 let Ok(permit) = connections.clone().acquire_owned().await else {
                     return;
                 };
-                let serving =
-                    connection::serve(site.clone(), worker.pool.clone(), stream, client.ip());
+                let serving = connection::serve(
+                    site.clone(),
+                    (worker.pool.clone(), worker.counters.clone()),
+                    stream,
+                    client.ip(),
+                );
                 worker.runtime.spawn(async move {
                     if let Err(error) = serving.await {
                         tracing::debug!(%client, %error, "failed to serve connection");
@@ -186,6 +222,10 @@ impl Worker {
                 }
             })?;
         let runtime = started.recv().map_err(io::Error::other)??;
-        Ok(Self { runtime, pool })
+        Ok(Self {
+            runtime,
+            pool,
+            counters: Arc::default(),
+        })
     }
 }

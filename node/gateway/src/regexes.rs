@@ -23,8 +23,20 @@ pub(crate) enum Error {
 impl Regexes {
     /// Compiles an expression that must match the whole text.
     pub(crate) fn compile(&self, expression: &str) -> Result<Regex, Error> {
+        self.compile_as(expression, &format!("^(?:{expression})$"))
+    }
+
+    /// Compiles an expression that must match the beginning of the text, in any case.
+    pub(crate) fn compile_prefix(&self, expression: &str) -> Result<Regex, Error> {
+        self.compile_as(expression, &format!("(?is)^(?:{expression})"))
+    }
+
+    fn compile_as(&self, expression: &str, anchored: &str) -> Result<Regex, Error> {
+        if self.0.get() > TOTAL_SIZE {
+            return Err(Error::OverLimit);
+        }
         // Alone first: an unbalanced one could escape the anchors.
-        let built = build(expression).and_then(|_| build(&format!("^(?:{expression})$")));
+        let built = build(expression).and_then(|_| build(anchored));
         let (regex, size) = built.ok_or_else(|| Error::Invalid(expression.to_owned()))?;
         self.0.set(self.0.get() + size);
         if self.0.get() > TOTAL_SIZE {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use http::request::Parts;
 use http::{HeaderName, Method};
+use kube::api::ObjectMeta;
 use reconcile::informer::Key;
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
@@ -12,8 +13,37 @@ use serde::{Deserialize, Serialize};
 use crate::filter::Filters;
 use crate::plain::{self, Plain};
 
+/// Where ACME's HTTP-01 challenges are (RFC 8555, 8.3).
+pub(crate) const ACME_PATH: &str = "/.well-known/acme-challenge";
+
+/// The kind, namespace and name of a rule's object. The default stands for none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Owner(Box<str>);
+
+impl Owner {
+    pub(crate) fn new(kind: &str, object: &ObjectMeta) -> Self {
+        let Key { namespace, name } = Key::of(object);
+        Self(format!("{kind}/{namespace}/{name}").into())
+    }
+
+    pub(crate) fn parts(&self) -> [&str; 3] {
+        let mut parts = self.0.split('/');
+        [(); 3].map(|()| parts.next().unwrap_or_default())
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        self.parts()[1]
+    }
+
+    pub(crate) fn is_ingress(&self) -> bool {
+        self.0.starts_with("Ingress/")
+    }
+}
+
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Rule {
+    #[serde(default)]
+    pub(crate) owner: Owner,
     /// Any of them suffices.
     pub(crate) matches: Box<[Match]>,
     pub(crate) filters: Option<Box<Filters>>,
@@ -24,6 +54,15 @@ pub(crate) struct Rule {
     pub(crate) is_single_label: bool,
     /// It yields to every other rule with the same match.
     pub(crate) is_fallback: bool,
+}
+
+impl Rule {
+    /// Whether it is only for ACME challenges.
+    pub(crate) fn is_challenge(&self) -> bool {
+        self.matches
+            .iter()
+            .all(|it| it.path.text().starts_with(ACME_PATH))
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -60,6 +99,8 @@ pub(crate) enum PathMatch {
     Regex(#[serde(with = "plain")] Regex),
     /// Whole segments, without a trailing slash.
     Prefix(Box<str>),
+    /// An Ingress's path as a regular expression for the decoded path. It competes with prefixes by its length.
+    Pattern(Box<str>, #[serde(with = "plain")] Regex),
 }
 
 impl Default for PathMatch {
@@ -79,6 +120,14 @@ impl PathMatch {
             Self::Exact(path) => (0, path),
             Self::Regex(_) => (1, ""),
             Self::Prefix(path) => (2, path),
+            Self::Pattern(..) => (3, ""),
+        }
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        match self {
+            Self::Pattern(text, _) => text,
+            _ => self.key().1,
         }
     }
 }

@@ -2,24 +2,28 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use addons::informer::{Changes, Informer, in_process};
 use k8s_openapi::api::core::v1::Namespace;
-use k8s_openapi::api::networking::v1::IngressClass;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use kube::runtime::watcher::Config;
 use kube::{Api, Client, Resource, ResourceExt as _};
 use reconcile::informer::{Key, Store};
 use serde::de::DeserializeOwned;
 
-use crate::backend::{self, Backends, PortInfo, Slice};
-use crate::certificate::Certificate;
+use crate::backend::{Backends, ServiceInfo, Slice};
+use crate::install::CLASS;
+use crate::names::Names;
+use crate::objects::data::{ConfigMapData, SecretData, TLS_TYPE};
 use crate::objects::gateway::{BackendTlsPolicy, Gateway, GatewayClass, ReferenceGrant};
 use crate::objects::ingress::{self, Ingress};
+use crate::objects::ingress_class::IngressClass;
 use crate::objects::route::{self, Route};
 use crate::objects::{self, Object};
+use crate::settings::{self, Settings};
 use crate::{Apis, CONTROLLER, GROUP};
 
 /// After this time without a first list, a custom kind is checked for whether it can be listed at all.
@@ -39,18 +43,30 @@ pub(crate) struct Snapshot {
     pub(crate) grants: Objects<Object<ReferenceGrant>>,
     pub(crate) tls_policies: Objects<Object<BackendTlsPolicy>>,
     pub(crate) namespaces: Objects<BTreeMap<String, String>>,
-    pub(crate) services: Objects<Vec<PortInfo>>,
-    pub(crate) secrets: Objects<Result<Certificate, String>>,
+    pub(crate) services: Objects<ServiceInfo>,
+    pub(crate) secrets: Objects<SecretData>,
+    pub(crate) config_maps: Objects<ConfigMapData>,
+    pub(crate) settings: Arc<Settings>,
+    /// The Ingresses whose class does not exist, and which no other controller has given an address.
+    pub(crate) classless: Vec<Arc<Object<Ingress>>>,
+    /// The IngressClass `pintle`.
+    pub(crate) own_class: Option<Arc<IngressClass>>,
+    /// The namespace of each host in the previous table.
+    pub(crate) host_owners: Arc<BTreeMap<String, String>>,
+    /// Those of the external names that have been looked up.
+    pub(crate) addresses: BTreeMap<String, Vec<IpAddr>>,
 }
 
 pub(crate) struct Source {
     pub(crate) changes: Changes,
     client: Client,
     apis: Apis,
-    is_started: bool,
+    /// Without it, there is a snapshot even if nothing has changed.
+    pub(crate) is_current: bool,
+    pub(crate) names: Names,
+    pub(crate) host_owners: Arc<BTreeMap<String, String>>,
     ingresses: Slot<Object<Ingress>>,
-    /// For Pintle's, whether it is the default.
-    ingress_classes: Slot<Option<bool>>,
+    ingress_classes: Slot<IngressClass>,
     classes: Slot<Object<GatewayClass>>,
     gateways: Slot<Object<Gateway>>,
     http_routes: Slot<Object<Route>>,
@@ -58,8 +74,12 @@ pub(crate) struct Source {
     grants: Slot<Object<ReferenceGrant>>,
     tls_policies: Slot<Object<BackendTlsPolicy>>,
     namespaces: Slot<BTreeMap<String, String>>,
-    services: Slot<Vec<PortInfo>>,
-    secrets: Slot<Result<Certificate, String>>,
+    services: Slot<ServiceInfo>,
+    secrets: Slot<SecretData>,
+    /// Those of other types than TLS.
+    other_secrets: Slot<SecretData>,
+    config_maps: Slot<ConfigMapData>,
+    settings: Slot<Settings>,
     slices: Slot<Slice>,
 }
 
@@ -136,7 +156,12 @@ impl Source {
             client: client.clone(),
             changes: Changes::default(),
             apis,
-            is_started: false,
+            is_current: false,
+            names: Names::new(),
+            host_owners: Arc::default(),
+            other_secrets: Slot(None),
+            config_maps: Slot(None),
+            settings: Slot(None),
         }
     }
 
@@ -158,7 +183,7 @@ impl Source {
             );
         }
         let is_dirty = [
-            !std::mem::replace(&mut self.is_started, true),
+            !std::mem::replace(&mut self.is_current, true),
             self.ingresses.take_dirty(),
             self.ingress_classes.take_dirty(),
             self.classes.take_dirty(),
@@ -170,25 +195,15 @@ impl Source {
             self.namespaces.take_dirty(),
             self.services.take_dirty(),
             self.secrets.take_dirty(),
+            self.other_secrets.take_dirty(),
+            self.config_maps.take_dirty(),
+            self.settings.take_dirty(),
+            self.names.has_changed(),
         ];
         if !is_dirty.contains(&true) {
             return None;
         }
-        let mut ingresses: Objects<Object<Ingress>> = self.ingresses.all();
-        if !ingresses.is_empty() {
-            self.ingress_classes
-                .ensure(with, in_process(), ingress_class)
-                .await;
-            let classes: Objects<Option<bool>> = self.ingress_classes.all();
-            ingresses.retain(|_, ingress| {
-                classes
-                    .iter()
-                    .any(|(key, class)| match &ingress.spec.class {
-                        Some(name) => *name == key.name && class.is_some(),
-                        None => **class == Some(true),
-                    })
-            });
-        }
+        let selected = self.select_ingresses(with).await;
         let mut classes: Objects<Object<GatewayClass>> = self.classes.all();
         classes.retain(|_, class| class.spec.controller_name == CONTROLLER);
         let mut gateways: Objects<Object<Gateway>> = self.gateways.all();
@@ -200,16 +215,11 @@ impl Source {
         if !gateways.is_empty() {
             self.ensure_routes(with).await;
         }
-        if !gateways.is_empty() || !ingresses.is_empty() {
-            let secrets = in_process().fields("type=kubernetes.io/tls");
-            tokio::join!(
-                self.services.ensure(with, in_process(), backend::ports),
-                self.slices.ensure(with, in_process(), Slice::of),
-                self.secrets.ensure(with, secrets, Certificate::of),
-            );
+        if !gateways.is_empty() || !selected.ingresses.is_empty() {
+            self.ensure_backends(with).await;
+            self.ensure_data(with, &selected.ingresses).await;
         }
         Some(Snapshot {
-            ingresses,
             classes,
             gateways,
             routes: [self.http_routes.all::<Vec<_>>(), self.grpc_routes.all()]
@@ -220,8 +230,117 @@ impl Source {
             tls_policies: self.tls_policies.all(),
             namespaces: self.namespaces.all(),
             services: self.services.all(),
-            secrets: self.secrets.all(),
+            secrets: [self.other_secrets.all::<Vec<_>>(), self.secrets.all()]
+                .into_iter()
+                .flatten()
+                .collect(),
+            config_maps: self.config_maps.all(),
+            settings: self.settings(),
+            host_owners: self.host_owners.clone(),
+            addresses: self.names.addresses(),
+            ..selected
         })
+    }
+
+    /// A snapshot with only the Ingresses and their class.
+    async fn select_ingresses(&mut self, with: (&Changes, &Client)) -> Snapshot {
+        let (all, mut snapshot) = (self.ingresses.all::<Vec<_>>(), Snapshot::default());
+        if !all.is_empty() {
+            self.ingress_classes
+                .ensure(with, in_process(), IngressClass::of)
+                .await;
+        }
+        let classes: Vec<_> = self.ingress_classes.all();
+        let named = |name: &str| classes.iter().find(|it| it.0.name == name).map(|it| &it.1);
+        let has_default = classes.iter().any(|it| it.1.is_pintle && it.1.is_default);
+        for (key, ingress) in all {
+            match ingress
+                .spec
+                .class
+                .as_deref()
+                .map_or(Some(has_default), |it| Some(named(it)?.is_pintle))
+            {
+                Some(true) => _ = snapshot.ingresses.insert(key, ingress),
+                None if !ingress.spec.has_address => snapshot.classless.push(ingress),
+                _ => {}
+            }
+        }
+        snapshot.own_class = named(CLASS).filter(|it| it.is_pintle).cloned();
+        snapshot
+    }
+
+    async fn ensure_backends(&mut self, with: (&Changes, &Client)) {
+        let secrets = in_process().fields(&format!("type={TLS_TYPE}"));
+        tokio::join!(
+            self.services.ensure(with, in_process(), ServiceInfo::of),
+            self.slices.ensure(with, in_process(), Slice::of),
+            self.secrets.ensure(with, secrets, SecretData::of),
+            self.settings
+                .ensure(with, in_process().fields(settings::SELECTOR), Settings::of),
+        );
+        if self.apis.gateway_api {
+            self.tls_policies
+                .ensure_custom(with, ("v1", "backendtlspolicies"), objects::parse)
+                .await;
+        }
+    }
+
+    /// Watches ConfigMaps, and Secrets of other types than TLS, once something may refer to one.
+    async fn ensure_data(
+        &mut self,
+        with: (&Changes, &Client),
+        ingresses: &Objects<Object<Ingress>>,
+    ) {
+        let policies: Vec<_> = self.tls_policies.all();
+        let has_ca_in = |kind: &str| {
+            policies.iter().any(|it| {
+                it.1.spec
+                    .validation
+                    .ca_certificate_refs
+                    .iter()
+                    .any(|it| it.is("", kind))
+            })
+        };
+        let is_missing = |key: &Key| {
+            self.secrets
+                .0
+                .as_ref()
+                .is_some_and(|it| it.get(key).is_none())
+        };
+        let lacks_secret = ingresses.iter().any(|(key, it)| {
+            it.spec.secrets().any(|name| {
+                is_missing(&Key {
+                    namespace: key.namespace.clone(),
+                    name: name.clone(),
+                })
+            })
+        });
+        if lacks_secret
+            || has_ca_in("Secret")
+            || self
+                .settings()
+                .default_certificate
+                .as_ref()
+                .is_some_and(is_missing)
+        {
+            let others = in_process().fields(&format!("type!={TLS_TYPE},type!=helm.sh/release.v1"));
+            self.other_secrets
+                .ensure(with, others, SecretData::of)
+                .await;
+        }
+        if has_ca_in("ConfigMap") || ingresses.values().any(|it| it.spec.uses_config_maps()) {
+            self.config_maps
+                .ensure(with, in_process(), ConfigMapData::of)
+                .await;
+        }
+    }
+
+    fn settings(&self) -> Arc<Settings> {
+        self.settings
+            .all::<Vec<_>>()
+            .pop()
+            .map(|it| it.1)
+            .unwrap_or_default()
     }
 
     async fn ensure_routes(&mut self, with: (&Changes, &Client)) {
@@ -233,8 +352,6 @@ impl Source {
                 .ensure_custom(with, ("v1", "grpcroutes"), route::parse_grpc),
             self.grants
                 .ensure_custom(with, ("v1beta1", "referencegrants"), objects::parse),
-            self.tls_policies
-                .ensure_custom(with, ("v1", "backendtlspolicies"), objects::parse),
             self.namespaces.ensure(with, in_process(), labels),
         );
     }
@@ -253,12 +370,4 @@ fn custom(client: &Client, version: &str, plural: &str) -> Api<DynamicObject> {
         client.clone(),
         &ApiResource::from_gvk_with_plural(&kind, plural),
     )
-}
-
-fn ingress_class(class: IngressClass) -> Option<bool> {
-    let is_default = class
-        .annotations()
-        .get(crate::install::DEFAULT_CLASS)
-        .is_some_and(|it| it == "true");
-    (class.spec?.controller? == CONTROLLER).then_some(is_default)
 }

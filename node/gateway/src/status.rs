@@ -1,5 +1,6 @@
 //! Writes the status of Ingresses and of Gateway API's objects, on the leader.
 
+pub(crate) mod hosts;
 mod render;
 
 use std::collections::BTreeMap;
@@ -8,6 +9,7 @@ use std::sync::Arc;
 use addons::informer::{Changes, RETRY_INTERVAL, in_process, on_demand};
 use addons::nodes::NodeInfo;
 use addons::warnings::Warnings;
+use k8s_openapi::api::networking::v1::IngressClass;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
 use kube::{Api, Client};
 use reconcile::informer::Key;
@@ -16,6 +18,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use crate::build::{Outcome, RouteOutcome};
+use crate::install::CLASS;
 use crate::objects::Meta;
 use crate::objects::route::RouteKind;
 use crate::{ANNOTATION, GROUP, PortReport};
@@ -94,6 +97,22 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     async fn write_all(&mut self, outcome: &Outcome, servers: &[Server]) {
+        self.write_hosts(outcome).await;
+        for (object, problem) in &outcome.warnings {
+            self.warnings
+                .add(object, problem.reason, problem.message.clone());
+        }
+        for policy in &outcome.tls_policies {
+            let render = |old: &Value| render::tls_policy(old, policy);
+            self.write(
+                GROUP,
+                "backendtlspolicies",
+                &policy.key,
+                &policy.object.meta,
+                render,
+            )
+            .await;
+        }
         for (key, class, rejected) in &outcome.classes {
             let render = |old: &Value| render::class(old, class.meta.generation, rejected.as_ref());
             self.write(GROUP, "gatewayclasses", key, &class.meta, render)
@@ -143,6 +162,20 @@ impl Writer<'_> {
         self.warnings.finish();
     }
 
+    async fn write_hosts(&mut self, outcome: &Outcome) {
+        if let Some(patch) = hosts::patch(outcome) {
+            let classes = Api::<IngressClass>::all(self.client.clone());
+            let written = classes
+                .patch(CLASS, &patch_params(), &Patch::Merge(patch))
+                .await;
+            self.track(
+                "record the owners of hosts",
+                format!("ingressclasses {CLASS}"),
+                written.map(drop),
+            );
+        }
+    }
+
     /// Replaces the fields of a status that `render` returns, and returns whether they were right already.
     async fn write(
         &mut self,
@@ -166,23 +199,30 @@ impl Writer<'_> {
         let patch = Patch::Merge(
             json!({"metadata": {"resourceVersion": meta.resource_version}, "status": new}),
         );
-        let params = PatchParams {
-            field_manager: Some("pintle-gateway".to_owned()),
-            ..PatchParams::default()
-        };
-        let written = match api
-            .patch_status(&key.name, &params, &patch)
-            .await
-            .map_err(Error::from)
-        {
+        let written = api.patch_status(&key.name, &patch_params(), &patch).await;
+        self.track(
+            "update the status",
+            format!("{plural} {key}"),
+            written.map(drop),
+        );
+        false
+    }
+
+    fn track(&mut self, action: &'static str, object: String, written: kube::Result<()>) {
+        let written = match written.map_err(Error::from) {
             // The informer has the newer state, or soon will.
             Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),
-            result => result.map(drop),
+            result => result,
         };
-        self.failures
-            .track("update the status", format!("{plural} {key}"), &written);
+        self.failures.track(action, object, &written);
         self.has_failed |= written.is_err();
-        false
+    }
+}
+
+fn patch_params() -> PatchParams {
+    PatchParams {
+        field_manager: Some("pintle-gateway".to_owned()),
+        ..PatchParams::default()
     }
 }
 

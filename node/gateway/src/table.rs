@@ -1,5 +1,6 @@
 //! The routing table: port, then listener by host, then route by host, then rule by path.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -8,21 +9,27 @@ use http::request::Parts;
 
 use crate::backend::Backend;
 use crate::certificate::Certificate;
-use crate::guard::{self, Found, Guard};
+use crate::guard::{Found, Guard};
 use crate::host::HostMap;
-use crate::rule::{Match, PathMatch, Rule};
+use crate::path;
+use crate::policy::Policy;
+use crate::rule::{Match, Owner, PathMatch, Rule};
+use crate::settings::ProxySettings;
 
 #[derive(Default)]
 pub(crate) struct Table {
     pub(crate) ports: BTreeMap<u16, Port>,
     /// By port, for all its listeners. A guard does not open its port.
     pub(crate) guards: BTreeMap<u16, HostMap<Vec<Arc<Guard>>>>,
+    pub(crate) settings: ProxySettings,
 }
 
 #[derive(Default)]
 pub(crate) struct Port {
     pub(crate) is_tls: bool,
     pub(crate) certificates: HostMap<Vec<Certificate>>,
+    /// Whether the handshake for a server name requests a client certificate.
+    pub(crate) requests_certificate: HostMap<bool>,
     /// The listeners of all Gateways with the same hostname are one. Ingresses use the one without.
     pub(crate) listeners: HostMap<Listener>,
 }
@@ -37,6 +44,8 @@ pub(crate) struct Action {
     pub(crate) backends: Box<[Option<Arc<Backend>>]>,
     /// Its requests get a 403.
     pub(crate) is_refused: bool,
+    /// Only for Ingresses with annotations.
+    pub(crate) policy: Option<Box<Policy>>,
 }
 
 impl Action {
@@ -45,6 +54,7 @@ impl Action {
             backends: rule.backends.iter().map(|_| None).collect(),
             rule,
             is_refused: true,
+            policy: None,
         }
     }
 }
@@ -91,10 +101,11 @@ impl Table {
         let path = request.uri.path();
         let is_guarded = self.guards.get(&port).is_some_and(|guards| {
             guards.matching(host).any(|(pattern, guards)| {
-                let path = guard::canonical(path);
-                guards
-                    .iter()
-                    .any(|it| it.refuses(pattern.rank, &path, &found))
+                path::readings(path).iter().any(|path| {
+                    guards
+                        .iter()
+                        .any(|it| it.refuses(pattern.rank, path, &found))
+                })
             })
         });
         if entry.action.is_refused || is_guarded {
@@ -107,6 +118,35 @@ impl Table {
         Ok((&entry.action, matched))
     }
 
+    /// The action for an auth request to a client's own host. A rule of another namespace counts only if that shares
+    /// this very host with `namespace`: any can add rules for a wildcard, or for a host below another's wildcard.
+    pub(crate) fn route_auth(
+        &self,
+        port: u16,
+        host: &str,
+        request: &Parts,
+        namespace: &str,
+    ) -> Option<(Arc<Action>, usize)> {
+        let listener = self.ports.get(&port)?.listeners.best(host)?;
+        let (action, matched) = self.route(port, listener, host, request).ok()?;
+        let (_, entries) = listener.matching(host).next()?;
+        let is_exact = find(listener, host, request)?.1 == host.len() && !host.is_empty();
+        let is_shared = is_exact
+            && entries
+                .iter()
+                .any(|it| it.action.rule.owner.namespace() == namespace);
+        (is_shared || action.rule.owner.namespace() == namespace).then(|| (action.clone(), matched))
+    }
+
+    /// The object of each entry.
+    pub(crate) fn owners(&self) -> impl Iterator<Item = &Owner> {
+        let listeners = self.ports.values().flat_map(|it| it.listeners.values());
+        listeners
+            .flat_map(HostMap::values)
+            .flatten()
+            .map(|it| &it.action.rule.owner)
+    }
+
     /// Sorts the entries, which were added oldest first.
     pub(crate) fn finish(&mut self) {
         let listeners = self
@@ -116,7 +156,13 @@ impl Table {
         for entries in listeners.flat_map(HostMap::values_mut) {
             entries.shrink_to_fit();
             entries.sort_by(|a, b| {
-                let rank = |it: &Entry| (it.action.rule.is_fallback, it.condition().rank());
+                let rank = |it: &Entry| {
+                    (
+                        Reverse(it.condition().path.text().len()),
+                        it.action.rule.is_fallback,
+                        it.condition().rank(),
+                    )
+                };
                 let by_path = a.condition().path.key().cmp(&b.condition().path.key());
                 by_path.then_with(|| rank(a).cmp(&rank(b)))
             });
@@ -141,7 +187,24 @@ fn find<'a>(listener: &'a Listener, host: &str, request: &Parts) -> Option<(&'a 
                     (pattern.labels <= 1 || !it.action.rule.is_single_label)
                         && it.condition().accepts(request)
                 })
-            })?;
-        Some((entry, pattern.rank))
+            });
+        let has_patterns = matches!(entries.last()?.condition().path, PathMatch::Pattern(..))
+            && pattern.labels <= 1;
+        let longer = has_patterns
+            .then(|| find_pattern(entries, path, entry))
+            .flatten();
+        Some((longer.or(entry)?, pattern.rank))
     })
+}
+
+/// The longest pattern that matches, unless the entry that was `found` is no prefix, or at least as long.
+fn find_pattern<'a>(entries: &'a [Entry], path: &str, found: Option<&Entry>) -> Option<&'a Entry> {
+    let length = match found.map(|it| &it.condition().path) {
+        Some(PathMatch::Prefix(prefix)) => prefix.len(),
+        Some(_) => return None,
+        None => 0,
+    };
+    // Backends differ in where such a path leads.
+    let path = Some(path::decoded(path)).filter(|it| !path::has_parent_segment(it))?;
+    entries.iter().find(|it| matches!(&it.condition().path, PathMatch::Pattern(text, regex) if text.len() > length && regex.is_match(&path)))
 }

@@ -1,11 +1,12 @@
 //! The updates that carry a routing table to a daemon, as JSON.
 //!
 //! ```text
-//! rules, certificates, backends    each under a number, and only while it is new or its endpoints have changed
+//! rules, backends, other parts     each under a number, and only while it is new or its endpoints have changed
 //! layout                           the table with those numbers in place of its parts, if it is a new one
 //! ```
 //! So a change of one route compiles no other's regular expressions, and the daemon gets only the keys that it serves.
 
+mod parts;
 #[cfg(test)]
 mod tests;
 
@@ -15,13 +16,15 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::backend::Backend;
+use crate::backend::{Backend, Transport};
 use crate::certificate::{Certificate, Pem};
 use crate::guard::Guard;
 use crate::host::HostMap;
 use crate::plain::Shared;
 use crate::rule::Rule;
+use crate::settings::ProxySettings;
 use crate::table::{Action, Entry, Port, Table};
+use parts::{AnyPart, Part, PartDecoder, PartEncoder, Parts, PolicyLayout};
 
 type Id = u64;
 
@@ -33,6 +36,11 @@ pub(crate) struct Update {
     certificates: Vec<(Id, Shared<Pem>)>,
     /// Whether each speaks HTTP/2, and its endpoints.
     backends: Vec<(Id, bool, Vec<SocketAddr>)>,
+    /// Of the new backends that are not plain.
+    #[serde(default)]
+    transports: HashMap<Id, Transport>,
+    #[serde(default)]
+    parts: Vec<(Id, Part)>,
     layout: Option<Layout>,
 }
 
@@ -41,13 +49,20 @@ struct Layout {
     /// The rule, its backends, and whether it is refused.
     actions: Vec<(Id, Vec<Option<Id>>, bool)>,
     ports: BTreeMap<u16, PortLayout>,
-    guards: BTreeMap<u16, HostMap<Vec<Shared<Guard>>>>,
+    guards: BTreeMap<u16, HostMap<Vec<Id>>>,
+    /// By the index of their action.
+    #[serde(default)]
+    policies: HashMap<usize, PolicyLayout>,
+    #[serde(default)]
+    settings: ProxySettings,
 }
 
 #[derive(Serialize, Deserialize)]
 struct PortLayout {
     is_tls: bool,
     certificates: HostMap<Vec<Id>>,
+    #[serde(default)]
+    requests_certificate: HostMap<bool>,
     /// The index of each entry's action, and that of its match.
     listeners: HostMap<HostMap<Vec<(usize, usize)>>>,
 }
@@ -59,11 +74,12 @@ pub(crate) struct Encoder {
     rules: Numbers<Rule>,
     certificates: Numbers<Pem>,
     backends: Numbers<Backend>,
+    parts: Numbers<AnyPart>,
     endpoints: HashMap<Id, Vec<SocketAddr>>,
 }
 
 /// Numbers for shared values, which it keeps alive so that their addresses stay unique.
-struct Numbers<T> {
+struct Numbers<T: ?Sized> {
     current: HashMap<usize, (Id, Arc<T>)>,
     /// Those of the last table that the new one has not used yet.
     earlier: HashMap<usize, (Id, Arc<T>)>,
@@ -76,6 +92,7 @@ pub(crate) struct Decoder {
     rules: HashMap<Id, Arc<Rule>>,
     certificates: HashMap<Id, Certificate>,
     backends: HashMap<Id, Arc<Backend>>,
+    parts: Parts,
 }
 
 /// Why an update cannot be applied.
@@ -118,6 +135,19 @@ impl Encoder {
         self.rules.begin();
         self.certificates.begin();
         self.backends.begin();
+        self.parts.begin();
+        let mut parts = PartEncoder {
+            numbers: &mut self.parts,
+            new: &mut update.parts,
+        };
+        let mut backend = |it: &Arc<Backend>| {
+            self.backends.number(it, |(id, _)| {
+                update
+                    .transports
+                    .extend(Some((id, it.transport())).filter(|it| it.1 != Transport::default()));
+            })
+        };
+        let mut policies = HashMap::new();
         let (mut actions, mut indices) = (Vec::new(), HashMap::new());
         let mut entry = |entry: &Entry| {
             let (action, index) = entry.parts();
@@ -125,8 +155,13 @@ impl Encoder {
                 let rule = self
                     .rules
                     .number(&action.rule, |new| update.rules.push(new));
-                let backends = action.backends.iter();
-                let backends = backends.map(|it| Some(self.backends.number(it.as_ref()?, drop)));
+                if let Some(policy) = &action.policy {
+                    policies.insert(actions.len(), parts.policy(policy, &mut backend));
+                }
+                let backends = action
+                    .backends
+                    .iter()
+                    .map(|it| it.as_ref().map(&mut backend));
                 actions.push((rule, backends.collect(), action.is_refused));
                 actions.len() - 1
             });
@@ -138,6 +173,7 @@ impl Encoder {
         };
         let ports = table.ports.iter().map(|(number, port)| {
             let layout = PortLayout {
+                requests_certificate: port.requests_certificate.map(|it| *it),
                 is_tls: port.is_tls,
                 certificates: port
                     .certificates
@@ -149,23 +185,28 @@ impl Encoder {
             (*number, layout)
         });
         let ports = ports.collect();
-        let share = |all: &Vec<Arc<Guard>>| all.iter().cloned().map(Shared).collect();
+        let mut number =
+            |all: &Vec<Arc<Guard>>| all.iter().map(|it| parts.number(it, Part::Guard)).collect();
         let guards = table
             .guards
             .iter()
-            .map(|(port, hosts)| (*port, hosts.map(share)));
+            .map(|(port, hosts)| (*port, hosts.map(&mut number)))
+            .collect();
+        self.parts.earlier = HashMap::new();
         self.rules.earlier = HashMap::new();
         self.certificates.earlier = HashMap::new();
         self.backends.earlier = HashMap::new();
         Layout {
             actions,
             ports,
-            guards: guards.collect(),
+            guards,
+            policies,
+            settings: table.settings.clone(),
         }
     }
 }
 
-impl<T> Default for Numbers<T> {
+impl<T: ?Sized> Default for Numbers<T> {
     fn default() -> Self {
         Self {
             current: HashMap::new(),
@@ -175,7 +216,7 @@ impl<T> Default for Numbers<T> {
     }
 }
 
-impl<T> Numbers<T> {
+impl<T: ?Sized> Numbers<T> {
     fn begin(&mut self) {
         self.earlier = std::mem::take(&mut self.current);
     }
@@ -196,21 +237,26 @@ impl<T> Numbers<T> {
 
 impl Decoder {
     /// Sets the endpoints of an update, and returns its table if it has one.
-    pub(crate) fn decode(&mut self, update: Update) -> Result<Option<Table>, Error> {
+    pub(crate) fn decode(&mut self, mut update: Update) -> Result<Option<Table>, Error> {
         if update.is_first {
             *self = Self::default();
         }
         self.rules
             .extend(update.rules.into_iter().map(|(id, rule)| (id, rule.0)));
+        self.parts.extend(
+            update
+                .parts
+                .into_iter()
+                .map(|(id, part)| (id, part.into_any())),
+        );
         for (id, pem) in update.certificates {
             let certificate = Certificate::parse(pem.0).map_err(Error::Certificate)?;
             self.certificates.insert(id, certificate);
         }
         for (id, is_http2, endpoints) in update.backends {
-            let backend = self
-                .backends
-                .entry(id)
-                .or_insert_with(|| Backend::new(is_http2));
+            let backend = self.backends.entry(id).or_insert_with(|| {
+                Backend::new(is_http2, update.transports.remove(&id).unwrap_or_default())
+            });
             backend.set_endpoints(endpoints);
         }
         update
@@ -222,32 +268,44 @@ impl Decoder {
     /// Keeps only the parts that the table has.
     fn assemble(&mut self, layout: Layout) -> Result<Table, Error> {
         let known = std::mem::take(self);
-        let actions = layout
-            .actions
-            .into_iter()
-            .map(|(rule, backends, is_refused)| {
-                let backend = |id: Option<Id>| {
-                    id.map(|id| keep(id, &known.backends, &mut self.backends))
-                        .transpose()
-                };
-                Ok(Arc::new(Action {
-                    backends: backends
-                        .into_iter()
-                        .map(backend)
-                        .collect::<Result<_, _>>()?,
-                    rule: keep(rule, &known.rules, &mut self.rules)?,
-                    is_refused,
-                }))
-            });
+        let mut parts = PartDecoder {
+            known: &known.parts,
+            kept: &mut self.parts,
+        };
+        let mut backend = |id| keep(id, &known.backends, &mut self.backends);
+        let actions =
+            layout
+                .actions
+                .into_iter()
+                .enumerate()
+                .map(|(index, (rule, backends, is_refused))| {
+                    Ok(Arc::new(Action {
+                        policy: layout
+                            .policies
+                            .get(&index)
+                            .map(|it| parts.policy(it, &mut backend))
+                            .transpose()?,
+                        backends: backends
+                            .into_iter()
+                            .map(|it| it.map(&mut backend).transpose())
+                            .collect::<Result<_, _>>()?,
+                        rule: keep(rule, &known.rules, &mut self.rules)?,
+                        is_refused,
+                    }))
+                });
         let actions: Vec<Arc<Action>> = actions.collect::<Result<_, _>>()?;
         let entry = |(action, index): (usize, usize)| {
             let entry = actions.get(action).and_then(|it| Entry::all(it).nth(index));
             entry.ok_or(Error::Missing)
         };
         let mut certificate = |id| keep(id, &known.certificates, &mut self.certificates);
-        let mut table = Table::default();
+        let mut table = Table {
+            settings: layout.settings,
+            ..Table::default()
+        };
         for (number, port) in layout.ports {
             let port = Port {
+                requests_certificate: port.requests_certificate,
                 is_tls: port.is_tls,
                 certificates: port
                     .certificates
@@ -259,7 +317,11 @@ impl Decoder {
             table.ports.insert(number, port);
         }
         for (port, hosts) in layout.guards {
-            let guards = hosts.map(|all| all.iter().map(|it| it.0.clone()).collect());
+            let guards = hosts.try_map(|all| {
+                all.into_iter()
+                    .map(|it| parts.get(it))
+                    .collect::<Result<Vec<_>, Error>>()
+            })?;
             table.guards.insert(port, guards);
         }
         table.finish();

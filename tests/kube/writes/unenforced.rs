@@ -71,7 +71,7 @@ fn an_ingress_that_the_gateway_refuses_warns_and_one_of_another_class_does_not()
     );
     std::fs::write(&classes, format!("{own}{other}")).unwrap();
     kubectl(&format!("create -f {}", classes.display()));
-    let key = "nginx.ingress.kubernetes.io/auth-type";
+    let key = "haproxy.org/auth-type";
     let create = |name: &str, flags: &str| {
         kubectl(&format!("create ingress {name} --rule=a/*=web:80 {flags}"))
     };
@@ -100,4 +100,13 @@ fn an_ingress_that_the_gateway_refuses_warns_and_one_of_another_class_does_not()
     );
     assert_eq!(off, "ingress.networking.k8s.io/off created");
     assert!(warns(kubectl(&format!("annotate ingress off {key}=basic"))));
+    let nginx = "--annotation=nginx.ingress.kubernetes.io";
+    let flags = format!(
+        "{nginx}/auth-type=basic {nginx}/auth-secret=default/users {nginx}/made-up=1 {nginx}/limit-rps=many"
+    );
+    let printed = create("mixed", &flags);
+    assert_eq!(printed.matches("Warning: ").count(), 2, "{printed}");
+    assert!(printed.contains(
+        "limit-rps is not enforced by Pintle: its value must be a whole number, so it has no effect"
+    ));
 }

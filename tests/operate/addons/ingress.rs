@@ -106,3 +106,84 @@ fn no_request_fails_during_a_rolling_update_and_route_changes() {
         "the port stays open"
     );
 }
+
+/// What the gateway's own tests cannot show: its informers, its confined daemon, and what it writes.
+#[test]
+fn an_ingress_written_for_ingress_nginx_is_served_logged_and_counted() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    let mut server = server(&network);
+    let http = SocketAddr::from((server.address, 80));
+    let nginx = "--annotation=nginx.ingress.kubernetes.io";
+    apply(
+        &server,
+        &[pod("web", "server", WEB_SERVER), service("web", 80)],
+    );
+    for command in [
+        "create namespace guest",
+        "create ingress older -n guest --rule=guest.example/*=web:80",
+        "create configmap pintle-gateway -n kube-system --from-literal=accessLog=true",
+        "create configmap headers --from-literal=X-Frame-Options=DENY",
+        "create secret generic users --from-literal=auth=ann:{PLAIN}a",
+        "create service externalname local --external-name=localhost",
+        &format!(
+            "create service externalname circle --external-name={}",
+            server.address
+        ),
+        "create ingress outside --rule=local.example/*=local:80 --rule=circle.example/*=circle:80",
+        &format!(
+            "create ingress web --class=nginx --rule=shop.example/*=web:80 {nginx}/auth-type=basic {nginx}/auth-secret=users {nginx}/custom-headers=headers"
+        ),
+    ] {
+        server.kubectl(command);
+    }
+    await_event(&server, "IngressClass nginx does not exist");
+    let advice = server.kubectl("get events --field-selector=reason=IngressClassNotFound");
+    server.apply(advice.split('\'').nth(1).unwrap());
+    let signed_in = "shop.example\r\nAuthorization: Basic YW5uOmE=";
+    await_response(http, "shop.example", "/", " 401 ");
+    await_response(http, signed_in, "/", " 200 ");
+    await_response(http, signed_in, "/", "x-frame-options: DENY");
+    await_response(http, "circle.example", "/", " 508 ");
+    await_event(&server, "localhost is a loopback");
+    let logged = r#""route":"Ingress/default/web""#;
+    assert!(eventually(LIMIT, || server.log().contains(logged)));
+    let counted = r#"pintle_gateway_requests_total{kind="Ingress",namespace="default",name="web",code="401"}"#;
+    assert!(eventually(LIMIT, || server
+        .kubectl("get --raw /metrics")
+        .contains(counted)));
+
+    server.kubectl(r#"patch ingress older -n guest --type=json -p [{"op":"replace","path":"/spec/rules/0/host","value":"shop.example"}]"#);
+    server.await_kubectl(
+        r"get ingressclass pintle -o jsonpath={.metadata.annotations.pintle\.io/host-owners}",
+        "shop.example=default",
+    );
+    server.stop();
+    server.start(&["up"]);
+    server.kubectl("create ingress new --rule=new.example/*=web:80");
+    await_response(http, "new.example", "/", " 200 ");
+    await_response(http, signed_in, "/", " 200 ");
+
+    let version = "gateway.networking.k8s.io/v1";
+    let object = |kind: &str, spec: Value| json!({"apiVersion": version, "kind": kind, "metadata": {"name": "main"}, "spec": spec});
+    let gateway = json!({"gatewayClassName": "pintle", "listeners": [{"name": "http", "port": 80, "protocol": "HTTP"}]});
+    let route = json!({"parentRefs": [{"name": "main"}], "rules": [{"backendRefs": [{"name": "web", "port": 80}]}]});
+    let policy = json!({
+        "targetRefs": [{"group": "", "kind": "Service", "name": "web", "sectionName": "web"}],
+        "validation": {"hostname": "web", "caCertificateRefs": [{"group": "", "kind": "ConfigMap", "name": "kube-root-ca.crt"}]},
+    });
+    apply(
+        &server,
+        &[
+            object("Gateway", gateway),
+            object("HTTPRoute", route),
+            object("BackendTLSPolicy", policy),
+        ],
+    );
+    server.await_kubectl(
+        "get backendtlspolicy main -o jsonpath={.status.ancestors[0].conditions[*].status}",
+        "True True",
+    );
+    await_response(http, "new.example", "/", " 502 ");
+}

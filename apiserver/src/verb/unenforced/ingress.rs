@@ -1,34 +1,29 @@
-//! Warnings about an Ingress that the built-in gateway refuses to serve, because it asks for a protection.
+//! Warnings about the annotations of an Ingress that the built-in gateway does not apply.
 
-use api::ingress::{CONTROLLER, Protection, protections};
+use api::ingress::CONTROLLER;
+use nginxcompat::Options;
 use serde_json::Value;
 
 use crate::admission::Lookup;
 
 /// Each is a response header.
-const WARNINGS_MAX: usize = 10;
+const WARNINGS_MAX: usize = 20;
 
-/// One warning for each annotation that asks for a protection, if the Ingress is the built-in gateway's.
-pub(super) fn warnings(ingress: &Value, lookup: &dyn Lookup) -> Vec<String> {
+/// One warning for each annotation that is not applied, if the Ingress is the built-in gateway's.
+pub(super) fn warnings(ingress: &Value, namespace: &str, lookup: &dyn Lookup) -> Vec<String> {
     let annotations = ingress["metadata"]["annotations"].as_object();
-    let annotations = annotations.into_iter().flatten();
-    let asked =
-        protections(annotations.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?))));
-    if asked.is_empty() || !is_for_gateway(ingress, lookup) {
+    let Some(annotations) = annotations.filter(|_| is_for_gateway(ingress, lookup)) else {
         return Vec::new();
-    }
-    let consequence = match asked.iter().all(|it| it.1 == Protection::HttpsOnly) {
-        true => {
-            "is not served over HTTP (403, no redirect), and over HTTPS only if spec.tls has a certificate"
-        }
-        false => "is not served",
     };
-    let warning = |(key, protection): &(&str, Protection)| {
-        format!(
-            "annotation {key} is not enforced by Pintle: it asks for {protection}, so this Ingress {consequence}"
-        )
-    };
-    asked.iter().take(WARNINGS_MAX).map(warning).collect()
+    let pairs = annotations
+        .iter()
+        .filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)));
+    let (_, findings) = Options::parse(namespace, pairs);
+    findings
+        .iter()
+        .take(WARNINGS_MAX)
+        .map(ToString::to_string)
+        .collect()
 }
 
 /// Whether its class, or the default class if it names none, has the built-in gateway as its controller.

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use nginxcompat::Upstream;
 use reconcile::informer::Key;
 
-use super::Builder;
-use crate::backend::{Backend, PortInfo};
+use super::{Builder, key};
+use crate::backend::{Backend, PortInfo, Transport};
+use crate::backend_tls::BackendTls;
 use crate::certificate::Certificate;
+use crate::names;
 use crate::objects::Problem;
 use crate::rule::{BackendRef, Rule, ServicePort};
 use crate::table::Action;
@@ -14,30 +17,58 @@ use crate::table::Action;
 /// The kind and namespace of the object that holds a reference.
 type From<'a> = (&'a str, &'a str);
 
+/// How a route wants to reach its backends. The Service and its BackendTLSPolicy add to it.
+#[derive(Default)]
+pub(super) struct Protocol<'a> {
+    pub(super) is_http2: bool,
+    /// It has no server name until the backend is known.
+    pub(super) tls: Option<BackendTls>,
+    pub(super) upstream: Option<&'a Upstream>,
+}
+
+impl Protocol<'_> {
+    pub(super) fn tls_to(&self, host: &str, is_external: bool) -> Option<BackendTls> {
+        let (mut tls, wanted) = (
+            self.tls.clone()?,
+            self.upstream.and_then(|it| it.tls.as_ref()),
+        );
+        if tls.server_name.is_empty() {
+            wanted
+                .and_then(|it| it.name.as_deref())
+                .unwrap_or(host)
+                .clone_into(&mut tls.server_name);
+            tls.sends_name |= wanted.and_then(|it| it.sends_name).unwrap_or(is_external);
+        }
+        Some(tls)
+    }
+}
+
 impl Builder<'_> {
     /// Resolves a rule's backends. `problems` gets the invalid ones.
     pub(super) fn action(
         &mut self,
         from: From<'_>,
         rule: &Arc<Rule>,
+        protocol: &Protocol<'_>,
         problems: &mut Vec<Problem>,
-    ) -> Arc<Action> {
+    ) -> Action {
         let backends = rule.backends.iter().map(|reference| {
-            let resolved = self.backend(from, reference, rule.is_grpc);
+            let resolved = self.backend(from, reference, protocol);
             resolved.map_err(|problem| problems.push(problem)).ok()
         });
-        Arc::new(Action {
+        Action {
             backends: backends.collect(),
             rule: rule.clone(),
             is_refused: false,
-        })
+            policy: None,
+        }
     }
 
-    fn backend(
+    pub(super) fn backend(
         &mut self,
         from: From<'_>,
         reference: &BackendRef,
-        is_grpc: bool,
+        protocol: &Protocol<'_>,
     ) -> Result<Arc<Backend>, Problem> {
         let Some(service) = &reference.service else {
             return Err(Problem::new(
@@ -46,41 +77,174 @@ impl Builder<'_> {
             ));
         };
         self.check_grant(from, "Service", service)?;
-        let not_found = |message| Problem::new("BackendNotFound", message);
-        let ports = self.snapshot.services.get(service);
-        let ports = ports.ok_or_else(|| not_found(format!("Service {service} does not exist")))?;
-        let is_meant = |port: &&PortInfo| match &reference.port {
-            ServicePort::Number(number) => port.number == *number,
-            ServicePort::Name(name) => port.name == *name,
-        };
-        let port = ports.iter().find(is_meant);
-        let port = port.ok_or_else(|| {
-            not_found(format!(
-                "Service {service} has no such TCP port, or is an ExternalName"
-            ))
-        })?;
-        let mut policies = self.snapshot.tls_policies.iter();
-        let has_policy = policies.any(|(key, policy)| {
-            let mut targets = policy.spec.target_refs.iter();
-            targets.any(|it| it.is("", "Service") && it.key(&key.namespace) == *service)
-        });
-        if has_policy || matches!(&*port.app_protocol, "https" | "HTTPS" | "kubernetes.io/wss") {
-            let message =
-                format!("Service {service} requires TLS, which is not supported to backends");
-            return Err(Problem::new("UnsupportedProtocol", message));
+        self.service_backend(from, service, &reference.port, protocol)
+    }
+
+    pub(super) fn service_backend(
+        &mut self,
+        from: From<'_>,
+        service: &Key,
+        wanted: &ServicePort,
+        protocol: &Protocol<'_>,
+    ) -> Result<Arc<Backend>, Problem> {
+        let info = self.snapshot.services.get(service);
+        let info = info.ok_or_else(|| not_found(format!("Service {service} does not exist")))?;
+        let port = info
+            .port(wanted)
+            .ok_or_else(|| not_found(format!("Service {service} has no such TCP port")))?;
+        let protocol = self.service_protocol(service, &port, protocol)?;
+        if let Some(name) = &info.external_name {
+            return self.external_name_backend(from, (name, port.target), &protocol);
         }
-        let is_http2 = is_grpc || matches!(&*port.app_protocol, "kubernetes.io/h2c" | "grpc");
-        Ok(self.backends.get(service, &port.name, is_http2))
+        let tls = protocol.tls.as_ref().and_then(|_| {
+            protocol.tls_to(
+                &format!("{}.{}.svc", service.name, service.namespace),
+                false,
+            )
+        });
+        let (is_http2, transport) = (
+            protocol.is_http2,
+            Transport {
+                tls,
+                is_external: false,
+            },
+        );
+        let cluster_ip = info
+            .cluster_ip
+            .filter(|_| protocol.upstream.is_some_and(|it| it.uses_cluster_ip));
+        Ok(match cluster_ip.zip(u16::try_from(port.number).ok()) {
+            Some((ip, port)) => {
+                self.backends
+                    .at((&ip.to_string(), port), &[ip], is_http2, transport)
+            }
+            None => self.backends.get(service, &port.name, is_http2, transport),
+        })
+    }
+
+    pub(super) fn external_backend(
+        &mut self,
+        (host, port): (&str, u16),
+        is_http2: bool,
+        tls: Option<BackendTls>,
+    ) -> Result<Arc<Backend>, Problem> {
+        let addresses = host
+            .trim_end_matches('.')
+            .parse()
+            .ok()
+            .map(|it| vec![it])
+            .or_else(|| {
+                self.outcome.names.insert(host.to_owned());
+                self.snapshot.addresses.get(host).cloned()
+            });
+        let permitted = names::permitted(addresses.as_deref().unwrap_or_default());
+        match addresses {
+            Some(all) if all.is_empty() => {
+                Err(not_found(format!("The name {host} does not resolve")))
+            }
+            Some(_) if permitted.is_empty() => Err(Problem::new(
+                "RefNotPermitted",
+                format!("{host} is a loopback, link-local or multicast address"),
+            )),
+            _ => Ok(self.backends.at(
+                (host, port),
+                &permitted,
+                is_http2,
+                Transport {
+                    tls,
+                    is_external: true,
+                },
+            )),
+        }
+    }
+
+    /// The Service that a pod would reach by a name. The node's own resolver does not know it.
+    pub(super) fn service_named(&self, host: &str) -> Option<Key> {
+        match host.trim_end_matches('.').split('.').collect::<Vec<_>>()[..] {
+            [name, namespace, "svc"] | [name, namespace, "svc", "cluster", "local"] => {
+                Some(key(namespace, name))
+            }
+            [name, namespace] if !host.ends_with('.') => {
+                Some(key(namespace, name)).filter(|it| self.snapshot.services.contains_key(it))
+            }
+            _ => None,
+        }
     }
 
     pub(super) fn certificate(&self, from: From<'_>, secret: &Key) -> Result<Certificate, Problem> {
         self.check_grant(from, "Secret", secret)?;
-        let message = match self.snapshot.secrets.get(secret).map(Arc::as_ref) {
-            Some(Ok(certificate)) => return Ok(certificate.clone()),
-            Some(Err(cause)) => format!("Secret {secret} is invalid: {cause}"),
+        let data = self
+            .snapshot
+            .secrets
+            .get(secret)
+            .filter(|it| it.has_tls_type || from.0 == "Ingress");
+        let message = match data.map(|it| &it.certificate) {
+            Some(Some(Ok(certificate))) => return Ok(certificate.clone()),
+            Some(Some(Err(cause))) => format!("Secret {secret} is invalid: {cause}"),
+            Some(None) => format!("Secret {secret} has no tls.crt"),
             None => format!("Secret {secret} of type kubernetes.io/tls does not exist"),
         };
         Err(Problem::new("InvalidCertificateRef", message))
+    }
+
+    fn service_protocol<'p>(
+        &self,
+        service: &Key,
+        port: &PortInfo,
+        wanted: &Protocol<'p>,
+    ) -> Result<Protocol<'p>, Problem> {
+        let identity = wanted.tls.as_ref().and_then(|it| it.identity.clone());
+        let tls = self
+            .policy_tls(service, &port.name)?
+            .map(|it| BackendTls { identity, ..it });
+        let tls = tls.or_else(|| wanted.tls.clone());
+        if tls.is_none() && matches!(&*port.app_protocol, "https" | "HTTPS" | "kubernetes.io/wss") {
+            let message = format!(
+                "Service {service} requires TLS: add a BackendTLSPolicy, or an Ingress's backend-protocol annotation"
+            );
+            return Err(Problem::new("UnsupportedProtocol", message));
+        }
+        let is_http2 =
+            wanted.is_http2 || matches!(&*port.app_protocol, "kubernetes.io/h2c" | "grpc");
+        Ok(Protocol {
+            is_http2,
+            tls,
+            upstream: wanted.upstream,
+        })
+    }
+
+    fn external_name_backend(
+        &mut self,
+        from: From<'_>,
+        (name, port): (&str, u16),
+        protocol: &Protocol<'_>,
+    ) -> Result<Arc<Backend>, Problem> {
+        if self.snapshot.settings.rejects_external_names {
+            return Err(Problem::new(
+                "RefNotPermitted",
+                "The gateway's setting externalNames forbids ExternalName Services",
+            ));
+        }
+        let Some(service) = self.service_named(name) else {
+            return self.external_backend(
+                (name, port),
+                protocol.is_http2,
+                protocol.tls_to(name, true),
+            );
+        };
+        if from.0 != "Ingress" {
+            self.check_grant(from, "Service", &service)?;
+        }
+        if self
+            .snapshot
+            .services
+            .get(&service)
+            .is_some_and(|it| it.external_name.is_some())
+        {
+            return Err(not_found(format!(
+                "The ExternalName {name} leads to another ExternalName"
+            )));
+        }
+        self.service_backend(from, &service, &ServicePort::Number(port.into()), protocol)
     }
 
     fn check_grant(&self, from: From<'_>, kind: &str, target: &Key) -> Result<(), Problem> {
@@ -98,4 +262,8 @@ impl Builder<'_> {
             )),
         }
     }
+}
+
+fn not_found(message: String) -> Problem {
+    Problem::new("BackendNotFound", message)
 }

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use api::selector::LabelSelector;
 use reconcile::informer::Key;
 
+use super::ingresses::{HTTP, HTTPS};
+use super::references::Protocol;
+use super::tls_policies::INVALID_POLICY;
 use super::{Builder, RouteOutcome};
 use crate::host::intersect;
 use crate::objects::gateway::Listener;
@@ -28,10 +31,23 @@ impl Builder<'_> {
                     route.rules.iter().flatten(),
                 );
                 rules
-                    .map(|rule| self.action(from, rule, &mut problems))
+                    .map(|rule| {
+                        let protocol = Protocol {
+                            is_http2: rule.is_grpc,
+                            ..Protocol::default()
+                        };
+                        Arc::new(self.action(from, rule, &protocol, &mut problems))
+                    })
                     .collect()
             });
-            let listeners = self.listeners_for(&key.namespace, route, parent);
+            let mut listeners = self.listeners_for(&key.namespace, route, parent);
+            if !self.claims.is_empty() && self.is_beside_ingresses(&key.namespace, route, parent) {
+                let mut hosts = route.hostnames.iter();
+                listeners = hosts
+                    .try_for_each(|it| self.check_host(it, &key.namespace, true))
+                    .and(listeners);
+            }
+            self.add_ancestor(&parent.gateway, route);
             for &listener in listeners.iter().flatten() {
                 if !attached.contains(&(&parent.gateway, listener)) {
                     attached.push((&parent.gateway, listener));
@@ -44,8 +60,27 @@ impl Builder<'_> {
             key: key.clone(),
             object: object.clone(),
             parents,
-            unresolved: problems.into_iter().next(),
+            unresolved: problems.into_iter().find(|it| it.reason != INVALID_POLICY),
         });
+    }
+
+    /// Whether a parent accepts the route on a port of Ingresses.
+    pub(super) fn is_beside_ingresses(
+        &self,
+        namespace: &str,
+        route: &Route,
+        parent: &Parent,
+    ) -> bool {
+        self.outcome
+            .gateways
+            .get(&parent.gateway)
+            .is_some_and(|gateway| {
+                let mut indices = self
+                    .listeners_for(namespace, route, parent)
+                    .into_iter()
+                    .flatten();
+                indices.any(|it| [HTTP, HTTPS].contains(&gateway.object.spec.listeners[it].port))
+            })
     }
 
     /// The indices of the parent's listeners that accept the route.

@@ -260,3 +260,73 @@ fn a_refused_request_reaches_its_service_by_no_other_route() {
         assert_eq!(get(&table, &format!("http://{url}")), service, "{url}");
     }
 }
+
+/// The endpoints that the table has for an Ingress's Service and auth service, if `name.test` has an address.
+fn endpoints(service: &Value, annotations: &Value, address: &str) -> Vec<String> {
+    let mut objects = Objects::default();
+    let service = crate::backend::ServiceInfo::of(crate::fixtures::object(service.clone()));
+    objects
+        .snapshot
+        .services
+        .insert(key("ns", "web"), Arc::new(service));
+    objects
+        .snapshot
+        .addresses
+        .insert("name.test".to_owned(), vec![address.parse().unwrap()]);
+    objects.annotated_ingress(("a/", "Prefix"), "web", annotations, false);
+    let table = objects.build().0;
+    let (action, _) = table.ports[&80]
+        .listeners
+        .best("a")
+        .unwrap()
+        .best("a")
+        .unwrap()[0]
+        .parts();
+    let backends = action
+        .backends
+        .iter()
+        .chain(action.policy.as_ref().map(|it| &it.auth_backend));
+    backends
+        .flatten()
+        .flat_map(|it| it.endpoints())
+        .map(|it| it.to_string())
+        .collect()
+}
+
+#[test]
+fn an_external_name_has_no_endpoint_that_only_the_node_can_reach() {
+    let resolve = |name: &str, address| {
+        let service = json!({"type": "ExternalName", "externalName": name});
+        let auth = json!({"nginx.ingress.kubernetes.io/auth-url": format!("http://{name}:81")});
+        endpoints(&service, &auth, address)
+    };
+    assert_eq!(
+        resolve("name.test", "192.0.2.1"),
+        ["192.0.2.1:80", "192.0.2.1:81"]
+    );
+    for address in [
+        "127.0.0.9",
+        "0.0.0.0",
+        "169.254.0.1",
+        "224.0.0.1",
+        "::1",
+        "::",
+        "::ffff:127.0.0.1",
+        "fe80::1",
+    ] {
+        assert!(
+            resolve("name.test", address).is_empty() && resolve(address, address).is_empty(),
+            "{address}"
+        );
+    }
+}
+
+#[test]
+fn service_upstream_uses_the_cluster_ip() {
+    let service = json!({"clusterIP": "10.96.0.9", "ports": [{"port": 80, "targetPort": 8080}]});
+    let annotations = json!({"nginx.ingress.kubernetes.io/service-upstream": "true"});
+    assert_eq!(
+        endpoints(&service, &annotations, "192.0.2.1"),
+        ["10.96.0.9:80"]
+    );
+}

@@ -7,14 +7,6 @@ use serde_json::Value;
 
 use crate::filter::{Filters, HeaderChanges, PathChange, Redirect};
 
-/// The headers that delimit messages. A route that changed them could smuggle a request into a shared connection.
-const FRAMING: [&str; 4] = [
-    "connection",
-    "content-length",
-    "transfer-encoding",
-    "upgrade",
-];
-
 pub(super) fn parse(list: &[Value]) -> Result<Option<Box<Filters>>, String> {
     let mut filters = Filters::default();
     for filter in list {
@@ -38,9 +30,10 @@ pub(super) fn parse(list: &[Value]) -> Result<Option<Box<Filters>>, String> {
 }
 
 fn headers(changes: &Value) -> Result<HeaderChanges, String> {
-    let name = |text: &str| match header_name(text)? {
-        name if FRAMING.contains(&name.as_str()) => Err(format!("header {name} cannot be changed")),
-        name => Ok(name),
+    let name = |text: &str| {
+        let name = header_name(text)?;
+        nginxcompat::value::header_name(text)
+            .ok_or_else(|| format!("header {name} cannot be changed"))
     };
     let pair =
         |it: &Value| Ok::<_, String>((name(text(it, "/name"))?, header_value(text(it, "/value"))?));

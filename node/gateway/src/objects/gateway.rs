@@ -86,4 +86,16 @@ impl ReferenceGrant {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct BackendTlsPolicy {
     pub(crate) target_refs: Vec<Reference>,
+    pub(crate) validation: Validation,
+    pub(crate) options: serde_json::Map<String, Value>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Validation {
+    pub(crate) ca_certificate_refs: Vec<Reference>,
+    #[serde(rename = "wellKnownCACertificates")]
+    pub(crate) well_known: String,
+    pub(crate) hostname: String,
+    pub(crate) subject_alt_names: Vec<Value>,
 }

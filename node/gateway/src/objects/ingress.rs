@@ -1,108 +1,312 @@
-//! Ingresses as rules.
+//! Ingresses as rules. Annotations that have a counterpart in Gateway API become the same matches and filters.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use api::ingress::{Protection, is_controller_annotation, protections};
+use http::{HeaderName, StatusCode};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::networking::v1 as networking;
 use kube::{Resource as _, ResourceExt as _};
+use nginxcompat::{Effect, Finding, Options, value};
 use reconcile::informer::Key;
 use serde_json::json;
 
-use super::Object;
-use crate::guard::Guard;
-use crate::rule::{BackendRef, Match, PathMatch, Rule, ServicePort};
+use super::{Object, Problem};
+use crate::filter::{Filters, PathChange, Redirect};
+use crate::guard::{Guard, PATTERN_CHARACTERS};
+use crate::regexes::{self, Regexes};
+use crate::rule::{ACME_PATH, BackendRef, Match, Owner, PathMatch, Rule, ServicePort};
+
+/// The namespaces that may add to the hosts of an Ingress, or `*`.
+pub(crate) const SHARE_HOSTS_WITH: &str = "pintle.io/share-hosts-with";
+/// Each is an Event.
+const MAX_PROBLEMS: usize = 20;
 
 #[derive(Debug)]
 pub(crate) struct Ingress {
     pub(crate) reference: ObjectReference,
     /// `None` for the default class.
     pub(crate) class: Option<String>,
-    /// With their host patterns.
-    pub(crate) rules: Vec<(String, Arc<Rule>)>,
-    /// Host patterns and the names of Secrets.
-    pub(crate) tls: Vec<(Vec<String>, String)>,
-    pub(crate) ignored_annotations: Vec<String>,
-    /// The annotations that ask for a protection.
-    pub(crate) protections: Vec<(String, Protection)>,
-    /// With their host patterns. There are none without a protection.
-    pub(crate) guards: Vec<(String, Arc<Guard>)>,
+    pub(crate) has_address: bool,
+    /// By host pattern.
+    pub(crate) sites: BTreeMap<String, Site>,
+    /// Host patterns, and the name of their Secret.
+    pub(crate) tls: Vec<(Vec<String>, Option<String>)>,
+    pub(crate) options: Arc<Options>,
+    pub(crate) guests: Vec<String>,
+    /// The greatest effect of what cannot be applied.
+    pub(crate) effect: Effect,
+    pub(crate) problems: Vec<Problem>,
 }
 
-pub(crate) fn parse(ingress: networking::Ingress) -> Object<Ingress> {
-    let (reference, namespace) = (
-        ingress.object_ref(&()),
-        ingress.namespace().unwrap_or_default(),
+/// What an Ingress has for one host.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Site {
+    pub(crate) rules: Vec<Arc<Rule>>,
+    /// There are none without a protection or a limit.
+    pub(crate) guards: Vec<Arc<Guard>>,
+    /// The host of the spec from which an annotation has derived this one.
+    pub(crate) alias_of: Option<String>,
+}
+
+struct Parser {
+    ingress: Ingress,
+    owner: Owner,
+    regexes: Regexes,
+}
+
+impl Ingress {
+    /// The names of the Secrets that it uses.
+    pub(crate) fn secrets(&self) -> impl Iterator<Item = &String> {
+        let (access, upstream) = (&self.options.access, &self.options.upstream);
+        let annotated = [
+            access.basic.as_ref().map(|it| &it.secret),
+            access
+                .client_certificate
+                .as_ref()
+                .and_then(|it| it.secret.as_ref()),
+            upstream.tls.as_ref().and_then(|it| it.secret.as_ref()),
+        ];
+        self.tls
+            .iter()
+            .map(|it| it.1.as_ref())
+            .chain(annotated)
+            .flatten()
+    }
+
+    pub(crate) fn uses_config_maps(&self) -> bool {
+        let auth = self.options.access.external.as_ref();
+        self.options.response.headers.is_some() || auth.is_some_and(|it| it.headers.is_some())
+    }
+}
+
+pub(crate) fn parse(mut object: networking::Ingress) -> Object<Ingress> {
+    let (spec, status) = (object.spec.take().unwrap_or_default(), json!(object.status));
+    let (owner, annotations) = (
+        Owner::new("Ingress", &object.metadata),
+        object.annotations(),
     );
-    let annotations = ingress.annotations().iter();
-    let asked = protections(annotations.map(|(key, value)| (key.as_str(), value.as_str())));
-    let asked = asked.into_iter().map(|(key, it)| (key.to_owned(), it));
-    let protections: Vec<_> = asked.collect();
-    let mut ignored_annotations: Vec<String> = ingress.annotations().keys().cloned().collect();
-    ignored_annotations.retain(|key| {
-        is_controller_annotation(key) && protections.binary_search_by(|it| it.0.cmp(key)).is_err()
+    let pairs = annotations.iter().map(|it| (it.0.as_str(), it.1.as_str()));
+    let (options, findings) = Options::parse(owner.namespace(), pairs);
+    let tls = spec.tls.into_iter().flatten().map(|tls| {
+        let hosts = tls.hosts.filter(|it| !it.is_empty());
+        (
+            hosts.unwrap_or_else(|| vec![String::new()]),
+            tls.secret_name.filter(|it| !it.is_empty()),
+        )
     });
-    let annotated = ingress
-        .annotations()
-        .get("kubernetes.io/ingress.class")
-        .cloned();
-    let spec = ingress.spec.unwrap_or_default();
-    let rule = |path, backend: &networking::IngressBackend, is_fallback| {
-        Arc::new(Rule {
+    let guests = annotations
+        .get(SHARE_HOSTS_WITH)
+        .into_iter()
+        .flat_map(|it| value::items(it));
+    let ingress = Ingress {
+        reference: object.object_ref(&()),
+        class: spec
+            .ingress_class_name
+            .or_else(|| annotations.get("kubernetes.io/ingress.class").cloned()),
+        has_address: status.pointer("/loadBalancer/ingress/0").is_some(),
+        sites: BTreeMap::new(),
+        tls: tls.collect(),
+        options: Arc::new(options),
+        guests: guests.map(str::to_owned).collect(),
+        effect: findings.first().map_or(Effect::Ignored, |it| it.effect),
+        problems: findings.iter().take(MAX_PROBLEMS).map(problem).collect(),
+    };
+    let mut parser = Parser {
+        ingress,
+        owner,
+        regexes: Regexes::default(),
+    };
+    let (mut hosts, mut first) = (BTreeSet::from([String::new()]), None);
+    for by_host in spec.rules.into_iter().flatten() {
+        let host = by_host.host.unwrap_or_default();
+        parser.ingress.sites.entry(host.clone()).or_default();
+        for entry in by_host.http.iter().flat_map(|it| &it.paths) {
+            parser.add_path(&host, entry);
+        }
+        first.get_or_insert_with(|| host.clone());
+        hosts.insert(host);
+    }
+    for host in &hosts {
+        parser.add_host_rules(host, spec.default_backend.as_ref());
+    }
+    parser.add_aliases(&first.unwrap_or_default());
+    hosts.iter().for_each(|it| parser.add_www_redirect(it));
+    parser.ingress.problems.truncate(MAX_PROBLEMS);
+    Object::new(object.metadata, &status, parser.ingress)
+}
+
+impl Parser {
+    fn add_path(&mut self, host: &str, entry: &networking::HTTPIngressPath) {
+        let text = entry
+            .path
+            .as_deref()
+            .filter(|it| !it.is_empty())
+            .unwrap_or("/");
+        let (path, rewrite) = match self.condition(text, entry.path_type == "Exact") {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                self.ingress
+                    .problems
+                    .push(Problem::new("InvalidPath", error));
+                if !self.is_protected() {
+                    return;
+                }
+                // Its guard covers all that the expression might match.
+                (PathMatch::prefix(text), None)
+            }
+        };
+        let rule = self.rule(path, Some(&entry.backend), rewrite);
+        self.add(host, rule, entry.path_type == "ImplementationSpecific");
+    }
+
+    fn condition(
+        &self,
+        text: &str,
+        is_exact: bool,
+    ) -> Result<(PathMatch, Option<PathChange>), regexes::Error> {
+        let routing = &self.ingress.options.routing;
+        let target = routing.rewrite.as_ref().filter(|it| it.as_str() != text);
+        let literal = match is_exact {
+            true => PathMatch::Exact(text.into()),
+            false => PathMatch::prefix(text),
+        };
+        if !(routing.uses_regex || target.is_some()) || text.starts_with(ACME_PATH) {
+            return Ok((literal, None));
+        }
+        let regex = self.regexes.compile_prefix(text)?;
+        let rewrite = target.map(|it| PathChange::Template(regex.clone(), it.clone()));
+        Ok(
+            match text == "/" || (is_exact && !text.contains(PATTERN_CHARACTERS)) {
+                true => (literal, rewrite),
+                false => (PathMatch::Pattern(text.into(), regex), rewrite),
+            },
+        )
+    }
+
+    fn add_host_rules(&mut self, host: &str, default_backend: Option<&networking::IngressBackend>) {
+        let has_no_paths = self
+            .ingress
+            .sites
+            .get(host)
+            .is_some_and(|it| it.rules.is_empty());
+        if self.ingress.options.routing.app_root.is_some()
+            && self.ingress.effect == Effect::Ignored
+            && self.ingress.sites.contains_key(host)
+        {
+            self.add(
+                host,
+                self.rule(PathMatch::Exact("/".into()), None, None),
+                false,
+            );
+        }
+        if default_backend.is_some()
+            || (has_no_paths && self.ingress.options.routing.redirect.is_some())
+        {
+            let rule = self.rule(PathMatch::default(), default_backend, None);
+            self.add(
+                host,
+                Rule {
+                    is_fallback: true,
+                    ..rule
+                },
+                false,
+            );
+        }
+    }
+
+    fn add_aliases(&mut self, host: &str) {
+        let sites = &mut self.ingress.sites;
+        for alias in &self.ingress.options.routing.aliases {
+            if let Some(site) = sites.get(host).cloned() {
+                sites.entry(alias.clone()).or_insert(Site {
+                    alias_of: Some(host.to_owned()),
+                    ..site
+                });
+            }
+        }
+    }
+
+    fn add_www_redirect(&mut self, host: &str) {
+        if !self.ingress.options.routing.redirects_www || host.is_empty() || host.starts_with('*') {
+            return;
+        }
+        let mut rule = self.rule(PathMatch::default(), None, None);
+        rule.filters.get_or_insert_default().redirect = Some(Redirect {
+            status: StatusCode::PERMANENT_REDIRECT,
+            is_https: None,
+            host: Some(host.to_owned()),
+            port: None,
+            path: None,
+        });
+        let other = host
+            .strip_prefix("www.")
+            .map_or_else(|| format!("www.{host}"), str::to_owned);
+        self.ingress.sites.entry(other).or_insert(Site {
+            rules: vec![Arc::new(rule)],
+            guards: Vec::new(),
+            alias_of: Some(host.to_owned()),
+        });
+    }
+
+    fn rule(
+        &self,
+        path: PathMatch,
+        backend: Option<&networking::IngressBackend>,
+        rewrite: Option<PathChange>,
+    ) -> Rule {
+        let upstream = &self.ingress.options.upstream;
+        let has_filters = rewrite.is_some() || upstream.host.is_some() || upstream.prefix.is_some();
+        let mut filters = Filters {
+            host: upstream.host.clone(),
+            path: rewrite,
+            ..Filters::default()
+        };
+        let prefix = upstream
+            .prefix
+            .clone()
+            .map(|it| (HeaderName::from_static("x-forwarded-prefix"), it));
+        filters.request_headers.set.extend(prefix);
+        Rule {
+            owner: self.owner.clone(),
             matches: [Match {
                 path,
                 ..Match::default()
             }]
             .into(),
-            backends: [backend_ref(&namespace, backend)].into(),
+            filters: has_filters.then(|| Box::new(filters)),
+            backends: backend
+                .iter()
+                .map(|it| backend_ref(self.owner.namespace(), it))
+                .collect(),
+            is_grpc: upstream.is_grpc,
             is_single_label: true,
-            is_fallback,
             ..Rule::default()
-        })
-    };
-    let (mut rules, mut guards, mut hosts) = (Vec::new(), Vec::new(), vec![String::new()]);
-    let mut add = |host: String, rule: Arc<Rule>, is_pattern: bool| {
-        if !protections.is_empty() {
-            guards.extend(Guard::new(&rule, is_pattern).map(|it| (host.clone(), Arc::new(it))));
-        }
-        rules.push((host, rule));
-    };
-    for by_host in spec.rules.into_iter().flatten() {
-        let host = by_host.host.unwrap_or_default();
-        for entry in by_host.http.into_iter().flat_map(|it| it.paths) {
-            let path = entry.path.unwrap_or_default();
-            let path = match entry.path_type.as_str() {
-                "Exact" => PathMatch::Exact(path.into()),
-                _ => PathMatch::prefix(&path),
-            };
-            let is_pattern = entry.path_type == "ImplementationSpecific";
-            add(host.clone(), rule(path, &entry.backend, false), is_pattern);
-        }
-        hosts.push(host);
-    }
-    if let Some(backend) = &spec.default_backend {
-        let fallback = rule(PathMatch::default(), backend, true);
-        for host in hosts {
-            add(host, fallback.clone(), false);
         }
     }
-    let tls = spec.tls.into_iter().flatten().map(|tls| {
-        let hosts = tls.hosts.filter(|it| !it.is_empty());
-        (
-            hosts.unwrap_or_else(|| vec![String::new()]),
-            tls.secret_name.unwrap_or_default(),
-        )
-    });
-    let parsed = Ingress {
-        reference,
-        class: spec.ingress_class_name.or(annotated),
-        rules,
-        tls: tls.collect(),
-        ignored_annotations,
-        protections,
-        guards,
+
+    fn add(&mut self, host: &str, rule: Rule, is_pattern: bool) {
+        let is_protected = self.is_protected();
+        let site = self.ingress.sites.entry(host.to_owned()).or_default();
+        if is_protected || self.ingress.options.limits.is_set() {
+            site.guards
+                .extend(Guard::new(&rule, is_pattern && is_protected).map(Arc::new));
+        }
+        site.rules.push(Arc::new(rule));
+    }
+
+    fn is_protected(&self) -> bool {
+        self.ingress.effect != Effect::Ignored || self.ingress.options.access.is_restricted()
+    }
+}
+
+fn problem(finding: &Finding) -> Problem {
+    let reason = match (finding.effect, finding.expected) {
+        (Effect::Ignored, None) => "AnnotationsIgnored",
+        (Effect::Ignored, Some(_)) => "InvalidAnnotation",
+        _ => "ProtectionNotEnforced",
     };
-    Object::new(ingress.metadata, &json!(ingress.status), parsed)
+    Problem::new(reason, finding.to_string())
 }
 
 fn backend_ref(namespace: &str, backend: &networking::IngressBackend) -> BackendRef {

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::{Object, Reference, filters};
 use crate::GROUP;
 use crate::regexes::Regexes;
-use crate::rule::{BackendRef, Match, PathMatch, Pattern, Rule, ServicePort};
+use crate::rule::{BackendRef, Match, Owner, PathMatch, Pattern, Rule, ServicePort};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RouteKind {
@@ -82,7 +82,8 @@ fn parse(object: DynamicObject, kind: RouteKind) -> Object<Route> {
     });
     let regexes = &Regexes::default();
     let rules = array(spec, "/rules").iter().enumerate().map(|(index, it)| {
-        let parsed = rule(it, kind, namespace, regexes).map(Arc::new);
+        let owner = Owner::new(kind.name(), &object.metadata);
+        let parsed = rule(it, kind, namespace, regexes).map(|it| Arc::new(Rule { owner, ..it }));
         parsed.map_err(|cause| format!("spec.rules[{index}]: {cause}"))
     });
     let route = Route {

@@ -16,18 +16,41 @@ const MAX_IDLE_TICKS: u32 = 12;
 /// 5 minutes without a byte in either direction.
 const MAX_STALLED_TICKS: u32 = 60;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Activity {
     in_flight: AtomicUsize,
     idle_ticks: AtomicU32,
     stalled_ticks: AtomicU32,
+    max_stalled_ticks: AtomicU32,
 }
 
 /// Counts a request until its response is dropped.
 #[derive(Debug)]
 pub(super) struct InFlight(Arc<Activity>);
 
+impl Default for Activity {
+    fn default() -> Self {
+        Self {
+            in_flight: 0.into(),
+            idle_ticks: 0.into(),
+            stalled_ticks: 0.into(),
+            max_stalled_ticks: MAX_STALLED_TICKS.into(),
+        }
+    }
+}
+
 impl Activity {
+    /// Lets the connection outlast a request's own timeout.
+    pub(super) fn allow_stall(&self, timeout: Duration) {
+        self.max_stalled_ticks
+            .fetch_max(ticks(timeout + TICK), Relaxed);
+    }
+
+    /// Sets how long a tunnel may be silent.
+    pub(super) fn limit_stall(&self, timeout: Duration) {
+        self.max_stalled_ticks.store(ticks(timeout), Relaxed);
+    }
+
     pub(super) fn begin(self: &Arc<Self>) -> InFlight {
         self.in_flight.fetch_add(1, Relaxed);
         self.idle_ticks.store(0, Relaxed);
@@ -40,7 +63,7 @@ impl Activity {
             tokio::time::sleep(TICK).await;
             let is_idle = self.in_flight.load(Relaxed) == 0;
             if (is_idle && self.idle_ticks.fetch_add(1, Relaxed) >= MAX_IDLE_TICKS)
-                || self.stalled_ticks.fetch_add(1, Relaxed) >= MAX_STALLED_TICKS
+                || self.stalled_ticks.fetch_add(1, Relaxed) >= self.max_stalled_ticks.load(Relaxed)
             {
                 return;
             }
@@ -117,6 +140,14 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
     }
 }
 
+fn ticks(duration: Duration) -> u32 {
+    duration
+        .as_secs()
+        .div_ceil(TICK.as_secs())
+        .try_into()
+        .unwrap_or(u32::MAX)
+}
+
 #[cfg(test)]
 mod tests {
     use tokio::io::{AsyncReadExt as _, repeat};
@@ -146,6 +177,10 @@ mod tests {
         let activity = Arc::<Activity>::default();
         let _request = activity.begin();
         assert!(!expires(&activity, true).await);
+        assert!(expires(&activity, false).await);
+        activity.allow_stall(Duration::from_secs(3600));
+        assert!(!expires(&activity, false).await);
+        activity.limit_stall(Duration::from_secs(60));
         assert!(expires(&activity, false).await);
     }
 }

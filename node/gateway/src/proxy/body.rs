@@ -2,7 +2,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use http_body::{Frame, SizeHint};
@@ -10,6 +10,7 @@ use hyper::body::Incoming;
 use tokio::time::Sleep;
 
 use super::activity::InFlight;
+use super::meter::Meter;
 use super::pool::{Lease, Slot};
 
 pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -24,6 +25,7 @@ pub(super) struct Body {
     pub(super) slot: Option<Arc<Slot>>,
     pub(super) deadline: Option<Pin<Box<Sleep>>>,
     pub(super) in_flight: Option<InFlight>,
+    pub(super) meter: Option<Box<Meter>>,
 }
 
 impl Body {
@@ -31,6 +33,10 @@ impl Body {
         let mut body = Self::default();
         body.stream = Some(stream).filter(|it| !http_body::Body::is_end_stream(it));
         body
+    }
+
+    pub(super) fn meter(&mut self) -> &mut Meter {
+        self.meter.get_or_insert_default()
     }
 }
 
@@ -52,13 +58,24 @@ impl http_body::Body for Body {
         let Some(stream) = &mut self.stream else {
             return Poll::Ready(None);
         };
-        let frame = ready!(Pin::new(stream).poll_frame(cx));
+        let Poll::Ready(frame) = Pin::new(stream).poll_frame(cx) else {
+            if let Some(meter) = &mut self.meter {
+                meter.pending(cx)?;
+            }
+            return Poll::Pending;
+        };
         // Nothing polls a body after its trailers.
         if frame
             .as_ref()
             .is_none_or(|it| it.as_ref().is_ok_and(Frame::is_trailers))
         {
             self.stream = None;
+        }
+        if self.meter.is_some() {
+            let data = frame.as_ref().and_then(|it| it.as_ref().ok()?.data_ref());
+            let is_end = self.is_end_stream();
+            self.meter()
+                .received(data.map_or(0, Bytes::len) as u64, is_end)?;
         }
         Poll::Ready(frame.map(|it| it.map_err(Into::into)))
     }

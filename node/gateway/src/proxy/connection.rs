@@ -13,18 +13,19 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use parking_lot::Mutex;
-use rustls::ServerConfig;
-use rustls::server::{ClientHello, ResolvesServerCert};
-use rustls::sign::CertifiedKey;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
 
 use super::activity::{Activity, Watched};
+use super::annotated::Verified;
 use super::body::BoxError;
+use super::counters::Counters;
+use super::handshake::{Chain, Handshaker};
+use super::meter::Meter;
+use super::origin::Origin;
 use super::pool::{Pool, STREAM_WINDOW};
-use super::{BUFFER_SIZE, MAX_HEADERS, SharedTable, forward};
-use crate::certificate;
+use super::{BUFFER_SIZE, MAX_HEADERS, Shared, SharedTable, forward, proxy_protocol};
+use crate::settings::contains;
 
 const MAX_STREAMS: u32 = 100;
 
@@ -32,9 +33,8 @@ const MAX_STREAMS: u32 = 100;
 pub(super) struct Site {
     pub(super) port: u16,
     pub(super) table: SharedTable,
-    /// Another process has taken over the port.
-    is_draining: Arc<AtomicBool>,
-    tls: TlsAcceptor,
+    pub(super) shared: Arc<Shared>,
+    tls: Handshaker,
     http: auto::Builder<TokioExecutor>,
 }
 
@@ -42,30 +42,27 @@ pub(super) struct Site {
 pub(super) struct Connection {
     pub(super) site: Arc<Site>,
     pub(super) pool: Arc<Pool>,
-    pub(super) is_tls: bool,
+    pub(super) counters: Arc<Counters>,
+    pub(super) peer: Origin,
     pub(super) server_name: Option<String>,
-    pub(super) client: HeaderValue,
+    /// Unverified. `None` if the handshake has requested none.
+    pub(super) client_chain: Option<Chain>,
+    pub(super) verified: Mutex<Option<Box<Verified>>>,
     pub(super) activity: Arc<Activity>,
-    /// The client's and the backend's side, once both have switched protocols.
-    pub(super) tunnel: Mutex<Option<(OnUpgrade, OnUpgrade)>>,
+    pub(super) tunnel: Mutex<Option<Tunnel>>,
     needs_goaway: AtomicBool,
 }
 
+/// The two sides of a connection, once both have switched protocols.
+pub(super) struct Tunnel {
+    pub(super) client: OnUpgrade,
+    pub(super) backend: OnUpgrade,
+    /// That of the response, whose request lasts as long as the tunnel.
+    pub(super) meter: Option<Box<Meter>>,
+}
+
 impl Site {
-    pub(super) fn new(
-        port: u16,
-        table: SharedTable,
-        is_draining: Arc<AtomicBool>,
-    ) -> io::Result<Self> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let versions =
-            ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let resolver = Arc::new(Resolver(port, table.clone()));
-        let mut tls = versions
-            .map_err(io::Error::other)?
-            .with_no_client_auth()
-            .with_cert_resolver(resolver);
-        tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    pub(super) fn new(port: u16, table: SharedTable, shared: Arc<Shared>) -> io::Result<Self> {
         let mut http = auto::Builder::new(TokioExecutor::new());
         http.http1()
             .max_buf_size(BUFFER_SIZE as usize)
@@ -80,64 +77,53 @@ impl Site {
             .max_send_buf_size(BUFFER_SIZE as usize);
         Ok(Self {
             port,
+            tls: Handshaker::new(port, table.clone())?,
             table,
-            is_draining,
-            tls: Arc::new(tls).into(),
+            shared,
             http,
         })
     }
 }
 
-/// Chooses a certificate from the current table, so that a changed Secret applies to the next handshake.
-struct Resolver(u16, SharedTable);
-
-impl std::fmt::Debug for Resolver {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.debug_tuple("Resolver").field(&self.0).finish()
-    }
-}
-
-impl ResolvesServerCert for Resolver {
-    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let table = self.1.read();
-        let certificates = &table.ports.get(&self.0)?.certificates;
-        certificate::choose(
-            certificates.best(hello.server_name().unwrap_or_default())?,
-            &hello,
-        )
-    }
-}
-
 pub(super) async fn serve(
     site: Arc<Site>,
-    pool: Arc<Pool>,
+    (pool, counters): (Arc<Pool>, Arc<Counters>),
     stream: std::net::TcpStream,
     client: IpAddr,
 ) -> Result<(), BoxError> {
     stream.set_nodelay(true)?;
     let activity = Arc::<Activity>::default();
-    let stream = Watched(TcpStream::from_std(stream)?, activity.clone());
-    let is_tls = site
-        .table
-        .read()
-        .ports
-        .get(&site.port)
-        .is_some_and(|it| it.is_tls);
+    let mut stream = Watched(TcpStream::from_std(stream)?, activity.clone());
+    let (is_tls, has_proxy_header) = {
+        let table = site.table.read();
+        (
+            table.ports.get(&site.port).is_some_and(|it| it.is_tls),
+            contains(&table.settings.proxy_protocol, client),
+        )
+    };
     let mut connection = Connection {
         site,
         pool,
-        is_tls,
+        counters,
+        peer: Origin::new(client, is_tls),
         server_name: None,
-        client: client.to_string().try_into()?,
+        client_chain: None,
+        verified: Mutex::default(),
         activity: activity.clone(),
         tunnel: Mutex::default(),
         needs_goaway: AtomicBool::new(false),
     };
     let serving = async move {
+        if has_proxy_header
+            && let Some(source) = Box::pin(proxy_protocol::read(&mut stream.0)).await?
+        {
+            connection.peer = Origin::new(source, is_tls);
+        }
         if !is_tls {
             return Box::pin(serve_http(Arc::new(connection), stream)).await;
         }
-        let stream = Box::pin(connection.site.tls.accept(stream)).await?;
+        let (stream, chain) = Box::pin(connection.site.tls.accept(stream)).await?;
+        connection.client_chain = chain;
         connection.server_name = stream.get_ref().1.server_name().map(str::to_owned);
         Box::pin(serve_http(Arc::new(connection), stream)).await
     };
@@ -167,7 +153,7 @@ where
         async move {
             let is_http2 = request.version() == Version::HTTP_2;
             let mut response = forward::handle(&connection, request).await;
-            if connection.site.is_draining.load(Ordering::Relaxed) {
+            if connection.site.shared.is_draining.load(Ordering::Relaxed) {
                 if is_http2 {
                     connection.needs_goaway.store(true, Ordering::Relaxed);
                 } else if response.status() != StatusCode::SWITCHING_PROTOCOLS {
@@ -192,9 +178,17 @@ where
         })
         .await?;
     }
-    let Some((client, backend)) = connection.tunnel.lock().take() else {
+    let Some(Tunnel {
+        client,
+        backend,
+        meter,
+    }) = connection.tunnel.lock().take()
+    else {
         return Ok(());
     };
+    if let Some(timeout) = meter.as_ref().and_then(|it| it.read_timeout) {
+        connection.activity.limit_stall(timeout);
+    }
     let _in_flight = connection.activity.begin();
     let (mut client, mut backend) = (TokioIo::new(client.await?), TokioIo::new(backend.await?));
     tokio::io::copy_bidirectional(&mut client, &mut backend).await?;

@@ -1,86 +1,111 @@
 //! One request: finds its rule, applies the filters, and sends it to an endpoint.
 
-use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Instant;
 
-use http::header::LOCATION;
+use http::header::HOST;
 use http::request::Parts;
-use http::{Request, Response, StatusCode, Version};
+use http::{Request, Response, StatusCode};
 use hyper::body::Incoming;
-use hyper::upgrade::OnUpgrade;
 use tokio::time::sleep;
 
+use super::access_log::Record;
 use super::body::Body;
 use super::connection::Connection;
-use super::{framing, message, retry};
-use crate::table::Action;
+use super::exchange::{self, Exchange, empty};
+use super::origin::Origin;
+use super::retry::{self, Attempts};
+use super::{annotated, message};
+use crate::filter::Redirect;
+use crate::table::{Action, Table};
+
+/// What the table says about a request.
+struct Routed {
+    /// The action, and the length of the prefix that it has matched.
+    found: Result<(Arc<Action>, usize), StatusCode>,
+    /// If the peer is a trusted proxy.
+    origin: Option<Box<Origin>>,
+    record: Option<Box<Record>>,
+}
 
 pub(super) async fn handle(connection: &Connection, request: Request<Incoming>) -> Response<Body> {
-    let in_flight = connection.activity.begin();
-    let mut response = forward(connection, request).await.unwrap_or_else(empty);
-    response.body_mut().in_flight = Some(in_flight);
+    let (in_flight, started) = (connection.activity.begin(), Instant::now());
+    let (mut request, body) = request.into_parts();
+    let (routed, mut attempts) = (consult_table(connection, &mut request), Attempts::default());
+    let forwarded = match &routed.found {
+        Ok((action, matched)) => {
+            let origin = routed.origin.as_deref().unwrap_or(&connection.peer);
+            let exchange = Exchange {
+                connection,
+                origin,
+                action,
+                matched: *matched,
+            };
+            match &action.policy {
+                None => forward(&exchange, request, body, &mut attempts).await,
+                // Boxed, so that the future of every other request is small.
+                Some(policy) => {
+                    Box::pin(annotated::forward(
+                        &exchange,
+                        policy,
+                        request,
+                        body,
+                        &mut attempts,
+                    ))
+                    .await
+                }
+            }
+        }
+        Err(status) => Err(*status),
+    };
+    let mut response = forwarded.unwrap_or_else(empty);
+    let (status, body) = (response.status(), response.body_mut());
+    let rule = routed.found.as_ref().ok().map(|it| &it.0.rule);
+    connection.counters.observe(rule, status, started.elapsed());
+    if let Some(mut record) = routed.record {
+        (record.status, record.endpoint) = (status.as_u16(), attempts.last);
+        body.meter().record = Some(record);
+    }
+    if status == StatusCode::SWITCHING_PROTOCOLS
+        && let Some(tunnel) = &mut *connection.tunnel.lock()
+    {
+        tunnel.meter = body.meter.take();
+    }
+    body.in_flight = Some(in_flight);
     response
 }
 
 async fn forward(
-    connection: &Connection,
-    request: Request<Incoming>,
+    exchange: &Exchange<'_>,
+    mut request: Parts,
+    body: Incoming,
+    attempts: &mut Attempts,
 ) -> Result<Response<Body>, StatusCode> {
-    let (mut request, body) = request.into_parts();
-    let header = message::normalize(&mut request).ok_or(StatusCode::BAD_REQUEST)?;
-    let mut host = Cow::from(message::host_name(&header).ok_or(StatusCode::BAD_REQUEST)?);
-    if host.bytes().any(|it| it.is_ascii_uppercase()) {
-        host.to_mut().make_ascii_lowercase();
-    }
-    let (action, matched) = route(connection, &host, &request)?;
-    let (rule, chosen) = (&action.rule, choose(&action));
+    let (rule, chosen) = (&exchange.action.rule, choose(exchange.action));
     let filters = rule
         .filters
         .iter()
         .chain(chosen.and_then(|it| rule.backends[it].filters.as_ref()));
-
-    let mut response = if let Some(redirect) = filters.clone().find_map(|it| it.redirect.as_ref()) {
-        let location = redirect.location(
-            &request.uri,
-            matched,
-            &host,
-            (connection.is_tls, connection.site.port),
-        );
-        let mut response = empty(redirect.status);
-        response
-            .headers_mut()
-            .insert(LOCATION, location.map_err(|_| StatusCode::BAD_REQUEST)?);
-        response
+    let mut response = if let Some(filter) = filters.clone().find_map(|it| it.redirect.as_ref()) {
+        redirect(exchange, filter, &request).ok_or(StatusCode::BAD_REQUEST)?
     } else {
-        // gRPC clients take a 503 as UNAVAILABLE.
-        let invalid = if rule.is_grpc {
-            StatusCode::SERVICE_UNAVAILABLE
-        } else {
-            StatusCode::INTERNAL_SERVER_ERROR
-        };
-        let backend = chosen
-            .and_then(|it| action.backends[it].as_ref())
-            .ok_or(invalid)?;
-        let body = Body::new(body);
-        let length = http_body::Body::size_hint(&body).exact();
-        framing::check_request(&mut request.headers, length)?;
-        let is_upgrade =
-            message::prepare_request(&mut request, &connection.client, connection.is_tls);
-        let upgrade = request
-            .extensions
-            .remove::<OnUpgrade>()
-            .filter(|_| is_upgrade);
-        let changed = filters
-            .clone()
-            .try_for_each(|it| it.change_request(&mut request, matched));
-        let converted = changed.and_then(|()| message::convert(&mut request, backend.is_http2));
-        converted.map_err(|_| StatusCode::BAD_REQUEST)?;
-        if length.is_none() && !backend.is_http2 {
-            framing::set_chunked(&mut request.headers);
-        }
-
+        let (backend, body) = (exchange.backend(chosen)?, Body::new(body));
+        let upgrade = exchange.prepare(&mut request, &body)?;
+        exchange::address(
+            &mut request,
+            &body,
+            backend,
+            filters.clone().map(AsRef::as_ref),
+            exchange.matched,
+        )?;
         let mut deadline = rule.timeout.map(|it| Box::pin(sleep(it)));
-        let sending = std::pin::pin!(retry::send(&connection.pool, backend, request, body));
+        let sending = std::pin::pin!(retry::send(
+            &exchange.connection.pool,
+            backend,
+            request,
+            body,
+            attempts
+        ));
         let mut response = match &mut deadline {
             None => sending.await?,
             Some(deadline) => tokio::select! {
@@ -89,32 +114,48 @@ async fn forward(
             },
         };
         response.body_mut().deadline = deadline;
-        *response.version_mut() = Version::HTTP_11;
-        let status = response.status();
-        if status == StatusCode::SWITCHING_PROTOCOLS {
-            response.body_mut().lease = None;
-            let client = upgrade.ok_or(StatusCode::BAD_GATEWAY)?;
-            *connection.tunnel.lock() = Some((client, hyper::upgrade::on(&mut response)));
-        } else {
-            framing::check_response(response.headers_mut(), status)?;
-            message::prepare_response(response.headers_mut());
-        }
+        exchange.finish(&mut response, upgrade)?;
         response
     };
     filters.for_each(|it| it.response_headers.apply(response.headers_mut()));
     Ok(response)
 }
 
-fn route(
-    connection: &Connection,
-    host: &str,
-    request: &Parts,
-) -> Result<(Arc<Action>, usize), StatusCode> {
+fn consult_table(connection: &Connection, request: &mut Parts) -> Routed {
     let table = connection.site.table.read();
+    let found = route(&table, connection, request);
+    let origin = connection
+        .peer
+        .behind(&table.settings.trusted_proxies, &request.headers);
+    let action = found.as_ref().ok().map(|it| &it.0);
+    let is_logged = action.and_then(|it| it.policy.as_ref()?.options.access_log);
+    let record = is_logged.unwrap_or(table.settings.access_log).then(|| {
+        let client = origin.as_deref().unwrap_or(&connection.peer).address;
+        Record::new(
+            &connection.site.shared.access_log,
+            request,
+            client,
+            action.map(|it| &it.rule.owner),
+        )
+    });
+    Routed {
+        found,
+        origin,
+        record,
+    }
+}
+
+fn route(
+    table: &Table,
+    connection: &Connection,
+    request: &mut Parts,
+) -> Result<(Arc<Action>, usize), StatusCode> {
+    message::normalize(request).ok_or(StatusCode::BAD_REQUEST)?;
+    let host = &*message::host_name(request).ok_or(StatusCode::BAD_REQUEST)?;
     let port = table
         .ports
         .get(&connection.site.port)
-        .filter(|it| it.is_tls == connection.is_tls);
+        .filter(|it| it.is_tls == connection.peer.is_https);
     let listeners = &port.ok_or(StatusCode::NOT_FOUND)?.listeners;
     let listener = listeners.best(host).ok_or(StatusCode::NOT_FOUND)?;
     // A browser reuses a connection for all names of its certificate. With a 421 it opens one for this listener.
@@ -129,6 +170,37 @@ fn route(
     Ok((action.clone(), matched))
 }
 
+fn redirect(exchange: &Exchange<'_>, filter: &Redirect, request: &Parts) -> Option<Response<Body>> {
+    let Origin {
+        is_https,
+        is_forwarded,
+        ..
+    } = *exchange.origin;
+    // Behind a proxy, the client does not know the listener's port.
+    let named = || {
+        request
+            .headers
+            .get(HOST)?
+            .to_str()
+            .ok()?
+            .rsplit_once(':')?
+            .1
+            .parse()
+            .ok()
+    };
+    let port = match is_forwarded {
+        true => named().unwrap_or(if is_https { 443 } else { 80 }),
+        false => exchange.connection.site.port,
+    };
+    let location = filter.location(
+        request,
+        exchange.matched,
+        &message::host_name(request)?,
+        (is_https, port),
+    );
+    Some(exchange::redirect(filter.status, location.ok()?))
+}
+
 /// The index of a backend, drawn by weight.
 fn choose(action: &Action) -> Option<usize> {
     let mut weights = action.rule.backends.iter().map(|it| u64::from(it.weight));
@@ -138,10 +210,4 @@ fn choose(action: &Action) -> Option<usize> {
         (_, total) => rand::random_range(0..total),
     };
     weights.position(|weight| rest.checked_sub(weight).map(|left| rest = left).is_none())
-}
-
-fn empty(status: StatusCode) -> Response<Body> {
-    let mut response = Response::new(Body::default());
-    *response.status_mut() = status;
-    response
 }

@@ -58,7 +58,7 @@ fn merge_lengths(headers: &mut HeaderMap) -> Option<u64> {
     Some(length)
 }
 
-fn tokens(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &[u8]> {
+pub(super) fn tokens(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &[u8]> {
     let values = headers.get_all(name).into_iter();
     let tokens = values.flat_map(|it| it.as_bytes().split(|byte| *byte == b','));
     tokens.map(<[u8]>::trim_ascii)

@@ -1,19 +1,23 @@
 //! What a proxy has to change in messages: the target, hop-by-hop headers, and the headers that name the client.
 
+use std::borrow::Cow;
+
 use http::header::{CONNECTION, COOKIE, HOST, TE, UPGRADE};
 use http::request::Parts;
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue, Uri, Version};
 
+use super::origin::{FORWARDED_FOR, FORWARDED_PROTO, Origin};
+use crate::backend::Backend;
 use crate::filter::with_query;
 
-const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
-const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
+const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 /// As in DNS. Routing hashes every suffix of a name.
 const MAX_HOST_LENGTH: usize = 253;
 
 /// Gives a request a `Host` header, and a target that is a path without dot segments. `None` if it is malformed.
-pub(super) fn normalize(request: &mut Parts) -> Option<HeaderValue> {
+pub(super) fn normalize(request: &mut Parts) -> Option<()> {
     if let Some(authority) = request.uri.authority() {
         request
             .headers
@@ -33,12 +37,7 @@ pub(super) fn normalize(request: &mut Parts) -> Option<HeaderValue> {
             .ok()?
             .into();
     }
-    let mut hosts = request.headers.get_all(HOST).into_iter();
-    match (hosts.next(), hosts.next()) {
-        (Some(host), None) => Some(host.clone()),
-        (None, _) if request.version == Version::HTTP_10 => Some(HeaderValue::from_static("")),
-        _ => None,
-    }
+    Some(())
 }
 
 /// A backend would resolve them, so `/public/../admin` must not match the rule for `/public`.
@@ -57,8 +56,14 @@ fn remove_dot_segments(path: &str) -> String {
     format!("/{}", kept.join("/"))
 }
 
-/// The name in a `Host` header, without port and final dot. `None` if it is malformed.
-pub(super) fn host_name(header: &HeaderValue) -> Option<&str> {
+/// The name in the `Host` header, in lower case and without port and final dot. `None` if it is malformed.
+pub(super) fn host_name(request: &Parts) -> Option<Cow<'_, str>> {
+    let mut hosts = request.headers.get_all(HOST).into_iter();
+    let header = match (hosts.next(), hosts.next()) {
+        (Some(host), None) => host,
+        (None, _) if request.version == Version::HTTP_10 => return Some("".into()),
+        _ => return None,
+    };
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || b".-_:[]".contains(byte);
     let text = header
         .to_str()
@@ -68,15 +73,25 @@ pub(super) fn host_name(header: &HeaderValue) -> Option<&str> {
         .rsplit_once(':')
         .filter(|it| !it.1.contains(']'))
         .map_or(text, |it| it.0);
-    Some(name.trim_end_matches('.')).filter(|it| it.len() <= MAX_HOST_LENGTH)
+    let name = Some(name.trim_end_matches('.')).filter(|it| it.len() <= MAX_HOST_LENGTH)?;
+    Some(match name.bytes().any(|it| it.is_ascii_uppercase()) {
+        true => name.to_ascii_lowercase().into(),
+        false => name.into(),
+    })
 }
 
-/// Removes hop-by-hop headers, and those by which a client could claim another origin.
-fn strip(headers: &mut HeaderMap, is_request: bool) {
+/// Removes hop-by-hop headers, and those by which a client could claim another origin. A response has no `origin`.
+fn strip(headers: &mut HeaderMap, origin: Option<&Origin>) {
     let is_unwanted = |name: &&HeaderName| match name.as_str() {
         "connection" | "keep-alive" | "proxy-connection" | "te" | "transfer-encoding"
         | "upgrade" => true,
-        "forwarded" | "x-forwarded-host" | "x-forwarded-port" | "x-real-ip" | "proxy" => is_request,
+        "forwarded" | "x-real-ip" | "proxy" => origin.is_some(),
+        "x-forwarded-host"
+        | "x-forwarded-port"
+        | "ssl-client-cert"
+        | "ssl-client-issuer-dn"
+        | "ssl-client-subject-dn"
+        | "ssl-client-verify" => origin.is_some_and(|it| !it.is_forwarded),
         _ => false,
     };
     while let Some(name) = headers.keys().find(is_unwanted).cloned() {
@@ -99,7 +114,7 @@ fn strip(headers: &mut HeaderMap, is_request: bool) {
 }
 
 /// Prepares a request's headers for the next hop, and returns whether it asks for an upgrade.
-pub(super) fn prepare_request(request: &mut Parts, client: &HeaderValue, is_tls: bool) -> bool {
+pub(super) fn prepare_request(request: &mut Parts, origin: &Origin) -> bool {
     let headers = &mut request.headers;
     // After an upgrade to HTTP/2, the client could send the backend requests that no route allows.
     let is_h2c = |it: &HeaderValue| {
@@ -113,14 +128,14 @@ pub(super) fn prepare_request(request: &mut Parts, client: &HeaderValue, is_tls:
         .filter(|it| request.version == Version::HTTP_11 && !is_h2c(it))
         .cloned();
     let takes_trailers = headers.get(TE).is_some_and(|it| it == "trailers");
-    strip(headers, true);
+    strip(headers, Some(origin));
     if takes_trailers {
         headers.insert(TE, HeaderValue::from_static("trailers"));
     }
-    headers.insert(FORWARDED_FOR, client.clone());
+    headers.insert(FORWARDED_FOR, origin.header.clone());
     headers.insert(
         FORWARDED_PROTO,
-        HeaderValue::from_static(if is_tls { "https" } else { "http" }),
+        HeaderValue::from_static(if origin.is_https { "https" } else { "http" }),
     );
     let Some(protocol) = upgrade else {
         return false;
@@ -130,19 +145,32 @@ pub(super) fn prepare_request(request: &mut Parts, client: &HeaderValue, is_tls:
     true
 }
 
+/// Adds what applications expect of an ingress controller to a prepared request.
+pub(super) fn add_ingress_headers(headers: &mut HeaderMap, origin: &Origin) {
+    headers.insert(REAL_IP, origin.header.clone());
+    if let Some(host) = headers.get(HOST).cloned() {
+        headers.entry(FORWARDED_HOST).or_insert(host);
+    }
+}
+
 pub(super) fn prepare_response(headers: &mut HeaderMap) {
-    strip(headers, false);
+    strip(headers, None);
 }
 
 /// Puts a normalized request into the form of the backend's protocol.
-pub(super) fn convert(request: &mut Parts, is_http2: bool) -> Result<(), http::Error> {
-    if is_http2 {
+pub(super) fn convert(request: &mut Parts, backend: &Backend) -> Result<(), http::Error> {
+    if backend.is_http2 {
+        let scheme = if backend.tls.is_some() {
+            Scheme::HTTPS
+        } else {
+            Scheme::HTTP
+        };
         let authority = match request.headers.remove(HOST) {
             Some(host) => Authority::try_from(host.as_bytes())?,
             None => Authority::from_static("localhost"),
         };
         let mut parts = std::mem::take(&mut request.uri).into_parts();
-        (parts.scheme, parts.authority) = (Some(Scheme::HTTP), Some(authority));
+        (parts.scheme, parts.authority) = (Some(scheme), Some(authority));
         (request.uri, request.version) = (Uri::from_parts(parts)?, Version::HTTP_2);
         return Ok(());
     }

@@ -12,9 +12,12 @@ use hyper::client::conn::{TrySendError, http1};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
 
 use super::body::{Body, BoxError};
 use super::{BUFFER_SIZE, MAX_HEADERS};
+use crate::backend::Backend;
 use multiplexed::Multiplexed;
 pub(super) use multiplexed::{STREAM_WINDOW, Slot, h2_cause};
 
@@ -22,8 +25,12 @@ pub(super) use multiplexed::{STREAM_WINDOW, Slot, h2_cause};
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
 const MAX_IDLE_PER_ENDPOINT: usize = 256;
 
+/// An endpoint's address, and the ID of the TLS settings or 0.
+type Key = (SocketAddr, u64);
+type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+
 #[derive(Default)]
-pub(super) struct Pool(Mutex<BTreeMap<SocketAddr, Endpoint>>);
+pub(super) struct Pool(Mutex<BTreeMap<Key, Endpoint>>);
 
 /// Each connection has a flag that says whether it was used since the last expiry.
 #[derive(Default)]
@@ -46,14 +53,19 @@ pub(super) enum Sender {
 pub(super) struct Lease {
     sender: http1::SendRequest<Body>,
     pool: Arc<Pool>,
-    address: SocketAddr,
+    key: Key,
 }
 
 impl Pool {
-    pub(super) fn reuse(self: &Arc<Self>, address: SocketAddr, is_http2: bool) -> Option<Sender> {
+    pub(super) fn reuse(
+        self: &Arc<Self>,
+        address: SocketAddr,
+        backend: &Backend,
+    ) -> Option<Sender> {
+        let key = key(address, backend);
         let mut endpoints = self.0.lock();
-        let endpoint = endpoints.get_mut(&address)?;
-        if is_http2 {
+        let endpoint = endpoints.get_mut(&key)?;
+        if backend.is_http2 {
             return endpoint.http2.iter_mut().find_map(|(connection, is_used)| {
                 let sender = connection.reserve()?;
                 *is_used = true;
@@ -63,45 +75,46 @@ impl Pool {
         // One that is not ready is closed, or is still sending a request that was answered early.
         let position = endpoint.http1.iter().rposition(|it| it.0.is_ready())?;
         let (sender, pool) = (endpoint.http1.remove(position).0, self.clone());
-        Some(Sender::Http1(Lease {
-            sender,
-            pool,
-            address,
-        }))
+        Some(Sender::Http1(Lease { sender, pool, key }))
     }
 
     pub(super) async fn connect(
         self: &Arc<Self>,
         address: SocketAddr,
-        is_http2: bool,
+        backend: &Backend,
     ) -> Result<Sender, BoxError> {
-        if is_http2 {
-            return self.connect_http2(address).await;
+        if backend.is_http2 {
+            return self.connect_http2(address, backend).await;
         }
         let (sender, connection) = http1::Builder::new()
             .max_buf_size(BUFFER_SIZE as usize)
             .max_headers(MAX_HEADERS)
             // Copying a small request costs less than a vectored write.
             .writev(false)
-            .handshake(TokioIo::new(dial(address).await?))
+            .handshake(TokioIo::new(dial(address, backend).await?))
             .await?;
         tokio::spawn(connection.with_upgrades());
         Ok(Sender::Http1(Lease {
             sender,
             pool: self.clone(),
-            address,
+            key: key(address, backend),
         }))
     }
 
-    async fn connect_http2(self: &Arc<Self>, address: SocketAddr) -> Result<Sender, BoxError> {
-        let connecting = self.0.lock().entry(address).or_default().connecting.clone();
+    async fn connect_http2(
+        self: &Arc<Self>,
+        address: SocketAddr,
+        backend: &Backend,
+    ) -> Result<Sender, BoxError> {
+        let key = key(address, backend);
+        let connecting = self.0.lock().entry(key).or_default().connecting.clone();
         let _turn = connecting.lock().await;
-        if let Some(sender) = self.reuse(address, true) {
+        if let Some(sender) = self.reuse(address, backend) {
             return Ok(sender);
         }
-        let (connection, sender) = Multiplexed::open(dial(address).await?).await?;
+        let (connection, sender) = Multiplexed::open(dial(address, backend).await?).await?;
         let mut endpoints = self.0.lock();
-        let connections = &mut endpoints.entry(address).or_default().http2;
+        let connections = &mut endpoints.entry(key).or_default().http2;
         connections.retain(|it| it.0.is_busy() || it.0.is_usable());
         connections.push((connection, true));
         Ok(Sender::Http2(sender))
@@ -150,7 +163,7 @@ impl Lease {
             return;
         }
         let mut endpoints = self.pool.0.lock();
-        let idle = &mut endpoints.entry(self.address).or_default().http1;
+        let idle = &mut endpoints.entry(self.key).or_default().http1;
         if idle.len() == MAX_IDLE_PER_ENDPOINT {
             idle.remove(0);
         }
@@ -158,8 +171,15 @@ impl Lease {
     }
 }
 
-async fn dial(address: SocketAddr) -> std::io::Result<TcpStream> {
+fn key(address: SocketAddr, backend: &Backend) -> Key {
+    (address, backend.tls.as_ref().map_or(0, |it| it.id))
+}
+
+async fn dial(address: SocketAddr, backend: &Backend) -> std::io::Result<Stream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
-    Ok(stream)
+    Ok(match &backend.tls {
+        None => Either::Left(stream),
+        Some(tls) => Either::Right(Box::new(Box::pin(tls.connect(stream)).await?)),
+    })
 }

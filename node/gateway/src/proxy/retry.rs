@@ -10,9 +10,10 @@ use std::time::Duration;
 
 use http::request::Parts;
 use http::{Request, Response, StatusCode};
+use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
-use super::body::Body;
+use super::body::{Body, BoxError};
 use super::pool::{Pool, Sender, h2_cause};
 use crate::backend::Backend;
 
@@ -22,6 +23,17 @@ const CONNECT_TIMEOUTS: [Duration; 3] = [
     Duration::from_secs(3),
     Duration::from_secs(5),
 ];
+
+/// An Ingress's changes to the attempts, and where they have led.
+#[derive(Default)]
+pub(super) struct Attempts {
+    /// The endpoint to try first.
+    pub(super) preferred: Option<SocketAddr>,
+    pub(super) tries: Option<u32>,
+    pub(super) connect_timeout: Option<Duration>,
+    /// The endpoint that was tried last.
+    pub(super) last: Option<SocketAddr>,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Failure {
@@ -38,27 +50,45 @@ pub(super) async fn send(
     backend: &Backend,
     mut head: Parts,
     mut body: Body,
+    attempts: &mut Attempts,
 ) -> Result<Response<Body>, StatusCode> {
     let (is_safe, is_http2) = (head.method.is_safe(), backend.is_http2);
     let needs_copy = body.stream.is_none() && (is_safe || is_http2);
     // `dropped_by` has the endpoints that took the request on a new connection, which cannot have been stale.
     let (mut failed, mut dropped_by) = (Vec::new(), Vec::new());
-    while let Some(&limit) = CONNECT_TIMEOUTS.get(failed.len()) {
-        let address = backend
-            .next(&failed)
+    let mut status = StatusCode::BAD_GATEWAY;
+    while failed.len()
+        < attempts
+            .tries
+            .map_or(CONNECT_TIMEOUTS.len(), |it| it as usize)
+    {
+        let address = attempts
+            .preferred
+            .filter(|_| failed.is_empty())
+            .or_else(|| backend.next(&failed))
             .ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
         if dropped_by.contains(&address) {
             break;
         }
+        (attempts.last, status) = (Some(address), StatusCode::BAD_GATEWAY);
         // The other idle connections may be as stale as the one that has failed.
         let mut sender = failed
             .is_empty()
-            .then(|| pool.reuse(address, is_http2))
+            .then(|| pool.reuse(address, backend))
             .flatten();
         let is_reused = sender.is_some();
         if !is_reused {
+            let limit = attempts
+                .connect_timeout
+                .unwrap_or(CONNECT_TIMEOUTS[failed.len().min(CONNECT_TIMEOUTS.len() - 1)]);
             // Boxed, so that the future of every other request is small.
-            sender = Box::pin(connect(pool, address, is_http2, limit)).await;
+            let connected = Box::pin(connect(pool, address, backend, limit)).await;
+            if attempts.connect_timeout.is_some()
+                && connected.as_ref().is_err_and(|it| it.is::<Elapsed>())
+            {
+                status = StatusCode::GATEWAY_TIMEOUT;
+            }
+            sender = connected.ok();
         }
         let Some(sender) = sender else {
             failed.push(address);
@@ -90,7 +120,7 @@ pub(super) async fn send(
         }
         (head, body) = request.ok_or(StatusCode::BAD_GATEWAY)?;
     }
-    Err(StatusCode::BAD_GATEWAY)
+    Err(status)
 }
 
 impl Failure {
@@ -113,12 +143,11 @@ impl Failure {
 async fn connect(
     pool: &Arc<Pool>,
     address: SocketAddr,
-    is_http2: bool,
+    backend: &Backend,
     limit: Duration,
-) -> Option<Sender> {
-    let connected = timeout(limit, pool.connect(address, is_http2)).await;
+) -> Result<Sender, BoxError> {
+    let connected = timeout(limit, pool.connect(address, backend)).await;
     connected
         .unwrap_or_else(|elapsed| Err(elapsed.into()))
         .inspect_err(|error| tracing::debug!(%address, %error, "failed to connect to endpoint"))
-        .ok()
 }

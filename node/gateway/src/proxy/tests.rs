@@ -1,5 +1,6 @@
 //! The proxy between real sockets on loopback.
 
+mod ingress;
 mod messages;
 mod multiplexing;
 
@@ -69,7 +70,7 @@ async fn echo_server() -> SocketAddr {
 
 /// Serves the table's port 80 at the returned address.
 async fn start(objects: &Objects) -> (Proxy, SocketAddr) {
-    let (mut proxy, (listener, address)) = (Proxy::new(1), listen().await);
+    let (mut proxy, (listener, address)) = (Proxy::new(1, Box::new(io::sink())), listen().await);
     proxy.set_table(objects.build().0);
     proxy.serve(80, listener).unwrap();
     (proxy, address)

@@ -5,7 +5,7 @@ use reconcile::call::array;
 use serde_json::{Value, json};
 
 use super::Server;
-use crate::build::{GatewayOutcome, ListenerOutcome, RouteOutcome};
+use crate::build::{GatewayOutcome, ListenerOutcome, RouteOutcome, TlsPolicyOutcome};
 use crate::objects::Problem;
 use crate::objects::gateway::Listener;
 use crate::{CONTROLLER, GROUP};
@@ -39,6 +39,8 @@ const FEATURES: [&str; 24] = [
 ];
 /// The most addresses that a Gateway's status may have.
 const MAX_ADDRESSES: usize = 16;
+/// The most entries of a policy's status.
+const MAX_ANCESTORS: usize = 16;
 
 /// Builds the conditions of one part of a status.
 struct Conditions<'a> {
@@ -161,38 +163,68 @@ fn listener(
     })
 }
 
-/// Other controllers' entries stay, and all keep their order.
 pub(super) fn route(old: &Value, route: &RouteOutcome) -> Value {
-    let mut parents = array(old, "/parents").to_vec();
-    let mut references = Vec::new();
-    for (index, rejected) in &route.parents {
-        let reference: Value =
+    let own = route.parents.iter().map(|(index, rejected)| {
+        let reference =
             serde_json::from_str(&route.object.spec.parents[*index].json).unwrap_or_default();
-        let position = parents
+        (reference, [rejected.as_ref(), route.unresolved.as_ref()])
+    });
+    let parents = entries(
+        array(old, "/parents"),
+        "parentRef",
+        route.object.meta.generation,
+        own,
+    );
+    json!({"parents": parents})
+}
+
+pub(super) fn tls_policy(old: &Value, policy: &TlsPolicyOutcome) -> Value {
+    let own = policy.gateways.iter().map(|it| {
+        let reference =
+            json!({"group": GROUP, "kind": "Gateway", "namespace": it.namespace, "name": it.name});
+        (
+            reference,
+            [policy.rejected.as_ref(), policy.unresolved.as_ref()],
+        )
+    });
+    let mut ancestors = entries(
+        array(old, "/ancestors"),
+        "ancestorRef",
+        policy.object.meta.generation,
+        own,
+    );
+    ancestors.truncate(MAX_ANCESTORS);
+    json!({"ancestors": ancestors})
+}
+
+/// An entry for each Gateway, from its reference and why the object is rejected and unresolved. Other controllers'
+/// entries stay, and all keep their order.
+fn entries<'a>(
+    old: &[Value],
+    field: &str,
+    generation: i64,
+    own: impl Iterator<Item = (Value, [Option<&'a Problem>; 2])>,
+) -> Vec<Value> {
+    let (mut all, mut references) = (old.to_vec(), Vec::new());
+    for (reference, [rejected, unresolved]) in own {
+        let position = all
             .iter()
-            .position(|it| it["controllerName"] == CONTROLLER && it["parentRef"] == reference);
-        let old = position.map_or(&Value::Null, |at| &parents[at]);
-        let conditions = Conditions {
-            old,
-            generation: route.object.meta.generation,
-        };
+            .position(|it| it["controllerName"] == CONTROLLER && it[field] == reference);
+        let old = position.map_or(&Value::Null, |at| &all[at]);
+        let conditions = Conditions { old, generation };
         let entry = json!({
-            "parentRef": reference,
+            field: reference,
             "controllerName": CONTROLLER,
-            "conditions": [
-                conditions.unless("Accepted", rejected.as_ref()),
-                conditions.unless("ResolvedRefs", route.unresolved.as_ref()),
-            ],
+            "conditions": [conditions.unless("Accepted", rejected), conditions.unless("ResolvedRefs", unresolved)],
         });
         match position {
-            Some(at) => parents[at] = entry,
-            None => parents.push(entry),
+            Some(at) => all[at] = entry,
+            None => all.push(entry),
         }
         references.push(reference);
     }
-    parents
-        .retain(|it| it["controllerName"] != CONTROLLER || references.contains(&it["parentRef"]));
-    json!({"parents": parents})
+    all.retain(|it| it["controllerName"] != CONTROLLER || references.contains(&it[field]));
+    all
 }
 
 pub(super) fn ingress(ports: &[u16], servers: &[Server]) -> Value {

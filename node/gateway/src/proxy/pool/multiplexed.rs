@@ -17,9 +17,10 @@ use hyper::rt::Executor;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use rustix::net::sockopt;
-use tokio::net::TcpStream;
 use tokio::sync::Notify;
+use tokio_util::either::Either;
 
+use super::Stream;
 use crate::proxy::BUFFER_SIZE;
 use crate::proxy::body::{Body, BoxError};
 
@@ -35,7 +36,7 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 /// The time for a ping's response, and for TCP's acknowledgements.
 const ACK_TIMEOUT: Duration = Duration::from_secs(20);
 
-type Connection = http2::Connection<TokioIo<TcpStream>, Body, Spawner>;
+type Connection = http2::Connection<TokioIo<Stream>, Body, Spawner>;
 
 /// Dropping it closes the connection once its streams have ended.
 pub(super) struct Multiplexed {
@@ -66,11 +67,15 @@ struct Spawner(Arc<Notify>);
 
 impl Multiplexed {
     /// Waits until the endpoint's settings allow a stream, and reserves it.
-    pub(super) async fn open(stream: TcpStream) -> Result<(Self, Sender), BoxError> {
-        sockopt::set_socket_keepalive(&stream, true)?;
-        sockopt::set_tcp_keepidle(&stream, KEEPALIVE_INTERVAL)?;
-        sockopt::set_tcp_keepintvl(&stream, KEEPALIVE_INTERVAL)?;
-        sockopt::set_tcp_user_timeout(&stream, ACK_TIMEOUT.as_millis().try_into()?)?;
+    pub(super) async fn open(stream: Stream) -> Result<(Self, Sender), BoxError> {
+        let socket = match &stream {
+            Either::Left(it) => it,
+            Either::Right(it) => it.get_ref().0,
+        };
+        sockopt::set_socket_keepalive(socket, true)?;
+        sockopt::set_tcp_keepidle(socket, KEEPALIVE_INTERVAL)?;
+        sockopt::set_tcp_keepintvl(socket, KEEPALIVE_INTERVAL)?;
+        sockopt::set_tcp_user_timeout(socket, ACK_TIMEOUT.as_millis().try_into()?)?;
         let spawner = Spawner::default();
         let (sender, connection) = http2::Builder::new(spawner.clone())
             .timer(TokioTimer::new())

@@ -45,7 +45,16 @@ impl Setup {
         let request = Request::builder().method(method);
         let request = request.uri(format!("http://a{path}")).body(()).unwrap();
         let (pool, backend) = (self.pool.clone(), self.backend.clone());
-        async move { retry::send(&pool, &backend, request.into_parts().0, Body::default()).await }
+        async move {
+            retry::send(
+                &pool,
+                &backend,
+                request.into_parts().0,
+                Body::default(),
+                &mut retry::Attempts::default(),
+            )
+            .await
+        }
     }
 
     async fn status(&self, method: &str, path: &str) -> StatusCode {

@@ -1,0 +1,40 @@
+//! IngressClasses. The annotations of the class `pintle` record which namespaces have which hosts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use k8s_openapi::api::networking::v1 as networking;
+use kube::ResourceExt as _;
+use nginxcompat::value::items;
+
+use crate::CONTROLLER;
+use crate::install::{DEFAULT_CLASS, SHARED_HOSTS};
+
+/// `host=namespace` for each host that several namespaces claim.
+pub(crate) const HOST_OWNERS: &str = "pintle.io/host-owners";
+
+#[derive(PartialEq)]
+pub(crate) struct IngressClass {
+    pub(crate) is_pintle: bool,
+    pub(crate) is_default: bool,
+    pub(crate) resource_version: Option<String>,
+    /// `None` in a class of a release in which all hosts were shared.
+    pub(crate) shared_hosts: Option<BTreeSet<String>>,
+    pub(crate) host_owners: BTreeMap<String, String>,
+}
+
+impl IngressClass {
+    pub(crate) fn of(class: networking::IngressClass) -> Self {
+        let annotation = |key: &str| class.annotations().get(key).map(String::as_str);
+        let owners =
+            items(annotation(HOST_OWNERS).unwrap_or_default()).filter_map(|it| it.split_once('='));
+        Self {
+            is_default: annotation(DEFAULT_CLASS) == Some("true"),
+            shared_hosts: annotation(SHARED_HOSTS).map(|it| items(it).map(str::to_owned).collect()),
+            host_owners: owners
+                .map(|it| (it.0.to_owned(), it.1.to_owned()))
+                .collect(),
+            resource_version: class.metadata.resource_version,
+            is_pintle: class.spec.and_then(|it| it.controller).as_deref() == Some(CONTROLLER),
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The changes that annotations make to the headers of a response.
+
+use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, Entry, LOCATION, REFRESH, SET_COOKIE, VARY};
+use http::{HeaderMap, HeaderName, HeaderValue, Response};
+use nginxcompat::ResponseChanges;
+
+use super::Call;
+use crate::proxy::body::Body;
+
+impl Call<'_> {
+    /// For every response, also one of the gateway itself.
+    pub(super) fn add_headers(&mut self, response: &mut Response<Body>) {
+        let (options, is_error, headers) = (
+            &self.policy.options,
+            response.status().as_u16() >= 400,
+            response.headers_mut(),
+        );
+        if let Some(cors) = &options.response.cors {
+            if self.allowed_origin.as_ref().is_none_or(|it| it != "*") {
+                headers.append(VARY, HeaderValue::from_static("Origin"));
+            }
+            if let Some(origin) = self.allowed_origin.take() {
+                headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+                for (name, value) in &cors.headers {
+                    headers.insert(name, value.clone());
+                }
+            }
+        }
+        if options
+            .access
+            .external
+            .as_ref()
+            .is_some_and(|it| it.always_sets_cookie || !is_error)
+        {
+            for cookie in self.auth_cookies.drain(..) {
+                headers.append(SET_COOKIE, cookie);
+            }
+        }
+        if let Some(changes) = &self.policy.response_headers {
+            changes.apply(headers);
+        }
+    }
+
+    /// For a response of the backend.
+    pub(super) fn replace_in_headers(&self, headers: &mut HeaderMap) {
+        let changes = &self.policy.options.response;
+        if let Some((from, to)) = &changes.location {
+            replace(headers, LOCATION, |it| {
+                Some(format!("{to}{}", it.strip_prefix(from)?))
+            });
+            replace(headers, REFRESH, |it| {
+                Some(it.replacen(&format!("url={from}"), &format!("url={to}"), 1))
+            });
+        }
+        if changes.cookie_domain.is_some() || changes.cookie_path.is_some() {
+            replace(headers, SET_COOKIE, |cookie| {
+                let (pair, attributes) = cookie.split_once(';')?;
+                let attributes = attributes
+                    .split(';')
+                    .map(|it| cookie_attribute(changes, it).unwrap_or_else(|| it.to_owned()));
+                Some(format!(
+                    "{pair};{}",
+                    attributes.collect::<Vec<_>>().join(";")
+                ))
+            });
+        }
+    }
+}
+
+fn replace(headers: &mut HeaderMap, name: HeaderName, change: impl Fn(&str) -> Option<String>) {
+    if let Entry::Occupied(values) = headers.entry(name) {
+        for value in values {
+            if let Some(changed) = value
+                .to_str()
+                .ok()
+                .and_then(|it| change(it)?.try_into().ok())
+            {
+                *value = changed;
+            }
+        }
+    }
+}
+
+fn cookie_attribute(changes: &ResponseChanges, attribute: &str) -> Option<String> {
+    let (name, value) = attribute.split_once('=')?;
+    match &*name.trim().to_ascii_lowercase() {
+        "domain" => {
+            let (from, to) = changes.cookie_domain.as_ref()?;
+            let dot = if value.starts_with('.') { "." } else { "" };
+            value
+                .trim_start_matches('.')
+                .eq_ignore_ascii_case(from.trim_start_matches('.'))
+                .then(|| format!("{name}={dot}{}", to.trim_start_matches('.')))
+        }
+        "path" => {
+            let (from, to) = changes.cookie_path.as_ref()?;
+            Some(format!("{name}={to}{}", value.strip_prefix(from)?))
+        }
+        _ => None,
+    }
+}
