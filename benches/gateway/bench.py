@@ -18,6 +18,7 @@ from pathlib import Path
 ADDRESS = "192.0.2.1"
 API_PORT, BACKEND_PORT, NGINX_PORT = 8001, 8080, 8081
 ROUTES = 5000
+INGRESSES = "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
 GATEWAY_API = "/apis/gateway.networking.k8s.io/v1/namespaces/default"
 
 NETWORK = f"""
@@ -130,8 +131,10 @@ def settle(pid: int) -> None:
         time.sleep(2)
 
 
-def start_load(port: int, connections: int, seconds: int) -> "subprocess.Popen[str]":
-    command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}", "-HHost: r0.example"]
+def start_load(
+    port: int, connections: int, seconds: int, host: str = "r0.example"
+) -> "subprocess.Popen[str]":
+    command = ["wrk", "-t1", f"-c{connections}", f"-d{seconds}", f"-HHost: {host}"]
     url = f"http://127.0.0.1:{port}/"
     return subprocess.Popen([*command, url], stdout=subprocess.PIPE, text=True)
 
@@ -144,16 +147,16 @@ def finish_load(load: "subprocess.Popen[str]") -> int:
     return int(re.findall(r"(\d+) requests in", report)[0])
 
 
-def compare(pintle: int, peer: int) -> None:
+def compare(pintle: int, peer: int, kind: str, host: str) -> None:
     def cost(pid: int, port: int) -> float:
         before = cpu_seconds(pid)
-        requests = finish_load(start_load(port, 64, 8))
+        requests = finish_load(start_load(port, 64, 8, host))
         return (cpu_seconds(pid) - before) / requests * 1e6
 
     pairs = [(cost(pintle, 80), cost(peer, NGINX_PORT)) for _ in range(3)]
     ratio = statistics.median(ours / theirs for ours, theirs in pairs)
     runs = ", ".join(f"{ours:.1f}/{theirs:.1f}" for ours, theirs in pairs)
-    print(f"CPU per request: {ratio:.2f} of nginx's (µs: {runs})", flush=True)
+    print(f"{kind}: CPU per request {ratio:.2f} of nginx's (µs: {runs})", flush=True)
 
 
 def measure_changes() -> None:
@@ -215,14 +218,27 @@ def create_gateway() -> None:
     create(f"{GATEWAY_API}/gateways", "Gateway", "main", spec=spec)
 
 
-def measure(binary: str) -> None:
+def create_ingress() -> None:
+    backend = {"service": {"name": "web", "port": {"number": 80}}}
+    paths = [{"path": "/", "pathType": "Prefix", "backend": backend}]
+    spec = {"rules": [{"host": "ingress.example", "http": {"paths": paths}}]}
+    create(INGRESSES, "Ingress", "web", spec=spec)
+    wait("the Ingress", lambda: request(80, "GET", "/", "ingress.example") == 200)
+
+
+def measure(binary: str, is_cpu_only: bool) -> None:
     with cluster(binary) as pintle:
         create_gateway()
         create_route(0)
         await_route(0)
+        create_ingress()
         with running(*nginx("proxy", "auto", PROXY)) as peer:
             settle(pintle)
-            compare(pintle, peer)
+            compare(pintle, peer, "HTTPRoute", "r0.example")
+            compare(pintle, peer, "Ingress", "ingress.example")
+        if is_cpu_only:
+            return
+        request(API_PORT, "DELETE", f"{INGRESSES}/web", "localhost")
         for number in range(1, ROUTES):
             create_route(number)
         settle(pintle)
@@ -236,16 +252,16 @@ def measure(binary: str) -> None:
     print(f"with {ROUTES} routes the proxy adds {added:.1f} MiB to {without:.1f}")
 
 
-def main(binary: str) -> None:
+def main(binary: str, is_cpu_only: bool) -> None:
     subprocess.run(["sh", "-ec", NETWORK], check=True)
     with tempfile.TemporaryDirectory() as directory:
         os.chdir(directory)
         try:
             with running(*nginx("backend", "1", BACKEND)):
-                measure(binary)
+                measure(binary, is_cpu_only)
         finally:
             subprocess.run([binary, "down", "--purge"], stdout=subprocess.DEVNULL)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(sys.argv[1], "--cpu-only" in sys.argv)
