@@ -181,7 +181,7 @@ fn existing(path: &Path) -> anyhow::Result<PathBuf> {
 }
 
 /// Creates the first of `run-1`, `run-2` and so on that does not exist.
-fn create_run_directory(output: &Path) -> anyhow::Result<PathBuf> {
+pub(crate) fn create_run_directory(output: &Path) -> anyhow::Result<PathBuf> {
     let context = || format!("failed to create a directory in {}", output.display());
     fs::create_dir_all(output).with_context(context)?;
     let mut number = 0;

@@ -1,6 +1,7 @@
 //! Development tasks, run as `cargo xtask <task>`.
 
 mod api_check;
+mod apps;
 mod audit;
 mod bench;
 mod checkout;
@@ -42,7 +43,10 @@ enum Task {
     /// Run the gate: install what it needs, then build, lint and test
     Ci,
     /// Run a test suite that is too slow for the gate
-    Test { suite: suite::Suite },
+    Test {
+        #[command(subcommand)]
+        suite: suite::Suite,
+    },
     /// Run Kubernetes' conformance tests against a local cluster (as root)
     Conformance(conformance::Options),
     /// Run the node's tests in a qemu guest with systemd and cgroup v2 (as root)
@@ -85,7 +89,7 @@ fn main() -> anyhow::Result<()> {
     let workspace = workspace();
     match Task::parse() {
         Task::Ci => ci::run(&workspace),
-        Task::Test { suite } => suite::run(&workspace, suite),
+        Task::Test { suite } => suite::run(&workspace, &suite),
         Task::Conformance(options) => conformance::run(&workspace, &options),
         Task::Guest(options) => guest::run(&workspace, &options),
         Task::Fuzz(options) => fuzz::run(&workspace, &options),

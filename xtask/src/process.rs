@@ -31,6 +31,12 @@ pub(crate) fn catch_interrupts() -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Fails after an interrupt.
+pub(crate) fn check_interrupt() -> anyhow::Result<()> {
+    ensure!(!INTERRUPTED.load(Ordering::Relaxed), "interrupted");
+    Ok(())
+}
+
 /// Polls until `poll` returns a value. Fails after `timeout`, or on an interrupt.
 pub(crate) fn wait_for<T>(
     what: &str,
@@ -39,7 +45,7 @@ pub(crate) fn wait_for<T>(
 ) -> anyhow::Result<T> {
     let start = Instant::now();
     loop {
-        ensure!(!INTERRUPTED.load(Ordering::Relaxed), "interrupted");
+        check_interrupt()?;
         if let Some(value) = poll()? {
             return Ok(value);
         }

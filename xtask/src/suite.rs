@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::{api_check, cargo, conda, critest, install, peers, run_visibly, test_binaries};
+use crate::{api_check, apps, cargo, conda, critest, install, peers, run_visibly, test_binaries};
 
 /// The conda-forge package that has kubeadm and the kubelet.
 const NODE_PACKAGE: &str = "kubernetes-node=1.34.3";
@@ -11,7 +11,7 @@ const NODE_PACKAGE: &str = "kubernetes-node=1.34.3";
 const SERVER_PACKAGE: &str = "kubernetes-server=1.34.3";
 
 /// A suite outside the gate.
-#[derive(Clone, Copy, clap::ValueEnum)]
+#[derive(clap::Subcommand)]
 pub(crate) enum Suite {
     /// etcd's official clients for Go, Java, Python, Node and Rust, and Kubernetes' API server library, on our store
     Interop,
@@ -35,6 +35,8 @@ pub(crate) enum Suite {
     Csi,
     /// Kubernetes' sample device plugin under `pintle up` (as root)
     DevicePlugin,
+    /// Prometheus, Argo CD, cert-manager, Traefik, rsyslog, CoreDNS and Flannel as pods on two nodes (as root)
+    Apps(apps::Options),
     /// The operating drills of the manual: failed servers, restores, upgrades, expiring certificates (as root)
     Drills,
     /// `kubeadm init` and `kubeadm join` with Pintle as every program (as root)
@@ -54,10 +56,11 @@ pub(crate) enum Suite {
 }
 
 /// Builds what the suite needs, and runs it.
-pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
+pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
     // These need none of the programs that the other suites share.
     match suite {
         Suite::Critest => return critest::run(workspace),
+        Suite::Apps(options) => return apps::run(workspace, options),
         Suite::Api => return api_check::run(workspace),
         Suite::Clusterdiff => return run_visibly(&mut clusterdiff(workspace)?),
         Suite::ClusterdiffRecord => return record_clusterdiff(workspace),
@@ -80,7 +83,11 @@ pub(crate) fn run(workspace: &Path, suite: Suite) -> anyhow::Result<()> {
             let mut kube = test("kube")?;
             run_visibly(kube.arg("kubectl::").env("PINTLE_EVERY_KUBECTL", "1"))
         }
-        Suite::Critest | Suite::Api | Suite::Clusterdiff | Suite::ClusterdiffRecord => {
+        Suite::Critest
+        | Suite::Apps(_)
+        | Suite::Api
+        | Suite::Clusterdiff
+        | Suite::ClusterdiffRecord => {
             unreachable!("handled above")
         }
         Suite::Csi => {
