@@ -6,6 +6,7 @@
     reason = "figures and the logs of failed tests are printed"
 )]
 
+mod alerts;
 mod backup;
 mod cka;
 mod doctor;

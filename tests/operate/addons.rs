@@ -5,6 +5,7 @@ mod directories;
 mod external_ips;
 mod ingress;
 mod load_balancer;
+mod monitoring;
 mod network_policy;
 mod volumes;
 

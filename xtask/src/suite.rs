@@ -101,7 +101,12 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
         Suite::Drills => {
             peers::api_server(workspace)?;
             let postgres = crate::images::applications::write_postgres(workspace)?;
-            run_visibly(test("drills")?.env("PINTLE_TEST_POSTGRES_IMAGE", postgres))
+            let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
+            run_visibly(
+                test("drills")?
+                    .env("PATH", path)
+                    .env("PINTLE_TEST_POSTGRES_IMAGE", postgres),
+            )
         }
         Suite::Kubeadm => run_visibly(test("kubeadm")?.env(
             "PATH",
