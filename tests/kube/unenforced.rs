@@ -286,6 +286,10 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
             if shared == "version" && shared != flag {
                 continue;
             }
+            // The roles share this flag, and must apply it.
+            if flag == "logging-format" && code.contains(".logging.apply()") {
+                continue;
+            }
             let accesses = OWNERS.split(' ').map(|owner| format!("{owner}.{flag}"));
             let is_read = accesses.chain([format!("self.{shared}")]).any(|access| {
                 let access = access.replace('-', "_");
