@@ -230,6 +230,7 @@ pub(crate) fn start(
         tokio::spawn(local_dns);
         return Ok(components);
     }
+    super::metrics::export_proxy();
     let rules = Proxy {
         node: node_config.name.clone(),
         pods: vec![pods],

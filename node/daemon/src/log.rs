@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// Beyond this many waiting lines, the oldest is dropped.
-const MAX_LINES: usize = 256;
+const MAX_LINES: usize = 4096;
 /// Longer lines are truncated.
 const MAX_LINE_BYTES: usize = 4096;
 
@@ -53,8 +53,9 @@ impl Write for LogWriter {
 
 /// Writes a daemon's line to this process's stderr.
 pub(crate) fn relay(line: &str) {
+    let line = telemetry::log::Format::current().relayed("daemon", printable(line));
     // A failed write to stderr cannot be reported anywhere.
-    let _ = io::stderr().write_all((printable(line) + "\n").as_bytes());
+    let _ = io::stderr().write_all((line + "\n").as_bytes());
 }
 
 /// Without line breaks and a terminal's escape sequences.
