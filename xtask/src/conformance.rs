@@ -60,6 +60,7 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
     }
     ensure!(peers::is_root()?, "the nodes need root");
     programs(workspace, options)?;
+    coredns(workspace, options)?;
     peers::versioned_kubectl(workspace)?;
     peers::install(match options.real_images {
         true => &upstream::PACKAGES,
@@ -87,7 +88,7 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: PathBuf) -> anyhow:
         let stand_ins = match options.selection.suite {
             Some(Suite::Gateway) => StandIns::for_gateway(&programs)?,
             Some(Suite::Example) => applications::stand_ins()?,
-            _ => StandIns::for_e2e(&programs, &scratch)?,
+            _ => StandIns::for_e2e(&programs, coredns(workspace, options)?.as_deref(), &scratch)?,
         };
         fs::remove_dir_all(&scratch)?;
         Images::StandIns(stand_ins)
@@ -174,6 +175,17 @@ fn programs(workspace: &Path, options: &Options) -> anyhow::Result<PathBuf> {
         existing(&directory.join(name))?;
     }
     existing(directory)
+}
+
+/// The CoreDNS that one network test runs from agnhost's image.
+fn coredns(workspace: &Path, options: &Options) -> anyhow::Result<Option<PathBuf>> {
+    if options.real_images || options.selection.suite != Some(Suite::Network) {
+        return Ok(None);
+    }
+    let path = crate::conda::path_with(workspace, "coredns", "coredns")?;
+    Ok(std::env::split_paths(&path)
+        .map(|it| it.join("coredns"))
+        .find(|it| it.is_file()))
 }
 
 fn existing(path: &Path) -> anyhow::Result<PathBuf> {

@@ -102,7 +102,11 @@ impl StandIns {
     }
 
     /// The images of the e2e suite. `programs` holds [those of upstream](crate::peers::E2E); `scratch` receives temporary files.
-    pub(crate) fn for_e2e(programs: &Path, scratch: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn for_e2e(
+        programs: &Path,
+        coredns: Option<&Path>,
+        scratch: &Path,
+    ) -> anyhow::Result<Self> {
         let (base, shell, tools) = (&base()?, &shell()?, &tools()?);
         let agnhost = &agnhost(programs, scratch)?;
         let single =
@@ -110,6 +114,7 @@ impl StandIns {
         let etcd = &single("usr/local/bin/etcd", Path::new("/usr/bin/etcd"))?;
         let apiserver = &single("sample-apiserver", &programs.join("sample-apiserver"))?;
         let resets = &single("server", &programs.join("regression-issue-74839"))?;
+        let coredns = coredns.map(|it| single("coredns", it)).transpose()?;
         let with_agnhost = |extra: &[&Blob], command: &str| {
             let layers = [&[base, shell, tools, agnhost], extra].concat();
             Image::new(
@@ -124,7 +129,7 @@ impl StandIns {
         Ok(Self::new(
             &["registry.k8s.io"],
             HashMap::from([
-                ("agnhost", with_agnhost(&[], "pause")),
+                ("agnhost", with_agnhost(&Vec::from_iter(&coredns), "pause")),
                 ("busybox", running(&[base, &shell_on_path()?], &["sh"])),
                 (
                     "distroless-iptables",
