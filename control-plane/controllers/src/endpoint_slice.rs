@@ -4,11 +4,11 @@
 //! Service, pods, nodes ─▶ endpoint: one per pod ─▶ pack: slices of up to 100 ─▶ writes
 //! ```
 //!
-//! Source of the rules: Kubernetes, `pkg/controller/endpointslice` and `k8s.io/endpointslice`. The `topology-mode`
-//! annotation produces no hints.
+//! Source of the rules: Kubernetes, `pkg/controller/endpointslice` and `k8s.io/endpointslice`.
 
 pub(crate) mod endpoint;
 pub(crate) mod pack;
+mod topology;
 mod trigger;
 
 use std::sync::Arc;
@@ -75,9 +75,13 @@ impl EndpointSlices {
         let types = endpoint::address_types(&service);
         let mut plan = pack::Plan::default();
         for kind in &types {
+            let mut wanted = endpoint::wanted(&service, &pods, node, kind);
+            if topology::is_enabled(&service) {
+                topology::add_hints(&mut wanted, nodes.all().iter().map(|it| &*it.1));
+            }
             let packing = Packing {
                 kind,
-                wanted: endpoint::wanted(&service, &pods, node, kind),
+                wanted,
                 template: endpoint::template(&service, MANAGER, kind),
                 keeps_empty: true,
             };
@@ -137,6 +141,16 @@ impl Controller for EndpointSlices {
         });
         let (add, all, placed) = (queue.clone(), services.clone(), pods.clone());
         let _nodes = nodes.listen(&client, move |change: &Change<Node>| {
+            let weight = |node: &Option<Arc<Node>>| topology::Weight::of(node.as_ref()?);
+            if weight(&change.old) != weight(&change.new) {
+                for (key, _) in all
+                    .all()
+                    .into_iter()
+                    .filter(|it| topology::is_enabled(&it.1))
+                {
+                    add.add(key);
+                }
+            }
             let zone = |node: &Arc<Node>| node.labels().get(endpoint::ZONE).cloned();
             if change.old.as_ref().map(zone) != change.new.as_ref().map(zone) {
                 for pod in placed.on_node(&change.key.name) {

@@ -1,0 +1,141 @@
+//! Topology-aware routing: zone hints for Services with the annotation `topology-mode: Auto`.
+//!
+//! A zone is expected to send traffic in proportion to its nodes' CPU. An endpoint serves its own zone, unless another
+//! would be overloaded without it. If that cannot be avoided there are no hints, and all nodes use all endpoints.
+
+use std::collections::BTreeMap;
+
+use api::quantity::Quantity;
+use k8s_openapi::api::core::v1::{Node, Service};
+use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, ForZone};
+use kube::ResourceExt as _;
+
+use super::endpoint::ZONE;
+use super::pack::Wanted;
+
+/// The first takes precedence.
+const ANNOTATIONS: [&str; 2] = [
+    "service.kubernetes.io/topology-aware-hints",
+    "service.kubernetes.io/topology-mode",
+];
+/// The most that an endpoint may get of its even share of the traffic.
+const MAX_LOAD_PERCENT: u128 = 120;
+
+/// What a node adds to the traffic of its zone.
+#[derive(PartialEq)]
+pub(super) struct Weight {
+    zone: Option<String>,
+    millicores: Option<u64>,
+}
+
+impl Weight {
+    /// `None` for a node that runs no applications. Kubernetes goes by the control plane's label, but servers run pods.
+    pub(super) fn of(node: &Node) -> Option<Self> {
+        let status = node.status.as_ref()?;
+        let is_ready = status
+            .conditions
+            .iter()
+            .flatten()
+            .any(|it| it.type_ == "Ready" && it.status == "True");
+        let mut taints = node.spec.iter().flat_map(|it| it.taints.iter().flatten());
+        let cpu = status
+            .allocatable
+            .as_ref()
+            .and_then(|it| Quantity::parse(&it.get("cpu")?.0).ok());
+        (is_ready && !taints.any(|it| it.key == "node-role.kubernetes.io/control-plane")).then(
+            || Self {
+                zone: node.labels().get(ZONE).cloned().filter(|it| !it.is_empty()),
+                millicores: cpu
+                    .and_then(|it| it.milli_value().try_into().ok())
+                    .filter(|it| *it > 0),
+            },
+        )
+    }
+}
+
+pub(super) fn is_enabled(service: &Service) -> bool {
+    let mode = ANNOTATIONS
+        .iter()
+        .find_map(|it| service.annotations().get(*it));
+    mode.is_some_and(|it| it == "Auto" || it == "auto")
+}
+
+/// Replaces the hints of the ready endpoints.
+pub(super) fn add_hints<'a>(wanted: &mut [Wanted], nodes: impl Iterator<Item = &'a Node>) {
+    let is_ready = |endpoint: &&mut Endpoint| {
+        endpoint
+            .conditions
+            .as_ref()
+            .is_some_and(|it| it.ready == Some(true))
+    };
+    let mut ready = Vec::from_iter(
+        wanted
+            .iter_mut()
+            .flat_map(|it| &mut it.endpoints)
+            .filter(is_ready),
+    );
+    // The same endpoints are lent in every reconcile.
+    ready.sort_by(|one, other| one.addresses.cmp(&other.addresses));
+    let zones: Option<Vec<String>> = ready.iter().map(|it| it.zone.clone()).collect();
+    let assigned = zones.and_then(|zones| assign(zones, nodes.filter_map(Weight::of)));
+    let mut assigned = assigned.into_iter().flatten();
+    for endpoint in ready {
+        endpoint.hints = assigned.next().map(|name| EndpointHints {
+            for_zones: Some(vec![ForZone { name }]),
+            for_nodes: None,
+        });
+    }
+}
+
+/// The zone that each endpoint serves, given the one that it is in.
+fn assign(mut endpoints: Vec<String>, nodes: impl Iterator<Item = Weight>) -> Option<Vec<String>> {
+    let mut cpu = BTreeMap::<String, u128>::new();
+    for node in nodes {
+        *cpu.entry(node.zone?).or_default() += u128::from(node.millicores?);
+    }
+    if cpu.len() < 2 {
+        return None;
+    }
+    let (total, count) = (
+        cpu.values().sum::<u128>(),
+        u128::try_from(endpoints.len()).ok()?,
+    );
+    let minimum = |share: u128| (count * share * 100).div_ceil(total * MAX_LOAD_PERCENT);
+    let mut lacking =
+        BTreeMap::from_iter(cpu.into_iter().map(|(zone, share)| (zone, minimum(share))));
+    let mut spare = Vec::new();
+    for zone in &mut endpoints {
+        match lacking.get_mut(zone).filter(|it| **it > 0) {
+            Some(number) => *number -= 1,
+            None => spare.push(zone),
+        }
+    }
+    for (zone, number) in lacking {
+        for _ in 0..number {
+            spare.pop()?.clone_from(&zone);
+        }
+    }
+    Some(endpoints)
+}
+
+#[test]
+fn endpoints_are_lent_to_zones_that_would_be_overloaded() {
+    for (nodes, endpoints, expected) in [
+        ("abc", "abc", Some("abc")),
+        ("ab", "aaab", Some("aabb")),
+        ("aaab", "abbb", Some("abaa")),
+        ("ab", "aab", None),
+        ("aa", "aa", None),
+    ] {
+        let weights = nodes.chars().map(|it| Weight {
+            zone: Some(it.into()),
+            millicores: Some(1000),
+        });
+        let assigned = assign(endpoints.chars().map(String::from).collect(), weights);
+        assert_eq!(
+            assigned.map(|it| it.concat()).as_deref(),
+            expected,
+            "{nodes} {endpoints}"
+        );
+    }
+}
