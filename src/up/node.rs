@@ -231,6 +231,9 @@ pub(crate) fn start(
         return Ok(components);
     }
     super::metrics::export_proxy();
+    let [health, metrics] = node_config.roles.proxy_addresses();
+    let ports = proxy::run::serve_ports(proxy.clone(), node_config.name.clone(), health, metrics);
+    tokio::spawn(stop.clone().run_until_cancelled_owned(ports));
     let rules = Proxy {
         node: node_config.name.clone(),
         pods: vec![pods],

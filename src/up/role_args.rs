@@ -219,6 +219,14 @@ impl NodeArgs {
         .0)
     }
 
+    /// The addresses of kube-proxy's health and metrics ports; empty unless the user has given them.
+    pub(crate) fn proxy_addresses(&self) -> [String; 2] {
+        ["healthz-bind-address", "metrics-bind-address"].map(|name| {
+            let given = self.kube_proxy_arg.iter().rfind(|it| it.name == name);
+            given.and_then(|it| it.value.clone()).unwrap_or_default()
+        })
+    }
+
     /// The content of the kubelet's `--config` file; null without one.
     fn kubelet_file(&self) -> anyhow::Result<serde_norway::Value> {
         let config = self.kubelet_arg.iter().find(|arg| arg.name == "config");

@@ -1,4 +1,4 @@
-//! Enables the sysctls that Services need: IP forwarding and bridge netfilter.
+//! Sets the sysctls that Services need: IP forwarding, bridge netfilter and a conntrack timeout.
 
 use std::path::Path;
 
@@ -41,5 +41,16 @@ pub(crate) fn prepare(ipv6: bool) {
         {
             tracing::warn!(name, %error, "failed to enable sysctl: {consequence}");
         }
+    }
+}
+
+/// Keeps the NAT entries of half-closed connections for an hour, as Kubernetes does, unless the administrator has chosen
+/// a time. After the kernel's minute, a response that comes later would be lost. The sysctl exists once there are rules.
+pub(crate) fn extend_close_wait() {
+    const PATH: &str = "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait";
+    if std::fs::read_to_string(PATH).is_ok_and(|it| it.trim() == "60")
+        && let Err(error) = std::fs::write(PATH, "3600")
+    {
+        tracing::warn!(path = PATH, %error, "failed to set sysctl");
     }
 }

@@ -21,7 +21,7 @@ use ports::Ports;
 
 const ONLY_MODE: &str = "nftables is the only mode";
 const SYNC: &str = "rules are synced when a Service or its endpoints change";
-const CONNTRACK: &str = "the host's conntrack settings are not changed";
+const CONNTRACK: &str = "conntrack is configured by the host's sysctls";
 const LOCAL_TRAFFIC: &str = "pod traffic is recognized by the cluster CIDR";
 
 /// The flags that have no effect.
@@ -149,7 +149,18 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 pub fn configure(arguments: Vec<String>) -> Result<(Proxy, Warnings), String> {
     let (mut flags, mut warnings) = parse(arguments).map_err(|error| error.to_string())?;
     flags.merge_file(&mut warnings)?;
+    ports::address(flags.healthz_bind_address.as_deref(), ports::HEALTH)?;
+    ports::address(flags.metrics_bind_address.as_deref(), ports::METRICS)?;
     Ok((flags.proxy(), warnings))
+}
+
+/// Serves the ports of an embedded proxy for as long as it is polled. The addresses are those of
+/// `--healthz-bind-address` and `--metrics-bind-address`; an empty one has no port.
+pub async fn serve_ports(client: kube::Client, node: String, health: String, metrics: String) {
+    match Ports::bind(Some(&health), Some(&metrics), false).await {
+        Ok(ports) => match ports.serve(client, &node).await {},
+        Err(error) => tracing::warn!(error, "failed to open kube-proxy's ports"),
+    }
 }
 
 fn parse(arguments: Vec<impl Into<OsString> + Clone>) -> Result<(Flags, Warnings), clap::Error> {

@@ -79,7 +79,9 @@ pub(crate) async fn keep(
         if !refused {
             metrics::programmed(&triggers);
         }
-        first = false;
+        if std::mem::take(&mut first) {
+            crate::host::extend_close_wait();
+        }
         whole = refused;
         health.written(!refused);
         let pause = if refused {

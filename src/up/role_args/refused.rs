@@ -37,7 +37,7 @@ const FLAGS: &[(&str, &str, &str)] = &[
     ("kubelet", "root-dir", "use --data-dir"),
     ("kubelet", "cgroup-root cgroups-per-qos", "`pintle down` finds the pods by their cgroups"),
     ("kubelet", "cert-dir rotate-certificates", "Pintle issues and rotates the node's certificates"),
-    ("kube-proxy", "healthz-* metrics-* bind-address*", NO_PORT),
+    ("kube-proxy", "healthz-port metrics-port bind-address*", "use healthz-bind-address or metrics-bind-address"),
     ("kube-proxy", "config", "it would replace all of Pintle's flags; pass the settings as flags"),
 ];
 

@@ -47,9 +47,17 @@ impl Cluster {
         };
         let hosts = format!("--registry-config-dir={}", hosts.display());
         let mut flags = [&size[..], &["--subnet", SUBNET, "--", &hosts]].concat();
-        flags.extend(
-            (suite == Some(Suite::Slow)).then_some("--runtime-handler=test-handler=pintle"),
-        );
+        match suite {
+            Some(Suite::Network) => flags.extend([
+                "--kube-proxy-arg=healthz-bind-address=0.0.0.0",
+                "--kube-proxy-arg=metrics-bind-address=127.0.0.1",
+            ]),
+            Some(Suite::Slow) => flags.extend([
+                "--runtime-handler=test-handler=pintle",
+                "--kube-controller-manager-arg=terminated-pod-gc-threshold=100",
+            ]),
+            _ => {}
+        }
         let mut cluster = Self {
             local: host.create("e2e", &flags)?,
             is_ha,

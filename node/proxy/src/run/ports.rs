@@ -16,9 +16,9 @@ use serving::server::{Port, Response, not_found, respond, text};
 use crate::metrics;
 
 /// The default of `--healthz-bind-address`.
-const HEALTH: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 10256);
+pub(super) const HEALTH: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 10256);
 /// The default of `--metrics-bind-address`.
-const METRICS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 10249);
+pub(super) const METRICS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 10249);
 /// The taint with which the cluster autoscaler announces that it removes a node.
 const TO_BE_DELETED: &str = "ToBeDeletedByClusterAutoscaler";
 
