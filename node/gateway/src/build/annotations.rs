@@ -19,6 +19,9 @@ use crate::trust::CaBundle;
 
 const VALID_CA: &str = "valid ca.crt, or an invalid ca.crl";
 
+/// The annotations that request client certificates, and the CAs that verify them.
+type ClientCa = (Arc<Options>, Arc<CaBundle>);
+
 impl<'a> Builder<'a> {
     /// What all rules of an Ingress share. It fails if a protection lacks its object.
     pub(super) fn policy(&mut self, draft: &mut Draft<'_>) -> Result<Policy, Problem> {
@@ -53,10 +56,7 @@ impl<'a> Builder<'a> {
     }
 
     /// `None` if the Ingress requests no client certificates.
-    pub(super) fn client_ca(
-        &self,
-        draft: &Draft<'_>,
-    ) -> Option<Result<(Arc<Options>, Arc<CaBundle>), Problem>> {
+    pub(super) fn client_ca(&self, draft: &Draft<'_>) -> Option<Result<ClientCa, Problem>> {
         let options = &draft.ingress.options;
         let ca = match &options.access.client_certificate.as_ref()?.secret {
             Some(name) => {
