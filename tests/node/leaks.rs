@@ -1,4 +1,4 @@
-//! Of a hundred pods nothing stays, nor of those that vanish while nobody looks after them.
+//! Pods leak no resources, whether they are deleted or their processes die while the server is down.
 
 use harness::netns;
 
@@ -12,7 +12,7 @@ fn pods_that_are_gone_leave_nothing() {
     let mut up = Up::start(&[]);
     up.run(include_str!("leaks.txt"));
     up.kill();
-    // Processes and links of pods go with whoever holds them.
+    // Killing a shim ends its pod's processes and network interfaces.
     netns::script("kill -9 $(pgrep -f '^/proc/self/exe pintle-shim')").unwrap();
     up.restart();
     up.run(include_str!("vanished.txt"));
