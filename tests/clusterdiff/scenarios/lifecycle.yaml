@@ -92,7 +92,7 @@ log-links:
   steps:
   - {create: Pod/a, spec: {containers: [{run: 'echo hello; idle'}]}}
   - wait: *ready
-  - host: for link in /var/log/containers/a_$NS_c-*.log; do readlink $link | sed 's|.*/logs/||'; done > links
+  - host: for link in /var/log/containers/a_$NS_c-*.log; do readlink $link | sed -E 's,.*/(logs|pods)/,,'; done > links
   - check: []
 
 out-of-memory:
