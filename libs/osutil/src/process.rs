@@ -1,4 +1,4 @@
-//! Resource usage of the current process from `/proc`, for the Prometheus `process_*` metrics.
+//! Resource usage of processes from `/proc`, for the Prometheus `process_*` metrics.
 
 #[cfg(test)]
 mod tests;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::{Resource, getrlimit};
 
-/// A sample of `/proc/self/stat`.
+/// A sample of `/proc/<pid>/stat`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stat {
     /// User and system CPU time.
@@ -24,10 +24,22 @@ pub struct Stat {
 }
 
 impl Stat {
-    /// Takes a sample. Returns `None` if `/proc` cannot be read.
+    /// Samples the current process. Returns `None` if `/proc` cannot be read.
     #[must_use]
     pub fn read() -> Option<Self> {
-        Self::parse(&fs::read_to_string("/proc/self/stat").ok()?)
+        Self::of("self")
+    }
+
+    /// Samples a process: an ID, or `self`.
+    #[must_use]
+    pub fn of(process: &str) -> Option<Self> {
+        Self::parse(&fs::read_to_string(format!("/proc/{process}/stat")).ok()?)
+    }
+
+    /// Time from boot to the start of the process.
+    #[must_use]
+    pub fn started_after_boot(&self) -> Duration {
+        self.started_after_boot
     }
 
     fn parse(text: &str) -> Option<Self> {

@@ -14,6 +14,7 @@ mod pods;
 mod resource;
 mod sandboxes;
 mod summary;
+mod system;
 mod text;
 mod volumes;
 
@@ -35,6 +36,7 @@ pub(super) struct StatsState {
     /// The previous CPU sample: its time, and the cumulative usage in nanoseconds.
     last: Mutex<Option<(Instant, u64)>>,
     sandboxes: sandboxes::Cache,
+    system: system::Sampler,
 }
 
 impl Default for StatsState {
@@ -43,6 +45,7 @@ impl Default for StatsState {
             started: Timestamp::now(),
             last: Mutex::default(),
             sandboxes: sandboxes::Cache::default(),
+            system: system::Sampler::default(),
         }
     }
 }
@@ -78,6 +81,13 @@ pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Resp
         summary::add_volumes(&mut summary, node.time, &volumes::measure(server).await);
         summary::add_local_files(&mut summary, &node, &volumes::measure_local(server).await);
     }
+    let endpoint = server.config["containerRuntimeEndpoint"].as_str();
+    let system =
+        server
+            .figures
+            .system
+            .sample(&node, endpoint.unwrap_or_default(), server.cgroups.as_ref());
+    summary::add_system_containers(&mut summary, &node, &system.await);
     Ok(json(&summary))
 }
 

@@ -124,7 +124,7 @@ fn booted(stat: &str) -> Timestamp {
 }
 
 /// Names and numbers, one pair a line.
-fn pairs(text: &str) -> HashMap<&str, u64> {
+pub(super) fn pairs(text: &str) -> HashMap<&str, u64> {
     let pair = |line| {
         let mut parts = str::split_whitespace(line);
         let name = parts.next()?.trim_end_matches(':');

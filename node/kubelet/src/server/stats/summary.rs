@@ -11,7 +11,7 @@ use super::pods::{Container, Pod, number};
 use super::volumes::Usage;
 use crate::pod_files::{PodFiles, Size};
 
-/// Writes it, without disks and networks if it `is_short`.
+/// Builds the summary. With `is_short` it has only CPU and memory.
 pub(super) fn write(
     name: &str,
     node: &Node,
@@ -20,10 +20,10 @@ pub(super) fn write(
     images: Option<&(Disk, u64)>,
     is_short: bool,
 ) -> Value {
-    let (time, memory) = (shown(node.time), &node.memory);
+    let (time, memory) = (rfc3339(node.time), &node.memory);
     let mut own = json!({
         "nodeName": name,
-        "startTime": shown(node.booted),
+        "startTime": rfc3339(node.booted),
         "cpu": {"time": time, "usageNanoCores": rate, "usageCoreNanoSeconds": node.cpu},
         "memory": {
             "time": time,
@@ -54,6 +54,13 @@ pub(super) fn write(
     summary
 }
 
+/// Adds the system containers to the node of a summary.
+pub(super) fn add_system_containers(summary: &mut Value, node: &Node, system: &[Container]) {
+    let mut containers = system.iter().map(|it| container(it, node, true)).collect();
+    prune(&mut containers);
+    summary["node"]["systemContainers"] = containers;
+}
+
 /// Adds the usage of their PVCs to the pods of a summary.
 pub(super) fn add_volumes(summary: &mut Value, time: Timestamp, usages: &[Usage]) {
     for pod in summary["pods"].as_array_mut().into_iter().flatten() {
@@ -61,7 +68,7 @@ pub(super) fn add_volumes(summary: &mut Value, time: Timestamp, usages: &[Usage]
             .iter()
             .filter(|(claim, _)| pod["podRef"]["uid"] == claim.pod_uid);
         let volumes = own.map(|(claim, usage)| {
-            let mut volume = disk(&shown(time), usage, usage.used);
+            let mut volume = disk(&rfc3339(time), usage, usage.used);
             volume["name"] = json!(claim.volume);
             volume["pvcRef"] = json!({"name": claim.name, "namespace": claim.namespace});
             volume
@@ -76,7 +83,7 @@ pub(super) fn add_volumes(summary: &mut Value, time: Timestamp, usages: &[Usage]
 /// Adds emptyDirs and logs to the pods of a summary, and to their ephemeral storage.
 pub(super) fn add_local_files(summary: &mut Value, node: &Node, all: &BTreeMap<String, PodFiles>) {
     let stats = |size: Size| {
-        let mut stats = disk(&shown(node.time), &node.disk, size.bytes.unsigned_abs());
+        let mut stats = disk(&rfc3339(node.time), &node.disk, size.bytes.unsigned_abs());
         stats["inodesUsed"] = size.inodes.into();
         stats
     };
@@ -104,7 +111,7 @@ pub(super) fn add_local_files(summary: &mut Value, node: &Node, all: &BTreeMap<S
     }
 }
 
-/// Drops what is not known.
+/// Removes null fields.
 fn prune(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -117,13 +124,13 @@ fn prune(value: &mut Value) {
 }
 
 /// A time as the API writes it: in seconds.
-fn shown(time: Timestamp) -> String {
+fn rfc3339(time: Timestamp) -> String {
     let whole = Timestamp::from_second(time.as_second());
     whole.unwrap_or_default().to_string()
 }
 
 fn at(nanoseconds: i64) -> String {
-    shown(Timestamp::from_nanosecond(nanoseconds.into()).unwrap_or_default())
+    rfc3339(Timestamp::from_nanosecond(nanoseconds.into()).unwrap_or_default())
 }
 
 fn disk(time: &str, disk: &Disk, used: u64) -> Value {
@@ -152,23 +159,23 @@ fn interfaces(time: &str, all: &[Interface]) -> Value {
 /// The first interface, and all of them.
 fn network(time: &str, all: Vec<Value>) -> Value {
     let first = all.first().and_then(Value::as_object).cloned();
-    let mut made = first.unwrap_or_default();
-    made.insert("time".to_owned(), time.into());
-    made.insert("interfaces".to_owned(), all.into());
-    made.into()
+    let mut stats = first.unwrap_or_default();
+    stats.insert("time".to_owned(), time.into());
+    stats.insert("interfaces".to_owned(), all.into());
+    stats.into()
 }
 
 fn pod(pod: &Pod, node: &Node, is_short: bool) -> Value {
-    let mut made = json!({
+    let mut stats = json!({
         "podRef": {"name": pod.name, "namespace": pod.namespace, "uid": pod.uid},
-        "startTime": pod.started.map(shown),
+        "startTime": pod.started.map(rfc3339),
         "containers": pod.containers.iter().map(|it| container(it, node, is_short)).collect::<Vec<_>>(),
         "cpu": pod.cpu.as_ref().map(cpu),
         "memory": pod.memory.as_ref().map(memory),
     });
     if !is_short {
-        made["network"] = pod.network.as_ref().map(traffic).into();
-        made["process_stats"] = pod
+        stats["network"] = pod.network.as_ref().map(traffic).into();
+        stats["process_stats"] = pod
             .processes
             .map(|count| json!({"process_count": count}))
             .into();
@@ -178,27 +185,27 @@ fn pod(pod: &Pod, node: &Node, is_short: bool) -> Value {
             .filter_map(|it| it.files.as_ref())
             .collect();
         let used = files.iter().filter_map(|it| number(&it.used_bytes)).sum();
-        made["ephemeral-storage"] = disk(&shown(node.time), &node.disk, used);
+        stats["ephemeral-storage"] = disk(&rfc3339(node.time), &node.disk, used);
     }
-    made
+    stats
 }
 
 fn container(container: &Container, node: &Node, is_short: bool) -> Value {
-    let mut made = json!({
+    let mut stats = json!({
         "name": container.name,
-        "startTime": container.started.map(shown),
+        "startTime": container.started.map(rfc3339),
         "cpu": container.cpu.as_ref().map(cpu),
         "memory": container.memory.as_ref().map(memory),
         "swap": container.swap.as_ref().map(swap),
     });
     if !is_short {
-        made["rootfs"] = container
+        stats["rootfs"] = container
             .files
             .as_ref()
             .map(|it| files(it, &node.disk))
             .into();
     }
-    made
+    stats
 }
 
 fn cpu(usage: &CpuUsage) -> Value {
@@ -230,13 +237,13 @@ fn swap(usage: &SwapUsage) -> Value {
 }
 
 fn files(usage: &FilesystemUsage, on: &Disk) -> Value {
-    let mut made = disk(
+    let mut stats = disk(
         &at(usage.timestamp),
         on,
         number(&usage.used_bytes).unwrap_or(0),
     );
-    made["inodesUsed"] = number(&usage.inodes_used).into();
-    made
+    stats["inodesUsed"] = number(&usage.inodes_used).into();
+    stats
 }
 
 fn traffic(usage: &NetworkUsage) -> Value {

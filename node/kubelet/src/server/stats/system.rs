@@ -1,0 +1,117 @@
+//! The system containers of the Summary API: the kubelet's process, the runtime's, and the cgroup of all pods.
+//!
+//! Kubernetes reports the cgroups of the two processes. Pintle often shares its cgroup with a login session.
+
+use std::collections::HashMap;
+
+use jiff::Timestamp;
+use osutil::process::Stat;
+use parking_lot::Mutex;
+use proto::cri::{CpuUsage, MemoryUsage, UInt64Value};
+use telemetry::cadvisor::METRICS;
+use tokio::net::UnixStream;
+
+use super::node::{self, Node};
+use super::pods::Container;
+use crate::cgroup;
+use crate::settings::Settings;
+
+/// Samples the system containers.
+#[derive(Debug, Default)]
+pub(super) struct Sampler {
+    /// The time and the CPU usage of each one's previous sample, in nanoseconds.
+    previous: Mutex<HashMap<&'static str, (i64, u64)>>,
+}
+
+/// In nanoseconds and bytes.
+struct Usage {
+    started: Option<Timestamp>,
+    cpu: u64,
+    memory: u64,
+    working_set: u64,
+    anonymous: u64,
+}
+
+impl Sampler {
+    /// Leaves out what cannot be read, such as a runtime in another PID namespace.
+    pub(super) async fn sample(
+        &self,
+        node: &Node,
+        runtime_endpoint: &str,
+        cgroups: Option<&Settings>,
+    ) -> Vec<Container> {
+        let runtime = listening_process(runtime_endpoint).await;
+        let usages = [
+            ("kubelet", of_process("self", node)),
+            (
+                "runtime",
+                runtime.and_then(|pid| of_process(&pid.to_string(), node)),
+            ),
+            ("pods", cgroups.and_then(of_pods)),
+        ];
+        let timestamp = i64::try_from(node.time.as_nanosecond()).unwrap_or_default();
+        let container =
+            |(name, usage): (_, Option<Usage>)| Some(self.container(name, &usage?, timestamp));
+        usages.into_iter().filter_map(container).collect()
+    }
+
+    fn container(&self, name: &'static str, usage: &Usage, timestamp: i64) -> Container {
+        let previous = self.previous.lock().insert(name, (timestamp, usage.cpu));
+        let rate = previous.and_then(|(then, cpu)| {
+            let used = u128::from(usage.cpu.checked_sub(cpu)?) * 1_000_000_000;
+            u64::try_from(used.checked_div(u128::try_from(timestamp - then).ok()?)?).ok()
+        });
+        let wrap = |value| UInt64Value { value };
+        Container {
+            name: name.to_owned(),
+            started: usage.started,
+            cpu: Some(CpuUsage {
+                timestamp,
+                usage_core_nano_seconds: Some(wrap(usage.cpu)),
+                usage_nano_cores: rate.map(wrap),
+                ..CpuUsage::default()
+            }),
+            memory: Some(MemoryUsage {
+                timestamp,
+                usage_bytes: Some(wrap(usage.memory)),
+                working_set_bytes: Some(wrap(usage.working_set)),
+                rss_bytes: Some(wrap(usage.anonymous)),
+                ..MemoryUsage::default()
+            }),
+            ..Container::default()
+        }
+    }
+}
+
+async fn listening_process(endpoint: &str) -> Option<i32> {
+    let socket = UnixStream::connect(endpoint.trim_start_matches("unix://")).await;
+    socket.ok()?.peer_cred().ok()?.pid()
+}
+
+fn of_process(process: &str, node: &Node) -> Option<Usage> {
+    let stat = Stat::of(process)?;
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    Some(Usage {
+        started: node.booted.checked_add(stat.started_after_boot()).ok(),
+        cpu: stat.cpu.as_nanos().try_into().ok()?,
+        memory: stat.resident_bytes,
+        working_set: stat.resident_bytes,
+        anonymous: node::pairs(&status).get("RssAnon")? * 1024,
+    })
+}
+
+fn of_pods(settings: &Settings) -> Option<Usage> {
+    let [all, ..] = cgroup::classes(settings);
+    let mut cgroup = cgroup::measure(&all)?;
+    let mut read = |name: &str, scale: f64| {
+        let metric = METRICS.iter().find(|metric| metric.name == name)?;
+        Some((cgroup.samples(metric).first()?.1 * scale) as u64)
+    };
+    Some(Usage {
+        started: None,
+        cpu: read("cpu_usage_seconds_total", 1e9)?,
+        memory: read("memory_usage_bytes", 1.0)?,
+        working_set: read("memory_working_set_bytes", 1.0)?,
+        anonymous: read("memory_rss", 1.0)?,
+    })
+}
