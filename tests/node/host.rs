@@ -135,6 +135,12 @@ fn the_built_in_network_gives_way() {
     run("the_built_in_network_gives_way", text);
 }
 
+#[test]
+fn the_file_system_of_a_local_device_grows() {
+    let text = include_str!("host/device.txt");
+    run("the_file_system_of_a_local_device_grows", text);
+}
+
 /// The second script needs the kernel's NFS server, which the guest has.
 #[test]
 fn pods_use_nfs_volumes() {

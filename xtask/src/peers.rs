@@ -53,7 +53,7 @@ const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitV
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 26] = [
+const PACKAGES: [(&str, &str); 27] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -75,6 +75,7 @@ const PACKAGES: [(&str, &str); 26] = [
     ("/usr/bin/newuidmap", "uidmap"),
     ("/usr/bin/pgrep", "procps"),
     ("/usr/sbin/mkfs.ext4", "e2fsprogs"),
+    ("/usr/sbin/mkfs.xfs", "xfsprogs"),
     // Other packages have a busybox that needs libraries.
     ("/usr/share/doc/busybox-static", "busybox-static"),
     ("/usr/bin/containerd", "containerd"),

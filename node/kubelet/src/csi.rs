@@ -16,7 +16,7 @@
 
 mod attach;
 mod driver;
-mod expand;
+pub(crate) mod expand;
 mod mount;
 mod node_info;
 mod record;

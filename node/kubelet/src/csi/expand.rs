@@ -120,7 +120,8 @@ fn set_state(claim: &mut Value, state: &str) -> bool {
     known.is_some_and(|known| std::mem::replace(known, state.into()) != state)
 }
 
-fn complete(claim: &mut Value, size: &Value) {
+/// Sets the status of a PVC whose volume has grown to `size`.
+pub(crate) fn complete(claim: &mut Value, size: &Value) {
     let mut kept = conditions(claim);
     kept.retain(|it| !CONDITIONS.contains(&call::text(it, "/type")));
     let status = &mut claim["status"];
@@ -157,6 +158,6 @@ fn conditions(claim: &Value) -> Vec<Value> {
     call::array(claim, "/status/conditions").to_vec()
 }
 
-fn bytes(quantity: &Value) -> i64 {
+pub(crate) fn bytes(quantity: &Value) -> i64 {
     Quantity::parse(quantity.as_str().unwrap_or_default()).map_or(0, |it| it.value())
 }

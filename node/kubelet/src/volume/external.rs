@@ -1,6 +1,7 @@
 //! The volumes of a pod that live outside its directory or belong to a driver: PVCs, and inline CSI and NFS volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use reconcile::events::EventType;
 use tokio::sync::Notify;
 
 use super::host_path;
+use super::local::expand::{Expander, MountedDevice};
 use super::local::{self, LocalVolume};
 use super::nfs::NfsVolume;
 use super::owner::FsGroup;
@@ -31,6 +33,8 @@ pub(super) struct ExternalVolumes {
     resolved: BTreeMap<String, Source>,
     /// By [`Spec::name`]: several volumes of a pod may use one PVC.
     mounters: BTreeMap<String, Mounter>,
+    /// By the name of the PersistentVolume.
+    expanders: BTreeMap<String, Expander>,
     /// The [groups](GROUP) of the resolved volumes.
     pub(super) groups: BTreeSet<i64>,
 }
@@ -39,6 +43,8 @@ pub(super) struct ExternalVolumes {
 enum Source {
     /// A mount point in the pod's directory.
     Mounted(PathBuf),
+    /// The same, of a writable block device.
+    Device(MountedDevice),
     /// A `hostPath`, or a block device.
     Plain(PathBuf),
     Csi(Box<Spec>),
@@ -47,7 +53,10 @@ enum Source {
 impl Source {
     /// Whether it has been unmounted since. Containers would get the empty directory below.
     fn is_lost(&self) -> bool {
-        matches!(self, Self::Mounted(path) if sys::fs::is_mount_point(path).is_ok_and(|it| !it))
+        let (Self::Mounted(target) | Self::Device(MountedDevice { target, .. })) = self else {
+            return false;
+        };
+        sys::fs::is_mount_point(target).is_ok_and(|it| !it)
     }
 }
 
@@ -91,6 +100,12 @@ impl ExternalVolumes {
         self.resolved.insert(name.clone(), source.clone());
         let spec = match source {
             Source::Mounted(path) | Source::Plain(path) => return Ok(Some(path)),
+            Source::Device(mounted) => {
+                let start = || Expander::start(shared.clone(), pod.clone(), mounted.clone());
+                let expander = self.expanders.entry(mounted.volume.clone());
+                expander.or_insert_with(start).poll_soon();
+                return Ok(Some(mounted.target));
+            }
             Source::Csi(spec) => spec,
         };
         let start = || Mounter::start(shared, pod, Spec::clone(&spec), fs_group, wake);
@@ -104,6 +119,7 @@ impl ExternalVolumes {
     /// Releases the CSI volumes of a pod whose containers have stopped. A failure is recorded as an Event.
     pub(super) async fn tear_down(&mut self, shared: &Shared, pod: &Pod) -> std::io::Result<()> {
         shared.table.set_claims(pod.uid(), Vec::new());
+        self.expanders.clear();
         let mounters = std::mem::take(&mut self.mounters);
         futures::future::join_all(mounters.into_values().map(Mounter::stop)).await;
         csi::tear_down(shared, pod.uid()).await.map_err(|message| {
@@ -176,7 +192,7 @@ async fn resolve(
     let found = volumes.get(&bound).await;
     let found = found.map_err(|error| format!("error getting PV {bound}: {error}"))?;
     let spec = found.0.spec.clone().unwrap_or_default();
-    // Anybody can write a volume's name into a PVC.
+    // Any user can write a volume's name into a PVC.
     if spec.claim_ref.as_ref().and_then(|it| it.uid.as_ref()) != claim.metadata.uid.as_ref() {
         return Err(unbound());
     }
@@ -217,7 +233,7 @@ async fn resolve(
         // Other mount namespaces may have copies of an earlier mount, which keep a device busy. This detaches them.
         _ = std::fs::remove_dir(&target);
         let path = shared.hooks.prepare_volume(pod, &found.0).await?;
-        let path = path.unwrap_or(local.path.into());
+        let path = path.unwrap_or_else(|| PathBuf::from(&local.path));
         let Ok(metadata) = host_path::metadata(path.clone()).await else {
             return Err(format!("path {path:?} does not exist"));
         };
@@ -233,27 +249,49 @@ async fn resolve(
         volume.set_up(&target).await.map_err(super::text)?;
     }
     if let Some(group) = fs_group.filter(|_| !is_read_only) {
-        let is_shared = local::mounts(root, &bound).any(|it| it != target);
-        let path = target.clone();
-        let applying = containment::detached(move || match is_shared {
-            true => group.apply_shared(&path),
-            false => group.apply(&path).map(|()| None),
-        });
-        let applied = applying.await.flatten();
-        if let Some(other) = applied.map_err(|error| format!("failed to apply fsGroup: {error}"))? {
-            let message = format!(
-                "The pod's fsGroup was not applied: another pod uses volume {bound} with GID {other}"
-            );
-            shared.events.pod(
-                pod,
-                None,
-                EventType::Warning,
-                "AlreadyMountedVolume",
-                message,
-            );
-        }
+        let applied = apply_fs_group(shared, pod, &bound, group).await;
+        applied.map_err(|error| format!("failed to apply fsGroup: {error}"))?;
     }
-    Ok(Source::Mounted(target))
+    let device = PathBuf::from(local.path);
+    let metadata = host_path::metadata(device.clone()).await;
+    if is_read_only || !metadata.is_ok_and(|it| it.file_type().is_block_device()) {
+        return Ok(Source::Mounted(target));
+    }
+    Ok(Source::Device(MountedDevice {
+        volume: bound,
+        claim: name.to_owned(),
+        device,
+        target,
+    }))
+}
+
+/// Applies a pod's `fsGroup` to the mounted `local` PersistentVolume named `bound`.
+async fn apply_fs_group(
+    shared: &Shared,
+    pod: &Pod,
+    bound: &str,
+    group: FsGroup,
+) -> std::io::Result<()> {
+    let root = &shared.settings.root_dir;
+    let target = local::target(root, pod.uid(), bound);
+    let is_shared = local::mounts(root, bound).any(|it| it != target);
+    let applying = containment::detached(move || match is_shared {
+        true => group.apply_shared(&target),
+        false => group.apply(&target).map(|()| None),
+    });
+    if let Some(other) = applying.await?? {
+        let message = format!(
+            "The pod's fsGroup was not applied: another pod uses volume {bound} with GID {other}"
+        );
+        shared.events.pod(
+            pod,
+            None,
+            EventType::Warning,
+            "AlreadyMountedVolume",
+            message,
+        );
+    }
+    Ok(())
 }
 
 /// A block volume belongs in `volumeDevices`, any other in `volumeMounts`.

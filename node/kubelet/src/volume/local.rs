@@ -2,6 +2,8 @@
 //!
 //! Each is mounted in the directory of every pod that uses it, where backup agents look for it.
 
+pub(super) mod expand;
+
 use std::fs;
 use std::io::{self, Read as _};
 use std::os::unix::fs::FileTypeExt as _;
