@@ -50,10 +50,10 @@ use payload::{Certificates, Payload, Sources};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_volume::*;
 
-/// Where a volume is.
+/// The source of a volume mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VolumeLocation {
-    /// A folder or a file of the node.
+    /// A directory or file on the host.
     Path(PathBuf),
     /// An image, which the runtime mounts.
     Image(String),
@@ -62,7 +62,7 @@ pub enum VolumeLocation {
 /// The volumes of a pod by their names.
 pub type VolumeLocations = BTreeMap<String, VolumeLocation>;
 
-/// Why a volume is not there: its name, and the story.
+/// A volume that failed to mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unmounted {
     /// The name of the volume.
@@ -71,17 +71,17 @@ pub struct Unmounted {
     pub message: String,
 }
 
-/// The folder of a pod.
+/// A pod's directory under the kubelet's root.
 #[must_use]
 pub fn pod_folder(root: &Path, uid: &str) -> PathBuf {
     root.join("pods").join(uid)
 }
 
-/// Makes all volumes of a pod, or brings them up to date. `claims` are the folders behind claims, by volume.
+/// Sets up or refreshes all volumes of a pod. `claims` has the host paths of PVCs, by volume name.
 ///
 /// # Errors
 ///
-/// The first volume that cannot be made.
+/// The first volume that fails.
 pub fn prepare(
     folder: &Path,
     sources: &Sources<'_>,
@@ -93,23 +93,23 @@ pub fn prepare(
         bundles: &[],
         issued,
     };
-    let mut places = VolumeLocations::new();
+    let mut locations = VolumeLocations::new();
     for (name, claim) in claims {
         let path = claim.clone().map_err(|cause| unmounted(name, &cause))?;
         let applied = FsGroup::of(sources.pod).map_or(Ok(()), |group| group.apply(&path));
         applied.map_err(|error| unmounted(name, &text(error)))?;
-        places.insert(name.clone(), VolumeLocation::Path(path));
+        locations.insert(name.clone(), VolumeLocation::Path(path));
     }
     let budget = &mut Budget::for_files();
     for volume in sources.pod.spec().volumes.iter().flatten() {
-        if places.contains_key(&volume.name) {
+        if locations.contains_key(&volume.name) {
             continue;
         }
-        let place = one(folder, volume, sources, none, budget, now)
+        let location = set_up_volume(folder, volume, sources, none, budget, now)
             .map_err(|cause| unmounted(&volume.name, &cause))?;
-        places.insert(volume.name.clone(), place);
+        locations.insert(volume.name.clone(), location);
     }
-    Ok(places)
+    Ok(locations)
 }
 
 fn unmounted(volume: &str, cause: &str) -> Unmounted {
@@ -119,7 +119,7 @@ fn unmounted(volume: &str, cause: &str) -> Unmounted {
     }
 }
 
-fn one(
+fn set_up_volume(
     folder: &Path,
     volume: &Volume,
     sources: &Sources<'_>,
@@ -144,7 +144,7 @@ fn one(
     let is_new = !path.exists();
     fs::create_dir_all(&path).map_err(text)?;
     if let Some(source) = &volume.empty_dir {
-        // After a reboot only the mount point is left of a volume in memory.
+        // After a reboot only the mount point of a tmpfs volume is left.
         let has_medium = source.medium.as_ref().is_some_and(|it| !it.is_empty());
         let is_new = is_new || (has_medium && !sys::fs::is_mount_point(&path).map_err(text)?);
         empty_dir(&path, source, sources, is_new)?;
@@ -158,7 +158,7 @@ fn one(
     let mut mode = ON_DISK;
     if kind != CONFIG_MAP {
         mode = IN_MEMORY;
-        // What may be secret does not touch the disk.
+        // Secrets stay in a tmpfs.
         mount::memory(&path, None).map_err(text)?;
     }
     owner::set_directory(&path, mode, group).map_err(text)?;

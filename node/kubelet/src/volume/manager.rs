@@ -98,7 +98,8 @@ impl VolumeManager {
                 }
                 let was_mounted = mounted.remove(&volume.name).is_some() || is_running;
                 let (now, started) = (Timestamp::now(), Instant::now());
-                let written = super::one(&folder, volume, &sources, certificates, &mut budget, now);
+                let written =
+                    super::set_up_volume(&folder, volume, &sources, certificates, &mut budget, now);
                 metrics::mount_ended(volume, written.as_ref().ok(), started);
                 let location = match written {
                     Ok(location) => Some(location),

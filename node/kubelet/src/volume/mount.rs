@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rustix::mount::MountFlags;
 
-/// Mounts a file system in memory, of at most `size` bytes, unless something is mounted there.
+/// Mounts a tmpfs of at most `size` bytes, unless something is mounted there.
 pub(super) fn memory(path: &Path, size: Option<i64>) -> io::Result<()> {
     if sys::fs::is_mount_point(path)? {
         return Ok(());
@@ -51,11 +51,11 @@ pub(super) fn bind(source: &beneath::Entry, target: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Detaches everything that is mounted at or below a folder.
+/// Lazily unmounts everything at or below a directory.
 ///
 /// # Errors
 ///
-/// If the kernel refuses.
+/// If an unmount fails.
 pub fn unmount_below(folder: &Path) -> io::Result<()> {
     sys::mount::detach(folder)?;
     if folder.is_symlink() {
@@ -64,7 +64,7 @@ pub fn unmount_below(folder: &Path) -> io::Result<()> {
     sys::mount::unmount_below(folder)
 }
 
-/// Removes a folder with all that is mounted in it; what is mounted keeps its files.
+/// Unmounts everything in a directory, and removes it. Mounted file systems keep their files.
 ///
 /// # Errors
 ///

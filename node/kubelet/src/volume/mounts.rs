@@ -14,20 +14,20 @@ use crate::expand::expand;
 use crate::pod::{Member, PodExt};
 use crate::worker_state::Failure;
 
-/// The file of names, which every pod has of its own.
+/// The hosts file, which the kubelet writes for each pod.
 const HOSTS: &str = "/etc/hosts";
 
-/// The mounts of a container: its volumes, names, and the place of its last message. `folder` is the pod's,
-/// `hosts` the text of its names.
+/// The mounts of a container: its volumes, `/etc/hosts` and the termination message file. `folder` is the pod's
+/// directory, and `hosts` the content of its hosts file.
 ///
 /// # Errors
 ///
-/// If a path is none that a container may name, or the disk refuses.
+/// If a `subPath` is invalid, or on an I/O error.
 pub fn mounts(
     folder: &Path,
     pod: &Pod,
     member: &Member<'_>,
-    places: &VolumeLocations,
+    locations: &VolumeLocations,
     variables: &Variables,
     hosts: &str,
 ) -> Result<Vec<cri::Mount>, Failure> {
@@ -36,17 +36,18 @@ pub fn mounts(
     let container = &member.container;
     let mut mounts = Vec::new();
     for (index, mount) in container.volume_mounts.iter().flatten().enumerate() {
-        let place = places.get(&mount.name).ok_or_else(|| {
+        let location = locations.get(&mount.name).ok_or_else(|| {
             fail(format!(
                 "cannot find volume {:?} to mount into container {:?}",
                 mount.name, container.name
             ))
         })?;
         let parts = folder.join("volume-subpaths").join(&mount.name);
-        let part = parts.join(&container.name).join(index.to_string());
-        let mut made = one(mount, place, &part, variables).map_err(fail)?;
-        made.readonly |= is_read_only(pod, &mount.name);
-        mounts.push(made);
+        let sub_path_target = parts.join(&container.name).join(index.to_string());
+        let mut converted =
+            cri_mount(mount, location, &sub_path_target, variables).map_err(fail)?;
+        converted.readonly |= is_read_only(pod, &mount.name);
+        mounts.push(converted);
     }
     let wanted = container.volume_mounts.iter().flatten().zip(&mounts);
     for (_, outer) in wanted.filter(|(mount, _)| is_written_by_kubelet(pod, &mount.name)) {
@@ -79,11 +80,11 @@ pub fn mounts(
 pub(crate) fn devices(
     pod: &Pod,
     member: &Member<'_>,
-    places: &VolumeLocations,
+    locations: &VolumeLocations,
 ) -> Vec<cri::Device> {
     let wanted = member.container.volume_devices.iter().flatten();
     let devices = wanted.filter_map(|device| {
-        let VolumeLocation::Path(path) = places.get(&device.name)? else {
+        let VolumeLocation::Path(path) = locations.get(&device.name)? else {
             return None;
         };
         let permissions = if is_read_only(pod, &device.name) {
@@ -159,11 +160,11 @@ fn plain(host: &Path, container: &str) -> cri::Mount {
     }
 }
 
-/// `part` is where a part of the volume is shown to the runtime.
-fn one(
+/// A `subPath` is bind mounted at `sub_path_target`.
+fn cri_mount(
     mount: &VolumeMount,
-    place: &VolumeLocation,
-    part: &Path,
+    location: &VolumeLocation,
+    sub_path_target: &Path,
     variables: &Variables,
 ) -> Result<cri::Mount, String> {
     let sub_path = sub_path(mount, variables)?;
@@ -172,7 +173,7 @@ fn one(
     } else {
         format!("/{}", mount.mount_path)
     };
-    let path = match place {
+    let path = match location {
         VolumeLocation::Image(reference) => {
             return Ok(cri::Mount {
                 container_path: container,
@@ -184,8 +185,8 @@ fn one(
         }
         VolumeLocation::Path(path) if sub_path.is_empty() => path.clone(),
         VolumeLocation::Path(path) => {
-            within(path, &sub_path, part)?;
-            part.to_owned()
+            bind_sub_path(path, &sub_path, sub_path_target)?;
+            sub_path_target.to_owned()
         }
     };
     let propagation = match mount.mount_propagation.as_deref() {
@@ -200,7 +201,7 @@ fn one(
     })
 }
 
-/// The part of a volume that is meant, with its variables put in.
+/// The mount's `subPath`, or its expanded `subPathExpr`.
 fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, String> {
     let plain = mount.sub_path.clone().unwrap_or_default();
     let path = match mount.sub_path_expr.as_deref() {
@@ -234,9 +235,9 @@ fn sub_path(mount: &VolumeMount, variables: &Variables) -> Result<String, String
     Ok(path)
 }
 
-/// Shows a part of a volume at `target`, made if it is not there. Links are followed once, here, and only
-/// within the volume: the container gets what they lead to now.
-fn within(volume: &Path, sub_path: &str, target: &Path) -> Result<(), String> {
+/// Bind mounts a `subPath` at `target`, and creates it if it is missing. Symlinks are resolved once, here, and only
+/// within the volume, so changing them later does not affect the container.
+fn bind_sub_path(volume: &Path, sub_path: &str, target: &Path) -> Result<(), String> {
     let fail = |error: std::io::Error| {
         format!("failed to prepare subPath for volumeMount {sub_path:?}: {error}")
     };

@@ -30,7 +30,7 @@ const PRIVATE: u32 = 0o600;
 /// A file of a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
-    /// What is in it.
+    /// The content.
     pub data: Vec<u8>,
     /// The file's permission bits.
     pub mode: u32,
@@ -41,12 +41,12 @@ pub struct File {
 /// Files by their paths within the volume.
 pub type Payload = BTreeMap<String, File>;
 
-/// What files are made from.
+/// The inputs of the files.
 #[derive(Clone, Copy, Debug)]
 pub struct Sources<'a> {
     /// The pod.
     pub pod: &'a Pod,
-    /// Config maps and secrets that it names.
+    /// The ConfigMaps and Secrets that it references.
     pub values: &'a Values,
     /// Tokens of its service account.
     pub tokens: &'a Tokens,
@@ -54,15 +54,15 @@ pub struct Sources<'a> {
     pub ips: &'a [String],
     /// Addresses of the node.
     pub host_ips: &'a [String],
-    /// What the node has to give.
+    /// The node's allocatable resources.
     pub allocatable: &'a List,
 }
 
-/// The files of a volume; `None` if it is not made of files of the API.
+/// The files of a volume; `None` if the kubelet does not write volumes of its type.
 ///
 /// # Errors
 ///
-/// If something is not there that has to be, in upstream's words, or the files are too large.
+/// If a required object or key is missing (with Kubernetes' message), or the files are too large.
 pub fn payload(volume: &Volume, sources: &Sources<'_>) -> Result<Option<Payload>, String> {
     limited(volume, sources, &mut Budget::for_files())
 }

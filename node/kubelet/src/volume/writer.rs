@@ -21,16 +21,16 @@ use jiff::Timestamp;
 
 use super::payload::Payload;
 
-/// The link to what counts.
+/// The symlink to the current set of files.
 const DATA: &str = "..data";
-/// Its successor on its way.
+/// The new symlink, before it is renamed.
 const NEXT: &str = "..data_tmp";
 
-/// Makes `folder` hold exactly these files, of this group if there is one. Whether anything has changed.
+/// Makes `folder` hold exactly these files, owned by `group` if set. Returns whether anything changed.
 ///
 /// # Errors
 ///
-/// If a path leads out of the folder, or the disk refuses.
+/// If a path escapes the directory, or on an I/O error.
 pub fn write(
     folder: &Path,
     payload: &Payload,
@@ -94,7 +94,7 @@ fn fill(directory: &Path, payload: &Payload, group: Option<u32>) -> io::Result<(
         fs::write(&target, &file.data)?;
         let mut mode = file.mode;
         if let Some(group) = group {
-            // Whoever is in the group may read.
+            // Members of the group may read.
             mode |= 0o440;
             chown(&target, file.user, Some(group))?;
         } else if file.user.is_some() {
@@ -105,7 +105,7 @@ fn fill(directory: &Path, payload: &Payload, group: Option<u32>) -> io::Result<(
     Ok(())
 }
 
-/// Paths come from users.
+/// Rejects a user-supplied path that could escape the volume.
 fn check(path: &str) -> io::Result<()> {
     let is_plain = Path::new(path)
         .components()
@@ -140,16 +140,16 @@ fn collect(root: &Path, folder: &Path, all: &mut BTreeSet<PathBuf>) -> io::Resul
     Ok(())
 }
 
-/// Makes the links that users see, and removes those to what is no more.
+/// Creates the top-level symlinks, and removes stale ones.
 fn link(folder: &Path, payload: &Payload) -> io::Result<()> {
     let tops: BTreeSet<&str> = payload
         .keys()
         .filter_map(|path| path.split('/').next())
         .collect();
     for top in &tops {
-        let place = folder.join(top);
-        if fs::symlink_metadata(&place).is_err() {
-            symlink(Path::new(DATA).join(top), place)?;
+        let link = folder.join(top);
+        if fs::symlink_metadata(&link).is_err() {
+            symlink(Path::new(DATA).join(top), link)?;
         }
     }
     for entry in fs::read_dir(folder)? {

@@ -9,7 +9,7 @@ use crate::plan::tests::pod;
 use crate::references::Values;
 use crate::tokens::Tokens;
 
-fn made(volume: Value) -> Result<Payload, String> {
+fn build(volume: Value) -> Result<Payload, String> {
     let pod =
         pod(json!({ "containers": [{ "name": "a" }], "securityContext": { "runAsUser": 7 } }));
     let map = json!({ "data": { "one": "1", "two": "2" }, "binaryData": { "raw": "/w==" } });
@@ -34,7 +34,7 @@ fn made(volume: Value) -> Result<Payload, String> {
 }
 
 /// Paths, modes and contents.
-fn shown(files: &Payload) -> Vec<String> {
+fn render(files: &Payload) -> Vec<String> {
     let show = |(path, file): (&String, &super::File)| {
         format!(
             "{path} {:o} {}",
@@ -46,40 +46,40 @@ fn shown(files: &Payload) -> Vec<String> {
 }
 
 #[test]
-fn all_keys_or_those_that_are_named() {
-    let all = made(json!({ "name": "v", "configMap": { "name": "c" } })).unwrap();
-    assert_eq!(shown(&all), ["one 644 1", "raw 644 \u{fffd}", "two 644 2"]);
+fn items_select_keys() {
+    let all = build(json!({ "name": "v", "configMap": { "name": "c" } })).unwrap();
+    assert_eq!(render(&all), ["one 644 1", "raw 644 \u{fffd}", "two 644 2"]);
     let items =
         json!([{ "key": "one", "path": "deep/er", "mode": 0o400 }, { "key": "two", "path": "t" }]);
     let source = json!({ "name": "c", "items": items, "defaultMode": 0o440 });
-    let some = made(json!({ "name": "v", "configMap": source })).unwrap();
-    assert_eq!(shown(&some), ["deep/er 400 1", "t 440 2"]);
+    let some = build(json!({ "name": "v", "configMap": source })).unwrap();
+    assert_eq!(render(&some), ["deep/er 400 1", "t 440 2"]);
 }
 
 #[test]
-fn what_is_not_there_is_told_or_passed_over() {
+fn a_missing_source_fails_unless_optional() {
     let missing = |optional: bool| json!({ "name": "v", "secret": { "secretName": "none", "optional": optional } });
-    assert_eq!(made(missing(true)).unwrap(), Payload::new());
+    assert_eq!(build(missing(true)).unwrap(), Payload::new());
     assert_eq!(
-        made(missing(false)).unwrap_err(),
+        build(missing(false)).unwrap_err(),
         "secret \"none\" not found"
     );
     let items = json!([{ "key": "none", "path": "p" }]);
     let source = json!({ "name": "v", "configMap": { "name": "c", "items": items } });
     let text = "configmap references non-existent config key: none";
-    assert_eq!(made(source).unwrap_err(), text);
+    assert_eq!(build(source).unwrap_err(), text);
 }
 
 #[test]
-fn projections_lie_side_by_side() {
+fn projected_sources_are_merged() {
     let field = json!({ "path": "name", "fieldRef": { "fieldPath": "metadata.name" } });
     let sources = json!([
         { "configMap": { "name": "c", "items": [{ "key": "one", "path": "one" }] } },
         { "downwardAPI": { "items": [field] } },
     ]);
     let files =
-        made(json!({ "name": "v", "projected": { "sources": sources, "defaultMode": 0o600 } }));
-    assert_eq!(shown(&files.unwrap()), ["name 600 web", "one 600 1"]);
+        build(json!({ "name": "v", "projected": { "sources": sources, "defaultMode": 0o600 } }));
+    assert_eq!(render(&files.unwrap()), ["name 600 web", "one 600 1"]);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_key_cannot_be_repeated_without_limit() {
         let items = (0..count).map(|it| json!({"key": "one", "path": it.to_string()}));
         json!({"name": "v", "configMap": {"name": "c", "items": items.collect::<Value>()}})
     };
-    assert_eq!(made(volume(16_384)).unwrap().len(), 16_384);
-    let error = made(volume(16_385)).unwrap_err();
+    assert_eq!(build(volume(16_384)).unwrap().len(), 16_384);
+    let error = build(volume(16_385)).unwrap_err();
     assert!(error.ends_with("exceed the limit of 64 MiB"), "{error}");
 }

@@ -31,7 +31,7 @@ fn names(folder: &Path) -> Vec<String> {
 }
 
 #[test]
-fn files_appear_change_and_vanish_together() {
+fn files_are_updated_atomically() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let at = |second| Timestamp::from_second(second).unwrap();
@@ -52,7 +52,7 @@ fn files_appear_change_and_vanish_together() {
 }
 
 #[test]
-fn no_path_leads_out() {
+fn escaping_paths_are_rejected() {
     let folder = tempfile::tempdir().unwrap();
     for path in ["", "/etc/passwd", "../x", "a/../../x", "..data"] {
         let written = write(
