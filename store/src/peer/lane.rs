@@ -215,6 +215,8 @@ impl Lane {
             link.set_client(Some(connection.client.clone()));
             link.status.activate();
         }
+        #[cfg(test)]
+        link.established.lock().insert(self.kind);
         Ok(Session {
             receipts,
             _connection: connection,
@@ -338,6 +340,8 @@ impl Lane {
     /// Drops what waits and tells raft.
     fn close(&self, lost: &Lost, was_up: bool) {
         let link = &self.link;
+        #[cfg(test)]
+        link.established.lock().remove(&self.kind);
         let dropped = link.queue(self.kind).close();
         if was_up {
             tracing::warn!(

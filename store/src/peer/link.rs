@@ -43,6 +43,9 @@ pub(super) struct Link {
     client: Mutex<Option<Client>>,
     /// The snapshot that is being sent.
     transfer: Mutex<Option<AbortHandle>>,
+    /// The streams that the peer has accepted.
+    #[cfg(test)]
+    pub(super) established: Mutex<std::collections::HashSet<Kind>>,
 }
 
 impl Link {
@@ -66,6 +69,8 @@ impl Link {
             peer_metrics,
             client: Mutex::new(None),
             transfer: Mutex::new(None),
+            #[cfg(test)]
+            established: Mutex::default(),
         }
     }
 

@@ -255,6 +255,15 @@ impl Peers {
         self.links.read().get(&id)?.link.active_since()
     }
 
+    /// Whether the control and append streams to a peer are established.
+    #[cfg(test)]
+    pub(super) fn has_streams_to(&self, id: u64) -> bool {
+        self.links.read().get(&id).is_some_and(|entry| {
+            let established = entry.link.established.lock();
+            established.contains(&Kind::Control) && established.contains(&Kind::Append)
+        })
+    }
+
     /// The calls to a member, while it is reached.
     pub fn client(&self, id: u64) -> Option<Client> {
         self.links.read().get(&id)?.link.client()

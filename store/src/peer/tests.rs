@@ -31,6 +31,11 @@ const CLUSTER: u64 = 0xc1;
 /// Longer than anything here takes.
 const DEADLINE: Duration = Duration::from_secs(20);
 
+/// The transport's timeouts. They never fire: a lost stream drops its messages, and no Raft retransmits them here.
+const LONG_TIMEOUT: Duration = Duration::from_secs(600);
+/// Only for tests of the timeouts, which must tolerate a lost stream.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// What a member was told.
 #[derive(Default)]
 struct Record {
@@ -211,27 +216,36 @@ struct Node {
     serving: JoinHandle<()>,
 }
 
-fn settings(cluster_id: u64, member_id: u64) -> Settings {
+fn settings(cluster_id: u64, member_id: u64, timeout: Duration) -> Settings {
     Settings {
         cluster_id,
         member_id,
-        dial_timeout: Duration::from_secs(1),
-        read_timeout: Duration::from_secs(1),
-        write_timeout: Duration::from_secs(1),
+        dial_timeout: timeout,
+        read_timeout: timeout,
+        write_timeout: timeout,
         dialer: Dialer::default(),
     }
 }
 
 impl Node {
     fn start(cluster_id: u64, id: u64, port: u16) -> Self {
+        Self::with_settings(settings(cluster_id, id, LONG_TIMEOUT), port)
+    }
+
+    fn with_short_timeouts(id: u64) -> Self {
+        Self::with_settings(settings(CLUSTER, id, SHORT_TIMEOUT), 0)
+    }
+
+    fn with_settings(settings: Settings, port: u16) -> Self {
+        let id = settings.member_id;
         let flags = [format!("--listen-peer-urls=http://127.0.0.1:{port}")];
         let mut config = crate::config::parse(&flags, &[]).result.unwrap();
-        config.raft_read_timeout = settings(cluster_id, id).read_timeout;
-        config.raft_write_timeout = settings(cluster_id, id).write_timeout;
+        config.raft_read_timeout = settings.read_timeout;
+        config.raft_write_timeout = settings.write_timeout;
         let bound = serve::bind_peers(&config).unwrap();
         let address = bound[0].local_addr().unwrap();
         let metrics = Arc::new(Metrics::new(false).unwrap());
-        let peers = Peers::new(settings(cluster_id, id), metrics.clone(), Handle::current());
+        let peers = Peers::new(settings, metrics.clone(), Handle::current());
         let member = Arc::new(Member::default());
         member.id.store(id, Ordering::Relaxed);
         peers.start(member.clone());
@@ -287,11 +301,15 @@ impl Node {
 
 /// Two members that reach each other.
 async fn pair() -> (Node, Node) {
-    let (a, b) = (Node::start(CLUSTER, 1, 0), Node::start(CLUSTER, 2, 0));
+    connected(Node::start(CLUSTER, 1, 0), Node::start(CLUSTER, 2, 0)).await
+}
+
+/// Waits for the append streams too: an attempt to open one may be restarted, which drops its queue.
+async fn connected(a: Node, b: Node) -> (Node, Node) {
     a.knows(&[&b]);
     b.knows(&[&a]);
-    until("both reach each other", || {
-        a.peers.active_since(2).is_some() && b.peers.active_since(1).is_some()
+    until("the streams are established", || {
+        a.peers.has_streams_to(b.id) && b.peers.has_streams_to(a.id)
     })
     .await;
     (a, b)
@@ -304,7 +322,6 @@ async fn until(what: &str, mut condition: impl FnMut() -> bool) {
 
 /// A message as raft encodes it: the type first.
 fn message(kind: u8, number: u64, len: usize) -> Bytes {
-    // Filling many megabytes byte by byte would block the runtime until its connections time out.
     let mut bytes = vec![0; len.max(10)];
     bytes[..2].copy_from_slice(&[8, kind]);
     bytes[2..10].copy_from_slice(&number.to_be_bytes());
@@ -603,7 +620,7 @@ async fn deaf() -> (TcpListener, String) {
 #[tokio::test]
 async fn a_stopped_process_is_found_out_by_its_silence() {
     let (deaf, url) = deaf().await;
-    let a = Node::start(CLUSTER, 1, 0);
+    let a = Node::with_short_timeouts(1);
     a.peers.set_members(&[(1, vec![a.url()]), (2, vec![url])]);
     let first = deaf.accept().await.unwrap();
     // It is given up and tried again, though its socket stays open.
@@ -640,7 +657,7 @@ async fn garbage_on_the_port_harms_nobody() {
     }
     // A call without a greeting, and one whose batch is none.
     let url = crate::config::Url::parse(&a.url()).unwrap();
-    let timeouts = settings(CLUSTER, 7).timeouts();
+    let timeouts = settings(CLUSTER, 7, LONG_TIMEOUT).timeouts();
     let nobody = Dialer::default()
         .dial(&url, timeouts, None, InlineExecutor::default())
         .await
@@ -685,10 +702,7 @@ async fn heartbeats_pass_log_entries_that_are_stuck() {
     })
     .await;
     let came = numbers(&b, 3);
-    // Each stream keeps the order. On a machine that is slow enough the member was dialled anew
-    // meanwhile, and what the stream before still held comes late.
-    let overtaken = came.windows(2).filter(|pair| pair[1] < pair[0]).count();
-    assert!(overtaken <= 1, "{came:?}");
+    assert!(came.is_sorted(), "{came:?}");
     a.stop().await;
     b.stop().await;
 }
@@ -723,7 +737,7 @@ async fn the_thread_that_may_wait_for_the_disk_holds_up_no_heartbeat() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
 async fn a_member_that_takes_nothing_for_too_long_is_dialled_anew() {
-    let (a, b) = pair().await;
+    let (a, b) = connected(Node::with_short_timeouts(1), Node::with_short_timeouts(2)).await;
     let (release, gate) = std::sync::mpsc::channel::<()>();
     *b.member.gate.lock() = Some(gate);
     for n in 0..60 {

@@ -75,7 +75,7 @@ async fn throttle(listener: TcpListener, target: SocketAddr) {
 
 #[tokio::test]
 async fn a_message_may_take_longer_than_the_timeouts() {
-    let (a, b) = (Node::start(CLUSTER, 1, 0), Node::start(CLUSTER, 2, 0));
+    let (a, b) = (Node::with_short_timeouts(1), Node::with_short_timeouts(2));
     let (listener, url) = deaf().await;
     let throttling = tokio::spawn(throttle(listener, b.address));
     a.peers.set_members(&[(1, vec![a.url()]), (2, vec![url])]);
