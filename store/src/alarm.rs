@@ -13,10 +13,10 @@ use proto::etcdserverpb::alarm_request::AlarmAction;
 use proto::etcdserverpb::{AlarmRequest, AlarmType};
 use tokio::sync::Notify;
 
-use crate::apply::{Alarms, Shared};
 use crate::cluster::Members;
 use crate::command::{Alarm, Command};
 use crate::propose::Proposer;
+use crate::state::{Alarms, Shared};
 
 /// With less than one part in so many of the quota left, the store counts as full.
 const FULL_PART: u64 = 100;

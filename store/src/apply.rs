@@ -4,7 +4,6 @@
 //! clock or draws a random number, and reads only values from disk. Side effects (watch events, lease deadlines) are
 //! returned as [`Effects`].
 
-mod alarm;
 mod auth;
 mod checkpoint;
 mod guard;
@@ -15,17 +14,14 @@ mod member;
 mod metrics;
 pub mod permit;
 mod retry;
-mod state;
 mod stats;
 mod txn;
 mod values;
 mod version;
 pub mod worker;
 
-pub use alarm::Alarms;
-pub use checkpoint::{AlarmMeta, AuthMeta, Identity, LeaseMeta, META_KEY, Meta, MetaError};
+pub use checkpoint::{AlarmMeta, AuthMeta, LeaseMeta, META_KEY, Meta, MetaError};
 pub use member::leave_joint;
-pub use state::{Shared, State};
 pub use stats::{ApplyStats, Kind as CommandKind};
 pub use txn::{execute_readonly, is_readonly, is_serializable};
 
@@ -34,73 +30,11 @@ use proto::mvccpb;
 
 use crate::auth::Caller;
 use crate::command::Command;
-use crate::{mvcc, v2};
+pub use crate::outcome::{Error, Outcome, Reply};
+pub use crate::state::{Alarms, Identity, Shared, State};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_apply::*;
-
-/// The response to a command; its header holds at most the revision.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Reply {
-    /// Response to a Put.
-    Put(pb::PutResponse),
-    /// Response to a DeleteRange.
-    DeleteRange(pb::DeleteRangeResponse),
-    /// Response to a Txn.
-    Txn(pb::TxnResponse),
-    /// Response to a Compact.
-    Compact(pb::CompactionResponse),
-    /// Response to a LeaseGrant.
-    LeaseGrant(pb::LeaseGrantResponse),
-    /// Response to a LeaseRevoke.
-    LeaseRevoke(pb::LeaseRevokeResponse),
-    /// To an alarm raised or cleared.
-    Alarm(pb::AlarmResponse),
-    /// To a change of the membership: the members after it.
-    Members(Vec<pb::Member>),
-    /// Response to an auth change: the store's revision.
-    Auth(i64),
-    /// Response to a successful authentication: the store's revision, and a token.
-    Token(i64, String),
-    /// Response to a v2 write: the resulting event.
-    V2(Box<v2::Event>),
-    /// Response to a command that returns no data.
-    Done,
-    /// The command came from a leader that was replaced before it was applied, and had no effect.
-    Fenced,
-}
-
-/// Why a command changed nothing.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// A revision that is gone or not there yet, or a value that cannot be read.
-    #[error(transparent)]
-    Mvcc(#[from] mvcc::Error),
-    /// A lease operation failed.
-    #[error(transparent)]
-    Lease(#[from] crate::lease::Error),
-    /// A membership change was rejected.
-    #[error(transparent)]
-    Cluster(#[from] crate::cluster::Error),
-    /// An authentication or authorization error.
-    #[error(transparent)]
-    Auth(#[from] crate::auth::Error),
-    /// An error of the v2 store.
-    #[error(transparent)]
-    V2(#[from] v2::Error),
-    /// `ignore_value` or `ignore_lease` on a key that does not exist.
-    #[error("key not found")]
-    KeyNotFound,
-    /// The NOSPACE alarm is on.
-    #[error("database space exceeded")]
-    NoSpace,
-    /// The CORRUPT alarm is on.
-    #[error("corrupt cluster")]
-    Corrupt,
-}
-
-/// What came of a command.
-pub type Outcome = Result<Reply, Error>;
 
 /// What else has to happen after a command, in order.
 #[derive(Debug, PartialEq)]

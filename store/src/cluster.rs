@@ -2,6 +2,7 @@
 
 mod change;
 mod conf;
+pub(crate) mod conf_change;
 mod error;
 pub mod id;
 mod initial;

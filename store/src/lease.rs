@@ -3,11 +3,11 @@
 
 mod deadlines;
 mod lessor;
-mod table;
 
 pub use deadlines::{Deadlines, Due, Noted, Renewal, Which};
 pub use lessor::{Lessor, RenewError};
-pub use table::{Error, Lease, TTL_MAX, Table};
+
+pub use crate::state::leases::{Error, Lease, TTL_MAX, Table};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_lease::*;

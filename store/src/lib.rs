@@ -1,61 +1,76 @@
 //! The etcd-compatible store: one member of a Raft cluster that serves the etcd 3.7 API.
 //!
 //! A write passes through the modules in this order: `rpc` validates it, `propose` admits it, `raft` orders it, `wal`
-//! makes it durable, `apply` applies it to `mvcc`, `lease` and the other tables, and `watch` notifies watchers. This is
-//! the flow of data, not of imports: `raft` and `apply` import each other's handles and task types.
+//! makes it durable, `apply` applies it to `mvcc`, `lease` and the other tables, and `watch` notifies watchers.
+//!
+//! The modules are listed by layer, lowest first. None imports from a higher layer, and there is no cycle.
 //!
 //! A *checkpoint* is a durable copy of the state machine in `backend`, after which the WAL can be truncated; etcd calls
 //! this a backend commit or snapshot. A *lease checkpoint* is, as in etcd, a lease's remaining TTL. `snapshot` makes
 //! and restores backups, and `snapshot_transfer` sends Raft snapshots to followers.
 
+// Utilities.
 pub mod clock;
-pub mod config;
-pub mod datadir;
-pub mod discovery;
-pub mod etcd;
-pub mod gateway;
-pub mod http;
+pub mod combining_queue;
 mod idle_timeout;
 pub mod inline_executor;
-pub mod logging;
-pub mod metrics;
 mod poll_gate;
-pub mod serve;
-pub mod spans;
 pub mod threads;
-pub mod v2;
+mod throttle;
 pub mod version;
 
-pub mod alarm;
-pub mod combining_queue;
+// Configuration and telemetry.
+pub mod config;
+pub mod logging;
+pub mod metrics;
+pub mod spans;
+
+// Storage.
+pub mod backend;
+pub mod bolt;
+pub mod disk;
+pub mod mvcc;
+pub mod wal;
+
+// The replicated state, its commands and their results.
+pub mod auth;
+pub mod cluster;
 pub mod command;
-pub mod peer;
-pub mod propose;
+pub mod corrupt;
+mod outcome;
 pub mod quota;
+mod state;
+pub mod v2;
+
+// Consensus.
+pub mod propose;
 pub mod raft;
 pub mod read;
 pub mod responder;
-pub mod rpc;
 
-pub mod member;
-
-pub mod disk;
-pub mod wal;
-
+// The apply loop and the components that it drives.
+pub mod alarm;
 pub mod apply;
 pub mod archive;
-pub mod auth;
-pub mod backend;
-pub mod cluster;
-pub mod corrupt;
 pub mod lease;
-pub mod mvcc;
-pub mod snapshot_transfer;
-mod throttle;
 pub mod watch;
 
-pub mod bolt;
+// Snapshots and the data directory.
+pub mod datadir;
 pub mod snapshot;
+pub mod snapshot_transfer;
+
+// Networking and APIs.
+pub mod discovery;
+pub mod gateway;
+pub mod http;
+pub mod peer;
+pub mod rpc;
+pub mod serve;
+
+// The process.
+pub mod etcd;
+pub mod member;
 
 mod deprecated;
 #[allow(deprecated, reason = "alias of a released name")]

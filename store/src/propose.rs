@@ -12,18 +12,16 @@ use tokio::sync::oneshot;
 
 use self::backlog::Backlog;
 pub use self::backlog::{PROPOSAL_BYTES_MAX, PROPOSALS_MAX};
-use crate::apply::Outcome;
 use crate::auth::Caller;
 use crate::command::{Command, HEADER_LEN};
 use crate::metrics::Metrics;
+use crate::outcome::Outcome;
+pub use crate::outcome::ProposalWaiter as Waiter;
 use crate::raft::{self, ProposeError};
 
 /// What etcd's raft request adds to a payload: the request id in its header and two tags. The
 /// size limit counts it, so a payload passes here just when it passes there.
 const ENVELOPE_LEN: usize = 14;
-
-/// Where the outcome of a proposal is delivered.
-pub type Waiter = oneshot::Sender<Result<Outcome, ProposeError>>;
 
 /// Submits commands to Raft and waits for their results. Cheap to clone.
 #[derive(Clone)]

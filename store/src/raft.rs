@@ -4,7 +4,7 @@
 //! It does no I/O and reads no clock, so the simulation can drive it as well as [`engine`], which runs it on a
 //! dedicated thread or inline on the caller's. raft-rs types do not leave this module.
 
-mod change;
+pub(crate) mod apply_task;
 mod convert;
 pub mod driver;
 mod engine;
@@ -19,12 +19,10 @@ mod outbox;
 mod persist;
 mod thread;
 
-pub use change::Change;
 pub use driver::{Committed, Driver, Event, Kind, Progress, Received, Settings};
 pub use engine::{GATHER, QUIET};
 pub use entry::{change_entry, read_entry};
 pub(crate) use error::LostLog;
-pub use error::{ProposeError, ReadError};
 pub use handle::Handle;
 pub use link::Link;
 pub use log::{Boot, EntrySource};
@@ -32,6 +30,9 @@ pub(crate) use outbox::BULK_PROPOSAL_BYTES;
 pub use outbox::{Nowhere, Outbox};
 pub use persist::{Gathered, Job, gather};
 pub use thread::{Start, Started, start};
+
+pub use crate::cluster::conf_change::Change;
+pub use crate::outcome::{ProposeError, ReadError};
 
 #[cfg(test)]
 mod tests;

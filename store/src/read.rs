@@ -4,14 +4,12 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
+pub use crate::outcome::ReadWaiter as Waiter;
 use crate::raft::{Handle, ReadError};
 
 /// Reads waiting for the quorum at once at most: as many as connections can carry; each costs
 /// one oneshot channel.
 pub const READS_MAX: usize = 1_000_000;
-
-/// Notified when the state is up to date for a linearizable read.
-pub type Waiter = oneshot::Sender<Result<(), ReadError>>;
 
 /// Waits until whatever was acknowledged before the call can be read from the applied state
 /// (raft §6.4). A sole voter that leads knows so without asking.

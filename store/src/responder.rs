@@ -7,9 +7,8 @@
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-use crate::apply::Outcome;
+use crate::outcome::{Outcome, ProposalWaiter, ReadWaiter};
 use crate::threads::Threads;
-use crate::{propose, read};
 
 /// Batches that may wait; with more, whoever brings one delivers it.
 const BATCHES_MAX: usize = 1024;
@@ -25,8 +24,8 @@ pub struct Responder {
 }
 
 enum Batch {
-    Outcomes(Vec<(propose::Waiter, Outcome)>),
-    Reads(Vec<read::Waiter>),
+    Outcomes(Vec<(ProposalWaiter, Outcome)>),
+    Reads(Vec<ReadWaiter>),
 }
 
 impl Responder {
@@ -38,7 +37,7 @@ impl Responder {
     }
 
     /// Delivers the results of commands to their proposers.
-    pub fn outcomes(&self, outcomes: Vec<(propose::Waiter, Outcome)>) {
+    pub fn outcomes(&self, outcomes: Vec<(ProposalWaiter, Outcome)>) {
         match self.writers.started() {
             // A crowd that writes is woken on its own threads.
             Some(threads) if outcomes.len() > INLINE_BATCH_MAX => {
@@ -49,7 +48,7 @@ impl Responder {
     }
 
     /// Notifies waiting reads that the state is up to date.
-    pub fn reads(&self, waiters: Vec<read::Waiter>) {
+    pub fn reads(&self, waiters: Vec<ReadWaiter>) {
         self.give(waiters.len(), Batch::Reads(waiters));
     }
 

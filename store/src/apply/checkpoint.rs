@@ -5,7 +5,7 @@ use prost::Message;
 use proto::authpb::{Role, User};
 use proto::etcdserverpb as pb;
 
-use super::{Alarms, State};
+use super::{Alarms, Identity, State};
 use crate::auth::Tables;
 use crate::cluster::{Conf, Member, Members, Version, Versions};
 use crate::lease::Table;
@@ -13,20 +13,6 @@ use crate::{mvcc, v2};
 
 /// The key in the backend under which a checkpoint keeps [`Meta`].
 pub const META_KEY: &[u8] = b"meta/state";
-
-/// The member's identity, stored as the WAL's metadata.
-#[derive(Clone, PartialEq, Message)]
-pub struct Identity {
-    /// The cluster's id.
-    #[prost(fixed64, tag = "1")]
-    pub cluster_id: u64,
-    /// This member's id.
-    #[prost(fixed64, tag = "2")]
-    pub member_id: u64,
-    /// The members that the cluster began with.
-    #[prost(message, repeated, tag = "3")]
-    pub members: Vec<pb::Member>,
-}
 
 /// All replicated state but the keys, written with them in one batch.
 #[derive(Clone, PartialEq, Message)]

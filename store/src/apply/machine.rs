@@ -13,10 +13,11 @@ use super::{
 use crate::auth::Notice;
 use crate::cluster::Conf;
 use crate::command::Command;
+use crate::mvcc;
 use crate::mvcc::Begun;
+use crate::outcome::{ProposalWaiter, ReadWaiter};
 use crate::raft::{Committed, Kind};
 use crate::wal::SnapshotMark;
-use crate::{mvcc, propose, read};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_apply_machine::*;
@@ -33,7 +34,7 @@ const COMPACT_SLICE_VERSIONS: usize = 1_000;
 pub struct Machine {
     /// The state; this alone writes it.
     pub state: Shared,
-    waiting_reads: BTreeMap<u64, Vec<read::Waiter>>,
+    waiting_reads: BTreeMap<u64, Vec<ReadWaiter>>,
     /// A checkpoint is under way.
     is_checkpointing: bool,
     /// The last checkpoint failed.
@@ -68,7 +69,7 @@ pub struct Applied {
     /// Decisions on changes of the configuration, for raft, before it learns of `last`.
     pub changed: Vec<(u64, Option<Conf>)>,
     /// Results to deliver to waiting proposers, after the effects.
-    pub answers: Vec<(propose::Waiter, Outcome)>,
+    pub answers: Vec<(ProposalWaiter, Outcome)>,
     /// Bytes of the data now.
     pub live_bytes: u64,
     /// The store's revision now.
@@ -169,12 +170,12 @@ impl Machine {
     }
 
     /// Registers reads that wait until `index` is applied; see [`Machine::readable`].
-    pub fn read(&mut self, index: u64, waiters: Vec<read::Waiter>) {
+    pub fn read(&mut self, index: u64, waiters: Vec<ReadWaiter>) {
         self.waiting_reads.entry(index).or_default().extend(waiters);
     }
 
     /// Removes and returns the reads whose index has been applied.
-    pub fn readable(&mut self, applied: u64) -> Vec<read::Waiter> {
+    pub fn readable(&mut self, applied: u64) -> Vec<ReadWaiter> {
         if self.waiting_reads.is_empty() {
             return Vec::new();
         }

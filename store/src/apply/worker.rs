@@ -18,13 +18,14 @@ use crate::alarm::Space;
 use crate::archive::{self, Archive};
 use crate::clock;
 use crate::cluster::Members;
-use crate::combining_queue::{CombiningQueue, Consumer, HEAVY, Inbox, Work};
+use crate::combining_queue::{CombiningQueue, Consumer, Inbox};
 use crate::metrics::Metrics;
+pub use crate::raft::apply_task::Task;
 use crate::raft::{Committed, Handle, Received};
 use crate::responder::Responder;
 use crate::throttle::Throttle;
 use crate::wal::SnapshotMark;
-use crate::{auth, lease, mvcc, read, watch};
+use crate::{auth, lease, mvcc, watch};
 
 /// How long the thread waits for work before it looks after itself.
 const IDLE: Duration = Duration::from_millis(500);
@@ -34,39 +35,6 @@ const COMPACTION_POLL: Duration = Duration::from_millis(10);
 const TASKS_PER_TURN_MAX: usize = 16;
 /// Commands carried out under one hold of the state's lock at most, so that readers get in.
 const COMMANDS_PER_HOLD_MAX: usize = 128;
-
-/// What there is to do.
-pub enum Task {
-    /// Apply these committed entries.
-    Apply(Vec<Committed>),
-    /// Complete these reads once the index has been applied.
-    Read {
-        /// The read index that must be applied first.
-        index: u64,
-        /// The reads that wait for it.
-        waiters: Vec<read::Waiter>,
-    },
-    /// The hash of a compaction is known, or cannot be.
-    Hashed(Option<mvcc::HashKv>),
-    /// A checkpoint ended.
-    Checkpointed(Result<mvcc::CheckpointDone, mvcc::Error>, SnapshotMark),
-    /// Put this state in the present one's place: the log names it already.
-    Install(Received),
-    /// This state came too late.
-    Discard(Received),
-    /// Finish what was given, and end.
-    Stop,
-}
-
-impl Work for Task {
-    fn weight(&self) -> usize {
-        match self {
-            Self::Apply(entries) => entries.len().max(1),
-            Self::Read { .. } => 1,
-            _ => HEAVY,
-        }
-    }
-}
 
 /// Where received states lie.
 pub trait Snapshots: Send {

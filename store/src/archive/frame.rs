@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use prost::Message;
 
-use crate::apply::Identity;
 use crate::raft::{Committed, Kind};
+use crate::state::Identity;
 
 /// The form of the files.
 pub(super) const FORMAT: u32 = 1;

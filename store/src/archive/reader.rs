@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::Error;
 use super::frame::{Entry, FORMAT, Head, open};
-use crate::apply::Identity;
+use crate::state::Identity;
 
 /// What the names of the files end with.
 pub(super) const SUFFIX: &str = ".archive";

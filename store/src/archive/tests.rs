@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 
 use super::*;
-use crate::apply::Identity;
 use crate::raft::{Committed, Kind};
+use crate::state::Identity;
 
 fn entry(index: u64) -> Entry {
     let committed = Committed {

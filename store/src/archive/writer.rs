@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use super::Error;
 use super::frame::{Entry, FORMAT, Head, open, seal};
 use super::reader::{SUFFIX, list, read};
-use crate::apply::Identity;
+use crate::state::Identity;
 
 /// Batches that may wait to be written; more make the member wait.
 const BATCHES_MAX: usize = 256;

@@ -4,8 +4,8 @@
 //! Everything here is pure and runs when a change is applied, so every member reaches the same result. Checks that only
 //! the proposer can make (which peers are connected, a learner's progress) are in [`super::strict`].
 
+use super::conf_change::Change;
 use super::{Conf, ConfError, Error, Member, Members};
-use crate::raft::Change;
 
 /// A single membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]

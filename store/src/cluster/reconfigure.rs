@@ -10,8 +10,8 @@
 //!
 //! A voter that is to become a learner waits in `learners_next` while it is among the old voters.
 
+use super::conf_change::Change;
 use super::{Conf, Members};
-use crate::raft::Change;
 
 /// Why a configuration cannot be changed so.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

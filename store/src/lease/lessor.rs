@@ -10,11 +10,12 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{Deadlines, Due, Renewal, Table, Which};
-use crate::apply::{Reply, Shared};
 use crate::command::{Command, LeaseCheckpoint, LeaseLeft};
 use crate::metrics::Metrics;
+use crate::outcome::Reply;
 use crate::propose::Proposer;
 use crate::raft::{Link, ProposeError};
+use crate::state::Shared;
 
 /// How often deadlines are looked at; etcd's interval.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -273,7 +274,7 @@ impl Lessor {
             Ok(Ok(Reply::Fenced)) => {}
             Ok(Ok(_)) => self.metrics.server.lease_expired.inc(),
             // The lease was already revoked.
-            Ok(Err(crate::apply::Error::Lease(_))) => {}
+            Ok(Err(crate::outcome::Error::Lease(_))) => {}
             Ok(Err(error)) => self.try_again(lease, &error),
             Err(error) => self.try_again(lease, &error),
         }

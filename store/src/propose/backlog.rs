@@ -13,7 +13,7 @@ use crate::command::Command;
 /// retries: with a quarter of this limit, 100,000 clients got less than half the throughput.
 pub const PROPOSALS_MAX: usize = 65_536;
 /// Maximum total bytes of proposals in flight.
-pub const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
+pub const PROPOSAL_BYTES_MAX: usize = crate::raft::driver::PROPOSAL_BYTES_MAX;
 /// Writes of keys leave one part in so many of both to all other commands: however many clients put, leases are granted and
 /// end, and history is compacted.
 const PARTS: usize = 16;

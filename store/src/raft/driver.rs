@@ -49,8 +49,8 @@ use super::convert::{self, from_raft};
 use super::error::LostLog;
 use super::log::{Boot, EntrySource, Log};
 use crate::cluster::Conf;
+use crate::command;
 use crate::wal::{self, Position};
-use crate::{command, propose};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_raft_driver::*;
@@ -62,9 +62,11 @@ const INFLIGHT_MESSAGES_MAX: usize = 512;
 /// Bytes of committed entries handed out at once at most: bounds what the apply queue holds.
 const COMMITTED_BYTES_PER_READY_MAX: u64 = 16 * 1024 * 1024;
 
+/// Maximum total bytes of proposals in flight, which the proposer enforces.
+pub(crate) const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Bytes of entries that are not committed at most. Proposers that stop waiting leave theirs
 /// behind, so while the disk stands still nothing else bounds them.
-pub(super) const UNCOMMITTED_BYTES_MAX: u64 = 2 * propose::PROPOSAL_BYTES_MAX as u64;
+pub(super) const UNCOMMITTED_BYTES_MAX: u64 = 2 * PROPOSAL_BYTES_MAX as u64;
 
 /// The Raft state machine of one member.
 pub struct Driver {

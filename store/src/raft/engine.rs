@@ -21,11 +21,11 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::apply_task::Task;
 use super::driver::{Driver, Event};
 use super::fast_path::FastPath;
 use super::persist::Job;
 use super::{Link, Outbox};
-use crate::apply::worker::Task;
 use crate::combining_queue::CombiningQueue;
 use crate::responder::Responder;
 

@@ -11,8 +11,8 @@ use super::engine::Engine;
 use super::persist::Job;
 use super::{Change, Link};
 use crate::cluster::Conf;
+use crate::outcome::{ProposalWaiter, ReadWaiter};
 use crate::wal::SnapshotMark;
-use crate::{propose, read};
 
 /// The way to the driver; cheap to clone.
 #[derive(Clone)]
@@ -28,13 +28,13 @@ impl Handle {
     }
 
     /// Hands over a command to be ordered.
-    pub fn propose(&self, data: Bytes, waiter: propose::Waiter) {
+    pub fn propose(&self, data: Bytes, waiter: ProposalWaiter) {
         // A driver that is gone drops the waiter, which tells the other end.
         self.engine.push_and_run(Event::Propose { data, waiter });
     }
 
     /// Requests a notification when everything committed by now is applied.
-    pub fn read(&self, waiter: read::Waiter) {
+    pub fn read(&self, waiter: ReadWaiter) {
         self.engine.push_and_run(Event::Read(waiter));
     }
 
@@ -57,7 +57,7 @@ impl Handle {
     }
 
     /// Proposes a configuration change; `data` is the corresponding command for the state machine.
-    pub fn change(&self, changes: Vec<Change>, data: Bytes, waiter: propose::Waiter) {
+    pub fn change(&self, changes: Vec<Change>, data: Bytes, waiter: ProposalWaiter) {
         self.engine.push_and_wake(Event::Change {
             changes,
             data,

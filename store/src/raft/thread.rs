@@ -14,13 +14,13 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use super::apply_task::Task;
 use super::driver::{Driver, Event, Settings};
 use super::engine::{Engine, Rounds};
 use super::fast_path::FastPath;
 use super::log::Boot;
 use super::persist::Persister;
 use super::{Handle, Link, Outbox};
-use crate::apply::worker::Task;
 use crate::combining_queue::CombiningQueue;
 use crate::metrics::Metrics;
 use crate::responder::Responder;

@@ -6,9 +6,9 @@ use crate::apply::Reply;
 
 /// Asks for so many answers of each kind, and waits until all have come.
 fn all_are_told(answers: &Responder, count: usize) {
-    let (waiters, ready): (Vec<read::Waiter>, Vec<_>) =
+    let (waiters, ready): (Vec<ReadWaiter>, Vec<_>) =
         (0..count).map(|_| oneshot::channel()).unzip();
-    let (proposers, told): (Vec<propose::Waiter>, Vec<_>) =
+    let (proposers, told): (Vec<ProposalWaiter>, Vec<_>) =
         (0..count).map(|_| oneshot::channel()).unzip();
     answers.reads(waiters);
     let outcomes = proposers

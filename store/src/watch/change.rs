@@ -8,8 +8,8 @@ use proto::encoded;
 use proto::mvccpb::event::EventType;
 use proto::mvccpb::{Event, KeyValue};
 
-use crate::apply::Shared;
 use crate::mvcc;
+use crate::state::Shared;
 
 /// A watch event with its cached encodings.
 #[derive(Debug)]

@@ -12,8 +12,8 @@ use super::change::Change;
 use super::mailbox::{Changes, Delivery, Mailbox};
 use super::ranges::{Range, Ranges};
 use super::stream::Spec;
-use crate::apply::Shared;
 use crate::metrics::Metrics;
+use crate::state::Shared;
 
 /// A synced watcher.
 pub(super) struct Member {

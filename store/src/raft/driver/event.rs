@@ -6,9 +6,9 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 
 use crate::cluster::Conf;
+use crate::outcome::{ProposalWaiter, ReadWaiter};
 use crate::raft::Change;
 use crate::wal::{self, Position, SnapshotMark};
-use crate::{propose, read};
 
 /// How this member takes part in elections.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +42,7 @@ pub enum Event {
         /// The encoded command.
         data: Bytes,
         /// Who waits for the outcome.
-        waiter: propose::Waiter,
+        waiter: ProposalWaiter,
     },
     /// Order this change of the configuration.
     Change {
@@ -51,10 +51,10 @@ pub enum Event {
         /// The encoded command that says the same to the state machine, which has the last word.
         data: Bytes,
         /// Who waits for the outcome.
-        waiter: propose::Waiter,
+        waiter: ProposalWaiter,
     },
     /// Notify the waiter when everything committed by now is applied.
-    Read(read::Waiter),
+    Read(ReadWaiter),
     /// Another member's message.
     Message(Bytes),
     /// A message to this member was lost.
@@ -147,7 +147,7 @@ pub struct Committed {
     /// Where the WAL keeps it, where known.
     pub position: Option<Position>,
     /// The local proposer that waits for the result, if any.
-    pub waiter: Option<propose::Waiter>,
+    pub waiter: Option<ProposalWaiter>,
 }
 
 /// Entries and hard state to be made durable; the mark first.
@@ -168,7 +168,7 @@ pub struct ReadReady {
     /// The confirmed read index.
     pub index: u64,
     /// The reads that wait for it.
-    pub waiters: Vec<read::Waiter>,
+    pub waiters: Vec<ReadWaiter>,
 }
 
 /// What has to be done now, in the order of the fields.

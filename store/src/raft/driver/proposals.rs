@@ -18,7 +18,8 @@ use protobuf::Message as _;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
 use super::super::{BULK_PROPOSAL_BYTES, Change, convert};
-use crate::{command, propose};
+use crate::command;
+use crate::outcome::ProposalWaiter;
 
 /// Bytes of entries passed on to the leader in one message, about.
 const FORWARD_BYTES: usize = BULK_PROPOSAL_BYTES / 4;
@@ -48,7 +49,7 @@ pub(super) struct Proposals {
 }
 
 struct Pending {
-    waiter: propose::Waiter,
+    waiter: ProposalWaiter,
     entry: Bytes,
     is_change: bool,
     /// The term in which it was proposed, 0 while it waits.
@@ -96,7 +97,7 @@ impl Proposals {
         }
     }
 
-    pub(super) fn add(&mut self, data: Bytes, waiter: propose::Waiter) {
+    pub(super) fn add(&mut self, data: Bytes, waiter: ProposalWaiter) {
         let id = command::request_id(&data);
         self.commands.push_back(id);
         let pending = Pending {
@@ -113,7 +114,7 @@ impl Proposals {
         &mut self,
         changes: &[Change],
         command: Bytes,
-        waiter: propose::Waiter,
+        waiter: ProposalWaiter,
     ) {
         let id = command::request_id(&command);
         self.changes.push_back(Waiting::Own(id));
@@ -306,7 +307,7 @@ impl Proposals {
     }
 
     /// Who waits for the request that has come by.
-    pub(super) fn settle(&mut self, id: u64) -> Option<propose::Waiter> {
+    pub(super) fn settle(&mut self, id: u64) -> Option<ProposalWaiter> {
         match self.pending.is_empty() {
             true => None,
             false => self.pending.remove(&id).map(|pending| pending.waiter),

@@ -5,7 +5,7 @@
 //! more, because a round costs more than a read. A round that takes too long is followed by another, but its late
 //! response still counts: on a slow link every response is late.
 
-use crate::read::Waiter;
+use crate::outcome::ReadWaiter;
 
 /// From this many reads to a question on, the next one waits for more.
 const MANY: usize = 16;
@@ -15,7 +15,7 @@ pub(super) struct Reads {
     /// What no question of another member, or of this one before a restart, begins with.
     origin: [u8; 16],
     /// Reads that came since the last question.
-    waiting: Vec<Waiter>,
+    waiting: Vec<ReadWaiter>,
     /// The rounds that reads wait for, oldest first.
     asked: Vec<ReadIndexRequest>,
     /// Ticks since the last round started.
@@ -29,7 +29,7 @@ pub(super) struct Reads {
 
 struct ReadIndexRequest {
     number: u64,
-    waiters: Vec<Waiter>,
+    waiters: Vec<ReadWaiter>,
 }
 
 impl Reads {
@@ -50,7 +50,7 @@ impl Reads {
         }
     }
 
-    pub(super) fn add(&mut self, waiter: Waiter) {
+    pub(super) fn add(&mut self, waiter: ReadWaiter) {
         self.waiting.push(waiter);
     }
 
@@ -75,7 +75,7 @@ impl Reads {
     }
 
     /// The reads that a response confirms: those of its round and of all earlier ones.
-    pub(super) fn answered(&mut self, question: &[u8]) -> Option<Vec<Waiter>> {
+    pub(super) fn answered(&mut self, question: &[u8]) -> Option<Vec<ReadWaiter>> {
         let number = question.strip_prefix(&self.origin)?.try_into().ok()?;
         let number = u64::from_le_bytes(number);
         let rounds = self.asked.partition_point(|round| round.number <= number);

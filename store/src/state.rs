@@ -1,13 +1,18 @@
 //! The replicated state: everything that commands change, behind one lock.
 
+mod alarms;
+mod identity;
+pub(crate) mod leases;
+
 use std::sync::Arc;
 
 use parking_lot::RwLock;
 
-use super::Alarms;
+pub use self::alarms::Alarms;
+pub use self::identity::Identity;
+use self::leases::Table;
 use crate::auth::Tables;
 use crate::cluster::{Conf, Members, Versions};
-use crate::lease::Table;
 use crate::{mvcc, v2};
 
 /// The replicated state of a member.

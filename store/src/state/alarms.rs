@@ -63,7 +63,7 @@ impl Alarms {
     }
 
     /// Raises or clears one; the answer names it if it is (or was) on.
-    pub(super) fn apply(&mut self, command: &Alarm) -> AlarmResponse {
+    pub(crate) fn apply(&mut self, command: &Alarm) -> AlarmResponse {
         let request = &command.request;
         let alarm = AlarmMember {
             member_id: request.member_id,

@@ -1,0 +1,18 @@
+//! The cluster and member that a WAL or an archive belongs to.
+
+use prost::Message;
+use proto::etcdserverpb as pb;
+
+/// The member's identity, stored as the WAL's metadata.
+#[derive(Clone, PartialEq, Message)]
+pub struct Identity {
+    /// The cluster's id.
+    #[prost(fixed64, tag = "1")]
+    pub cluster_id: u64,
+    /// This member's id.
+    #[prost(fixed64, tag = "2")]
+    pub member_id: u64,
+    /// The members that the cluster began with.
+    #[prost(message, repeated, tag = "3")]
+    pub members: Vec<pb::Member>,
+}
