@@ -1,13 +1,14 @@
 //! The etcdctl v3 command tree. Each command's module holds its definition, its handler and its request.
 
-use crate::cli::{Action, Command, GLOBAL, Group};
 use proto::etcdserverpb as pb;
 
 use crate::client::Method;
 use crate::exit::{Done, Failure};
 use crate::flag::{Flag, Parsed};
+use crate::globals;
 use crate::print::access::Reply;
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 mod alarm;
 mod auth;
@@ -37,17 +38,15 @@ mod user;
 mod version;
 pub(crate) mod watch;
 
-pub(crate) use self::del::prefix_end;
-
 /// The root command, `etcdctl`.
 pub(crate) static ROOT: Command = Command {
     name: "etcdctl",
     usage: "<command> [flags]",
     short: "Command-line client for etcd: reads and writes keys and administers the cluster.",
     long: "",
-    group: Group::Utility,
+    group: Group::Root,
     flags: &[],
-    shared: GLOBAL,
+    shared: globals::FLAGS,
     commands: &[
         get::COMMAND,
         put::COMMAND,

@@ -2,10 +2,10 @@
 
 use std::io::{self, Write};
 
-use crate::cli::{Action, Command, Found, GLOBAL, Group};
-use crate::command;
 use crate::exit::Done;
 use crate::flag::{self, table};
+use crate::globals;
+use crate::tree::{Action, Command, Found, Group};
 
 /// The whole help of a command, on stdout.
 pub(crate) fn full(found: &Found, out: &mut dyn Write) -> Done {
@@ -32,8 +32,8 @@ pub(crate) fn usage(found: &Found, out: &mut dyn Write) -> io::Result<()> {
         Action::Subcommands => writeln!(out, "  {name} <command>")?,
         _ => writeln!(out, "  {name} {}", command.usage)?,
     }
-    if std::ptr::eq(command, &command::ROOT) {
-        return root_commands(out);
+    if command.group == Group::Root {
+        return root_commands(command, out);
     }
     if !command.commands.is_empty() {
         writeln!(out, "\nCommands:")?;
@@ -53,7 +53,7 @@ pub(crate) fn usage(found: &Found, out: &mut dyn Write) -> io::Result<()> {
     Ok(())
 }
 
-fn root_commands(out: &mut dyn Write) -> io::Result<()> {
+fn root_commands(root: &Command, out: &mut dyn Write) -> io::Result<()> {
     let groups = [
         (Group::KeyValue, "Keys and values"),
         (Group::Maintenance, "Cluster and maintenance"),
@@ -63,7 +63,7 @@ fn root_commands(out: &mut dyn Write) -> io::Result<()> {
     ];
     for (group, title) in groups {
         writeln!(out, "\n{title}:")?;
-        let members = command::ROOT.commands.iter().filter(|c| c.group == group);
+        let members = root.commands.iter().filter(|c| c.group == group);
         list(members, out)?;
     }
     writeln!(
@@ -92,5 +92,5 @@ pub(crate) fn options(out: &mut dyn Write) -> io::Result<()> {
         out,
         "plus the flag's name in upper case with _ for -, as in ETCDCTL_ENDPOINTS.\n"
     )?;
-    out.write_all(table(GLOBAL.iter(), None).as_bytes())
+    out.write_all(table(globals::FLAGS.iter(), None).as_bytes())
 }

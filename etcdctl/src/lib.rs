@@ -5,84 +5,60 @@
 //! [`run`] takes everything from its caller (arguments, environment, streams, clocks) and returns an exit code, so one
 //! process can run it many times: the multi-call binary, tests and the `etcdctl` binary all call it.
 //!
-//! In one invocation, `cli` finds the command in the tree of `command`, `flag` parses its flags, `environment` adds the
+//! In one invocation, `cli` finds the command in the tree of `command`, `flag` parses its flags, `session` adds the
 //! `ETCDCTL_*` variables, `client` calls the servers, and a printer from `print` writes the response.
 //!
 //! With `ETCDCTL_API=2` it acts as etcdctl 3.4 for the etcd v2 API instead; see [`v2`].
 //!
 //! Keys and values stay raw bytes from the command line to stdout; only messages on stderr are converted to valid UTF-8.
+//!
+//! The modules are listed by layer, lowest first. None imports from a higher layer, and there is no cycle.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::{ErrorKind, Write};
 use std::os::unix::ffi::OsStringExt;
 
-mod cli;
-mod client;
-mod command;
-mod environment;
+// Utilities.
+mod env;
 pub mod exit;
 mod flag;
-mod globals;
 mod go;
-mod help;
 pub mod io;
+mod key_range;
 mod log;
 mod password;
-mod print;
 mod progress;
-mod session;
 mod shell;
-pub mod utl;
-mod v2;
 mod words;
 
+// Global flags, the client and the printers.
+mod client;
+mod globals;
+mod print;
+mod session;
+
+// The types of the command tree, and its help.
+mod help;
+mod tree;
+
+// The v3 commands.
+mod command;
+
+// Entry points.
+mod cli;
+pub mod utl;
+mod v2;
+
+pub use crate::env::Env;
 pub use crate::io::Io;
 
 use crate::exit::Failure;
-use crate::session::Session;
+use crate::session::{Session, environment};
 
 /// The version of etcd whose behaviour this is.
 pub(crate) const VERSION: &str = "3.7.1";
 /// The version of the API it speaks.
 pub(crate) const API_VERSION: &str = "3.7";
-
-/// Environment variables of one run, in the order they were given.
-#[derive(Clone, Debug, Default)]
-pub struct Env(Vec<(OsString, OsString)>);
-
-impl Env {
-    /// This process's environment.
-    pub fn process() -> Self {
-        Self(std::env::vars_os().collect())
-    }
-
-    /// A variable's value.
-    pub fn get(&self, name: &str) -> Option<&OsStr> {
-        self.iter()
-            .find(|(known, _)| *known == name)
-            .map(|(_, value)| value)
-    }
-
-    /// Returns the environment without one variable.
-    fn without(&self, name: &str) -> Self {
-        let others = self.iter().filter(|(known, _)| *known != name);
-        others.collect()
-    }
-
-    /// Iterates over all variables.
-    pub fn iter(&self) -> impl Iterator<Item = (&OsStr, &OsStr)> {
-        self.0
-            .iter()
-            .map(|(name, value)| (name.as_os_str(), value.as_os_str()))
-    }
-}
-
-impl<N: Into<OsString>, V: Into<OsString>> FromIterator<(N, V)> for Env {
-    fn from_iter<I: IntoIterator<Item = (N, V)>>(variables: I) -> Self {
-        let own = |(name, value): (N, V)| (name.into(), value.into());
-        Self(variables.into_iter().map(own).collect())
-    }
-}
 
 /// Runs one command line (`args` without the program's name) and returns its exit code, one of
 /// [`exit`]'s or a child's. Must not be called from within an async runtime.

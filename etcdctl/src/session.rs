@@ -1,6 +1,8 @@
 //! The state of one etcdctl invocation (streams, environment, command), and the setup of a connected client from its
 //! flags.
 
+pub(crate) mod environment;
+
 use std::io::Write;
 use std::time::{Duration, Instant};
 
@@ -8,12 +10,12 @@ use tokio::runtime::Runtime;
 use tonic::Status;
 
 use crate::client::{Client, Method, status};
+use crate::env::Env;
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::globals::Globals;
 use crate::io::Io;
 use crate::print::{self, Printer};
-use crate::{Env, environment};
 
 /// What every command starts with.
 pub(crate) struct Session<'a> {

@@ -4,11 +4,11 @@ use proto::etcdserverpb as pb;
 use proto::etcdserverpb::alarm_request::AlarmAction;
 
 use super::group;
-use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::Parsed;
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "alarm",

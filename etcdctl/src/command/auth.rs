@@ -6,12 +6,12 @@ use proto::etcdserverpb as pb;
 use tonic::Status;
 
 use super::{group, sub};
-use crate::cli::{Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::Parsed;
 use crate::print::access::Reply;
 use crate::session::{Context, Session, refused};
+use crate::tree::{Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "auth",

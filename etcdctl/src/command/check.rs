@@ -13,11 +13,11 @@ use proto::etcdserverpb as pb;
 
 use super::get::span;
 use super::group;
-use crate::cli::{Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::session::Context;
+use crate::tree::{Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "check",

@@ -9,7 +9,7 @@ use std::process::{ExitStatus, Stdio};
 use gocompat::quote::quote;
 use tokio::process::Child;
 
-use crate::Env;
+use crate::env::Env;
 use crate::exit::Failure;
 use crate::io::ChildOutput;
 use crate::session::Context;

@@ -5,11 +5,11 @@ use std::io::Write;
 use gocompat::strconv;
 use proto::etcdserverpb as pb;
 
-use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "compaction",

@@ -4,13 +4,13 @@ use std::io::Write as _;
 
 use gocompat::quote::quote;
 
-use crate::cli::{Action, Command, Found, Group};
 use crate::command::ROOT;
 use crate::exit::{self, Done, Failure};
 use crate::flag::Parsed;
 use crate::help;
 use crate::session::Session;
 use crate::shell;
+use crate::tree::{Action, Command, Found, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "completion",

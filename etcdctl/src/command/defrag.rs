@@ -6,12 +6,12 @@ use gocompat::duration;
 use proto::etcdserverpb as pb;
 
 use super::endpoint;
-use crate::cli::{Action, Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::progress;
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "defrag",

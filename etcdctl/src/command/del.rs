@@ -7,11 +7,11 @@ use gocompat::quote::quote;
 use proto::etcdserverpb as pb;
 
 use super::get::span;
-use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "del",
@@ -43,9 +43,6 @@ pub(super) const FLAGS: &[Flag] = &[
 
 /// How long a range stays, unless `--range` says that it is meant.
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(2);
-
-/// The range end that means "no end".
-pub(super) const OPEN_END: &[u8] = &[0];
 
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let request = request(&flags, &mut session.io.stderr)?;
@@ -94,17 +91,4 @@ pub(super) fn request(
         range_end,
         prev_kv: flags.switch("prev-kv"),
     })
-}
-
-/// The first key after all keys that start with `prefix`; [`OPEN_END`] if there is none.
-pub(crate) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
-    let mut end = prefix.to_vec();
-    while let Some(last) = end.last_mut() {
-        if *last < 0xff {
-            *last += 1;
-            return end;
-        }
-        end.pop();
-    }
-    OPEN_END.to_vec()
 }

@@ -4,11 +4,11 @@ use proto::etcdserverpb as pb;
 use proto::etcdserverpb::downgrade_request::DowngradeAction;
 
 use super::{group, sub};
-use crate::cli::{Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::{Parsed, lossy};
 use crate::session::Session;
+use crate::tree::{Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "downgrade",

@@ -10,13 +10,13 @@ use proto::mvccpb::event::EventType;
 
 use super::holder::{Holder, Role};
 use super::signals::Signals;
-use crate::cli::{Action, Command, Group};
 use crate::client::watch::{Closed, Event, Watch};
 use crate::client::{Client, method, queue};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed, lossy};
 use crate::log::Level;
 use crate::session::{Context, Session};
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "elect",

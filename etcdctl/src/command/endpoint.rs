@@ -8,13 +8,13 @@ use tokio::task::JoinSet;
 use tonic::Code;
 
 use super::defrag::CLUSTER;
-use crate::cli::{Action, Command, Group};
 use crate::client::{Client, method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::io::Clock;
 use crate::print::{Hash, Health, Status};
 use crate::session::{Context, Session};
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "endpoint",

@@ -5,12 +5,12 @@ use proto::etcdserverpb as pb;
 use proto::etcdserverpb::range_request::{SortOrder, SortTarget};
 use tokio::time::Instant;
 
-use super::del::{OPEN_END, prefix_end};
-use crate::cli::{Action, Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
+use crate::key_range::{OPEN_END, prefix_end};
 use crate::session::{Context, Session};
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "get",

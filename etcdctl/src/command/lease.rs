@@ -9,12 +9,12 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::{group, sub, sub_with};
-use crate::cli::{Command, Group};
 use crate::client::keep_alive::{KeepAlive, LeaseLost};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::session::Session;
+use crate::tree::{Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "lease",

@@ -15,10 +15,10 @@ use tokio::time::timeout;
 use super::child;
 use super::holder::{Holder, Role};
 use super::process_tree::ProcessTree;
-use crate::cli::{Action, Command, Group};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed};
 use crate::session::{Context, Session};
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "lock",

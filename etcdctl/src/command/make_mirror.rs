@@ -16,7 +16,6 @@ use tokio::time::{Instant, sleep_until};
 use self::destination::Destination;
 use super::arguments;
 use super::get::span;
-use crate::cli::{Action, Command, Group};
 use crate::client::watch::{self, Event, Watch};
 use crate::client::{Client, method, status};
 use crate::exit::{self, Done, Failure};
@@ -24,6 +23,7 @@ use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::globals;
 use crate::progress;
 use crate::session::{Context, Session, refused};
+use crate::tree::{Action, Command, Group};
 
 mod destination;
 

@@ -9,11 +9,11 @@ use store::config::Url;
 
 use super::get::serializable;
 use super::group;
-use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "member",

@@ -3,11 +3,11 @@
 use gocompat::strconv;
 use proto::etcdserverpb as pb;
 
-use crate::cli::{Action, Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::Parsed;
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "move-leader",

@@ -5,11 +5,11 @@ use std::io::Read;
 use gocompat::strconv;
 use proto::etcdserverpb as pb;
 
-use crate::cli::{Action, Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::{Flag, Kind, Parsed};
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
     name: "put",

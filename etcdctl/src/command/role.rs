@@ -4,14 +4,14 @@ use proto::authpb::Permission;
 use proto::authpb::permission::Type;
 use proto::etcdserverpb as pb;
 
-use super::del::{OPEN_END, prefix_end};
 use super::{arguments, change, group, sub, sub_with};
-use crate::cli::{Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::{Flag, Parsed, lossy};
+use crate::key_range::{OPEN_END, prefix_end};
 use crate::print::access::Reply;
 use crate::session::Session;
+use crate::tree::{Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "role",

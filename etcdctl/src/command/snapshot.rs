@@ -16,7 +16,6 @@ use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
 use super::group;
-use crate::cli::{Action, Command, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::Parsed;
@@ -24,6 +23,7 @@ use crate::go::bytes;
 use crate::log::{Level, Value};
 use crate::progress;
 use crate::session::{Context, Session};
+use crate::tree::{Action, Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "snapshot",

@@ -7,12 +7,12 @@ use proto::etcdserverpb as pb;
 use proto::etcdserverpb::request_op::Request;
 
 use super::{del, get, put};
-use crate::cli::{Action, Command, Found, Group};
 use crate::client::{method, status};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, HELP, Parsed, lossy};
 use crate::io::Io;
 use crate::session::Session;
+use crate::tree::{Action, Command, Found, Group};
 use crate::{help, words};
 
 mod compare;

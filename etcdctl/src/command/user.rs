@@ -6,13 +6,13 @@ use proto::authpb::UserAddOptions;
 use proto::etcdserverpb as pb;
 
 use super::{arguments, change, group, sub, sub_with};
-use crate::cli::{Command, Group};
 use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::password;
 use crate::print::access::Reply;
 use crate::session::Session;
+use crate::tree::{Command, Group};
 
 pub(super) const COMMAND: Command = group(
     "user",

@@ -2,10 +2,10 @@
 
 use std::io::Write;
 
-use crate::cli::{Action, Command, Group};
 use crate::exit::Done;
 use crate::flag::Parsed;
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 use crate::{API_VERSION, VERSION};
 
 pub(super) const COMMAND: Command = Command {

@@ -9,12 +9,12 @@ use tokio::task::AbortHandle;
 
 use super::child;
 use super::get::span;
-use crate::cli::{Action, Command, Group};
 use crate::client::watch::{Event, Watch, is_progress, reason};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed, lossy};
 use crate::print::event_type;
 use crate::session::{Context, Session};
+use crate::tree::{Action, Command, Group};
 use crate::words;
 
 mod arguments;

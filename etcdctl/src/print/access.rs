@@ -10,7 +10,7 @@ use proto::etcdserverpb as pb;
 
 use super::Out;
 use super::json_text::{Object, string};
-use crate::command::prefix_end;
+use crate::key_range::prefix_end;
 
 /// Up to the end of all keys.
 const OPEN_END: &[u8] = &[0];

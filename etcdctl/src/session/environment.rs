@@ -5,10 +5,10 @@ use std::ffi::OsStr;
 use std::io::Write;
 use std::os::unix::ffi::OsStrExt;
 
+use super::Session;
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Parsed, lossy};
 use crate::log::Level;
-use crate::session::Session;
 
 const PREFIX: &str = "ETCDCTL_";
 /// Selects the API version.

@@ -10,7 +10,7 @@ use super::flag::{self, Flag, Set};
 use super::globals;
 use super::help;
 use super::session::Session;
-use crate::Env;
+use crate::env::Env;
 use crate::exit::{Done, Failure};
 use crate::flag::lossy;
 use crate::io::Io;

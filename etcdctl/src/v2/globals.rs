@@ -10,7 +10,7 @@ use tokio::runtime::Runtime;
 
 use super::client::{Login, Secure, Url};
 use super::flag::{Flag, Kind, Set};
-use crate::Env;
+use crate::env::Env;
 use crate::flag::lossy;
 use crate::io::Io;
 use crate::password;

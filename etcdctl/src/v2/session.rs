@@ -10,7 +10,7 @@ use super::fault::{self, BAD_CONNECTION, SERVER};
 use super::flag::Set;
 use super::globals;
 use super::print;
-use crate::Env;
+use crate::env::Env;
 use crate::exit::{Done, Failure};
 use crate::flag::lossy;
 use crate::io::Io;

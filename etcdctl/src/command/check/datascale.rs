@@ -7,10 +7,10 @@ use indicatif::ProgressBar;
 
 use super::load::{Shape, Workload, run as load};
 use super::{chosen, compact, defragment, delete, flags, is_free};
-use crate::cli::{Action, Command, Group};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::session::{Context, Session};
+use crate::tree::{Action, Command, Group};
 
 /// Keys, and clients, of each load.
 const LOADS: [(u64, usize); 4] = [

@@ -7,10 +7,10 @@ use indicatif::ProgressBar;
 
 use super::load::{Shape, Workload, run as load};
 use super::{chosen, compact, defragment, delete, flags, is_free};
-use crate::cli::{Action, Command, Group};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::session::Session;
+use crate::tree::{Action, Command, Group};
 
 /// Writes a second, and clients, of each load.
 const LOADS: [(u64, usize); 4] = [(150, 50), (1_000, 200), (8_000, 500), (15_000, 1_000)];

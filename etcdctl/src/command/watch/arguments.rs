@@ -5,7 +5,7 @@ use std::os::unix::ffi::OsStrExt;
 
 use gocompat::quote::quote;
 
-use crate::Env;
+use crate::env::Env;
 use crate::exit::Failure;
 use crate::flag::Parsed;
 

@@ -1,7 +1,7 @@
 //! Arguments, typed and from variables.
 
 use super::*;
-use crate::Env;
+use crate::env::Env;
 
 type Words = Vec<Vec<u8>>;
 
