@@ -260,8 +260,8 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
         ("kube-proxy", "node/proxy"),
         ("runtime", "node/runtime"),
         ("hollow-nodes", "node/hollow"),
-        ("etcd gateway", "libs/etcdproxy"),
-        ("etcd grpc-proxy", "libs/etcdproxy"),
+        ("etcd gateway", "store/etcdproxy"),
+        ("etcd grpc-proxy", "store/etcdproxy"),
     ] {
         let code = code(&root.join(package).join("src")) + &code(&root.join("libs/serving/src"));
         let mut command = Command::new(env!("CARGO_BIN_EXE_pintle"));
