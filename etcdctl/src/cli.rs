@@ -72,7 +72,7 @@ fn help_about(session: &mut Session<'_>, topic: &[Vec<u8>]) -> Done {
     help::full(&found, &mut session.io.stdout)
 }
 
-/// The first argument that is neither a flag nor a flag's value, and where it stands.
+/// Returns the first argument that is neither a flag nor a flag's value, with its index.
 fn first_word(args: &[Vec<u8>], flags: &[&'static Flag]) -> Option<(usize, Vec<u8>)> {
     let mut at = 0;
     while at < args.len() {
@@ -96,7 +96,7 @@ fn is_switch(flags: &[&'static Flag], same: impl Fn(&Flag) -> bool) -> bool {
     flags.iter().any(|f| same(f) && f.kind == Kind::Bool)
 }
 
-/// By its name, or by a prefix that only one name has.
+/// Finds a subcommand by its name or by an unambiguous prefix.
 fn subcommand(parent: &'static Command, word: &[u8]) -> Option<&'static Command> {
     let exact = parent.commands.iter().find(|c| c.name.as_bytes() == word);
     exact.or_else(|| {

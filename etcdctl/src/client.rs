@@ -103,7 +103,7 @@ impl Client {
         self.run(&mut Unary(method, request), policy, stderr).await
     }
 
-    /// One unary call of a long-running command, retried until a member answers it. The caller ensures that the request
+    /// One unary call of a long-running command, retried until a member responds. The caller ensures that the request
     /// may take effect more than once.
     pub(crate) async fn until_answered<Q, R>(
         &mut self,

@@ -101,7 +101,7 @@ const HELP: Command = Command {
     action: Action::Help,
 };
 
-/// A command below another one, without flags of its own.
+/// Declares a subcommand without flags.
 const fn sub(
     name: &'static str,
     usage: &'static str,
@@ -111,7 +111,7 @@ const fn sub(
     sub_with(name, usage, short, &[], run)
 }
 
-/// A command below another one.
+/// Declares a subcommand with flags.
 const fn sub_with(
     name: &'static str,
     usage: &'static str,
@@ -132,13 +132,13 @@ const fn sub_with(
     }
 }
 
-/// Exactly so many arguments, or `text`.
+/// Returns exactly `N` arguments, or fails with the given message.
 fn arguments<const N: usize>(flags: &Parsed, text: &str) -> Result<[Vec<u8>; N], Failure> {
     let given = flags.args.clone();
     given.try_into().map_err(|_| Failure::args(text))
 }
 
-/// Has a user or a role changed, and says so.
+/// Sends a request that changes a user or role, and prints a confirmation.
 fn change<Q, R>(
     session: &mut Session<'_>,
     mut flags: Parsed,

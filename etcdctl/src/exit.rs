@@ -8,7 +8,7 @@ use thiserror::Error;
 
 /// The command succeeded.
 pub const SUCCESS: u8 = 0;
-/// The server refused, or any error without a code of its own.
+/// The server rejected, or any error without a code of its own.
 pub const ERROR: u8 = 1;
 /// No connection, or a lease that cannot be kept alive.
 pub const BAD_CONNECTION: u8 = 2;
@@ -16,7 +16,7 @@ pub const BAD_CONNECTION: u8 = 2;
 pub const INVALID_INPUT: u8 = 3;
 /// A known flag with a value, or an output format, that is not supported.
 pub const BAD_FEATURE: u8 = 4;
-/// A stream ended before its time.
+/// A stream ended prematurely.
 pub const INTERRUPTED: u8 = 5;
 /// The arguments are invalid.
 pub const BAD_ARGS: u8 = 128;
@@ -34,7 +34,7 @@ pub(crate) enum Failure {
         /// The text after `Error: `.
         text: String,
     },
-    /// Everything there is to say is on stderr already.
+    /// The error has already been printed to stderr.
     #[error("exit code {0}")]
     Silent(u8),
     /// stdout or stderr cannot be written.
@@ -62,5 +62,5 @@ impl Failure {
     }
 }
 
-/// What a command gives back.
+/// The result of a command.
 pub(crate) type Done = Result<(), Failure>;

@@ -17,20 +17,20 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-/// What a flag's value is.
+/// The type of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// `--flag`, `--flag=true`, `--flag=0`.
     Bool,
     /// A signed 64-bit number, also in hex, octal and binary with their prefixes.
     Int,
-    /// A number that is not negative, in 64 bits.
+    /// An unsigned 64-bit number.
     Unsigned,
     /// An arbitrary byte string.
     Text,
     /// A Go duration.
     Duration,
-    /// Comma-separated texts; a flag given again appends.
+    /// Comma-separated strings; repeating the flag appends.
     List,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct Flag {
     pub(crate) name: &'static str,
     /// Letter after `-`.
     pub(crate) short: Option<char>,
-    /// What its value is.
+    /// The type of its value.
     pub(crate) kind: Kind,
     /// The default, as it would be typed.
     pub(crate) default: &'static str,
@@ -111,7 +111,7 @@ impl Value {
     }
 }
 
-/// The flags a command knows, and what the command line said.
+/// A command's flags and their parsed values.
 #[derive(Debug)]
 pub(crate) struct Parsed {
     flags: Vec<&'static Flag>,
@@ -119,7 +119,7 @@ pub(crate) struct Parsed {
     changed: Vec<&'static str>,
     /// Arguments that are not flags, in order.
     pub(crate) args: Vec<Vec<u8>>,
-    /// How many of [`Parsed::args`] stood before the first `--`, if there was one.
+    /// How many of [`Parsed::args`] preceded the first `--`, if there was one.
     pub(crate) dash: Option<usize>,
 }
 
@@ -142,7 +142,7 @@ impl Parsed {
         }
     }
 
-    /// Reads a command line; on an unknown or malformed flag, the sentence to print.
+    /// Parses a command line. Returns the message to print for an unknown or malformed flag.
     pub(crate) fn parse(&mut self, args: &[Vec<u8>]) -> Result<(), String> {
         let positional = pflag::parse(self, args)?;
         self.args = positional.args;
@@ -154,7 +154,7 @@ impl Parsed {
     /// does.
     pub(crate) fn set_from_variable(&mut self, name: &str, text: &[u8]) {
         if let Some(flag) = self.lookup(name.as_bytes()) {
-            // The sentence has no reader: etcdctl drops it too.
+            // etcdctl ignores this error too.
             let _ = self.set(flag, text);
         }
     }
@@ -272,7 +272,7 @@ impl pflag::FlagSet for Parsed {
     }
 }
 
-/// For sentences on stderr only; values on their way to a server or to stdout stay bytes.
+/// Converts to UTF-8, only for messages on stderr; values for a server or stdout stay bytes.
 pub(crate) fn lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }

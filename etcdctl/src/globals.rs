@@ -12,7 +12,7 @@ use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::io::Io;
 use crate::password;
 
-/// The table; `ETCDCTL_*` variables go by its names, in its order.
+/// The global flags. `ETCDCTL_*` variables are derived from their names and applied in this order.
 pub(crate) const FLAGS: &[Flag] = &[
     Flag::new(
         "auth-jwt-token",
@@ -138,7 +138,7 @@ pub(crate) struct Globals {
     pub(crate) send_max: usize,
     /// Bytes of the largest reply.
     pub(crate) receive_max: usize,
-    /// What connects with TLS, if that is spoken.
+    /// The TLS connector, if TLS is used.
     pub(crate) tls: Option<tls::Client>,
     pub(crate) login: Option<Login>,
     pub(crate) token: Option<String>,
@@ -147,7 +147,7 @@ pub(crate) struct Globals {
 }
 
 impl Globals {
-    /// Reads and checks them.
+    /// Reads and validates the global flags.
     pub(crate) fn read(flags: &Parsed, io: &mut Io) -> Result<Self, Failure> {
         let mut endpoints = discovered(flags, io)?;
         if endpoints.is_empty() {
@@ -180,7 +180,7 @@ impl Globals {
         Ok(globals)
     }
 
-    /// There is something to connect to.
+    /// Fails if there is no endpoint.
     pub(crate) fn check(&self) -> Result<(), Failure> {
         if self.endpoints.is_empty() {
             let text = "etcdclient: no available endpoints";
@@ -190,7 +190,7 @@ impl Globals {
     }
 }
 
-/// The endpoints that SRV records of DNS name (`--discovery-srv`); none if they are not asked for.
+/// Returns the endpoints from DNS SRV records; empty without `--discovery-srv`.
 fn discovered(flags: &Parsed, io: &mut Io) -> Result<Vec<String>, Failure> {
     let text = |name| lossy(flags.text(name));
     let domain = text("discovery-srv");
@@ -239,7 +239,7 @@ fn limit(given: i64, default: usize) -> usize {
     }
 }
 
-/// What [`tls`] needs, from the flags that every command takes.
+/// Calls [`tls`] with the global flags.
 fn own_tls(flags: &Parsed, endpoints: &[String]) -> Result<Option<tls::Client>, Failure> {
     let names = ["cert", "key", "cacert"];
     for name in names {
@@ -257,8 +257,8 @@ fn own_tls(flags: &Parsed, endpoints: &[String]) -> Result<Option<tls::Client>, 
     )
 }
 
-/// What connects with TLS. That is spoken if the first endpoint says so, or if it leaves it open and any
-/// flag does; whether the files (certificate, key, authorities) are good is seen either way.
+/// Builds the TLS connector. The first endpoint's scheme decides whether TLS is used; without one, any TLS flag enables
+/// it. The certificate, key and CA files are validated either way.
 pub(crate) fn tls(
     files: [&[u8]; 3],
     is_insecure: bool,
@@ -292,7 +292,7 @@ pub(crate) fn tls(
     Ok(is_spoken.then_some(client))
 }
 
-/// Name and password to log in with; the password is asked for if it is not given.
+/// Returns the user name and password, prompting for a missing password.
 pub(crate) fn login(
     user: String,
     password: String,

@@ -82,7 +82,7 @@ fn list<'a>(commands: impl Iterator<Item = &'a Command>, out: &mut dyn Write) ->
     Ok(())
 }
 
-/// What `etcdctl options` prints.
+/// Prints the output of `etcdctl options`.
 pub(crate) fn options(out: &mut dyn Write) -> io::Result<()> {
     writeln!(
         out,

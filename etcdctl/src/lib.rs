@@ -55,9 +55,9 @@ pub use crate::io::Io;
 use crate::exit::Failure;
 use crate::session::{Session, environment};
 
-/// The version of etcd whose behaviour this is.
+/// The etcd version that this client is compatible with.
 pub(crate) const VERSION: &str = "3.7.1";
-/// The version of the API it speaks.
+/// The etcd API version.
 pub(crate) const API_VERSION: &str = "3.7";
 
 /// Runs one command line (`args` without the program's name) and returns its exit code, one of

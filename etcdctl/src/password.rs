@@ -9,12 +9,12 @@ use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use crate::exit::{BAD_ARGS, ERROR, Failure};
 use crate::io::{ChildOutput, Io};
 
-/// The password of a login.
+/// Prompts for a login password.
 pub(crate) fn of_login(io: &mut Io, prompt: &str) -> Result<String, Failure> {
     ask(io, prompt).map_err(|why| Failure::new(ERROR, why.to_string()))
 }
 
-/// A new password, typed twice.
+/// Prompts twice for a new password.
 pub(crate) fn new(io: &mut Io, user: &str) -> Result<String, Failure> {
     let failed = |why: io::Error| Failure::args(format!("failed to ask password: {why}"));
     let first = ask(io, &format!("Password of {user}: ")).map_err(failed)?;
@@ -31,13 +31,13 @@ pub(crate) fn new(io: &mut Io, user: &str) -> Result<String, Failure> {
 /// The first word on stdin.
 pub(crate) fn piped(io: &mut Io) -> String {
     let mut line = Vec::new();
-    // What cannot be read is no password, which the server refuses.
+    // A read error leaves the password empty, which the server rejects.
     let _ = io.stdin.read_until(b'\n', &mut line);
     let word = line.split(u8::is_ascii_whitespace).find(|w| !w.is_empty());
     String::from_utf8_lossy(word.unwrap_or_default()).into_owned()
 }
 
-/// The line that is typed after `prompt`.
+/// Prints `prompt` and reads a line.
 pub(crate) fn ask(io: &mut Io, prompt: &str) -> io::Result<String> {
     io.stdout.write_all(prompt.as_bytes())?;
     io.stdout.flush()?;
@@ -52,11 +52,11 @@ pub(crate) fn ask(io: &mut Io, prompt: &str) -> io::Result<String> {
     Ok(String::from_utf8_lossy(text).into_owned())
 }
 
-/// What is typed is not shown while this lives.
+/// Disables terminal echo until dropped.
 struct Hidden(Option<rustix::termios::Termios>);
 
 impl Hidden {
-    /// Does nothing where stdin is no terminal.
+    /// Does nothing if stdin is not a terminal.
     fn begin() -> Self {
         let before = tcgetattr(io::stdin()).ok();
         if let Some(before) = &before {

@@ -26,12 +26,12 @@ mod tests;
 /// The stream that a printer writes to.
 pub(crate) type Out<'a> = &'a mut dyn Write;
 
-/// One output format. A reply that a format has no form for ends the command with exit code 4.
+/// An output format. A response that the format does not support ends the command with exit code 4.
 pub(crate) trait Printer {
     /// The format's name in `--write-out`.
     fn name(&self) -> &'static str;
 
-    /// Whether lines for people may be added.
+    /// Whether human-readable lines may be added.
     fn is_simple(&self) -> bool {
         false
     }
@@ -41,7 +41,7 @@ pub(crate) trait Printer {
         false
     }
 
-    /// The answer to `get --print-value-only`: a printer without keys, if the format has one.
+    /// Returns the printer for `get --print-value-only`, if the format supports it.
     fn value_only(&self) -> Option<Box<dyn Printer>> {
         None
     }
@@ -70,7 +70,7 @@ pub(crate) trait Printer {
     fn lease_keep_alive(&self, _: Out<'_>, _: &pb::LeaseKeepAliveResponse) -> Done {
         unsupported(self.name())
     }
-    /// `keys`: the attached keys were asked for.
+    /// `_keys` is whether the attached keys were requested.
     fn lease_time_to_live(&self, _: Out<'_>, _: &pb::LeaseTimeToLiveResponse, _keys: bool) -> Done {
         unsupported(self.name())
     }
@@ -92,7 +92,7 @@ pub(crate) trait Printer {
     fn member_promote(&self, _: Out<'_>, _id: u64, _: &pb::MemberPromoteResponse) -> Done {
         unsupported(self.name())
     }
-    /// The leadership went `_from` one member `_to` another.
+    /// Prints a leadership transfer.
     fn move_leader(&self, _: Out<'_>, _from: u64, _to: u64, _: &pb::MoveLeaderResponse) -> Done {
         unsupported(self.name())
     }
@@ -106,7 +106,7 @@ pub(crate) trait Printer {
     fn access(&self, _: Out<'_>, _: &access::Reply<'_>) -> Done {
         unsupported(self.name())
     }
-    /// Unhealthy endpoints go to `err` in the format for people.
+    /// The `simple` format prints unhealthy endpoints to `_err`.
     fn endpoint_health(&self, _: Out<'_>, _err: Out<'_>, _: &[Health]) -> Done {
         unsupported(self.name())
     }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-/// How often a spinner turns.
+/// The redraw interval of a spinner.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A bar for so many bytes.
+/// A progress bar for `total` bytes.
 pub(crate) fn of_bytes(total: u64) -> ProgressBar {
     let template = "{bar:40} {bytes}/{total_bytes} {bytes_per_sec} {eta}";
     styled(ProgressBar::new(total), template)
@@ -30,7 +30,7 @@ pub(crate) fn of_keys(what: String) -> ProgressBar {
 }
 
 fn styled(bar: ProgressBar, template: &str) -> ProgressBar {
-    // A template of ours is never wrong; the default does as well.
+    // The templates are constant and valid, so the fallback is never used.
     match ProgressStyle::with_template(template) {
         Ok(style) => bar.with_style(style),
         Err(_) => bar,

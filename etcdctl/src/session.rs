@@ -17,7 +17,7 @@ use crate::globals::Globals;
 use crate::io::Io;
 use crate::print::{self, Printer};
 
-/// What every command starts with.
+/// The state that every command receives.
 pub(crate) struct Session<'a> {
     pub(crate) io: &'a mut Io,
     pub(crate) env: &'a Env,
@@ -57,7 +57,7 @@ impl Session<'_> {
     }
 }
 
-/// What a server's refusal, or its silence, is to a command.
+/// Converts a gRPC error to a command failure.
 pub(crate) fn refused(why: Status) -> Failure {
     Failure::new(exit::ERROR, status::text(&why))
 }
@@ -73,7 +73,7 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Checks that there is something to connect to, and logs in.
+    /// Checks that there is an endpoint, and logs in.
     pub(crate) fn log_in(&mut self) -> Done {
         self.globals.check()?;
         let login = self.client.log_in(&mut *self.io.stderr);
@@ -81,7 +81,7 @@ impl Context<'_> {
         outcome.map_err(|why| Failure::new(exit::BAD_CONNECTION, status::text(&why)))
     }
 
-    /// Talks to one endpoint from here on.
+    /// Directs all further calls to one endpoint.
     pub(crate) fn switch_to(&mut self, endpoint: &str) -> Done {
         self.client = self.client.at(endpoint);
         self.log_in()
@@ -115,8 +115,7 @@ impl Context<'_> {
         self.runtime.block_on(call)
     }
 
-    /// [`Context::call`] with the command's timeout, its error in etcdctl's words and with exit
-    /// code 1.
+    /// Like [`Context::call`], with the command timeout. An error gets etcdctl's message and exit code 1.
     pub(crate) fn ask<Q, R>(&mut self, method: &Method<Q, R>, request: Q) -> Result<R, Failure>
     where
         Q: prost::Message + Clone + 'static,
@@ -125,7 +124,7 @@ impl Context<'_> {
         self.call(method, request, self.timeout()).map_err(refused)
     }
 
-    /// [`Context::ask`] without a time-out: calls about users and roles have none.
+    /// Like [`Context::ask`], without a timeout: user and role calls have none.
     pub(crate) fn request_without_timeout<Q, R>(
         &mut self,
         method: &Method<Q, R>,

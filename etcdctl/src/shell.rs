@@ -23,7 +23,7 @@ pub(crate) fn script(shell: Shell, mut tree: clap::Command) -> Vec<u8> {
     script
 }
 
-/// A flag as clap has it.
+/// Converts a flag to a clap argument.
 pub(crate) fn argument(flag: &'static Flag, is_shared: bool) -> clap::Arg {
     let takes_value = flag.kind != Kind::Bool;
     let mut argument = clap::Arg::new(flag.name)

@@ -31,7 +31,7 @@ pub(crate) enum Action {
     Options,
 }
 
-/// One command and all that is said about it.
+/// A command's definition and help texts.
 #[derive(Debug)]
 pub(crate) struct Command {
     /// The command's name on the command line.

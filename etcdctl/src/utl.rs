@@ -86,7 +86,7 @@ pub fn run(
         Err(Failure::Output(error)) => (exit::ERROR, format!("cannot write output: {error}")),
         Err(Failure::Said { code, text }) => (code, text),
     };
-    // When stderr cannot be written either, the code has to say it all.
+    // If stderr cannot be written either, only the exit code reports the failure.
     let _ = writeln!(err, "Error: {text}");
     code
 }
@@ -123,7 +123,7 @@ fn dispatch(arguments: &[Vec<u8>], out: &mut dyn Write, err: &mut dyn Write) -> 
     }
 }
 
-/// What a command wants before it runs, in the words of Go's library.
+/// Validates the argument count and required flags, with cobra's messages.
 fn check(command: &Command, parsed: &Parsed) -> Result<(), String> {
     let missing = command.required.iter().filter(|name| !parsed.changed(name));
     let missing: Vec<String> = missing.map(|name| quote(name.as_bytes())).collect();

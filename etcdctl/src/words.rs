@@ -3,9 +3,9 @@
 
 use gocompat::quote::unquote;
 
-/// Splits a line; a `"…"` that is no literal is an error in Go's words.
+/// Splits a line. An invalid `"…"` literal fails with Go's message.
 ///
-/// A quote only counts at the start of a word; an opening quote without its end is passed over.
+/// A quote is special only at the start of a word; an unmatched opening quote is skipped.
 pub(crate) fn split(line: &[u8]) -> Result<Vec<Vec<u8>>, String> {
     let mut words = Vec::new();
     let mut at = 0;

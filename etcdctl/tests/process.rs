@@ -1,4 +1,4 @@
-//! What only a process can show: raw arguments, a closed stdout, exit codes.
+//! Tests that need a real process: raw arguments, a closed stdout, exit codes.
 
 use std::ffi::OsString;
 use std::io::Write;

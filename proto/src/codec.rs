@@ -11,9 +11,9 @@ use tonic::Status;
 use tonic::codec::{BufferSettings, Codec, EncodeBuf, Encoder};
 use tonic_prost::ProstCodec;
 
-/// Bytes a buffer begins with; it grows as a message needs.
+/// The initial size of a buffer, which grows as needed.
 const BUFFER_BYTES: usize = 512;
-/// Bytes of messages put together before they are handed to the connection; tonic's figure.
+/// Bytes of messages batched before they are handed to the connection; tonic's default.
 const YIELD_BYTES: usize = 32 * 1024;
 
 /// Encoder that reserves each message's exact size up front.

@@ -12,7 +12,7 @@ tonic::include_proto!("etcdserverpb.Watch");
 /// The number of the field `events`, the last one of a response.
 const EVENTS: u32 = 11;
 
-/// An event as the field of a response: number, length, message. Clones share it.
+/// An event encoded as a field of a response: tag, length, message. Clones share the bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event(Bytes);
 
@@ -24,7 +24,7 @@ impl Event {
         Self(field.into())
     }
 
-    /// By how many bytes it makes a response longer.
+    /// The number of bytes that it adds to a response.
     pub fn size(&self) -> usize {
         self.0.len()
     }
@@ -36,7 +36,7 @@ impl Event {
     }
 }
 
-/// A response, and behind it further events.
+/// A response followed by pre-encoded events.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct WatchResponse {
     /// The response's fields other than its events.

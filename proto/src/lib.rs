@@ -46,12 +46,12 @@ pub mod health {
     tonic::include_proto!("grpc.health.v1");
 }
 
-/// What a kubelet and a container runtime say to each other: the Container Runtime Interface, v1.
+/// The Container Runtime Interface (CRI), v1.
 pub mod cri {
     tonic::include_proto!("runtime.v1");
 }
 
-/// What members of one cluster say to each other.
+/// The peer protocol between members of a cluster.
 pub mod pintle {
     #[allow(
         missing_docs,

@@ -1,8 +1,8 @@
 //! Benchmark of a Raft snapshot transfer: the leader's memory, CPU time and write latency while it sends one.
 //!
-//! `cargo bench -p store --bench catchup [-- KEYS [MIB_PER_SECOND]]`. The receiver is a process of
-//! its own that gets the frames over a pipe, so that the leader's figures are the leader's alone. A
-//! write is one transaction on the state, as the apply thread makes it; there is no log here.
+//! `cargo bench -p store --bench catchup [-- KEYS [MIB_PER_SECOND]]`. The receiver is a separate process that reads the
+//! frames from a pipe, so the results cover only the leader. A write is one transaction on the state, as in the apply
+//! loop; there is no WAL.
 
 use std::io::{self, Read, Write};
 use std::path::Path;
@@ -56,7 +56,7 @@ async fn lead(keys: u64, mib_per_second: u64) -> io::Result<()> {
     let alone = write_until(&state, &stop, Some(Duration::from_secs(5)));
     print_line(&format!("writes alone: {}", percentiles(alone)))?;
 
-    // Forgets the peak so far.
+    // Resets the peak RSS.
     std::fs::write("/proc/self/clear_refs", "5")?;
     let before = (memory("VmRSS")?, processor()?, Instant::now());
     let mut receiver = Command::new(std::env::current_exe()?)
@@ -143,7 +143,7 @@ async fn receive(dir: &Path) -> io::Result<()> {
     });
     let received = snapshot_transfer::receive(&inbox, frames_in, frames_out).await;
     let received = received.map_err(io::Error::other)?;
-    // The verdict is to be read before this process ends.
+    // The result must be delivered before this process exits.
     let _ = writer.join();
     let (processor, peak) = (processor()?, memory("VmHWM")?);
     let start = Instant::now();
@@ -182,7 +182,7 @@ fn fill(dir: &Path, keys: u64) -> io::Result<State> {
 
 fn put(txn: &mut mvcc::WriteTxn<'_>, number: u64) -> io::Result<()> {
     let key = format!("/registry/pods/default/{number:012}");
-    // Values that no one compresses.
+    // Incompressible values.
     let value: Vec<u8> = (0..VALUE_BYTES as u64)
         .map(|at| (number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (at % 8 * 8)) as u8)
         .collect();
@@ -197,7 +197,7 @@ fn checkpoint(store: &mut Store) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes at a steady pace, and notes how long each write took.
+/// Writes at a constant rate, and records each write's latency.
 fn write_until(state: &RwLock<State>, stop: &AtomicBool, limit: Option<Duration>) -> Vec<Duration> {
     let start = Instant::now();
     let mut took = Vec::new();
@@ -244,10 +244,10 @@ fn memory(name: &str) -> io::Result<u64> {
     Ok(kib >> 10)
 }
 
-/// Processor time of this process, threads that ended included.
+/// CPU time of this process, including exited threads.
 fn processor() -> io::Result<Duration> {
     let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // The name of the program may hold anything; behind it come numbers.
+    // The program name may contain any character; the numbers follow it.
     let numbers = stat.rsplit(')').next().unwrap_or_default();
     let ticks = numbers.split_whitespace().skip(11).take(2);
     let ticks: u64 = ticks.filter_map(|ticks| ticks.parse::<u64>().ok()).sum();

@@ -118,7 +118,7 @@ fn memory(keys: usize, out: &mut impl Write) -> io::Result<()> {
     writeln!(out, "get from memory: {each:?}")
 }
 
-/// A log of which every value is the same.
+/// A fake WAL that returns the same value for every position.
 struct Log;
 
 impl ValueSource for Log {
@@ -133,8 +133,8 @@ impl ValueCursor for Log {
     }
 }
 
-/// Records that wait for a checkpoint, with their values in a log: cost and memory. Few
-/// keys, so that the index is small.
+/// Measures time and memory for records not yet checkpointed, whose values are in the WAL. Few keys, so that the index
+/// is small.
 fn recents(keys: usize, out: &mut impl Write) -> io::Result<()> {
     let backend = Arc::new(store::backend::MemoryBackend::new());
     let options = Options {

@@ -1,8 +1,8 @@
 //! Benchmark of the peer transport alone: latency and CPU time of a message round trip, and of batches of log entries
 //! with their acknowledgements.
 //!
-//! `cargo bench -p store --bench peer [-- ROUNDS]`. Two transports in one process over loopback, each
-//! with a runtime of its own; processor time is that of both ends, the kernel's share included.
+//! `cargo bench -p store --bench peer [-- ROUNDS]`. Two transports in one process over loopback, each with its own
+//! runtime. CPU time covers both ends, including the kernel.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use tokio::sync::watch;
 /// Bytes of a message with one log entry.
 const ENTRY_BYTES: usize = 300;
 
-/// One member: answers each step with one small message, or tells who waits for answers.
+/// A member that either responds to each batch with one small message, or counts the responses.
 struct End {
     peers: Arc<Peers>,
     other: u64,
@@ -34,7 +34,7 @@ impl Local for End {
         match &self.answered {
             Some(answered) => {
                 let count = messages.len();
-                // The bench that no longer waits is over.
+                // The receiver is dropped when the benchmark ends.
                 let _ = answered.lock().send(count);
             }
             None => {
@@ -144,7 +144,7 @@ fn main() -> io::Result<()> {
         while a.peers.active_since(2).is_none() || b.peers.active_since(1).is_none() {
             std::thread::sleep(Duration::from_millis(1));
         }
-        // The stream of entries comes up on its own.
+        // The append stream connects separately.
         std::thread::sleep(Duration::from_millis(100));
         writeln!(out, "runtimes of {threads} threads")?;
         for (name, make, batch) in [
@@ -159,7 +159,7 @@ fn main() -> io::Result<()> {
     Ok(())
 }
 
-/// Sends a batch, waits for all answers, and again.
+/// Repeatedly sends a batch and waits for all responses.
 fn turns(
     node: &Node,
     answers: &Receiver<usize>,
@@ -187,10 +187,10 @@ fn turns(
     ))
 }
 
-/// Processor time of this process.
+/// CPU time of this process.
 fn cpu() -> io::Result<Duration> {
     let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // Behind the name, which may hold blanks: user and system time, in ticks of 10 ms.
+    // User and system time, in 10 ms ticks, follow the name, which may contain spaces.
     let fields = stat.rsplit(')').next().unwrap_or_default();
     let ticks = fields.split_whitespace().skip(11).take(2);
     let ticks: u64 = ticks.filter_map(|field| field.parse::<u64>().ok()).sum();

@@ -12,7 +12,7 @@ use store::serve::{Options, Services, run};
 use store::threads::Threads;
 use store::version;
 
-/// A member that is always well.
+/// A member that is always healthy.
 struct Well;
 
 impl Probe for Well {

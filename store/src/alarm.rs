@@ -18,42 +18,42 @@ use crate::command::{Alarm, Command};
 use crate::propose::Proposer;
 use crate::state::{Alarms, Shared};
 
-/// With less than one part in so many of the quota left, the store counts as full.
+/// The store is full when at most the quota divided by this is free.
 const FULL_PART: u64 = 100;
-/// And with less than so many bytes of it, about what an empty database of etcd takes: a quota that
-/// small is full with its first refusal.
+/// It is also full with at most this many bytes free, about the size of an empty etcd database, so a tiny quota is full
+/// at its first rejection.
 const FULL_BYTES: u64 = 16 * 1024;
-/// With at least one part in so many of the quota free again, the alarm is cleared.
+/// The alarm is cleared when at least the quota divided by this is free.
 const FREE_PART: u64 = 10;
 /// How often the alarms are checked.
 const INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// A member's quota accounting. Every write checks it, so it takes no lock.
 pub struct Space {
-    /// `u64::MAX` when it is switched off.
+    /// `u64::MAX` if the quota is disabled.
     quota: u64,
-    /// Bytes of the data, as the apply thread last told them.
+    /// The data size, as last reported by the apply loop.
     live: AtomicU64,
-    /// Bytes that commands under way may add. A command is counted here until its outcome is
-    /// known, so there is a moment when it counts twice, but none when it does not count.
+    /// Bytes that in-flight commands may add. A command counts here until its outcome is known, so it is briefly
+    /// counted twice, but never missed.
     in_flight: AtomicU64,
-    /// Told of refusals by a full store.
+    /// Notified when a full store rejects a write.
     full: Notify,
 }
 
-/// A command's share of the space, given back when dropped.
+/// A command's reservation, released when dropped.
 #[derive(Debug)]
 pub struct Reserved<'a> {
     space: &'a Space,
     bytes: u64,
 }
 
-/// It does not fit.
+/// The write would exceed the quota.
 #[derive(Debug, PartialEq, Eq)]
 pub struct NoSpace;
 
 impl Space {
-    /// `quota` is `--quota-backend-bytes`, with 0 replaced; `None` lets everything in.
+    /// `quota` is `--quota-backend-bytes`, with the default in place of 0; `None` disables it.
     pub fn new(quota: Option<u64>, live: u64) -> Self {
         Self {
             quota: quota.unwrap_or(u64::MAX),
@@ -72,9 +72,9 @@ impl Space {
     /// single oversized request fails alone.
     ///
     /// # Errors
-    /// They do not fit.
+    /// The write would exceed the quota.
     pub fn reserve(&self, bytes: u64) -> Result<Reserved<'_>, NoSpace> {
-        // In this order: what has left the sum of those under way is seen in the data.
+        // The order matters: bytes that have left `in_flight` are already in `live`.
         let others = self.in_flight.fetch_add(bytes, Ordering::AcqRel);
         let reserved = Reserved { space: self, bytes };
         let live = self.live.load(Ordering::Acquire);
@@ -99,7 +99,7 @@ impl Space {
         self.free() >= (self.quota / FREE_PART).max(2 * FULL_BYTES)
     }
 
-    /// What is to be done about this member's alarm. Never about one that an operator raised.
+    /// Returns the action that this member's alarm needs. An alarm raised by an operator is never changed.
     fn due(&self, alarms: &Alarms, member: u64) -> Option<AlarmAction> {
         match alarms.no_space(member) {
             Some(true) if self.has_room() => Some(AlarmAction::Deactivate),
@@ -129,7 +129,7 @@ impl Space {
             };
             let due = {
                 let state = state.read();
-                // A notice may be older than what has made room since.
+                // Space may have been freed since the notification.
                 let own = self.due(&state.alarms, member);
                 let own = own.filter(|it| has_rejected || *it == AlarmAction::Deactivate);
                 let other = self.abandoned(&state.alarms, &state.members);

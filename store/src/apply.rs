@@ -36,16 +36,16 @@ pub use crate::state::{Alarms, Identity, Shared, State};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_apply::*;
 
-/// What else has to happen after a command, in order.
+/// A side effect of a command. Effects run in order.
 #[derive(Debug, PartialEq)]
 pub enum Effect {
     /// Publish all events of one revision to watchers.
     Events(i64, Vec<mvccpb::Event>),
-    /// A lease begins with so many seconds.
+    /// A lease was granted with this TTL in seconds.
     LeaseGranted(crate::lease::Which, i64),
-    /// A lease is gone.
+    /// A lease was revoked or has expired.
     LeaseGone(i64),
-    /// The history before `revision` may be removed for good.
+    /// The history before `revision` may be physically removed.
     Compacted {
         /// The previous compact revision.
         previous: i64,
@@ -55,7 +55,7 @@ pub enum Effect {
     /// The membership changed. These changes are passed to Raft at once; the list is empty when only URLs changed. The
     /// peer transport reads the members from the state.
     Membership(Vec<crate::raft::Change>),
-    /// Tokens begin or end.
+    /// Auth tokens were issued or invalidated.
     Auth(crate::auth::Notice),
 }
 
@@ -69,7 +69,7 @@ pub struct EntryContext<'a> {
     pub index: u64,
     /// Raft term of the entry.
     pub term: u64,
-    /// The entry's bytes and where the WAL keeps them, when values may be read from there.
+    /// The entry's bytes.
     pub entry: &'a bytes::Bytes,
     /// Position of `entry` in the WAL, if values may be read from there.
     pub position: Option<crate::wal::Position>,
@@ -123,7 +123,7 @@ pub fn apply(
     }
 }
 
-/// A header with a revision; who sends it fills in the rest.
+/// Returns a header with only the revision; the RPC layer fills in the rest.
 fn header(revision: i64) -> Option<pb::ResponseHeader> {
     Some(pb::ResponseHeader {
         revision,

@@ -25,10 +25,10 @@ pub use writer::Archive;
 use std::io;
 use std::path::PathBuf;
 
-/// What is wrong with an archive.
+/// An error in reading or writing an archive.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It cannot be read or written.
+    /// An I/O error.
     #[error("{action} {}: {source}", .path.display())]
     Io {
         /// The operation that failed.
@@ -38,13 +38,13 @@ pub enum Error {
         /// The underlying I/O error.
         source: io::Error,
     },
-    /// A file is none of an archive, or of a later form.
+    /// A file is not an archive file, or has a newer format.
     #[error("{} is not an archive file that this release can read", .0.display())]
     Format(PathBuf),
-    /// Files of two clusters lie side by side.
+    /// The files belong to different clusters.
     #[error("{} belongs to a different cluster than the preceding archive files", .0.display())]
     OtherCluster(PathBuf),
-    /// The member has been made anew since: its entries would be taken for others.
+    /// The member has been recreated, so its entries would be confused with the archived ones.
     #[error(
         "{} holds this member's history up to entry {archived}, but its WAL ends at {own}: the member has been restored since; give it a new archive directory",
         .path.display()
@@ -52,7 +52,7 @@ pub enum Error {
     OtherHistory {
         /// The archive directory.
         path: PathBuf,
-        /// The last entry there.
+        /// The last archived index.
         archived: u64,
         /// The last entry of the member's log.
         own: u64,
@@ -60,9 +60,9 @@ pub enum Error {
     /// Entries are missing.
     #[error("archive is missing entry {wanted}; the next entry is {found:?}")]
     Gap {
-        /// The first that is missing.
+        /// The first missing index.
         wanted: u64,
-        /// The next that is there.
+        /// The next index that is present.
         found: Option<u64>,
     },
 }

@@ -31,15 +31,15 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 
-/// What can go wrong below a checkpoint.
+/// A backend error.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The engine refused to open its directory.
+    /// The engine failed to open its directory.
     #[error("cannot open the checkpoint in {path}: {source}")]
     Open {
         /// The directory given to the engine.
         path: PathBuf,
-        /// The engine's own reason.
+        /// The engine's error.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// Not enough disk space; nothing was written.
@@ -47,9 +47,9 @@ pub enum Error {
     Full {
         /// The engine's directory.
         path: PathBuf,
-        /// Bytes that are free.
+        /// Free bytes.
         free: u64,
-        /// Bytes that must be.
+        /// Required free bytes.
         needed: u64,
     },
     /// The engine failed while reading or writing.
@@ -57,7 +57,7 @@ pub enum Error {
     Engine {
         /// `read`, `write`, `flush` or `close`.
         step: &'static str,
-        /// The engine's own reason.
+        /// The engine's error.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
 }
@@ -90,8 +90,7 @@ impl Batch {
     }
 }
 
-/// The two families of blobs. They are apart because a restart reads all of the first and none of
-/// the second.
+/// The two families of blobs. They are separate because a restart reads all of the first and none of the second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Blob {
     /// Small ones, about a tenth of the data.
@@ -118,26 +117,26 @@ pub trait Backend: Send + Sync {
         to: &[u8],
         visit: &mut dyn FnMut(&[u8], Bytes) -> ControlFlow<()>,
     ) -> Result<(), Error>;
-    /// Fills a slot; empty bytes clear it. Slots should be numbered densely from 0.
+    /// Writes a slot; empty bytes clear it. Slots should be numbered densely from 0.
     fn put_blob(&self, family: Blob, slot: u32, data: Bytes) -> Result<(), Error>;
-    /// What a slot holds; `None` if it is clear.
+    /// Reads a slot; `None` if it is empty.
     fn get_blob(&self, family: Blob, slot: u32) -> Result<Option<Bytes>, Error> {
         self.read_blob(family, slot, WHOLE)
     }
-    /// As many of the bytes in `part` as the slot holds; `None` if it is clear.
+    /// Reads a byte range of a slot, clamped to the blob's length; `None` if the slot is empty.
     fn read_blob(
         &self,
         family: Blob,
         slot: u32,
         part: Range<usize>,
     ) -> Result<Option<Bytes>, Error>;
-    /// All slots from here on are clear.
+    /// Returns a bound from which all slots are empty.
     fn slots_end(&self, family: Blob) -> u32;
     /// Bytes the engine occupies on its disk.
     fn bytes_on_disk(&self) -> u64;
 }
 
-/// What a blob of `len` bytes has of `part`.
+/// Clamps a byte range to a blob of `len` bytes.
 fn within(part: Range<usize>, len: usize) -> Range<usize> {
     part.start.min(len)..part.end.min(len)
 }

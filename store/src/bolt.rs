@@ -5,7 +5,7 @@
 //!
 //! A file is an array of pages (4096 bytes here, any power of two when reading), all numbers
 //! little-endian. Pages 0 and 1 hold two copies of the meta block; the valid one with the higher
-//! transaction id counts. Every other page is named by its number, is reachable from the root by
+//! transaction ID counts. Every other page is named by its number, is reachable from the root by
 //! exactly one path, or is free:
 //!
 //! ```text

@@ -133,7 +133,7 @@ impl<T: Work> CombiningQueue<T> {
                 return;
             };
             if !consumer.as_mut().is_some_and(|consumer| consumer.work()) {
-                // Over, or not begun yet. The thread has to know.
+                // The consumer has stopped or not yet started; the thread must find out.
                 *consumer = None;
                 break;
             }
@@ -155,7 +155,7 @@ impl<T: Work> CombiningQueue<T> {
 
     /// Runs the consumer until it stops: the body of the dedicated thread.
     pub(crate) fn work(&self, consumer: Box<dyn Consumer>) {
-        // What is left before this waits for the first turn.
+        // Tasks pushed before this wait for the first turn.
         let _ = self.thread.set(std::thread::current());
         *self.consumer.lock() = Some(consumer);
         loop {

@@ -30,7 +30,7 @@ use crate::v2;
 const VERSION: u8 = 2;
 /// Bytes before the payload.
 pub const HEADER_LEN: usize = 10;
-/// The bit of the kind that tells that a caller is named.
+/// The bit of the kind byte that is set if a caller follows.
 const CALLER: u8 = 0x80;
 
 /// A state change, ordered by Raft and applied by [`crate::apply`].
@@ -44,20 +44,20 @@ pub enum Command {
     Txn(pb::TxnRequest),
     /// KV.Compact.
     Compact(pb::CompactionRequest),
-    /// Lease.LeaseGrant; the id has been chosen by the proposer.
+    /// Lease.LeaseGrant; the ID has been chosen by the proposer.
     LeaseGrant(pb::LeaseGrantRequest),
     /// Lease.LeaseRevoke requested by a client.
     LeaseRevoke(pb::LeaseRevokeRequest),
-    /// The leader found that leases ran out.
+    /// The leader revokes an expired lease.
     LeaseExpire(LeaseExpire),
-    /// The leader notes how much time leases have left.
+    /// The leader checkpoints remaining TTLs.
     LeaseCheckpoint(LeaseCheckpoint),
     /// Maintenance.Alarm with an action other than GET.
     Alarm(Alarm),
     /// A member publishes its name and client URLs.
     Publish(pb::Member),
-    /// Cluster.MemberAdd, MemberRemove, MemberUpdate, MemberPromote, or several of them at once.
-    /// Unless only URLs change, raft carries it as a change of its configuration.
+    /// Cluster.MemberAdd, MemberRemove, MemberUpdate, MemberPromote, or several at once. It is a Raft configuration
+    /// change unless only URLs change.
     Membership(Membership),
     /// An auth change.
     Auth(Auth),
@@ -67,24 +67,23 @@ pub enum Command {
     Version(VersionChange),
 }
 
-/// A lease to be revoked because its time ran out. It takes effect only if it commits in the very
-/// term in which it was proposed, so a leader that slept cannot revoke what its successor renewed;
-/// and only on the lease that was meant, not on one that got its id since.
+/// Revokes an expired lease. It takes effect only if it commits in the term in which it was proposed, so that a stale
+/// leader cannot revoke what its successor renewed, and only on the same grant, not on a later lease with that ID.
 #[derive(Clone, PartialEq, Message)]
 pub struct LeaseExpire {
     /// The proposing leader's term.
     #[prost(uint64, tag = "1")]
     pub term: u64,
-    /// The lease's id.
+    /// The lease's ID.
     #[prost(int64, tag = "2")]
     pub id: i64,
-    /// The lease's own mark; see [`crate::lease::Lease::granted`].
+    /// The Raft index of the grant; see [`crate::lease::Lease::granted`].
     #[prost(uint64, tag = "3")]
     pub granted: u64,
 }
 
-/// Seconds that leases have left, as the leader of one term reckons. Fenced by it like
-/// [`LeaseExpire`]: a successor may have renewed such a lease without a word in the log.
+/// Remaining TTLs, as measured by one term's leader. Fenced by the term like [`LeaseExpire`], since a successor may
+/// have renewed a lease without a log entry.
 #[derive(Clone, PartialEq, Message)]
 pub struct LeaseCheckpoint {
     /// The proposing leader's term.
@@ -95,16 +94,16 @@ pub struct LeaseCheckpoint {
     pub leases: Vec<LeaseLeft>,
 }
 
-/// How long one lease has left.
+/// The remaining TTL of one lease.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
 pub struct LeaseLeft {
-    /// The lease's id.
+    /// The lease's ID.
     #[prost(int64, tag = "1")]
     pub id: i64,
-    /// The lease's own mark, as in [`LeaseExpire`].
+    /// The Raft index of the grant; see [`crate::lease::Lease::granted`].
     #[prost(uint64, tag = "2")]
     pub granted: u64,
-    /// Seconds left; 0 gives it its whole time back.
+    /// The remaining seconds; 0 resets it to the full TTL.
     #[prost(int64, tag = "3")]
     pub seconds: i64,
 }
@@ -120,7 +119,7 @@ pub struct Alarm {
     pub automatic: bool,
 }
 
-/// Why bytes are not a command.
+/// An error in decoding a command.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
     /// Fewer bytes than a header.
@@ -132,7 +131,7 @@ pub enum DecodeError {
     /// Written by a newer release, or damaged.
     #[error("unknown command kind {0}")]
     Kind(u8),
-    /// The payload is not what the kind says.
+    /// The payload does not match the kind.
     #[error("command payload of kind {kind} cannot be decoded")]
     Payload {
         /// The kind byte.
@@ -143,7 +142,7 @@ pub enum DecodeError {
     /// Written by a newer release, or damaged.
     #[error("unknown change {0} in membership command")]
     Change(usize),
-    /// The caller that it says it names cannot be read.
+    /// The caller field is malformed.
     #[error("cannot decode the caller of a command")]
     Caller,
     /// Written by a newer release, or damaged.
@@ -175,7 +174,7 @@ mod kind {
 }
 
 impl Command {
-    /// The name that etcd has for commands of this kind, by their bytes; empty if they are none.
+    /// Returns etcd's name for the kind of an encoded command; empty if it is invalid.
     #[must_use]
     pub fn kind_name(bytes: &[u8]) -> &'static str {
         match bytes.get(1).map(|kind| kind & !CALLER) {
@@ -220,12 +219,12 @@ impl Command {
         self.encode_by(&Caller::default(), id)
     }
 
-    /// The bytes that go into the log.
+    /// Encodes the command and its caller for the log.
     pub fn encode_by(&self, caller: &Caller, id: u64) -> Bytes {
         let (kind, payload) = self.parts();
         let caller_len = caller.encoded_len();
-        // Names of users are bounded by the size of requests, not by this; nobody of that name can
-        // be known, so the command is nobody's.
+        // Only the request size bounds a user name. No user can have one this long, so the command is encoded as
+        // anonymous.
         let named = u16::try_from(caller_len).ok().filter(|len| *len > 0);
         let mut out = BytesMut::with_capacity(HEADER_LEN + 2 + caller_len + payload.len());
         out.put_u8(VERSION);
@@ -239,10 +238,10 @@ impl Command {
         out.freeze()
     }
 
-    /// The request id and the command that [`Command::encode`] wrote.
+    /// The request ID and the command that [`Command::encode`] wrote.
     ///
     /// # Errors
-    /// The bytes are of another release, or damaged.
+    /// The bytes are from a newer release, or corrupt.
     pub fn decode(data: &Bytes) -> Result<(u64, Self), DecodeError> {
         let (id, _, command) = Self::decode_by(data)?;
         Ok((id, command))
@@ -251,7 +250,7 @@ impl Command {
     /// Decodes the request ID, the caller and the command.
     ///
     /// # Errors
-    /// The bytes are of another release, or damaged.
+    /// The bytes are from a newer release, or corrupt.
     pub fn decode_by(data: &Bytes) -> Result<(u64, Caller, Self), DecodeError> {
         if data.len() < HEADER_LEN {
             return Err(DecodeError::Short(data.len()));
@@ -305,14 +304,14 @@ impl Command {
     }
 }
 
-/// The request id in an encoded command, or 0 where there is none.
+/// The request ID in an encoded command, or 0 where there is none.
 pub fn request_id(data: &[u8]) -> u64 {
     data.get(2..HEADER_LEN)
         .and_then(|b| b.try_into().ok())
         .map_or(0, u64::from_le_bytes)
 }
 
-/// Takes the caller off the front.
+/// Consumes and decodes the caller.
 fn caller(body: &mut Bytes) -> Result<Caller, DecodeError> {
     let len = body.try_get_u16_le().map_err(|_| DecodeError::Caller)?;
     let len = usize::from(len);
@@ -326,7 +325,7 @@ fn payload<M: Message + Default>(kind: u8, body: Bytes) -> Result<M, DecodeError
     M::decode(body).map_err(|source| DecodeError::Payload { kind, source })
 }
 
-/// The part of [`Message`] that can be called through a reference to any request.
+/// The dyn-compatible subset of [`Message`].
 trait Payload {
     fn len(&self) -> usize;
     fn write(&self, out: &mut BytesMut);

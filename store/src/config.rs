@@ -38,22 +38,22 @@ pub use typed::{
 };
 pub use url::Url;
 
-/// Why the configuration does not start a server. Each has its own way out.
+/// A reason to exit instead of starting a server. Each has its own output and exit code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// A flag could not be read: the text and the usage go to stderr, exit code 2.
     #[error("{0}")]
     Usage(String),
-    /// The settings do not fit together: logged, exit code 1.
+    /// The settings are inconsistent: logged, exit code 1.
     #[error("{0}")]
     Invalid(String),
     /// The text goes to stderr as it is, exit code 1.
     #[error("{0}")]
     Plain(String),
-    /// `--listen-client-urls` came without `--advertise-client-urls`: logged, exit code 1.
+    /// `--listen-client-urls` was given without `--advertise-client-urls`: logged, exit code 1.
     #[error("--advertise-client-urls is required when --listen-client-urls is set explicitly")]
     NoAdvertisedUrls,
-    /// A setting came by flag and by variable: logged with the variable's name, exit code 1.
+    /// A setting was given by both flag and variable: logged with the variable's name, exit code 1.
     #[error("{} is set in the environment and by its flag", .0)]
     Conflict(String),
     /// The server could not be set up: logged as etcd logs a failed start, exit code 1.
@@ -79,7 +79,7 @@ impl Error {
     }
 }
 
-/// How loud a [`Notice`] is.
+/// The log level of a [`Notice`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Loudness {
     /// Log at info level.
@@ -88,14 +88,14 @@ pub enum Loudness {
     Warn,
 }
 
-/// Something to log once the log exists.
+/// A message to log once logging is set up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notice {
     /// The log level.
     pub loudness: Loudness,
     /// The message.
     pub message: String,
-    /// Names and values beside it.
+    /// Structured fields.
     pub fields: Vec<(&'static str, String)>,
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use crate::mvcc::HashKv;
 
-/// What another member said.
+/// A peer's HashKV response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answer {
     /// The peer's revision when it responded.
@@ -20,17 +20,17 @@ pub struct Answer {
     pub compact_revision: i64,
 }
 
-/// Another member, and what it said, if it did.
+/// A peer and its response, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Peer {
     /// The peer's member ID.
     pub id: u64,
-    /// Nothing if it is not reached, or cannot hash that revision (any more, or yet).
+    /// `None` if the peer is unreachable, or the revision is compacted or in its future.
     pub answer: Option<Answer>,
 }
 
-/// The others whose data differs from that of a member that starts. A hash with another compact
-/// revision cannot be compared.
+/// The initial check: returns the peers whose hash differs from the starting member's. Hashes with different compact
+/// revisions are not comparable.
 pub fn initial(own: &HashKv, peers: &[Peer]) -> Vec<(u64, Answer)> {
     let answers = peers
         .iter()
@@ -45,11 +45,11 @@ pub fn initial(own: &HashKv, peers: &[Peer]) -> Vec<(u64, Answer)> {
 /// Why a member counts as corrupt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The leader's own hash is another one at the second time.
+    /// The leader's own hash changed when it was recomputed.
     Unsteady,
     /// The other member is ahead of the leader.
     Ahead,
-    /// It compacted what the leader did not.
+    /// Its compact revision is ahead of the leader's.
     CompactedAhead,
     /// Its hash differs.
     Differs,
@@ -79,26 +79,26 @@ pub fn periodic(own: u64, before: &HashKv, after: &HashKv, peers: &[Peer]) -> Ve
     found
 }
 
-/// What the hashes of one compaction say.
+/// The result of comparing the hashes of one compaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// All members have the same.
+    /// All members' hashes match.
     Agreed,
-    /// All that could be compared have the same.
+    /// All comparable hashes match.
     Incomplete {
         /// How many others were compared.
         checked: usize,
     },
     /// At least one member's hash differs.
     Corrupt {
-        /// Who differs from the majority; 0 alone, for the whole cluster, if there is none.
+        /// The members that differ from the majority; just 0, meaning the whole cluster, if there is no majority.
         members: Vec<u64>,
-        /// Who has which hash, without the majority's.
+        /// The members by hash, excluding the majority.
         hashes: BTreeMap<u32, Vec<u64>>,
     },
 }
 
-/// What the hashes of a compaction say: the leader's own, and those of all other members.
+/// Compares the leader's hash of a compaction with those of all peers.
 pub fn compaction(own: u64, hash: &HashKv, peers: &[Peer]) -> Verdict {
     let mut hashes = BTreeMap::from([(hash.hash, vec![own])]);
     let mut checked = 0;

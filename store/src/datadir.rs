@@ -27,18 +27,18 @@ use crate::disk::inventory::{Conflict, Inventory};
 
 /// The name of the lock file.
 const LOCK: &str = "lock";
-/// A file that tells that the log lies apart, and where: a member without its log is not a new one.
+/// The file that records a separate WAL directory, so that a member whose WAL is missing is not mistaken for a new one.
 const LOG_PLACE: &str = "wal-dir";
-/// The mode of directories: for the owner alone.
+/// The mode of directories: owner only.
 const MODE: u32 = 0o700;
 
 /// Why the directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It cannot be made, read or written.
+    /// It cannot be created, read or written.
     #[error("cannot access data directory: {step} {}: {}", path.display(), words(.why))]
     Access {
-        /// What was tried, named after the call.
+        /// The operation that failed.
         step: &'static str,
         /// The file or directory concerned.
         path: PathBuf,
@@ -54,10 +54,10 @@ pub enum Error {
     Foreign {
         /// The data directory.
         dir: PathBuf,
-        /// The file that gives it away.
+        /// The file that identifies it.
         found: PathBuf,
     },
-    /// The log of its member is not where it is looked for.
+    /// The member's WAL is not in the configured directory.
     #[error(
         "data directory {} holds a member whose WAL is not in {}: move the WAL there, or pass its directory with --wal-dir",
         dir.display(),
@@ -66,7 +66,7 @@ pub enum Error {
     LogElsewhere {
         /// The data directory.
         dir: PathBuf,
-        /// Where the log was looked for.
+        /// The configured WAL directory.
         wal: PathBuf,
     },
     /// Another process uses it.
@@ -79,7 +79,7 @@ pub enum Error {
     },
 }
 
-/// The words Go has for an error of the operating system.
+/// Formats an OS error as Go does.
 fn words(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::Other => error.to_string(),
@@ -91,20 +91,19 @@ fn words(error: &io::Error) -> String {
     }
 }
 
-/// A data directory that is ours until this is dropped.
+/// A data directory, locked until this is dropped.
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
     initialized: bool,
     wal: PathBuf,
     foreign: Vec<PathBuf>,
-    /// Closing them gives the locks back.
+    /// Closing the files releases the locks.
     _locks: (File, Option<File>),
 }
 
 impl DataDir {
-    /// Makes the directory if there is none, looks it over and locks it; and so that of the log, if that
-    /// is to lie apart in `wal`.
+    /// Creates the directory if needed, validates and locks it. Does the same for a separate `wal` directory.
     ///
     /// # Errors
     /// If it cannot be used, holds other data, or is locked.
@@ -123,7 +122,7 @@ impl DataDir {
             _ => (inside.clone(), None),
         };
         let initialized = layout::has_segments(&wal);
-        // A member whose log lies within, or lay, is not a new one because it is looked for elsewhere.
+        // A member that has or had its WAL elsewhere must not be mistaken for a new one.
         let has_other = match wal == inside {
             true => member.join(LOG_PLACE).exists(),
             false => {
@@ -158,7 +157,7 @@ impl DataDir {
         })
     }
 
-    /// Whether a member of ours has written its log there.
+    /// Whether a Pintle member has written its WAL for this directory.
     #[must_use]
     pub fn is_ours(path: &Path) -> bool {
         let wal = path.join("member").join("wal");
@@ -170,7 +169,7 @@ impl DataDir {
         &self.foreign
     }
 
-    /// Whether a member has written its log here before.
+    /// Whether a member has written its WAL here before.
     #[must_use]
     pub fn is_initialized(&self) -> bool {
         self.initialized
@@ -182,13 +181,13 @@ impl DataDir {
         &self.path
     }
 
-    /// Where the log lies; it may not exist yet.
+    /// The WAL directory, which may not exist yet.
     #[must_use]
     pub fn wal(&self) -> PathBuf {
         self.wal.clone()
     }
 
-    /// Where the checkpoint lies; it may not exist yet.
+    /// The backend directory, which may not exist yet.
     #[must_use]
     pub fn backend(&self) -> PathBuf {
         self.path.join("member").join("sled")
@@ -237,7 +236,7 @@ fn unusable(Conflict { path, cause }: Conflict) -> Error {
     }
 }
 
-/// Names in the directory that nothing here has made, for a warning.
+/// Lists the unknown files in the directory, for a warning.
 ///
 /// # Errors
 /// If the directory cannot be read; a missing one is empty.
@@ -246,10 +245,10 @@ pub fn strangers(path: &Path) -> Result<Vec<String>, Error> {
     Ok(names.into_iter().filter(|name| name != "member").collect())
 }
 
-/// Notes where the log of the member in `member` lies, once there is one; nothing if it lies within.
+/// Records in `member` the location of a separate WAL, once it exists. The default location is not recorded.
 ///
 /// # Errors
-/// The note cannot be written.
+/// The file cannot be written.
 pub fn note_log(member: &Path, wal: Option<&Path>) -> io::Result<()> {
     let place = member.join(LOG_PLACE);
     match wal.map(std::path::absolute).transpose()? {
@@ -270,7 +269,7 @@ fn noted_log(member: &Path) -> Option<PathBuf> {
     Some(std::ffi::OsString::from_vec(bytes).into())
 }
 
-/// What is wrong with the mode of the directory, for a warning; nothing if it is right or new.
+/// Returns a warning about the directory's permissions; `None` if they are right or it does not exist.
 #[must_use]
 pub fn loose_mode(path: &Path) -> Option<String> {
     let mode = fs::metadata(path).ok()?.permissions().mode() & 0o777;
@@ -282,7 +281,7 @@ pub fn loose_mode(path: &Path) -> Option<String> {
     })
 }
 
-/// Makes a directory for the owner alone, and its parents.
+/// Creates an owner-only directory and its parents.
 fn make(path: &Path) -> Result<(), Error> {
     osutil::fs::create_private_dir(path).map_err(|why| Error::Access {
         step: "mkdir",
@@ -317,7 +316,7 @@ fn names(path: &Path) -> Result<Vec<String>, Error> {
     Ok(names)
 }
 
-/// Takes the lock in `place`, which keeps others from `dir`.
+/// Takes the lock file that guards `dir`.
 fn lock(dir: &Path, place: &Path) -> Result<File, Error> {
     let lock_path = place.join(LOCK);
     let access = |step| {

@@ -12,19 +12,19 @@ mod service;
 use crate::cluster::{Initial, InitialError};
 use crate::config::{Config, Discovery};
 
-/// Why the members cannot be found.
+/// A discovery error.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The service does not say, or says what cannot be.
+    /// The discovery service's data is missing or invalid.
     #[error("failed to join discovery cluster ({0})")]
     Service(service::Failed),
-    /// DNS does not say.
+    /// The DNS lookup failed.
     #[error("{0}")]
     Dns(String),
-    /// DNS does not name this member.
+    /// The SRV records do not include this member.
     #[error("cannot find local etcd member {0:?} in SRV records")]
     NotNamed(String),
-    /// This member's own flags do not fit together.
+    /// This member's flags are inconsistent.
     #[error("{0}")]
     Own(#[from] InitialError),
 }

@@ -4,7 +4,7 @@
 //! [`memory::MemoryDisk`], which loses and tears unsynced writes, fills up, and fails on demand. [`Real`] is the real
 //! file system.
 //!
-//! What the log may rely on, and no more:
+//! The WAL may rely only on these guarantees:
 //! - a write is durable after the next successful [`DiskFile::sync`] of the same file; until then
 //!   a crash may keep any subset of its [`SECTOR`]-sized pieces, each whole (old or new);
 //! - a created, renamed or removed name is durable after [`Disk::sync_dir`] of its directory;
@@ -22,10 +22,10 @@ pub use aligned::AlignedBuffer;
 pub use real::Real;
 pub(crate) use real::{allocated_bytes, disable_copy_on_write};
 
-/// The unit, in bytes, that a disk writes whole or not at all.
+/// The unit of atomic disk writes, in bytes.
 pub const SECTOR: usize = 512;
 
-/// A file system, or something that behaves like one.
+/// A real or simulated file system.
 pub trait Disk: Send + Sync {
     /// Creates `dir` and its missing parents. Durable after [`Disk::sync_dir`] of each parent.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
@@ -42,10 +42,10 @@ pub trait Disk: Send + Sync {
     /// Opens an existing file for reading and writing.
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// Gives a file another name in the same directory, replacing what had it.
+    /// Renames a file within its directory, replacing an existing target.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Removes a file. Who has it open can still read it.
+    /// Removes a file. Open handles can still read it.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
     /// Makes the names in `dir` durable.
@@ -73,12 +73,12 @@ pub trait DiskFile: Send + Sync {
         self.read_cached(buffer, offset)
     }
 
-    /// Begins to bring bytes into the page cache that will be read soon; no more than advice.
+    /// Starts readahead into the page cache. Advisory.
     fn fetch(&self, offset: u64, len: u64) {
         let _ = (offset, len);
     }
 
-    /// Gives the room of bytes back that nobody will read again; no more than advice.
+    /// Deallocates bytes that will not be read again. Advisory.
     fn discard(&self, offset: u64, len: u64) {
         let _ = (offset, len);
     }
@@ -111,7 +111,7 @@ pub trait DiskFile: Send + Sync {
 
     /// The first offset at or after `offset` that may hold anything but zeros, if there is one.
     ///
-    /// An answer may be too early, never too late.
+    /// The result may be too low, but never too high.
     fn next_data(&self, offset: u64) -> io::Result<Option<u64>>;
 }
 

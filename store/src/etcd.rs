@@ -30,13 +30,13 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 
-/// How long threads of the runtime may take to end after the member did.
+/// The timeout for the runtime's threads to exit after the member has stopped.
 const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
-/// A busy thread looks after so many turns what has come meanwhile. Each may be a list that takes a millisecond; with
-/// tokio's 61 of them, whoever asks for one key would wait for as many.
+/// Task polls between checks for I/O events. Each poll may be a range that takes a millisecond, so with tokio's default
+/// of 61 a single-key read could wait 61 ms.
 const EVENT_INTERVAL: u32 = 8;
 
-/// What ends a member that ends on its own; the text is logged.
+/// A member's fatal error, which is logged.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Everything a member gets at its start.
@@ -49,11 +49,11 @@ pub struct Start {
     pub bound: Vec<Bound>,
     /// The listeners for other members, open and not served yet.
     pub bound_peers: Vec<Bound>,
-    /// Turns true when the member shall stop.
+    /// Becomes true when shutdown is requested.
     pub stop: watch::Receiver<bool>,
     /// To be notified once clients are served.
     pub ready: Ready,
-    /// Gets the member's services once clients are served, for those who use it from within the process.
+    /// Receives the member's services once clients are served, for in-process callers.
     pub routes: Option<oneshot::Sender<tonic::service::Routes>>,
 }
 
@@ -98,7 +98,7 @@ where
     }
 }
 
-/// When a member failed.
+/// The phase in which a member failed.
 enum Ended {
     /// The member failed to start.
     Start(Failure),
@@ -106,7 +106,7 @@ enum Ended {
     Running(Failure),
 }
 
-/// Logs what was found out before there was a log.
+/// Logs the messages collected before logging was set up.
 fn log_notices(notices: &[Notice]) {
     for notice in notices {
         let fields: serde_json::Map<String, serde_json::Value> = notice
@@ -124,7 +124,7 @@ fn log_notices(notices: &[Notice]) {
     }
 }
 
-/// Starts the member and waits for its end; gives the signal that ended it, if one did.
+/// Runs the member until it stops. Returns the signal that stopped it, if any.
 async fn supervise<F, M>(config: Config, member: F) -> Result<Option<i32>, Ended>
 where
     F: FnOnce(Start) -> M,
@@ -165,7 +165,7 @@ where
 /// Opens listeners and data directory.
 ///
 /// # Errors
-/// An address is taken, a certificate cannot be made, the directory cannot be used.
+/// An address is in use, a certificate cannot be generated, or the directory is unusable.
 pub fn prepare(mut config: Config, stop: watch::Receiver<bool>) -> Result<Start, Failure> {
     let urls = |urls: &[config::Url]| urls.iter().map(ToString::to_string).collect::<Vec<_>>();
     let listen = urls(&config.listen_peer_urls);
@@ -220,7 +220,7 @@ fn warn_of_foreign_files(config: &Config, data: &DataDir) {
     }
 }
 
-/// Logs what is about to start.
+/// Logs the startup configuration.
 fn introduce(config: &Config, data: &DataDir) {
     let urls = |urls: &[config::Url]| urls.iter().map(ToString::to_string).collect::<Vec<_>>();
     tracing::info!(
@@ -261,8 +261,8 @@ fn introduce(config: &Config, data: &DataDir) {
     }
 }
 
-/// Ends the process by the signal it got. The first process of a container cannot, since the
-/// kernel does not deliver to it what it does not handle.
+/// Re-raises the signal to end the process. That has no effect on a container's PID 1, to which the kernel delivers
+/// only handled signals.
 fn end_by(signal: i32) -> ExitCode {
     let _ = std::io::stderr().flush();
     if rustix::process::getpid() == rustix::process::Pid::INIT {

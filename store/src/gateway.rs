@@ -35,17 +35,16 @@ use prost_reflect::MethodDescriptor;
 use tonic::service::Routes;
 use tonic::{Code, Status};
 
-/// What all calls share.
+/// State shared by all handlers.
 struct Gateway {
     grpc: Router,
-    /// Made for the first request: few members have one, and all have to start.
+    /// Built on the first request, so that members that never get one start faster.
     calls: OnceLock<routes::Calls>,
-    /// The largest object of a request, as JSON.
+    /// The maximum size of a request's JSON object.
     bytes_max: usize,
 }
 
-/// The paths below `/v3/`, on the services of the client port, which take messages of `message_max`
-/// bytes.
+/// Routes `/v3/` to the client port's services, which accept messages of up to `message_max` bytes.
 pub fn router(services: Routes, message_max: usize) -> Router {
     let gateway = Arc::new(Gateway {
         grpc: services.prepare().into_axum_router(),
@@ -86,7 +85,7 @@ impl Gateway {
     }
 }
 
-/// Go's server adds the stroke that is missing.
+/// Redirects to the path with a trailing slash, as Go's server does.
 async fn moved(method: Method) -> Response {
     let place = [(LOCATION, "/v3/")];
     if method != Method::GET {

@@ -36,7 +36,7 @@ use axum::routing::any;
 use response::{not_allowed, page_not_found, plain, typed};
 use std::sync::Arc;
 
-/// What the handlers share.
+/// State shared by all handlers.
 #[derive(Clone)]
 struct Shared {
     probe: Arc<dyn Probe>,
@@ -68,7 +68,7 @@ pub fn client_router(
     access::guard(router, access)
 }
 
-/// The paths of `--listen-metrics-urls`: metrics and health, for anyone.
+/// The routes of `--listen-metrics-urls`: metrics and health, without access control.
 pub fn metrics_router(probe: Arc<dyn Probe>, metrics: Arc<Metrics>) -> Router {
     health_routes()
         .fallback(fallback)
@@ -86,7 +86,7 @@ async fn fallback() -> Response {
     page_not_found()
 }
 
-/// `/version`: a cluster that has not agreed on a version yet says so.
+/// Serves `/version`, also before the cluster version is decided.
 async fn versions(State(shared): State<Shared>, method: Method) -> Response {
     if method != Method::GET {
         return not_allowed();
@@ -107,7 +107,7 @@ fn version_text(probe: &dyn Probe) -> Response {
     typed(StatusCode::OK, "application/json", text)
 }
 
-/// `/metrics`, by whatever method.
+/// Serves `/metrics`, for any HTTP method.
 async fn metrics_text(State(shared): State<Shared>) -> Response {
     shared.probe.refresh(&shared.metrics);
     match shared.metrics.render() {

@@ -1,7 +1,7 @@
 //! A socket that fails when the other end makes no progress.
 //!
-//! HTTP/2 pings cannot judge a slow link, because a ping waits behind all data that was sent before it. Here any byte
-//! that arrives is a sign of life, and both ends see to it that some always do.
+//! HTTP/2 pings cannot judge a slow link, because a ping waits behind all data that was sent before it. Here any
+//! received byte resets the timeout, and both ends send some regularly.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -67,7 +67,7 @@ impl<S: AsyncRead + Unpin> IdleTimeout<S> {
         let mut chunk = [0; 4096];
         while self.unread.len() < UNREAD_BYTES_MAX {
             let mut chunk = ReadBuf::new(&mut chunk);
-            // An end or an error comes again at the caller's next read or write.
+            // An EOF or error recurs at the caller's next read or write.
             let _ = Pin::new(&mut self.socket).poll_read(context, &mut chunk);
             if chunk.filled().is_empty() {
                 return;

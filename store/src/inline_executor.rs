@@ -21,7 +21,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use parking_lot::Mutex;
 
-/// How often parts are polled in one turn at most, before other tasks have theirs.
+/// The maximum number of subtask polls before yielding to the runtime.
 const POLLS_MAX: usize = 64;
 
 type Part = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -37,22 +37,22 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    /// Parts that have not been polled yet.
+    /// Subtasks that have not been polled yet.
     new: Vec<Part>,
-    /// Parts that were woken, in that order; each at most once.
+    /// Woken subtasks, in order and without duplicates.
     ready: VecDeque<u64>,
-    /// The one that is being polled.
+    /// The subtask that is being polled.
     polled: Option<u64>,
-    /// Whether a turn is under way, which looks at `new` and `ready` again before it ends.
+    /// Whether a turn is in progress, which rechecks `new` and `ready` before it ends.
     is_turn: bool,
-    /// Wakes the task that has the turns.
+    /// Wakes the task that runs the executor.
     task: Option<Waker>,
-    /// Nobody has turns any more.
+    /// Whether the executor has shut down.
     is_over: bool,
 }
 
 impl Default for InlineExecutor {
-    /// One that knows of nothing else that is under way.
+    /// An executor that never considers the member busy.
     fn default() -> Self {
         Self::new(|| false)
     }
@@ -67,7 +67,7 @@ impl InlineExecutor {
         }))
     }
 
-    /// Runs `first` and all that is executed, until all of it has ended.
+    /// Runs `first` and all spawned subtasks to completion.
     pub fn run(&self, first: impl Future<Output = ()> + Send + 'static) -> Run {
         self.execute_part(Box::pin(first));
         Run {
@@ -80,7 +80,7 @@ impl InlineExecutor {
     fn execute_part(&self, part: Part) {
         let mut state = self.0.state.lock();
         if state.is_over {
-            // What is dropped may wake others, which takes the lock.
+            // Dropping a subtask may wake others, which takes the lock.
             drop(state);
             drop(part);
             return;
@@ -129,7 +129,7 @@ impl Wake for SubtaskWaker {
     }
 }
 
-/// The parts that were woken in a turn while they were polled.
+/// The subtasks that were woken while they were being polled in this turn.
 #[derive(Default)]
 struct Restless {
     once: Vec<u64>,
@@ -140,7 +140,7 @@ struct Restless {
 pub struct Run {
     shared: Arc<Shared>,
     parts: HashMap<u64, (Part, Waker)>,
-    /// The number of the newest part.
+    /// The ID of the newest subtask.
     last: u64,
 }
 
@@ -170,7 +170,7 @@ impl Future for Run {
 }
 
 impl Run {
-    /// Which part is polled now; none if nothing is to be done any more in this turn.
+    /// Returns the next subtask to poll; `None` ends the turn.
     fn next(&mut self, restless: &mut Restless) -> Option<u64> {
         let mut state = self.shared.state.lock();
         if let Some(polled) = state.polled.take()

@@ -30,7 +30,7 @@ use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 /// Crates whose lines are written at every level.
 const OWN_TARGETS: [&str; 5] = ["store", "etcd", "etcdctl", "etcdproxy", "pintle"];
 
-/// Why there is no log.
+/// An error in setting up logging.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file of `--log-outputs` cannot be opened.
@@ -41,10 +41,10 @@ pub enum Error {
         /// The underlying I/O error.
         why: std::io::Error,
     },
-    /// There is no journal of systemd.
+    /// The systemd journal is unavailable.
     #[error("failed to find systemd's journal: {}", dial::os_error(.0))]
     Journal(std::io::Error),
-    /// The process has a log already.
+    /// A global subscriber is already installed.
     #[error("logging is already initialized")]
     Twice,
 }
@@ -56,10 +56,10 @@ struct Lines {
     sinks: Vec<Sink>,
 }
 
-/// Makes the log of this process.
+/// Installs the process's global subscriber.
 ///
 /// # Errors
-/// If a file cannot be opened, or there is a log already.
+/// A file cannot be opened, or a subscriber is already installed.
 pub fn install(config: &LogConfig) -> Result<(), Error> {
     let subscriber = subscriber(config)?;
     tracing::subscriber::set_global_default(subscriber).map_err(|_| Error::Twice)
@@ -78,7 +78,7 @@ pub fn subscriber(config: &LogConfig) -> Result<impl Subscriber + Send + Sync + 
     Ok(tracing_subscriber::registry().with(lines))
 }
 
-/// The level of an event in etcd's words.
+/// Maps an event's level to etcd's.
 fn level_of(metadata: &Metadata<'_>, fatal: bool) -> LogLevel {
     match *metadata.level() {
         tracing::Level::ERROR if fatal => LogLevel::Fatal,
@@ -89,7 +89,7 @@ fn level_of(metadata: &Metadata<'_>, fatal: bool) -> LogLevel {
     }
 }
 
-/// The least level at which lines of a crate are written.
+/// Returns the minimum level for a crate's log lines.
 fn least(target: &str, asked: LogLevel) -> LogLevel {
     let krate = target.split("::").next().unwrap_or_default();
     if OWN_TARGETS.contains(&krate) {

@@ -30,7 +30,7 @@ use std::path::PathBuf;
 /// Why a member does not start, or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A directory or a thread could not be made.
+    /// A directory or a thread could not be created.
     #[error("cannot {step} {path}", path = path.display())]
     Io {
         /// The operation that failed.
@@ -40,18 +40,18 @@ pub enum Error {
         /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The flags do not make a cluster.
+    /// The bootstrap flags are invalid.
     #[error(transparent)]
     Cluster(#[from] crate::cluster::InitialError),
-    /// The cluster is not one for this member.
+    /// The member cannot join this cluster.
     #[error(transparent)]
     Join(#[from] crate::cluster::JoinError),
-    /// A member that was removed is to go on alone.
+    /// A removed member was started with `--force-new-cluster`.
     #[error(
         "member {0:x} was removed from the cluster and cannot be used with --force-new-cluster"
     )]
     Removed(u64),
-    /// An entry of the log cannot be read.
+    /// An entry of the WAL cannot be read.
     #[error("log entry {index}")]
     Entry {
         /// Index of the entry.
@@ -59,7 +59,7 @@ pub enum Error {
         /// The decoding error.
         source: crate::command::DecodeError,
     },
-    /// The log cannot be used, or could not be written any more.
+    /// The WAL cannot be opened or written.
     #[error(transparent)]
     Wal(#[from] crate::wal::Error),
     /// The WAL's metadata does not hold a valid member identity.
@@ -78,7 +78,7 @@ pub enum Error {
     Mvcc {
         /// The checkpoint directory.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The underlying error.
         source: crate::mvcc::Error,
     },
     /// The checkpoint cannot be chosen among several.
@@ -90,39 +90,39 @@ pub enum Error {
     /// The archive cannot be written.
     #[error(transparent)]
     Archive(#[from] crate::archive::Error),
-    /// The checkpoint is ahead of the log: one of them is not this member's.
+    /// The checkpoint is ahead of the WAL: one of them is not this member's.
     #[error("checkpoint is at entry {applied}, but the WAL in {path} ends at entry {last}", path = path.display())]
     Ahead {
         /// The checkpoint's last entry.
         applied: u64,
-        /// The log's last entry.
+        /// The WAL's last entry.
         last: u64,
         /// The WAL directory.
         path: PathBuf,
     },
-    /// The log names a newer checkpoint than there is.
+    /// The WAL refers to a newer checkpoint than the one on disk.
     #[error("checkpoint in {path} is damaged or was replaced: it is at entry {applied}, but the WAL continues from entry {named}", path = path.display())]
     Behind {
         /// The checkpoint's last entry.
         applied: u64,
-        /// The last entry of the checkpoint that the log names.
+        /// The last index of the checkpoint that the WAL refers to.
         named: u64,
         /// The checkpoint directory.
         path: PathBuf,
     },
-    /// `--auth-token` does not do.
+    /// `--auth-token` is invalid.
     #[error("{0}")]
     AuthToken(String),
-    /// It did not come to lead in time.
+    /// The sole voter did not become leader in time.
     #[error("no leader after {0:?}")]
     NoLeader(std::time::Duration),
-    /// Its data is not that of the others.
+    /// Its data differs from its peers'.
     #[error("{0:x} found data inconsistency with peers")]
     Inconsistent(u64),
-    /// Its data could not be read, to be compared with that of the others.
+    /// Its data could not be hashed for the corruption check.
     #[error("{0:x} failed to fetch hash ({1})")]
     Unhashed(u64, String),
-    /// Its name and URLs could not be written.
+    /// Its name and client URLs could not be published.
     #[error("cannot publish the member's attributes")]
     Publish(#[from] crate::raft::ProposeError),
 }

@@ -5,7 +5,7 @@
 //! addition: hot paths resolve the child of a labelled family once, up front.
 //!
 //! `absent` exports the metrics of components that Pintle lacks (bbolt's commits, Go's runtime) as zero, because
-//! harnesses look for every name.
+//! harnesses look forevery name.
 
 mod absent;
 mod disk;
@@ -48,7 +48,7 @@ pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8; escapi
 /// Why the metrics cannot be set up or written.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Two metrics have the same name, or one has a name that is none.
+    /// A metric's name is invalid or duplicated.
     #[error("failed to register metrics")]
     Register(#[source] prometheus::Error),
     /// The text cannot be written.
@@ -65,7 +65,7 @@ pub struct Metrics {
     pub server: Server,
     /// MVCC metrics.
     pub mvcc: Mvcc,
-    /// The log and the backend.
+    /// The WAL and the backend.
     pub disk: Disk,
     /// Lease metrics.
     pub lease: Lease,
@@ -88,7 +88,7 @@ impl Metrics {
     /// Registers all metrics. `extensive` adds the histogram of gRPC calls.
     ///
     /// # Errors
-    /// If two metrics share a name, which no test lets pass.
+    /// Two metrics share a name, which the tests rule out.
     pub fn new(extensive: bool) -> Result<Self, Error> {
         let mut register = Register::new();
         let metrics = Self {
@@ -115,7 +115,7 @@ impl Metrics {
     /// All metrics as text.
     ///
     /// # Errors
-    /// If the encoder refuses a metric.
+    /// If the encoder rejects a metric.
     pub fn render(&self) -> Result<String, Error> {
         self.process.refresh();
         let mut text = String::with_capacity(128 * 1024);

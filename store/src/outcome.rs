@@ -26,9 +26,9 @@ pub enum Reply {
     LeaseGrant(pb::LeaseGrantResponse),
     /// Response to a LeaseRevoke.
     LeaseRevoke(pb::LeaseRevokeResponse),
-    /// To an alarm raised or cleared.
+    /// Response to raising or clearing an alarm.
     Alarm(pb::AlarmResponse),
-    /// To a change of the membership: the members after it.
+    /// Response to a membership change: the resulting members.
     Members(Vec<pb::Member>),
     /// Response to an auth change: the store's revision.
     Auth(i64),
@@ -45,7 +45,7 @@ pub enum Reply {
 /// Why a command changed nothing.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A revision that is gone or not there yet, or a value that cannot be read.
+    /// A compacted or future revision, or an unreadable value.
     #[error(transparent)]
     Mvcc(#[from] mvcc::Error),
     /// A lease operation failed.
@@ -71,19 +71,19 @@ pub enum Error {
     Corrupt,
 }
 
-/// What came of a command.
+/// The result of applying a command.
 pub type Outcome = Result<Reply, Error>;
 
-/// Why a command was not ordered, or its outcome is unknown.
+/// Why a command was not proposed, or its outcome is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// There is no leader to take it; nothing was ordered.
+    /// There is no leader; nothing was proposed.
     #[error("no leader")]
     NoLeader,
     /// Too many proposals are in flight; nothing was proposed.
     #[error("too many requests")]
     TooManyRequests,
-    /// The encoded command is over the limit; nothing was ordered.
+    /// The encoded command is over the limit; nothing was proposed.
     #[error("request is too large")]
     TooLarge,
     /// The proposal timed out; it may still take effect.

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Wake, Waker};
 /// Guards a future that is rarely ready against needless polls.
 #[derive(Default)]
 pub(crate) struct PollGate {
-    /// Nothing before the first poll.
+    /// `None` before the first poll.
     waiting: Option<Waiting>,
 }
 
@@ -60,7 +60,7 @@ impl PollGate {
         outcome
     }
 
-    /// Has the next poll go through, without waking the task.
+    /// Forces the next poll, without waking the task.
     pub(crate) fn force_next_poll(&mut self) {
         if let Some(waiting) = &self.waiting {
             waiting.flag.is_woken.store(true, Ordering::Release);

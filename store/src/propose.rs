@@ -19,8 +19,8 @@ use crate::outcome::Outcome;
 pub use crate::outcome::ProposalWaiter as Waiter;
 use crate::raft::{self, ProposeError};
 
-/// What etcd's raft request adds to a payload: the request id in its header and two tags. The
-/// size limit counts it, so a payload passes here just when it passes there.
+/// The overhead of etcd's Raft request: the request ID in its header, and two tags. It counts towards the size limit,
+/// so that the same payloads pass as in etcd.
 const ENVELOPE_LEN: usize = 14;
 
 /// Submits commands to Raft and waits for their results. Cheap to clone.
@@ -60,12 +60,12 @@ impl Proposer {
         }
     }
 
-    /// A number no other request of this process has, never 0.
+    /// Returns a nonzero request ID that is unique in this process.
     pub fn next_id(&self) -> u64 {
         self.inner.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Orders the command and waits until it is applied.
+    /// Proposes the command and waits until it is applied.
     ///
     /// # Errors
     /// See [`ProposeError`]; on `Timeout` and `Stopped` the command may still take effect.

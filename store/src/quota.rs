@@ -12,7 +12,7 @@ const LEASE_OVERHEAD: u64 = 64;
 /// The quota when `--quota-backend-bytes` is 0.
 pub const DEFAULT_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 
-/// Bytes the command may add; 0 for those that add nothing and are never refused for space.
+/// Bytes the command may add; 0 for those that add nothing and are never rejected for space.
 pub fn cost(command: &Command) -> u64 {
     match command {
         Command::Put(put) => cost_put(put),
@@ -22,7 +22,7 @@ pub fn cost(command: &Command) -> u64 {
     }
 }
 
-/// The dearer of the two branches; nested transactions count.
+/// The cost of the more expensive branch, including nested transactions.
 pub fn cost_txn(txn: &TxnRequest) -> u64 {
     let branch = |ops: &[RequestOp]| ops.iter().map(cost_op).sum::<u64>();
     branch(&txn.success).max(branch(&txn.failure))

@@ -7,15 +7,15 @@ use tokio::sync::oneshot;
 pub use crate::outcome::ReadWaiter as Waiter;
 use crate::raft::{Handle, ReadError};
 
-/// Reads waiting for the quorum at once at most: as many as connections can carry; each costs
-/// one oneshot channel.
+/// The maximum number of reads waiting for a quorum: as many as connections can carry, each costing one oneshot
+/// channel.
 pub const READS_MAX: usize = 1_000_000;
 
-/// Waits until whatever was acknowledged before the call can be read from the applied state
-/// (raft §6.4). A sole voter that leads knows so without asking.
+/// Waits until the applied state includes every write acknowledged before the call (Raft §6.4). A leader that is the
+/// sole voter needs no ReadIndex.
 ///
 /// # Errors
-/// No quorum answered in time, or the member is stopping.
+/// No quorum responded in time, or the member is stopping.
 pub async fn linearizable(raft: &Handle, timeout: Duration) -> Result<(), ReadError> {
     if raft.link().reads_are_linearizable() {
         return Ok(());

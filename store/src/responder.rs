@@ -10,7 +10,7 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 use crate::outcome::{Outcome, ProposalWaiter, ReadWaiter};
 use crate::threads::Threads;
 
-/// Batches that may wait; with more, whoever brings one delivers it.
+/// The queue's capacity; when it is full, the producer delivers its batch inline.
 const BATCHES_MAX: usize = 1024;
 
 /// Batches up to this size are delivered inline, because handing them over would take longer.
@@ -39,7 +39,7 @@ impl Responder {
     /// Delivers the results of commands to their proposers.
     pub fn outcomes(&self, outcomes: Vec<(ProposalWaiter, Outcome)>) {
         match self.writers.started() {
-            // A crowd that writes is woken on its own threads.
+            // Large batches of writers are woken on the writers' runtime.
             Some(threads) if outcomes.len() > INLINE_BATCH_MAX => {
                 threads.spawn(async move { Batch::Outcomes(outcomes).deliver() });
             }
@@ -56,7 +56,7 @@ impl Responder {
         if length <= INLINE_BATCH_MAX {
             batch.deliver();
         } else if let Err(error) = self.batches.try_send(batch) {
-            // Full, or the runtime stops; who still waits is told all the same.
+            // The queue is full or the runtime is stopping, so deliver inline.
             error.into_inner().deliver();
         }
     }
@@ -64,7 +64,7 @@ impl Responder {
 
 impl Batch {
     fn deliver(self) {
-        // Who no longer waits needs no answer.
+        // A waiter may have timed out.
         match self {
             Self::Outcomes(outcomes) => {
                 for (waiter, outcome) in outcomes {

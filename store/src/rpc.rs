@@ -62,10 +62,10 @@ use self::metadata::Learners;
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_rpc::*;
 
-/// A read index that takes longer is counted as slow; etcd asks again after as long.
+/// A ReadIndex that takes longer counts as slow. This is etcd's retry interval.
 const SLOW_READ_INDEX: Duration = Duration::from_millis(500);
 
-/// What the services need to know of the configuration.
+/// The configuration that the services need.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// `--max-request-bytes`.
@@ -78,7 +78,7 @@ pub struct Limits {
     pub progress_interval: Duration,
     /// Minimum lease TTL in seconds: one and a half election timeouts, rounded up.
     pub lease_ttl_min: i64,
-    /// `--quota-backend-bytes`, with 0 replaced; `None` when switched off.
+    /// `--quota-backend-bytes`, with the default in place of 0; `None` if disabled.
     pub quota_bytes: Option<u64>,
     /// `--max-learners`.
     pub learners_max: i64,
@@ -92,7 +92,7 @@ pub struct Limits {
 pub struct Member {
     /// The cluster and member IDs.
     pub identity: Identity,
-    /// The limits it keeps.
+    /// The configured limits.
     pub limits: Limits,
     /// The replicated state.
     pub state: Shared,
@@ -100,29 +100,29 @@ pub struct Member {
     pub revision: Arc<AtomicI64>,
     /// The cluster's members, readable without the state lock.
     pub members: tokio::sync::watch::Receiver<Members>,
-    /// The way to raft.
+    /// The handle to Raft.
     pub raft: raft::Handle,
     /// The other members.
     pub others: Arc<dyn Others>,
-    /// Whether there has been no leader for long.
+    /// Whether the leader counts as lost.
     pub leaderless: tokio::sync::watch::Receiver<bool>,
-    /// The way of a write.
+    /// Proposes writes.
     pub proposer: Proposer,
-    /// The way of events.
+    /// Distributes watch events.
     pub hub: Arc<Hub>,
     /// The lessor, which tracks lease deadlines.
     pub leases: Arc<Lessor>,
     /// Resolves auth tokens to users.
     pub tokens: Arc<Tokens>,
-    /// How it checks passwords.
+    /// Hashes and verifies passwords.
     pub passwords: Arc<Passwords>,
     /// How many passwords may be checked at once.
     pub hashing: Arc<Semaphore>,
     /// Memory budget for large Range responses.
     pub room: MemoryBudget,
-    /// What the quota leaves.
+    /// The quota accounting.
     pub space: Arc<Space>,
-    /// Whether history is being removed.
+    /// Whether a physical compaction is in progress.
     pub compacting: tokio::sync::watch::Receiver<bool>,
     /// The member's metrics.
     pub metrics: Arc<Metrics>,
@@ -194,7 +194,7 @@ impl Member {
                 );
             }};
         }
-        // A learner answers little; these two services look at each call themselves.
+        // A learner serves few RPCs; these two services check each call themselves.
         let (refused, per_call) = (Learners::Refused, Learners::PerCall);
         add!(pb::kv_server::KvServer, kv::Service(self.clone()), per_call);
         add!(
@@ -240,8 +240,7 @@ impl Member {
         routes
     }
 
-    /// Refuses what a learner does not answer: all but its status, a snapshot, and reads of what it
-    /// happens to hold.
+    /// Fails on a learner, which serves only its status, snapshots and serializable reads.
     fn refuse_learner(&self) -> Result<(), Status> {
         let members = self.members.borrow();
         let own = members.get(self.identity.member_id);
@@ -251,8 +250,7 @@ impl Member {
         }
     }
 
-    /// Has a command carried out that somebody asks for. The space it may take is its own until the
-    /// outcome is known.
+    /// Proposes a client's command. Its quota is reserved until the outcome is known.
     async fn propose(&self, by: &Credentials, command: Command) -> Result<Reply, Status> {
         let Ok(_reserved) = self.space.reserve(quota::cost(&command)) else {
             return Err(status::no_space());
@@ -275,7 +273,7 @@ impl Member {
             .await;
     }
 
-    /// Waits until the state holds all that was acknowledged before.
+    /// Waits until the state includes all previously acknowledged writes.
     pub(crate) async fn linearizable(&self) -> Result<(), Status> {
         if self.raft.link().reads_are_linearizable() {
             return Ok(());
@@ -293,7 +291,7 @@ impl Member {
     }
 }
 
-/// A command answered with another command's reply: apply and rpc disagree.
+/// Panics on a reply of the wrong type, which is a bug in `apply` or `rpc`.
 fn mismatched(reply: &Reply) -> ! {
     panic!("apply returned {reply:?} for a command of another kind");
 }

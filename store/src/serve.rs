@@ -44,31 +44,29 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
-/// Files kept free for the log, the backend and peers; etcd keeps as many.
+/// File descriptors reserved for the WAL, the backend and peers, as in etcd.
 const FILES_RESERVED: u64 = 150;
-/// What a client may send on one stream before the server read it: a whole largest message, so
-/// that a 1.5 MiB put needs no round trips.
+/// The receive window of a stream: one maximal message, so that a 1.5 MiB put needs no round trips.
 const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024 + 64 * 1024;
 /// HTTP/2 flow-control window of a connection, over all its streams; bounds the memory that it can pin.
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// What all large messages that have arrived in part may hold together, unless one alone may be larger.
+/// The budget for all partially received large messages, unless a single one may be larger.
 const ARRIVING_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// How long requests under way may take after a stop was asked for. Streams that would last for as
-/// long as their client likes end at once.
+/// The grace period for in-flight requests at shutdown. Long-lived streams end at once.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(4);
-/// How long an accept that failed (no files left) waits for better times.
+/// The backoff after a failed accept, such as when file descriptors run out.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How often a listener warns that the limit on open files is reached.
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
 
-/// How connections are treated.
+/// Connection settings.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The largest message a gRPC client may send.
     pub max_receive_bytes: usize,
-    /// The most streams on one connection.
+    /// The maximum number of streams on one connection.
     pub max_concurrent_streams: u32,
-    /// Pings to find dead clients; nothing if none are sent.
+    /// Pings to find dead clients; `None` if none are sent.
     pub keepalive_interval: Option<Duration>,
     /// Timeout for a client's reply to a keepalive ping.
     pub keepalive_timeout: Duration,
@@ -76,11 +74,11 @@ pub struct Options {
     pub stop_within: Duration,
     /// The read and write timeouts of a peer's connection.
     peer_timeouts: (Duration, Duration),
-    /// Whether a certificate must name the address that its owner calls from.
+    /// Whether a client certificate's SANs must match the remote address.
     checks_address: bool,
-    /// Whether a certificate tells which user its owner is.
+    /// Whether a client certificate authenticates a user.
     names_users: bool,
-    /// A call that takes longer is told of in the log.
+    /// Calls that take longer are logged.
     warn_after: Duration,
 }
 
@@ -117,7 +115,7 @@ impl Options {
         }
     }
 
-    /// The options of a configuration for the listeners of other members.
+    /// The options for the peer listeners.
     #[must_use]
     pub fn peers(config: &Config) -> Self {
         Self {
@@ -167,7 +165,7 @@ pub struct Services {
 
 /// Serves all listeners until `stop` turns true, then ends streams and connections.
 ///
-/// On shutdown every connection is asked to send no new requests; those still open after [`Options::stop_within`] are
+/// On shutdown every connection stops accepting new requests; those still open after [`Options::stop_within`] are
 /// closed.
 pub async fn run(
     bound: Vec<Bound>,
@@ -226,7 +224,7 @@ async fn accept(
             );
         }
         let next = async {
-            // The semaphore is never closed, so a permit always comes.
+            // The semaphore is never closed, so this cannot fail.
             let permit = Arc::clone(&room).acquire_owned().await;
             (permit, listener.accept().await)
         };
@@ -268,7 +266,7 @@ async fn accept(
     }
 }
 
-/// Waits for the stop; whoever could ask for it being gone is one too.
+/// Waits for shutdown, which a dropped sender also requests.
 async fn stopped(stop: &mut watch::Receiver<bool>) {
     let _ = stop.wait_for(|stop| *stop).await;
 }

@@ -29,7 +29,7 @@
 //! authRoles        name                       authpb.Role
 //! ```
 //!
-//! All ten buckets are there even when empty. Facts from etcd 3.7.1 (`server/storage/schema`).
+//! All ten buckets exist even when empty. Facts from etcd 3.7.1 (`server/storage/schema`).
 
 mod description;
 mod digest;

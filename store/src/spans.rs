@@ -20,11 +20,11 @@ use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
 
 use crate::config::Tracing;
 
-/// Who makes the spans, as it stands in them.
+/// The instrumentation scope.
 const SCOPE: &str = "pintle";
-/// The settings count by the million.
+/// The sampling rate is given per million.
 const MILLION: f64 = 1_000_000.0;
-/// How long a stop waits for what is not sent yet.
+/// The timeout for flushing spans at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Creates spans and exports them to the collector.
@@ -35,10 +35,10 @@ pub struct Spans {
 }
 
 impl Spans {
-    /// Begins to send spans. The collector need not be there yet. Must run inside the runtime.
+    /// Starts the exporter. The collector need not be up yet. Must run inside the runtime.
     ///
     /// # Errors
-    /// The address is none.
+    /// The address is invalid.
     pub fn start(settings: &Tracing) -> Result<Self, ExporterBuildError> {
         let exporter = SpanExporter::builder()
             .with_tonic()
@@ -94,7 +94,7 @@ impl Spans {
         Call::new(span)
     }
 
-    /// Sends what is left.
+    /// Flushes the remaining spans.
     pub fn stop(&self) {
         if let Err(error) = self.provider.shutdown_with_timeout(SHUTDOWN_TIMEOUT) {
             tracing::warn!(%error, "failed to flush spans at shutdown");

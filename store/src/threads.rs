@@ -10,17 +10,17 @@ use tokio::runtime::{Builder, Handle, Runtime};
 #[derive(Clone)]
 pub struct Threads {
     name: &'static str,
-    /// One for each processor unless it says otherwise.
+    /// The number of threads; by default one per CPU.
     count: Option<NonZeroUsize>,
     started: Arc<OnceLock<Started>>,
 }
 
-/// Nothing if they could not be started.
+/// `None` if the runtime failed to start.
 struct Started(Option<Runtime>);
 
 impl Drop for Started {
     fn drop(&mut self) {
-        // To wait for them is not allowed where this may be dropped, and there is nothing left for them to do.
+        // This may be dropped in an async context, where blocking is not allowed; no work is left anyway.
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
         }
@@ -38,8 +38,8 @@ impl Threads {
         Self::new("writers", None)
     }
 
-    /// One for the streams of log entries between members (docs/adr/0019). It may wait for the disk, since no heartbeat and
-    /// no client depends on it.
+    /// One thread for the peers' append streams (docs/adr/0019). It may block on the disk, since no heartbeat or client
+    /// depends on it.
     #[must_use]
     pub fn for_entries() -> Self {
         Self::new("entries", Some(NonZeroUsize::MIN))
@@ -54,7 +54,7 @@ impl Threads {
         }
     }
 
-    /// The threads, if they have been needed.
+    /// The runtime, if it has been started.
     pub fn started(&self) -> Option<&Handle> {
         self.started.get()?.0.as_ref().map(Runtime::handle)
     }
@@ -75,7 +75,7 @@ impl Threads {
         self.started()
     }
 
-    /// Whether the caller runs on them.
+    /// Whether the caller runs on this runtime.
     pub fn are_here(&self) -> bool {
         let here = Handle::try_current().ok();
         let both = self.started().zip(here);

@@ -10,38 +10,38 @@ mod tests;
 use std::num::NonZero;
 use std::time::{Duration, Instant};
 
-/// Work on a thread of its own takes one of so many parts of all processors.
+/// Background threads get the machine's CPU time divided by this.
 const MACHINE_PARTS: u32 = 8;
-/// Work that holds up all commands takes one of so many parts of the time.
+/// Work that blocks the apply loop gets its time divided by this.
 const TIME_PARTS: u32 = 5;
-/// How long a thread works between two looks at the clients.
+/// How long a thread works between checks for client writes.
 const SLICE: Duration = Duration::from_micros(500);
-/// A slice that would earn more than this has waited rather than worked: for a disk, a client or a processor.
+/// The maximum delay. A slice that would earn more was waiting for a disk, a client or a CPU, not working.
 const DELAY_MAX: Duration = Duration::from_millis(10);
 
 /// Computes the delay after each slice of work. `writes` is any counter that changes when clients write.
 #[derive(Debug)]
 pub(crate) struct Throttle {
-    /// Work takes one of so many parts of the time.
+    /// The inverse of the duty cycle.
     parts: u32,
     writes: u64,
 }
 
 impl Throttle {
-    /// For work between two commands.
+    /// A throttle for work on the apply loop.
     pub(crate) fn between_commands(writes: u64) -> Self {
         let parts = TIME_PARTS;
         Self { parts, writes }
     }
 
-    /// For one thread of a machine with so many processors.
+    /// A throttle for one background thread on a machine with this many CPUs.
     fn on(processors: NonZero<usize>, writes: u64) -> Self {
         let processors = u32::try_from(processors.get()).unwrap_or(u32::MAX);
         let parts = MACHINE_PARTS.div_ceil(processors);
         Self { parts, writes }
     }
 
-    /// How long to rest after a slice that took `worked`.
+    /// Returns the delay after a slice that took `worked`.
     pub(crate) fn delay(&mut self, worked: Duration, writes: u64) -> Duration {
         match std::mem::replace(&mut self.writes, writes) == writes {
             true => Duration::ZERO,

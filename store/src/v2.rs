@@ -31,9 +31,9 @@ pub use stats::Stats;
 pub use store::Store;
 pub use watchers::Watching;
 
-/// Where the keys of clients begin in the tree.
+/// The directory of clients' keys.
 pub const KEYS: &str = "/1";
-/// Where users, roles, and whether they count, are kept.
+/// The directory of users, roles and the flag that enables authentication.
 pub const PERMISSIONS: &str = "/2";
 
 #[cfg(test)]

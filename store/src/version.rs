@@ -13,7 +13,7 @@ pub const STORAGE: &str = "3.7.0";
 pub const MIN_CLUSTER: &str = "3.0.0";
 /// The version of Pintle itself.
 pub const PINTLE: &str = env!("CARGO_PKG_VERSION");
-/// What stands where etcd names the toolchain it was built with.
+/// Reported in place of etcd's Go version.
 pub const TOOLCHAIN: &str = concat!("rust (Pintle ", env!("CARGO_PKG_VERSION"), ")");
 
 /// The commit this binary was built from, if the build named one in `PINTLE_GIT_SHA`.

@@ -42,34 +42,34 @@ pub use log::Wal;
 pub use reader::Reader;
 pub(crate) use segment::parse as segment_number;
 
-/// A raft entry.
+/// A Raft entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Entry {
-    /// Its place in the raft log, from 1 on.
+    /// The Raft index, starting at 1.
     pub index: u64,
     /// The term in which it was proposed.
     pub term: u64,
     /// Raft's type of entry; opaque here.
     pub kind: u8,
-    /// What is replicated; opaque here.
+    /// The payload; opaque here.
     pub data: Bytes,
 }
 
-/// An [`Entry`] whose data lies in memory that is used again.
+/// An [`Entry`] that borrows its data from a reused buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EntryRef<'a> {
-    /// Its place in the raft log, from 1 on.
+    /// The Raft index, starting at 1.
     pub index: u64,
     /// The term in which it was proposed.
     pub term: u64,
     /// Raft's type of entry; opaque here.
     pub kind: u8,
-    /// What is replicated; opaque here.
+    /// The payload; opaque here.
     pub data: &'a [u8],
 }
 
 impl EntryRef<'_> {
-    /// The entry with data of its own.
+    /// Copies into an owned entry.
     pub fn to_entry(&self) -> Entry {
         Entry {
             index: self.index,
@@ -80,7 +80,7 @@ impl EntryRef<'_> {
     }
 }
 
-/// What a raft member must remember besides its entries.
+/// The Raft state that must be persisted besides the entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct HardState {
     /// The latest term seen.
@@ -91,7 +91,7 @@ pub struct HardState {
     pub commit: u64,
 }
 
-/// Says that the state up to an entry is durable outside the log.
+/// Records that the state up to an entry is durable outside the log.
 ///
 /// A mark at an entry of the log (same index and term) is a checkpoint and lets [`Wal::cut`] remove earlier entries.
 /// Any other mark stands for a snapshot received from another member: it replaces the whole log, which continues at
@@ -106,19 +106,19 @@ pub struct SnapshotMark {
     pub conf: Bytes,
 }
 
-/// Where an entry's data lies.
+/// The location of an entry's data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Position {
     /// The segment's number.
     pub segment: u64,
     /// The data's first byte in the segment's file.
     pub offset: u64,
-    /// How many bytes of data there are (on disk each sector adds its own few).
+    /// The data's length, excluding the per-sector overhead on disk.
     pub len: u32,
 }
 
 impl Position {
-    /// Where `len` bytes of the data lie, from its byte `start` on.
+    /// Returns the location of `len` bytes of the data, from offset `start`.
     pub fn slice(self, start: u32, len: u32) -> Position {
         let head = (crate::disk::SECTOR - sector::BODY) as u64;
         let body = sector::BODY as u64;
@@ -133,11 +133,10 @@ impl Position {
     }
 }
 
-/// What one append makes durable, all of it or nothing: the snapshot mark first, then the
-/// entries, then the hard state.
+/// The contents of one atomic append: the snapshot mark, then the entries, then the hard state.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Batch {
-    /// New entries, in order; an index the log holds already replaces that entry and all behind it.
+    /// New entries, in order. An existing index replaces that entry and all later ones.
     pub entries: Vec<Entry>,
     /// The hard state, if it changed.
     pub hard_state: Option<HardState>,
@@ -152,7 +151,7 @@ impl Batch {
     }
 }
 
-/// How a log is written.
+/// The WAL's settings.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The size of a segment in bytes. A batch that needs more gets a segment of its own size.
@@ -170,31 +169,30 @@ impl Default for Options {
     }
 }
 
-/// One thing found while a log is read from its beginning.
+/// An item found during replay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step<'a> {
-    /// The next entry, and where its data lies. Its index is one past that of the entry before,
-    /// after truncation.
+    /// The next entry and its location. Its index follows the previous entry's, after truncation.
     Entry(EntryRef<'a>, Position),
-    /// All entries with this index or a higher one are void: others follow, or a snapshot.
+    /// Entries from this index on are discarded, and replaced by later entries or a snapshot.
     Truncate {
-        /// The lowest void index; 0 voids all.
+        /// The first discarded index; 0 discards all.
         from: u64,
     },
-    /// A snapshot mark: a checkpoint holds what the entries up to this index did. It never goes back.
+    /// A snapshot mark: a checkpoint covers the entries up to this index, which never decreases.
     Covered(u64),
 }
 
-/// What a log says besides its entries.
+/// A WAL's contents other than entries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
-    /// What [`Wal::create`] was given.
+    /// The metadata passed to [`Wal::create`].
     pub metadata: Bytes,
     /// The last hard state; zeros if there was none.
     pub hard_state: HardState,
     /// The last snapshot mark.
     pub snapshot: Option<SnapshotMark>,
-    /// The index of the last entry, or of the snapshot if there is none behind it.
+    /// The index of the last entry, or of the snapshot mark if no entry follows it.
     pub last_index: u64,
     /// Bytes of an interrupted append that were removed; 0 after a clean end.
     pub torn_bytes: u64,
@@ -203,7 +201,7 @@ pub struct Summary {
 /// A log read into memory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Replay {
-    /// What [`Wal::create`] was given.
+    /// The metadata passed to [`Wal::create`].
     pub metadata: Bytes,
     /// The last hard state; zeros if there was none.
     pub hard_state: HardState,

@@ -18,10 +18,10 @@ use tonic::Status;
 use super::transport::Transport;
 use super::{Client, method, status};
 
-/// First and longest pause between attempts to dial one endpoint.
+/// Initial and maximum backoff for dialling one endpoint.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(1);
-/// The pause between probes of a member that failed one.
+/// The delay between probes of a member that failed one.
 const REPROBE_DELAY: Duration = Duration::from_millis(100);
 /// How long a preferred endpoint is tried alone.
 const HEAD_START: Duration = Duration::from_millis(300);
@@ -37,7 +37,7 @@ pub(super) fn target(endpoint: &str) -> Target {
 }
 
 impl Client {
-    /// Connects to whichever endpoint answers first.
+    /// Connects to whichever endpoint responds first.
     pub(super) async fn connect(&self, deadline: Option<Instant>) -> Result<Connection, Status> {
         let (sender, mut outcomes) = mpsc::channel(1);
         let mut dials = JoinSet::new();

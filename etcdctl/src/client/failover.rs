@@ -49,7 +49,7 @@ pub(super) enum Retry {
     IfRejected,
     /// Also those that ended with Unavailable.
     IfUnavailable,
-    /// All that another member or a later attempt may answer, without limit.
+    /// Retries all transient errors, without limit.
     Forever,
 }
 

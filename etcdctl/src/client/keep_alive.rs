@@ -14,7 +14,7 @@ use super::failover::{Call, Policy, Retry};
 use super::transport::{Bidi, Transport};
 use super::{Client, method, status};
 
-/// The least time that a member gets to answer a renewal.
+/// The minimum timeout of one renewal.
 const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(400);
 
 /// Why a lease is no longer kept alive.

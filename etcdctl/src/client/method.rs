@@ -8,7 +8,7 @@ use proto::etcdserverpb as pb;
 pub(crate) struct Method<Q, R> {
     /// The gRPC path, `/package.Service/Method`.
     pub(crate) path: &'static str,
-    /// It changes nothing, or nothing a second time.
+    /// Whether the RPC is idempotent.
     pub(crate) repeatable: bool,
     types: PhantomData<fn(Q) -> R>,
 }

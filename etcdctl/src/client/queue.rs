@@ -19,7 +19,7 @@ use tonic::Status;
 use super::watch::{Closed, Event, Watch};
 use super::{Client, method};
 
-/// The pause before a holder tries again to watch its key after a rejection.
+/// The delay before a holder watches its key again after a rejection.
 const REWATCH_DELAY: Duration = Duration::from_secs(1);
 
 /// The range of the contenders' keys.

@@ -10,8 +10,8 @@ pub(super) const USER_EMPTY: &str = "etcdserver: user name is empty";
 pub(super) const INVALID_TOKEN: &str = "etcdserver: invalid auth token";
 pub(super) const OLD_AUTH_REVISION: &str = "etcdserver: revision of auth store is old";
 
-/// Texts of etcd itself are printed bare, everything else with its gRPC code. etcd's client goes by
-/// a table of texts: all that start like this, ...
+/// etcd's own errors are printed bare, all others with their gRPC code. etcd's client has a table of them: all with
+/// this prefix, ...
 const OWN: &str = "etcdserver: ";
 
 /// ... except these, which the table lacks.
@@ -26,11 +26,11 @@ const NOT_IN_TABLE: [&str; 6] = [
 
 fn is_own(why: &Status) -> bool {
     let text = why.message();
-    // What a server does not implement is not in the table either.
+    // Unimplemented errors are not in the table either.
     why.code() != Code::Unimplemented && text.starts_with(OWN) && !NOT_IN_TABLE.contains(&text)
 }
 
-/// What a command prints after `Error: `.
+/// Formats the message that a command prints after `Error: `.
 pub(crate) fn text(why: &Status) -> String {
     match why.code() {
         _ if is_own(why) => why.message().to_owned(),
@@ -70,12 +70,12 @@ fn code_name(code: Code) -> &'static str {
     }
 }
 
-/// The command's time is up.
+/// The error for an expired command timeout.
 pub(crate) fn deadline() -> Status {
     Status::deadline_exceeded("context deadline exceeded")
 }
 
-/// The time is up and no server could be reached: `why` is the last error of the transport.
+/// The error for a timeout before any server was reached; `why` is the last transport error.
 pub(crate) fn never_connected(why: &str) -> Status {
     Status::deadline_exceeded(format!(
         "latest balancer error: connection error: desc = \"{why}\""
@@ -87,7 +87,7 @@ pub(super) fn silent() -> Status {
     Status::unavailable("the member does not respond")
 }
 
-/// Whether another member, or the same one later, may answer differently.
+/// Whether a retry, on this member or another, may succeed.
 pub(super) fn is_transient(why: &Status) -> bool {
     match why.code() {
         _ if why.source().is_some() => true,
@@ -122,7 +122,7 @@ pub(super) fn of_cancel_reason(reason: &str) -> Option<Status> {
     }
 }
 
-/// The connection broke before an answer.
+/// The error for a connection that broke before the response.
 fn lost(why: &(dyn Error + 'static)) -> Status {
     let mut cause: &(dyn Error + 'static) = why;
     while let Some(next) = cause.source() {
@@ -131,8 +131,7 @@ fn lost(why: &(dyn Error + 'static)) -> Status {
     Status::unavailable(format!("error reading from server: {cause}"))
 }
 
-/// Rewrites failures that tonic made up itself as gRPC's Go library words them; the flag says that
-/// the connection is lost.
+/// Rewrites tonic's client-side errors to grpc-go's messages. The flag is true if the connection is lost.
 pub(crate) fn settle(why: Status, receive_max: usize) -> (Status, bool) {
     if let Some(cause) = why.source() {
         return (lost(cause), true);

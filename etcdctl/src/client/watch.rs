@@ -11,9 +11,9 @@ use super::failover::{Call, PROBE_INTERVAL_MAX, Policy, Retry};
 use super::transport::{Bidi, Transport};
 use super::{Client, method, status};
 
-/// What a watch gives out.
+/// An item yielded by a watch.
 pub(crate) enum Event {
-    /// Events, progress, or the server's word that the watch is over.
+    /// Events, a progress notification, or a cancellation by the server.
     Response(pb::WatchResponse),
     /// The watch could not be made, or cannot go on.
     Closed(Closed),
@@ -47,7 +47,7 @@ impl Watch {
         Self { client, state }
     }
 
-    /// Asks the server how far the watch is; answered by a response without events.
+    /// Requests a progress notification, which is a response without events.
     pub(crate) fn request_progress(&mut self) {
         self.state.wants_progress = true;
         if let Some(stream) = &self.state.stream {
@@ -55,7 +55,7 @@ impl Watch {
         }
     }
 
-    /// The next thing to give out. Cancel safe: dropped, it loses nothing.
+    /// Returns the next item. Cancel safe.
     pub(crate) async fn next(&mut self) -> Event {
         let policy = Policy {
             retry: Retry::Forever,
@@ -145,7 +145,7 @@ pub(crate) fn is_progress(response: &pb::WatchResponse) -> bool {
         && response.header.as_ref().is_some_and(|h| h.revision != 0)
 }
 
-/// Notes where a new stream would have to start.
+/// Records the revision from which a new stream would resume.
 fn advance(create: &mut pb::WatchCreateRequest, response: &pb::WatchResponse) {
     let current = response.header.as_ref().map_or(0, |h| h.revision);
     match response.events.last().and_then(|e| e.kv.as_ref()) {

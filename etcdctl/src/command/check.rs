@@ -26,10 +26,10 @@ pub(super) const COMMAND: Command = group(
     &[perf::COMMAND, datascale::COMMAND],
 );
 
-/// How long it may take to clear up afterwards.
+/// Timeout for deleting the test keys.
 const CLEANUP_TIMEOUT: Option<Duration> = Some(Duration::from_secs(30));
 
-/// The flags of both, which differ in what their keys begin with.
+/// The flags of `perf` and `datascale`, which differ in the default key prefix.
 const fn flags(prefix: &'static str) -> [Flag; 4] {
     [
         Flag::new(
@@ -49,7 +49,7 @@ const fn flags(prefix: &'static str) -> [Flag; 4] {
     ]
 }
 
-/// Which of four loads is asked for.
+/// Returns the index of the workload that `--load` selects.
 fn chosen(flags: &Parsed) -> Result<usize, Failure> {
     let name = lossy(flags.text("load"));
     match name.as_str() {
@@ -61,7 +61,7 @@ fn chosen(flags: &Parsed) -> Result<usize, Failure> {
     }
 }
 
-/// Refuses to write where keys are.
+/// Fails if keys with the prefix exist.
 fn is_free(context: &mut Context<'_>, prefix: &[u8], hint: impl FnOnce(&str) -> String) -> Done {
     let (key, range_end) = span(prefix, None, true, false);
     let request = pb::RangeRequest {
@@ -79,7 +79,7 @@ fn is_free(context: &mut Context<'_>, prefix: &[u8], hint: impl FnOnce(&str) -> 
     Err(Failure::new(exit::INVALID_INPUT, text))
 }
 
-/// Deletes what was written; gives the revision of that, if it could be done.
+/// Deletes the test keys and returns the revision of the deletion.
 fn delete(context: &mut Context<'_>, prefix: &[u8]) -> Result<i64, String> {
     let (key, range_end) = span(prefix, None, true, false);
     let request = pb::DeleteRangeRequest {
@@ -106,7 +106,7 @@ fn compact(context: &mut Context<'_>, revision: i64) -> Done {
     Ok(())
 }
 
-/// Gives back the space at every endpoint.
+/// Defragments every endpoint.
 fn defragment(context: &mut Context<'_>) -> Done {
     for endpoint in context.globals.endpoints.clone() {
         let shown = quote(endpoint.as_bytes());

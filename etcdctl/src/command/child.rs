@@ -14,8 +14,7 @@ use crate::exit::Failure;
 use crate::io::ChildOutput;
 use crate::session::Context;
 
-/// Runs `command` to its end with these variables added to the environment. The inner error says
-/// why it could not be started.
+/// Runs `command` to completion with extra environment variables. The inner error is a failure to start it.
 pub(super) fn run(
     context: &mut Context<'_>,
     command: &[Vec<u8>],
@@ -77,7 +76,7 @@ fn not_started(command: &[Vec<u8>], why: &std::io::Error) -> String {
     }
 }
 
-/// What went wrong with a command that has ended, in Go's words.
+/// Describes an unsuccessful exit status as Go does.
 pub(super) fn failed(status: ExitStatus) -> Option<String> {
     match (status.success(), status.code(), status.signal()) {
         (true, ..) => None,

@@ -53,7 +53,7 @@ fn run(session: &mut Session<'_>, parsed: Parsed) -> Done {
     Ok(session.io.stdout.write_all(&script)?)
 }
 
-/// The commands as clap has them, for its scripts alone: it does not read our command lines.
+/// Converts the command tree to clap's, only to generate scripts: clap does not parse the command line.
 fn tree(command: &'static Command) -> clap::Command {
     clap::Command::new(command.name)
         .about(command.short)

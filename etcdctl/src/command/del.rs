@@ -41,7 +41,7 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
 ];
 
-/// How long a range stays, unless `--range` says that it is meant.
+/// The delay before a range is deleted without `--range`.
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(2);
 
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
@@ -51,7 +51,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     context.print(|printer, out| printer.del(out, &reply))
 }
 
-/// The request of a parsed command line; warns and waits before a range.
+/// Builds the request. Warns and waits before deleting a range.
 pub(super) fn request(
     flags: &Parsed,
     stderr: &mut dyn Write,

@@ -32,7 +32,7 @@ interrupted. With -l, prints each new leader.",
     action: Action::Run(run),
 };
 
-/// Seconds after which the leadership goes when this process dies.
+/// The session's lease TTL in seconds, after which a dead leader is replaced.
 const TTL: i64 = 60;
 
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {

@@ -66,8 +66,7 @@ downgrade target version, downgrade enabled.",
     action: Action::Subcommands,
 };
 
-/// The endpoints to ask: those of `--endpoints`, or with `--cluster` the client addresses of all
-/// members.
+/// Returns the endpoints to query: `--endpoints`, or with `--cluster` the client URLs of all members.
 pub(super) fn endpoints(context: &mut Context<'_>, flags: &Parsed) -> Result<Vec<String>, Failure> {
     if !flags.switch("cluster") {
         return Ok(context.globals.endpoints.clone());
@@ -84,7 +83,7 @@ pub(super) fn endpoints(context: &mut Context<'_>, flags: &Parsed) -> Result<Vec
     Ok(urls.collect())
 }
 
-/// All endpoints are asked at once, and shown in the order they answer.
+/// Queries all endpoints concurrently, and prints them in the order of their responses.
 fn health(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let mut context = session.open(&mut flags)?;
     let endpoints = endpoints(&mut context, &flags)?;
@@ -146,7 +145,7 @@ async fn check(
     let took = duration::format(i64::try_from(took).unwrap_or(i64::MAX));
     match read {
         Ok(_) => {}
-        // The read went through the cluster before it was refused.
+        // The read passed consensus before it was denied.
         Err(why) if why.code() == Code::PermissionDenied => {}
         Err(why) => return unhealthy(took, status::text(&why)),
     }

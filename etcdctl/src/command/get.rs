@@ -97,8 +97,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     context.print(|printer, out| printer.get(out, &reply))
 }
 
-/// The pieces of a streamed range as one reply: pairs add up; header, `more` and `count` come with
-/// the last piece.
+/// Merges the chunks of a streamed range into one response. The last chunk has the header, `more` and `count`.
 fn stream(
     context: &mut Context<'_>,
     request: pb::RangeRequest,
@@ -124,7 +123,7 @@ fn stream(
     outcome.map_err(|why| Failure::new(exit::ERROR, status::text(&why)))
 }
 
-/// The request of a parsed command line.
+/// Builds the request from the command line.
 pub(super) fn request(flags: &Parsed) -> Result<pb::RangeRequest, Failure> {
     let Some(key) = flags.args.first() else {
         let text = "get command needs one argument as key and an optional argument as range_end";
@@ -219,7 +218,7 @@ fn sort(flags: &Parsed) -> Result<(SortOrder, SortTarget), Failure> {
             )));
         }
     };
-    // Keys come in ascending order by themselves: the server need not sort.
+    // Ascending by key is the natural order, so the server need not sort.
     Ok(match (order, target) {
         (SortOrder::Ascend, SortTarget::Key) => (SortOrder::None, target),
         pair => pair,

@@ -93,7 +93,7 @@ fn run_job(context: &mut Context<'_>, holder: &mut Holder, command: &[Vec<u8>]) 
     })
 }
 
-/// A command that fails gives its own exit code.
+/// Propagates the exit code of a failed child.
 fn exit_code(ended: ExitStatus) -> Done {
     let Some(why) = child::failed(ended) else {
         return Ok(());

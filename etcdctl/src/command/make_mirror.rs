@@ -101,7 +101,7 @@ const FLAGS: &[Flag] = &[
     Flag::new("dest-password", Kind::Text, "", "password of --dest-user"),
 ];
 
-/// Keys in one slice.
+/// Keys per page of the initial sync.
 const SLICE_KEYS: i64 = 1_000;
 /// How often the number of copied keys is printed.
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
@@ -157,7 +157,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     };
     let mut after = (rev - 1).max(0);
     if after == 0 {
-        // With --rev etcdctl leaves the prefix out unless it is told what to make of it.
+        // With --rev, etcdctl drops the prefix unless a destination prefix is given.
         if !is_bare && mirror.renamed.is_empty() {
             mirror.renamed.clone_from(&mirror.prefix);
         }
@@ -169,7 +169,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
 struct Mirror {
     there: Destination,
     prefix: Vec<u8>,
-    /// What the prefix becomes.
+    /// The destination prefix.
     renamed: Vec<u8>,
     ops_max: usize,
     copied: i64,
@@ -178,9 +178,9 @@ struct Mirror {
 }
 
 impl Mirror {
-    /// Copies what there is; the revision at which that was.
+    /// Copies the existing keys, and returns the revision at which they were read.
     fn copy_all(&mut self, context: &mut Context<'_>) -> Result<i64, Failure> {
-        // Any key will do: the answer's header tells the revision.
+        // Any key will do: only the revision in the response header is needed.
         let request = pb::RangeRequest {
             key: Bytes::from_static(b"foo"),
             ..Default::default()
@@ -214,7 +214,7 @@ impl Mirror {
         }
     }
 
-    /// Copies changes behind a revision, until the watch ends.
+    /// Copies the changes after a revision, until the watch ends.
     fn copy_changes(&mut self, context: &mut Context<'_>, after: i64) -> Done {
         let (key, range_end) = span(&self.prefix, None, true, false);
         let create = pb::WatchCreateRequest {
@@ -237,7 +237,7 @@ impl Mirror {
                     self.report_progress(context)?;
                     continue;
                 }
-                // As in etcdctl, a watch that ends is no error, unless history is gone.
+                // As in etcdctl, the end of the watch is an error only if its revision was compacted.
                 Some(Event::Closed(why)) => {
                     return Ok(writeln!(context.io.stderr, "watch was canceled ({why})")?);
                 }

@@ -176,7 +176,7 @@ fn promote(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     context.print(|printer, out| printer.member_promote(out, id, &reply))
 }
 
-/// Addresses stand where the name should be the only argument.
+/// The error message for extra arguments, such as URLs, after the member's name.
 fn too_many(args: &[Vec<u8>]) -> String {
     let mut text = "too many arguments".to_owned();
     for arg in args.iter().map(|arg| lossy(arg)) {
@@ -202,7 +202,7 @@ fn peer_urls(flags: &Parsed) -> Result<String, Failure> {
     }
 }
 
-/// The client looks at the addresses before the server does; they are sent as they were typed.
+/// Validates the URLs on the client; they are sent as typed.
 fn check(given: &str) -> Result<Vec<String>, Failure> {
     let urls: Vec<String> = given.split(',').map(str::to_owned).collect();
     for url in &urls {

@@ -55,7 +55,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     context.print(|printer, out| printer.put(out, &reply))
 }
 
-/// The request of a parsed command line; `stdin` gives the value if there is none.
+/// Builds the request. A missing value is read from `stdin`.
 pub(super) fn request(flags: &Parsed, stdin: &mut dyn Read) -> Result<pb::PutRequest, Failure> {
     const USAGE: &str = "put command needs 1 argument and input from stdin or 2 arguments";
     let Some(key) = flags.args.first() else {

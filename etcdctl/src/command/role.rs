@@ -174,8 +174,7 @@ fn revoke(session: &mut Session<'_>, flags: Parsed) -> Done {
     )
 }
 
-/// The key and the end of the range. An empty key stands for the first of all: ranges of
-/// permissions have no empty ones.
+/// Returns the key and range end. An empty key becomes the smallest key, since a permission's key cannot be empty.
 fn range(flags: &Parsed, keys: &[Vec<u8>]) -> Result<(Vec<u8>, Vec<u8>), Failure> {
     let (prefix, from_key) = (flags.switch("prefix"), flags.switch("from-key"));
     let exclusive = "--from-key and --prefix flags are mutually exclusive";

@@ -81,7 +81,7 @@ fn save(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let version = match outcome {
         Ok(version) => version,
         Err(failure) => {
-            // There is none if it could not be made.
+            // The file does not exist if creating it failed.
             let _ = fs::remove_file(&part);
             return Err(failure);
         }
@@ -103,7 +103,7 @@ fn part_of(path: &Path) -> PathBuf {
     part.into()
 }
 
-/// Downloads to `part`, checks and syncs it; gives the version the server names.
+/// Downloads to the temporary file, verifies and syncs it. Returns the version that the server reports.
 fn fetch(context: &mut Context<'_>, part: &Path) -> Result<String, Failure> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);

@@ -93,7 +93,7 @@ fn block<T>(
     }
 }
 
-/// A line with its end; a last line without one does not count.
+/// Reads a line including its newline; an unterminated last line is not accepted.
 fn read_line(stdin: &mut dyn BufRead) -> Result<Vec<u8>, Failure> {
     let mut line = Vec::new();
     let read = stdin.read_until(b'\n', &mut line);

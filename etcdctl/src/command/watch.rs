@@ -85,7 +85,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     }
 }
 
-/// The request for checked arguments; the error is a sentence.
+/// Builds the request from validated arguments.
 fn request(
     arguments: &Arguments,
     flags: &Parsed,
@@ -114,7 +114,7 @@ fn request(
     })
 }
 
-/// Prints what a watch gave out and runs the command for each event; false = the watch is over.
+/// Prints a watch response and runs the command for each event. Returns false when the watch has ended.
 fn show(context: &mut Context<'_>, event: Event, command: &[Vec<u8>]) -> Result<bool, Failure> {
     let response = match event {
         Event::Response(response) => response,
@@ -181,10 +181,10 @@ fn run_for(
 /// Lines and events waiting to be handled; a full queue makes its writer wait.
 const QUEUE_MAX: usize = 16;
 
-/// What the interactive loop waits for.
+/// An input of the interactive loop.
 enum Input {
     Line(Vec<u8>),
-    /// stdin is at its end.
+    /// stdin reached EOF.
     End(String),
     /// From the watch with this number.
     Event(usize, Event),
@@ -274,7 +274,7 @@ impl<'a> Interactive<'a> {
             Some(b"watch") => self.start(&words[1..], &shown),
             Some(b"progress") => {
                 for watch in &self.watches {
-                    // A watch that has not asked yet will: once is enough.
+                    // A full channel means that a progress request is already pending.
                     let _ = watch.progress.try_send(());
                 }
                 Ok(())

@@ -4,8 +4,7 @@ use std::fmt::Write;
 
 use super::{Flag, Kind};
 
-/// One line per flag, by name, the texts in one column. `help` is the text of a line for `--help`,
-/// where none of the flags is that.
+/// Formats one aligned line per flag, sorted by name. `help` is the text for `--help`, if that is not among the flags.
 pub(crate) fn table<'a>(flags: impl IntoIterator<Item = &'a Flag>, help: Option<&str>) -> String {
     let mut lines: Vec<(&str, String, String)> = flags
         .into_iter()

@@ -12,17 +12,17 @@ use super::Out;
 use super::json_text::{Object, string};
 use crate::key_range::prefix_end;
 
-/// Up to the end of all keys.
+/// The range end that means "no end".
 const OPEN_END: &[u8] = &[0];
 
 /// An auth response, with the message that the simple format prints for it.
 pub(crate) enum Reply<'a> {
-    /// A change that was made: the line that says so.
+    /// The confirmation of a change.
     Done(Vec<u8>, Option<&'a pb::ResponseHeader>),
-    /// A role: its name as it was asked for.
+    /// A role, with the requested name.
     Role(&'a [u8], &'a pb::AuthRoleGetResponse),
     Roles(&'a pb::AuthRoleListResponse),
-    /// A user: its name as it was asked for.
+    /// A user, with the requested name.
     User(&'a [u8], &'a pb::AuthUserGetResponse),
     Users(&'a pb::AuthUserListResponse),
     Status(&'a pb::AuthStatusResponse),
@@ -77,7 +77,7 @@ fn role(out: Out<'_>, name: &[u8], permissions: &[Permission]) -> io::Result<()>
     out.write_all(b"\n")?;
     for (title, kind) in [("Read", Type::Read), ("Write", Type::Write)] {
         writeln!(out, "KV {title}:")?;
-        // Root may do all; no permission says so.
+        // The root role implicitly has all permissions.
         if name == b"root" && permissions.is_empty() {
             out.write_all(b"\t[, <open ended>\n")?;
         }
@@ -103,7 +103,7 @@ fn range(out: Out<'_>, key: &[u8], end: &[u8]) -> io::Result<()> {
     out.write_all(b"\n")
 }
 
-/// What follows the header in `fields`.
+/// Prints the body in the `fields` format.
 pub(super) fn fields(out: Out<'_>, reply: &Reply<'_>) -> io::Result<()> {
     match reply {
         Reply::Role(_, reply) => {
@@ -126,7 +126,7 @@ pub(super) fn fields(out: Out<'_>, reply: &Reply<'_>) -> io::Result<()> {
     }
 }
 
-/// Whether `fields` has a form for it.
+/// Whether the `fields` format supports the response.
 pub(super) fn has_fields(reply: &Reply<'_>) -> bool {
     matches!(reply, Reply::Done(..) | Reply::Role(..) | Reply::Roles(_))
 }
@@ -141,7 +141,7 @@ fn kind(permission: &Permission) -> String {
 /// The reply as it was on the wire.
 pub(super) fn protobuf(reply: &Reply<'_>) -> Vec<u8> {
     match reply {
-        // These replies have nothing but the header, all in the same place.
+        // These responses have only a header, with the same field number.
         Reply::Done(_, header) => pb::AuthRoleAddResponse {
             header: header.copied(),
         }
@@ -154,7 +154,7 @@ pub(super) fn protobuf(reply: &Reply<'_>) -> Vec<u8> {
     }
 }
 
-/// What follows the header in JSON.
+/// Prints the body in the `json` format.
 pub(super) fn json(object: &mut Object<'_>, reply: &Reply<'_>) -> io::Result<()> {
     let names = |object: &mut Object<'_>, key: &str, names: &[String]| {
         object.list(key, names, |out, name| string(out, name))

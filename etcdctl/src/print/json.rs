@@ -13,11 +13,11 @@ use super::{Out, Printer, access};
 use crate::exit::Done;
 
 pub(super) struct Json {
-    /// Ids of members and clusters as strings in hexadecimal, in replies about members.
+    /// IDs of members and clusters as strings in hexadecimal, in replies about members.
     pub(super) hex: bool,
 }
 
-/// The reply's object on a line of its own.
+/// Prints a response as one line.
 fn line(out: Out<'_>, write: impl FnOnce(&mut Object<'_>) -> io::Result<()>) -> Done {
     let mut object = Object::begin(out)?;
     write(&mut object)?;
@@ -168,7 +168,7 @@ fn status(object: &mut Object<'_>, reply: &pb::StatusResponse) -> io::Result<()>
 }
 
 impl Json {
-    /// A reply that ends with the members.
+    /// Prints a response whose last field is the member list.
     fn membership(
         &self,
         out: Out<'_>,

@@ -39,7 +39,7 @@ impl Printer for Protobuf {
         raw(out, reply)
     }
 
-    /// Without the watcher's id and the reason, which etcdctl does not pass on.
+    /// Without the watcher's ID and the reason, which etcdctl does not pass on.
     fn watch(&self, out: Out<'_>, reply: &pb::WatchResponse) -> Done {
         let passed_on = pb::WatchResponse {
             watch_id: 0,

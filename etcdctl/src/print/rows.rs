@@ -4,7 +4,7 @@ use proto::etcdserverpb as pb;
 
 use crate::go::bytes::human;
 
-/// What `endpoint health` found.
+/// A result of `endpoint health`.
 pub(crate) struct Health {
     pub(crate) endpoint: String,
     pub(crate) healthy: bool,
@@ -13,13 +13,13 @@ pub(crate) struct Health {
     pub(crate) error: Option<String>,
 }
 
-/// What `endpoint status` found.
+/// A result of `endpoint status`.
 pub(crate) struct Status {
     pub(crate) endpoint: String,
     pub(crate) reply: pb::StatusResponse,
 }
 
-/// What `endpoint hashkv` found.
+/// A result of `endpoint hashkv`.
 pub(crate) struct Hash {
     pub(crate) endpoint: String,
     pub(crate) reply: pb::HashKvResponse,

@@ -32,7 +32,7 @@ impl Printer for Table {
     }
 }
 
-/// A table: the header centred and in capitals, the rows to the right.
+/// Draws a table with a centred upper-case header and right-aligned rows.
 pub(crate) fn draw(out: Out<'_>, header: &[&str], rows: &[Vec<String>]) -> io::Result<()> {
     let titles: Vec<_> = header
         .iter()

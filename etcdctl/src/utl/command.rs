@@ -5,7 +5,7 @@ use std::io::Write;
 use crate::exit::Failure;
 use crate::flag::{Flag, Kind, Parsed};
 
-/// A command: what its usage says, and what it does if it does anything itself.
+/// A command's definition: its usage and its handler, if any.
 pub(super) struct Command {
     pub(super) name: &'static str,
     /// The line after `Usage:`, without the program's and parents' names.
@@ -14,7 +14,7 @@ pub(super) struct Command {
     pub(super) flags: &'static [Flag],
     /// Flags that have to be given.
     pub(super) required: &'static [&'static str],
-    /// How many arguments it takes, where that is looked at before it runs.
+    /// The required number of arguments, if that is validated before the command runs.
     pub(super) takes: Option<usize>,
     pub(super) children: &'static [Command],
     pub(super) run: Option<Run>,
@@ -39,7 +39,7 @@ pub(super) static GLOBAL_FLAGS: [Flag; 2] = [
     .short('w'),
 ];
 
-/// Commands may be shortened to any beginning that is theirs.
+/// A command may be abbreviated to a prefix of its name.
 pub(super) fn is_prefix(typed: &[u8], name: &str) -> bool {
     !typed.is_empty() && name.as_bytes().starts_with(typed)
 }

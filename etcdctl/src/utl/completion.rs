@@ -36,7 +36,7 @@ fn run(parsed: &Parsed, out: &mut dyn Write, err: &mut dyn Write) -> Done {
     Ok(out.write_all(&shell::script(shell, tree))?)
 }
 
-/// The commands as clap has them, for its scripts alone: it does not read our command lines.
+/// Converts the command tree to clap's, only to generate scripts: clap does not parse the command line.
 fn tree(command: &'static Command) -> clap::Command {
     let own = match command.name == ROOT.name {
         true => &[][..],

@@ -53,7 +53,7 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     Ok(())
 }
 
-/// Writes a database anew beside itself, and puts the copy in its place.
+/// Rewrites a bbolt database into a temporary file, which then replaces it.
 fn foreign(database: &Path, parsed: &Parsed) -> Result<(), String> {
     let said = |failure: Failure| match failure {
         Failure::Said { text, .. } => text,
@@ -85,7 +85,7 @@ fn write(reader: &Reader, copy: &File) -> Result<(), store::bolt::Error> {
         writer.bucket(&name, |filled| {
             for entry in reader.cursor(&bucket) {
                 let entry = entry?;
-                // etcd has no buckets within buckets.
+                // etcd has no nested buckets.
                 if let Value::Data(value) = entry.value {
                     filled.put(&entry.key, &value)?;
                 }

@@ -16,7 +16,7 @@ use super::{status, text};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed};
 
-/// The oldest version that may be asked for.
+/// The oldest supported target version.
 const OLDEST: (u64, u64) = (3, 5);
 
 pub(super) const COMMAND: Command = Command {

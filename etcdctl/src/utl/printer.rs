@@ -10,7 +10,7 @@ use crate::exit::{Done, Failure};
 use crate::go::bytes::human;
 use crate::print::draw;
 
-/// What `--write-out` chooses from.
+/// The values of `--write-out`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Format {
     Fields,

@@ -27,7 +27,7 @@ pub(super) const COMMAND: Command = Command {
     run: Some(run),
 };
 
-/// Flags of everything that makes a data directory.
+/// Flags of all commands that create a data directory.
 pub(super) const FLAGS: [Flag; 10] = [
     Flag::new(
         "data-dir",
@@ -103,7 +103,7 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     restore(parsed, file, digest, err)
 }
 
-/// Refuses flags that do not go together.
+/// Rejects incompatible flags.
 pub(super) fn check(parsed: &Parsed) -> Done {
     if (parsed.unsigned("bump-revision") > 0) != parsed.switch("mark-compacted") {
         return Err(Failure::args(
@@ -113,7 +113,7 @@ pub(super) fn check(parsed: &Parsed) -> Done {
     Ok(())
 }
 
-/// Makes a data directory as the flags say.
+/// Creates the data directory that the flags describe.
 pub(super) fn restore(parsed: &Parsed, file: &Path, digest: Digest, err: &mut dyn Write) -> Done {
     let data_dir = match parsed.text("data-dir") {
         [] => PathBuf::from(format!("{}.etcd", text(parsed, "name"))),
@@ -192,7 +192,7 @@ fn initial(parsed: &Parsed) -> Result<Initial, Failure> {
     initial.map_err(|error| refuse(error.to_string()))
 }
 
-/// Where the log is to lie, if apart.
+/// Returns the WAL directory, if it is separate.
 fn log_directory<'a>(parsed: &'a Parsed, data_dir: &Path) -> Result<Option<&'a Path>, Failure> {
     let log = Path::new(OsStr::from_bytes(parsed.text("wal-dir")));
     if log.as_os_str().is_empty() || log == data_dir.join("member").join("wal") {

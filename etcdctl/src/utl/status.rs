@@ -16,7 +16,7 @@ use super::text;
 use crate::exit::{self, Done, Failure};
 use crate::flag::Parsed;
 
-/// How often a lock that another process holds is asked for again; bbolt's own interval.
+/// The retry interval for a file lock that another process holds, as in bbolt.
 const LOCK_RETRY: Duration = Duration::from_millis(50);
 
 pub(super) const COMMAND: Command = Command {
@@ -44,7 +44,7 @@ fn run(parsed: &Parsed, out: &mut dyn Write, _: &mut dyn Write) -> Done {
     printer::status(&status, format, out)
 }
 
-/// Refuses a file that is not there.
+/// Fails if the file does not exist.
 pub(super) fn is_there(path: &Path) -> Done {
     let found = fs::metadata(path).map_err(|error| {
         let text = format!("stat {}: {}", path.display(), dial::os_error(&error));
@@ -53,7 +53,7 @@ pub(super) fn is_there(path: &Path) -> Done {
     found.map(drop)
 }
 
-/// Takes the lock that etcd holds on a database in use, shared. Zero waits for ever.
+/// Takes a shared lock on the database, which a running etcd holds exclusively. A zero timeout waits forever.
 pub(super) fn lock(path: &Path, timeout: Duration) -> Result<File, Failure> {
     lock_by(path, File::open(path), timeout, File::try_lock_shared)
 }
@@ -91,7 +91,7 @@ fn lock_by(
     }
 }
 
-/// An error of a backup in etcdutl's words.
+/// Converts a snapshot error to etcdutl's message.
 pub(super) fn failure(error: &snapshot::Error) -> Failure {
     use bolt::Error::Damaged;
     let text = match error {

@@ -29,7 +29,7 @@ pub(super) enum Action {
     Help,
 }
 
-/// One command, and what is said about it.
+/// A command's definition and help texts.
 #[derive(Debug)]
 pub(super) struct Command {
     /// The command's name on the command line.
@@ -42,12 +42,12 @@ pub(super) struct Command {
     pub(super) flags: &'static [Flag],
     /// What running the command does.
     pub(super) action: Action,
-    /// Whether `--` among its arguments means something to it.
+    /// Whether the position of `--` among its arguments is significant.
     pub(super) keeps_dashes: bool,
 }
 
 impl Command {
-    /// A command that runs.
+    /// Declares a command with a handler.
     pub(super) const fn new(
         name: &'static str,
         usage: &'static str,
@@ -65,7 +65,7 @@ impl Command {
         }
     }
 
-    /// A command that holds others.
+    /// Declares a group of subcommands.
     pub(super) const fn group(
         name: &'static str,
         short: &'static str,
@@ -82,7 +82,7 @@ impl Command {
     }
 }
 
-/// Stands in every list of commands; `h` for short.
+/// The `help` command, alias `h`, which every command list has.
 pub(super) static HELP: Command = Command {
     name: "help",
     usage: "[command]",
@@ -92,7 +92,7 @@ pub(super) static HELP: Command = Command {
     keeps_dashes: false,
 };
 
-/// Where a command stands: `etcdctl`, or `etcdctl member`, and the commands there.
+/// A level of the command tree, such as `etcdctl` or `etcdctl member`, and its commands.
 #[derive(Clone, Copy)]
 pub(super) struct CommandScope {
     /// The group, or none for `etcdctl` itself.
@@ -148,7 +148,7 @@ pub(crate) fn execute(args: &[Vec<u8>], env: &Env, io: &mut Io) -> Done {
     enter(&mut session, scope, &args)
 }
 
-/// Runs what the words at a place name; without any the place's help is shown.
+/// Runs the command that `args` name in a scope, or prints the scope's help if there are none.
 fn enter(session: &mut Session<'_>, scope: CommandScope, args: &[Vec<u8>]) -> Done {
     let Some((name, rest)) = args.split_first() else {
         return Ok(help::scope(scope, &mut session.io.stdout)?);

@@ -44,18 +44,18 @@ pub(super) struct Login {
 /// A client of one cluster.
 pub(super) struct Client {
     endpoints: Vec<Url>,
-    /// The endpoint that is asked first.
+    /// The endpoint that is tried first.
     pinned: usize,
     secure: Secure,
     login: Option<Login>,
-    /// How long one endpoint may take until its answer begins.
+    /// The timeout for one endpoint's response headers.
     header_timeout: Option<Duration>,
     /// Whether requests are printed.
     pub(super) is_debug: bool,
 }
 
 impl Client {
-    /// A client that asks these endpoints, in any order.
+    /// Creates a client that tries these endpoints in random order.
     pub(super) fn new(
         endpoints: Vec<Url>,
         secure: Secure,
@@ -73,7 +73,7 @@ impl Client {
         }
     }
 
-    /// The endpoints as texts.
+    /// Joins the endpoints into a string.
     pub(super) fn endpoints_joined(&self, separator: &str) -> String {
         let endpoints: Vec<String> = self.endpoints.iter().map(Url::to_string).collect();
         endpoints.join(separator)
@@ -105,7 +105,7 @@ impl Client {
         Ok(())
     }
 
-    /// The answer of the first endpoint that gives one.
+    /// Tries the endpoints in turn, and returns the first response.
     pub(super) async fn request(
         &mut self,
         action: &Action,
@@ -144,7 +144,7 @@ impl Client {
         Err(Error::Cluster(errors))
     }
 
-    /// The answer of one endpoint, or of where it sends us.
+    /// Sends a request to one endpoint, following redirects.
     async fn ask(
         &mut self,
         endpoint: &Url,
@@ -173,7 +173,7 @@ impl Client {
         }
     }
 
-    /// One request and its answer, each in its time.
+    /// Performs one round trip, with timeouts.
     async fn once(
         &mut self,
         endpoint: &Url,
@@ -209,7 +209,7 @@ impl Client {
         }
     }
 
-    /// GETs a URL that is none of the API's.
+    /// GETs a URL outside the v2 API.
     pub(super) async fn get(&mut self, url: &str) -> Result<HttpResponse, Error> {
         let url = Url::parse(url).map_err(Error::Other)?;
         let action = Action::get();
@@ -238,7 +238,7 @@ impl Client {
     }
 }
 
-/// What an answer of 500 and above says of the member.
+/// Converts a 5xx status to an error.
 fn server_error(url: &Url, status: StatusCode) -> Option<Error> {
     if !status.is_server_error() {
         return None;
@@ -255,7 +255,7 @@ fn server_error(url: &Url, status: StatusCode) -> Option<Error> {
 /// Shuffles the endpoints (Fisher-Yates), so that clients do not all try the same member first.
 fn shuffled(mut urls: Vec<Url>) -> Vec<Url> {
     for at in (1..urls.len()).rev() {
-        // Each state hashes by a key of its own.
+        // Each `RandomState` has its own random key.
         let random = RandomState::new().build_hasher().finish();
         let other = random % (at as u64 + 1);
         urls.swap(at, usize::try_from(other).unwrap_or(at));

@@ -18,7 +18,7 @@ mod update;
 mod user;
 mod watch;
 
-/// All of them, in the order of the help.
+/// All commands, in the order of the help.
 pub(super) const ALL: &[Command] = &[
     backup::COMMAND,
     cluster_health::COMMAND,

@@ -6,18 +6,18 @@ use super::client::Error;
 use crate::exit::{Done, Failure};
 use crate::io::Io;
 
-/// Wrong arguments, and all that has no code of its own.
+/// Invalid arguments, and any error without its own code.
 pub(super) const BAD_ARGS: u8 = 1;
-/// No endpoint can be reached to ask for the others.
+/// No endpoint is reachable to sync the member list.
 pub(super) const BAD_CONNECTION: u8 = 2;
 /// No command of that name.
 pub(super) const NO_TOPIC: u8 = 3;
-/// The server refused, or could not be reached.
+/// The server rejected, or could not be reached.
 pub(super) const SERVER: u8 = 4;
-/// Not all members are well.
+/// Some members are unhealthy.
 pub(super) const UNHEALTHY: u8 = 5;
 
-/// A failure that says nothing more than its text.
+/// Prints the bare message and fails.
 pub(super) fn plain<T>(io: &mut Io, text: &str) -> Result<T, Failure> {
     io.stdout.flush()?;
     writeln!(io.stderr, "{text}")?;
@@ -31,7 +31,7 @@ pub(super) fn said<T>(io: &mut Io, code: u8, text: &str) -> Result<T, Failure> {
     Err(Failure::Silent(code))
 }
 
-/// A failed request; those of the single endpoints are listed again if all failed.
+/// Reports a failed request. If all endpoints failed, also lists each one's error.
 pub(super) fn refused<T>(io: &mut Io, code: u8, why: &Error) -> Result<T, Failure> {
     io.stdout.flush()?;
     writeln!(io.stderr, "Error:  {why}")?;

@@ -6,36 +6,36 @@ use std::collections::BTreeMap;
 
 use gocompat::flag::{self, FlagSet};
 
-/// What a flag's value is.
+/// The type of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// Needs no value: `-flag`, `-flag=false`.
     Switch,
-    /// A signed number of 64 bits, also with the prefixes of other bases.
+    /// A signed 64-bit number, with an optional base prefix.
     Int,
     /// An arbitrary byte string.
     Text,
     /// A Go duration.
     Duration,
-    /// Any bytes; one more each time it is given.
+    /// A repeatable byte string.
     Texts,
 }
 
 /// One declared flag.
 #[derive(Debug)]
 pub(crate) struct Flag {
-    /// Its names, the one it is asked by first.
+    /// Its names, the canonical one first.
     pub(crate) names: &'static [&'static str],
-    /// What its value is.
+    /// The type of its value.
     pub(crate) kind: Kind,
-    /// What it is if it is not given, as it would be typed.
+    /// The default, as it would be typed.
     pub(crate) default: &'static str,
     /// One line for the help.
     pub(crate) help: &'static str,
 }
 
 impl Flag {
-    /// One that is off by default.
+    /// A boolean, off by default.
     pub(crate) const fn switch(names: &'static [&'static str], help: &'static str) -> Self {
         Self::new(names, Kind::Switch, "false", help)
     }
@@ -50,7 +50,7 @@ impl Flag {
         Self::new(names, Kind::Text, "", help)
     }
 
-    /// One of any kind.
+    /// A flag of any type, with a default.
     pub(crate) const fn new(
         names: &'static [&'static str],
         kind: Kind,
@@ -65,7 +65,7 @@ impl Flag {
         }
     }
 
-    /// The name that it is asked by.
+    /// The canonical name.
     pub(crate) fn name(&self) -> &'static str {
         self.names.first().copied().unwrap_or_default()
     }
@@ -98,15 +98,15 @@ impl Value {
     }
 }
 
-/// The flags of a command, and what a command line said of them.
+/// A command's flags and their parsed values.
 #[derive(Debug)]
 pub(crate) struct Set {
     flags: Vec<&'static Flag>,
-    /// By first name; only what was given.
+    /// The values that were set, by canonical name.
     given: BTreeMap<&'static str, Value>,
     /// All names that were used.
     used: Vec<&'static str>,
-    /// What follows the flags.
+    /// The positional arguments.
     pub(crate) args: Vec<Vec<u8>>,
 }
 
@@ -121,15 +121,15 @@ impl Set {
         }
     }
 
-    /// Reads flags up to the first word that is none; the rest are arguments.
+    /// Parses flags up to the first positional argument.
     pub(crate) fn parse(&mut self, args: &[Vec<u8>]) -> Result<(), String> {
         let rest = flag::parse(self, args).map_err(|error| error.to_string())?;
         self.args = rest.to_vec();
         Ok(())
     }
 
-    /// Reads flags wherever they stand; the rest are arguments. Behind `--` all are; etcdctl puts it in
-    /// front of them, and so forgets where it stood, unless `keeps_dashes`.
+    /// Parses flags mixed with arguments. Everything after `--` is an argument. Like etcdctl, this moves `--` before
+    /// the arguments, unless `keeps_dashes`.
     pub(crate) fn parse_mixed(
         &mut self,
         args: &[Vec<u8>],
@@ -149,7 +149,7 @@ impl Set {
                 break;
             } else if is_flag {
                 flags.push(arg.clone());
-                // Of a switch, too: etcdctl does not look which kind it is.
+                // Even for a boolean flag: etcdctl does not check the type.
                 takes_next = !arg.contains(&b'=');
             } else {
                 others.push(arg.clone());
@@ -166,7 +166,7 @@ impl Set {
         name.is_some_and(|name| self.lookup(name).is_some())
     }
 
-    /// What is to be said if two names of one flag were used.
+    /// Returns the error message if two names of one flag were used.
     pub(crate) fn doubled(&self) -> Option<String> {
         self.flags.iter().find_map(|flag| {
             let mut used = flag.names.iter().filter(|name| self.used.contains(name));

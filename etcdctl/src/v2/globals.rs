@@ -15,7 +15,7 @@ use crate::flag::lossy;
 use crate::io::Io;
 use crate::password;
 
-/// The table, in the order of the help.
+/// The global flags, in the order of the help.
 pub(super) const FLAGS: &[Flag] = &[
     Flag::switch(
         &["debug"],
@@ -66,7 +66,7 @@ pub(super) const FLAGS: &[Flag] = &[
     ),
 ];
 
-/// Where requests go if nothing is said.
+/// The endpoints used if none is configured.
 const DEFAULT_ENDPOINTS: &str = "http://127.0.0.1:2379,http://127.0.0.1:4001";
 
 /// A flag's value, or that of its variable.
@@ -83,7 +83,7 @@ fn from_env(env: &Env, variable: &str) -> String {
     value.unwrap_or_default()
 }
 
-/// Where SRV records are looked for, if they are.
+/// The settings of DNS SRV discovery.
 struct Discovery {
     domain: String,
     takes_all: bool,
@@ -99,7 +99,7 @@ impl Discovery {
     }
 }
 
-/// Where requests go: the members named by DNS, or those given.
+/// Returns the endpoints from DNS discovery, or else the configured ones.
 pub(super) fn endpoints(
     globals: &Set,
     env: &Env,
@@ -129,7 +129,7 @@ pub(super) fn endpoints(
         if url.scheme.is_empty() {
             "http".clone_into(&mut url.scheme);
         }
-        // Without a scheme a host is taken for a path, which it is not once it is written out.
+        // Without a scheme the host was parsed as a path, so format the URL and parse it again.
         Url::parse(&url.to_string())
     };
     found.iter().map(complete).collect()
@@ -161,7 +161,7 @@ fn discovered(
     Ok(endpoints)
 }
 
-/// What TLS is set up from.
+/// Reads the TLS settings.
 pub(super) fn secure(globals: &Set, env: &Env) -> Result<Secure, String> {
     let file = |flag, name| PathBuf::from(text(globals, env, flag, name));
     let discovery = Discovery::read(globals, env);
@@ -176,7 +176,7 @@ pub(super) fn secure(globals: &Set, env: &Env) -> Result<Secure, String> {
     Secure::new(settings, name)
 }
 
-/// Who logs in; a password that is not given is asked for.
+/// Returns the credentials, prompting for a missing password.
 pub(super) fn login(globals: &Set, env: &Env, io: &mut Io) -> Result<Option<Login>, String> {
     let mut given = globals.text("username");
     if given.is_empty() {
@@ -190,7 +190,7 @@ pub(super) fn login(globals: &Set, env: &Env, io: &mut Io) -> Result<Option<Logi
     Ok((!user.is_empty()).then_some(Login { user, password }))
 }
 
-/// Splits `name:password`; without the colon the password is asked for.
+/// Splits `name:password`, or prompts for the password if there is no colon.
 pub(super) fn user_and_password(
     given: &[u8],
     prompt: &str,
@@ -202,19 +202,19 @@ pub(super) fn user_and_password(
     }
 }
 
-/// A password that is typed, without the white space around it.
+/// Prompts for a password, and trims white space.
 pub(super) fn asked(prompt: &str, io: &mut Io) -> Result<Vec<u8>, String> {
     let typed = password::ask(io, prompt).map_err(|why| why.to_string())?;
     Ok(typed.trim().as_bytes().to_vec())
 }
 
-/// How long one server may take to answer; without limit if that is not positive.
+/// The response timeout for one server; `None` if the flag is not positive.
 pub(super) fn header_timeout(globals: &Set) -> Option<Duration> {
     let nanos = u64::try_from(globals.duration("timeout")).ok();
     nanos.filter(|nanos| *nanos > 0).map(Duration::from_nanos)
 }
 
-/// How long a command may take.
+/// The timeout of a whole command.
 pub(super) fn total(globals: &Set) -> Duration {
     let nanos = u64::try_from(globals.duration("total-timeout"));
     Duration::from_nanos(nanos.unwrap_or(0))

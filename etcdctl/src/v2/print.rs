@@ -7,7 +7,7 @@ use crate::exit::Done;
 use crate::io::Io;
 use crate::print::json_text::{Object, array};
 
-/// Prints an answer about one key; a format that is none is only complained about.
+/// Prints a response for one key. An unknown format only prints an error message.
 pub(super) fn response(io: &mut Io, format: &str, response: &Response) -> Done {
     match format {
         "simple" => simple(&mut io.stdout, response)?,

@@ -15,7 +15,7 @@ use crate::exit::{Done, Failure};
 use crate::flag::lossy;
 use crate::io::Io;
 
-/// What every command starts with.
+/// The state that every command receives.
 pub(super) struct Session<'a> {
     pub(super) io: &'a mut Io,
     pub(super) env: &'a Env,
@@ -27,7 +27,7 @@ pub(super) struct Session<'a> {
 }
 
 impl<'a> Session<'a> {
-    /// A run whose command is not found yet.
+    /// Creates the session, before the command is resolved.
     pub(super) fn new(io: &'a mut Io, env: &'a Env, globals: Set) -> Result<Self, Failure> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
@@ -69,7 +69,7 @@ impl<'a> Session<'a> {
         ))
     }
 
-    /// A client of all members, as the endpoints given name them.
+    /// Returns a client whose endpoints are synced with the cluster's member list.
     pub(super) fn connect(&mut self) -> Result<Client, Failure> {
         let mut client = self.client()?;
         if !self.globals.switch("no-sync") {
@@ -116,7 +116,7 @@ impl<'a> Session<'a> {
             Err(why) if why.is_of_connection() => {
                 return fault::refused(self.io, BAD_CONNECTION, &why);
             }
-            // Whatever else it was, the command itself will meet it again, or can do without.
+            // Any other error either recurs in the command itself or does not matter.
             Ok(()) | Err(_) => {}
         }
         if client.is_debug {
@@ -126,12 +126,12 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// When a command that starts now has to be done.
+    /// The deadline of a command that starts now.
     pub(super) fn deadline(&self) -> Instant {
         Instant::now() + globals::total(&self.globals)
     }
 
-    /// One request, to the first member that answers.
+    /// Sends a request, failing over between members.
     pub(super) fn request(
         &mut self,
         client: &mut Client,
@@ -142,7 +142,7 @@ impl<'a> Session<'a> {
         self.runtime.block_on(request)
     }
 
-    /// A request, if one could be made, and what is read from its answer.
+    /// Sends the request, if it could be built, and decodes the response.
     pub(super) fn exchange<T>(
         &mut self,
         client: &mut Client,
@@ -154,7 +154,7 @@ impl<'a> Session<'a> {
         read(&answer)
     }
 
-    /// One request about keys; that it fails ends the command.
+    /// Sends a request of the keys API; an error ends the command.
     pub(super) fn ask(
         &mut self,
         client: &mut Client,
@@ -168,14 +168,14 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// One request about keys, and its answer in the format that is asked for.
+    /// Sends a request of the keys API, and prints the response in the selected format.
     pub(super) fn request_and_print(&mut self, client: &mut Client, action: Action) -> Done {
         let response = self.ask(client, action)?;
         let format = self.format();
         print::response(self.io, &format, &response)
     }
 
-    /// What a request gave, if it gave something; else the command fails with nothing but the text.
+    /// Unwraps a request's result, or fails the command with the bare error message.
     pub(super) fn accept<T>(&mut self, outcome: Result<T, Error>) -> Result<T, Failure> {
         match outcome {
             Ok(given) => Ok(given),
@@ -183,7 +183,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// The first argument, which has to be there.
+    /// Returns the required first argument.
     pub(super) fn key(&mut self) -> Result<Vec<u8>, Failure> {
         match self.flags.args.first() {
             Some(key) => Ok(key.clone()),

@@ -1,5 +1,4 @@
-//! Command lines that etcdctl 3.4 takes by rules of its own, up to where a server would be asked; and
-//! texts that Go's library has.
+//! Tests of etcdctl 3.4's command-line rules that need no server, and of Go's URL formats.
 
 use std::io::Cursor;
 use std::sync::{Arc, Mutex};
@@ -21,7 +20,7 @@ fn words(line: &str) -> Vec<Vec<u8>> {
     words.map(|word| word.as_bytes().to_vec()).collect()
 }
 
-/// The arguments that are left of a command's line.
+/// Returns the positional arguments of a command line.
 fn arguments(line: &str) -> Result<String, String> {
     let mut set = Set::new(FLAGS.iter().collect());
     set.parse_mixed(&words(line), false)?;
@@ -44,7 +43,7 @@ fn flags_stand_anywhere_among_the_arguments() {
         ("k -r -- -v", "k -v"),
         ("-- k -v", "k -v"),
         ("k -1", "k -1"),
-        // A switch takes the next word along, and with it ends the flags.
+        // A boolean flag is reordered together with the next word, which then ends the flags.
         ("k -r v", "v k"),
         ("- k", "- k"),
         ("k - -r", "k -"),
@@ -53,7 +52,7 @@ fn flags_stand_anywhere_among_the_arguments() {
     }
     let unknown = Err("flag provided but not defined: -x".to_owned());
     assert_eq!(arguments("-x k"), unknown);
-    // What is told apart by it keeps it where it stood.
+    // A command for which `--` is significant keeps it in position.
     let mut set = Set::new(FLAGS.iter().collect());
     assert_eq!(set.parse_mixed(&words("k -r -- sh -c x"), true), Ok(()));
     assert_eq!(set.args, words("k -- sh -c x"));

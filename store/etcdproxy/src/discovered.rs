@@ -13,8 +13,8 @@ use crate::flags::Members;
 /// Timeout for the TLS check of a discovered member.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The members that DNS names; none without `--discovery-srv`. Unless `--insecure-discovery` says
-/// otherwise, they are those that speak TLS and whose certificate is good for the domain.
+/// Returns the members from DNS; empty without `--discovery-srv`. Unless `--insecure-discovery` is set, only those with
+/// a TLS certificate that is valid for the domain.
 ///
 /// # Errors
 /// DNS has no such records.

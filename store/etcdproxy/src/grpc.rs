@@ -48,13 +48,13 @@ use self::register::Proxies;
 use self::upstream::{DialOptions, Upstream, scheme_uses_tls};
 use crate::discovered;
 
-/// Pings that practically never come: keepalive is disabled.
+/// A ping interval that effectively disables keepalive.
 const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Serves until a signal ends it.
 ///
 /// # Errors
-/// The flags do not go together, a certificate cannot be used, or an address cannot be listened on.
+/// The flags conflict, a certificate is unusable, or an address cannot be bound.
 pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     flags.check()?;
     let listen_tls = listen_tls(&flags)?;
@@ -100,7 +100,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
     tracing::info!(address = flags.listen_addr, "started gRPC proxy");
-    // Without an init daemon there is nobody to tell.
+    // Fails harmlessly without systemd.
     let _ = osutil::systemd::notify_ready();
     let mut serving = std::pin::pin!(serve::run(listeners, services, options, stopped));
     tokio::select! {
@@ -118,7 +118,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     Ok(())
 }
 
-/// TLS with clients: by files, or by a certificate that is made here.
+/// Returns the listener's TLS settings, with the given or a self-signed certificate.
 fn listen_tls(flags: &Flags) -> Result<Option<tls::Settings>, String> {
     if let Some(settings) = flags.listen_tls()? {
         return Ok(Some(settings));
@@ -174,7 +174,7 @@ async fn members(flags: &Flags) -> Result<Arc<Upstream>, String> {
     if let Some(settings) = &settings
         && !settings.cert.as_os_str().is_empty()
     {
-        // Who has a name is taken for that user; a proxy speaks for many.
+        // The Common Name would authenticate all of the proxy's clients as that user.
         let name = tls::common_name_in(&settings.cert).map_err(|why| why.to_string())?;
         if let Some(name) = name.filter(|name| !name.is_empty()) {
             let cert = settings.cert.display();
@@ -222,7 +222,7 @@ fn pings(flags: &Flags) -> Pings {
     }
 }
 
-/// `--resolver-prefix`: makes this proxy known, and knows the others.
+/// With `--resolver-prefix`, registers this proxy and watches for the others.
 fn register(flags: &Flags, upstream: &Arc<Upstream>) -> Arc<Proxies> {
     let proxies = Arc::new(Proxies::default());
     if flags.resolver_prefix.is_empty() {

@@ -1,9 +1,9 @@
-//! What fits, and when the alarm is touched.
+//! Tests of quota admission, and of raising and clearing the alarm.
 
 use super::*;
 
 const MEMBER: u64 = 7;
-/// Quotas are larger than what counts as full in any case.
+/// Scales the quotas above `FULL_BYTES`.
 const K: u64 = 10_000;
 
 fn raised(automatic: bool) -> Alarms {
@@ -82,7 +82,7 @@ fn a_tiny_quota_is_full_with_its_first_refusal() {
     let space = Space::new(Some(5 * 1024), 4 * 1024);
     assert!(space.reserve(2 * 1024).is_err());
     assert!(is_told(&space));
-    // And no room is enough to clear the alarm.
+    // Even an empty store does not clear the alarm.
     space.set_live(0);
     assert_eq!(space.due(&raised(true), MEMBER), None);
 }

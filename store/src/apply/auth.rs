@@ -26,7 +26,7 @@ pub(super) fn change(
                 effects.push(Effect::Auth(notice));
             }
         }
-        // Such a command is not decoded.
+        // Decoding rejects such a command.
         None => {}
     }
     Ok(Reply::Auth(revision))
@@ -43,7 +43,7 @@ fn execute(tables: &mut Tables, change: &AuthChange) -> Result<Option<Notice>, a
         AuthChange::Enable(_) => {
             let was_enabled = tables.is_enabled();
             tables.enable()?;
-            // Tokens stay where nothing has changed.
+            // Tokens stay valid if authentication was already enabled.
             notice = (!was_enabled).then_some(Notice::Enabled(true));
         }
         AuthChange::Disable(_) => {

@@ -23,7 +23,7 @@ pub struct Meta {
     /// Term of the last applied entry.
     #[prost(uint64, tag = "2")]
     pub applied_term: u64,
-    /// Ids of the voters; in a joint configuration of the new ones. See [`Meta::conf`].
+    /// IDs of the voters; in a joint configuration, the incoming ones. See [`Meta::conf`].
     #[prost(fixed64, repeated, tag = "3")]
     pub voters: Vec<u64>,
     /// The members.
@@ -35,22 +35,22 @@ pub struct Meta {
     /// The alarms.
     #[prost(message, repeated, tag = "6")]
     pub alarms: Vec<AlarmMeta>,
-    /// Ids of the learners.
+    /// IDs of the learners.
     #[prost(fixed64, repeated, tag = "7")]
     pub learners: Vec<u64>,
-    /// Ids of the old voters of a joint configuration.
+    /// IDs of the old voters of a joint configuration.
     #[prost(fixed64, repeated, tag = "8")]
     pub voters_outgoing: Vec<u64>,
-    /// Ids of old voters that become learners when it is left.
+    /// Outgoing voters that become learners when the joint configuration is left.
     #[prost(fixed64, repeated, tag = "9")]
     pub learners_next: Vec<u64>,
-    /// The leader leaves it by itself.
+    /// Whether the leader leaves the joint configuration automatically.
     #[prost(bool, tag = "10")]
     pub auto_leave: bool,
-    /// Ids of removed members.
+    /// IDs of removed members.
     #[prost(fixed64, repeated, tag = "11")]
     pub removed: Vec<u64>,
-    /// Users and roles; nothing where there never were any.
+    /// Users and roles; `None` if they were never changed.
     #[prost(message, optional, tag = "12")]
     pub auth: Option<AuthMeta>,
     /// The v2 keyspace; `None` if it was never written.
@@ -64,10 +64,10 @@ pub struct Meta {
 /// The version of the cluster in a checkpoint.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct VersionsMeta {
-    /// What all members speak, as `3.6.0`.
+    /// The cluster version, such as `3.6.0`.
     #[prost(string, tag = "1")]
     pub cluster: String,
-    /// What the cluster is on its way down to; empty for nothing.
+    /// The target of a downgrade; empty if there is none.
     #[prost(string, tag = "2")]
     pub target: String,
 }
@@ -95,7 +95,7 @@ pub struct AuthMeta {
     /// Whether authentication is enabled.
     #[prost(bool, tag = "1")]
     pub is_enabled: bool,
-    /// Grows with every change.
+    /// The auth revision.
     #[prost(uint64, tag = "2")]
     pub revision: u64,
     /// The users.
@@ -107,7 +107,7 @@ pub struct AuthMeta {
 }
 
 impl AuthMeta {
-    /// What has to be remembered of the tables.
+    /// Captures the auth tables.
     pub fn of(tables: &Tables) -> Self {
         Self {
             is_enabled: tables.is_enabled(),
@@ -121,13 +121,13 @@ impl AuthMeta {
 /// A lease in a checkpoint; its keys are found by their records.
 #[derive(Clone, PartialEq, Message)]
 pub struct LeaseMeta {
-    /// Its id.
+    /// The lease ID.
     #[prost(sfixed64, tag = "1")]
     pub id: i64,
     /// Granted TTL in seconds.
     #[prost(int64, tag = "2")]
     pub ttl: i64,
-    /// Seconds left when last noted, 0 for all.
+    /// The remaining TTL at the last lease checkpoint, in seconds; 0 means the full TTL.
     #[prost(int64, tag = "3")]
     pub remaining: i64,
     /// See [`crate::lease::Lease::granted`].
@@ -149,10 +149,10 @@ pub struct AlarmMeta {
 /// Why a checkpoint's state cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum MetaError {
-    /// The bytes are not what [`Meta`] writes.
+    /// The bytes are not an encoded [`Meta`].
     #[error("checkpoint state cannot be decoded")]
     Decode(#[from] prost::DecodeError),
-    /// A lease stands twice, or is beyond the limits.
+    /// A lease is duplicated or exceeds the limits.
     #[error("lease {id:x} in the checkpoint is not valid")]
     Lease {
         /// ID of the invalid lease.
@@ -163,7 +163,7 @@ pub enum MetaError {
 }
 
 impl Meta {
-    /// The state of a cluster that has done nothing yet.
+    /// The initial state of a new cluster.
     pub fn first(identity: &Identity) -> Self {
         let members = identity.members.iter().cloned().map(Member::from);
         let conf = Conf::of(&Members::new(members, []));
@@ -196,7 +196,7 @@ impl Meta {
         }
     }
 
-    /// What has to be remembered of `state`.
+    /// Captures everything in `state` but the keys.
     pub fn of(state: &State) -> Self {
         let mut leases: Vec<LeaseMeta> = state
             .leases
@@ -227,7 +227,7 @@ impl Meta {
         }
     }
 
-    /// The state again, with the keys that the store kept.
+    /// Rebuilds the state around the keys in `store`.
     ///
     /// # Errors
     /// A lease is not valid.

@@ -6,8 +6,7 @@ use super::{Error, State};
 use crate::command::Command;
 use crate::quota;
 
-/// Whether alarms let the command through: NOSPACE stops what adds data, CORRUPT all that
-/// touches data.
+/// Checks the alarms: NOSPACE rejects commands that add data, CORRUPT all that access data.
 pub(super) fn check(state: &State, command: &Command) -> Result<(), Error> {
     if state.alarms.is_empty() {
         return Ok(());

@@ -113,7 +113,7 @@ pub(super) fn finish(txn: WriteTxn<'_>, leases: &mut Table, effects: &mut Effect
     committed.revision
 }
 
-/// Where the WAL holds a value that is a slice of the entry at `place`.
+/// Returns the WAL location of a value that is a slice of the entry being applied.
 fn log_ref(place: EntryContext<'_>, value: &Bytes) -> Option<LogRef> {
     let entry = place.position?;
     let start = (value.as_ptr() as usize).checked_sub(place.entry.as_ptr() as usize)?;

@@ -6,8 +6,7 @@ use super::{Effect, Effects, Error, Outcome, Reply, State, header, kv};
 use crate::command::{LeaseCheckpoint, LeaseExpire};
 use crate::lease;
 
-/// Grants a lease by the entry at `index`; the proposer has chosen its id and raised too small a
-/// TTL.
+/// Grants a lease in the entry at `index`. The proposer has chosen its ID and enforced the minimum TTL.
 pub(super) fn grant(
     state: &mut State,
     index: u64,
@@ -28,7 +27,7 @@ pub(super) fn grant(
     })
 }
 
-/// Takes a lease back: its keys go in one revision, in the order of the keys.
+/// Revokes a lease, deleting its keys in one revision, in key order.
 pub(super) fn revoke(
     state: &mut State,
     id: i64,
@@ -46,8 +45,7 @@ pub(super) fn revoke(
     })
 }
 
-/// Ends a lease that ran out, unless its leader has been replaced since it said so, or the lease by
-/// another of the same id.
+/// Revokes an expired lease, unless the proposing leader has been replaced or the ID has been granted again.
 pub(super) fn expire(
     state: &mut State,
     term: u64,
@@ -65,7 +63,7 @@ pub(super) fn expire(
     Ok(Reply::Done)
 }
 
-/// Notes how long leases have left, unless another leader has begun to reckon since.
+/// Records the remaining TTLs, unless the proposing leader has been replaced.
 pub(super) fn checkpoint(state: &mut State, term: u64, request: &LeaseCheckpoint) -> Reply {
     if request.term != term {
         return Reply::Fenced;

@@ -22,68 +22,67 @@ use crate::wal::SnapshotMark;
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_apply_machine::*;
 
-/// Bytes of the log after which a checkpoint is taken. What it costs is paid once for as many
-/// bytes, revisions that die meanwhile never reach it, and a restart replays about as much.
+/// WAL bytes between checkpoints. A larger value amortizes their cost and keeps more short-lived revisions out of them,
+/// but a restart replays about this much.
 const CHECKPOINT_LOG_BYTES: usize = 64 * 1024 * 1024;
-/// Bytes that an entry takes in the log besides its data, about.
+/// The approximate WAL overhead of an entry, in bytes.
 const LOG_OVERHEAD: usize = 32;
 /// Versions removed in one slice of a physical compaction, as in etcd.
 const COMPACT_SLICE_VERSIONS: usize = 1_000;
 
 /// The state machine, with its bookkeeping for checkpoints, compaction and hashes.
 pub struct Machine {
-    /// The state; this alone writes it.
+    /// The state, of which this is the only writer.
     pub state: Shared,
     waiting_reads: BTreeMap<u64, Vec<ReadWaiter>>,
-    /// A checkpoint is under way.
+    /// Whether a checkpoint is in progress.
     is_checkpointing: bool,
     /// The last checkpoint failed.
     has_failed: bool,
-    /// Whether history is being removed.
+    /// Whether a physical compaction is in progress.
     is_compacting: bool,
-    /// Compactions, with the one before each, of which the hash is not begun.
+    /// Compactions whose hash has not started, each with the previous compact revision.
     hashes_wanted: VecDeque<(i64, i64)>,
-    /// The first of them, as far as it is prepared.
+    /// The partly built hash plan of the first of them.
     hash_planned: Option<mvcc::HashPlan>,
-    /// The next of them has to wait for a checkpoint or a backup; or all that is left of a
-    /// compaction is to wait for its hash.
+    /// Whether the next hash waits for a checkpoint or a backup, or a compaction only waits for its hash.
     is_hash_waiting: bool,
     /// Number of hash jobs in flight.
     hashes_running: usize,
-    /// The last entry that the log held at the start: up to it, the past is carried out again.
+    /// The last WAL index at startup; entries up to it are being replayed.
     replay_end: u64,
     /// Bytes of the log applied since the last checkpoint began.
     bytes_since_checkpoint: usize,
     /// Entries of the log applied since then.
     entries_since_checkpoint: u64,
-    /// Entries of the log after which a checkpoint is taken, if not only its bytes decide.
+    /// Entries between checkpoints, if there is a limit besides the bytes.
     checkpoint_entries: Option<u64>,
 }
 
-/// What came of a batch.
+/// The result of applying a batch.
 pub struct Applied {
     /// Index and term of the last entry.
     pub last: (u64, u64),
-    /// What has to happen, in order.
+    /// The side effects, in order.
     pub effects: Effects,
-    /// Decisions on changes of the configuration, for raft, before it learns of `last`.
+    /// Results of configuration changes, which Raft must receive before `last`.
     pub changed: Vec<(u64, Option<Conf>)>,
     /// Results to deliver to waiting proposers, after the effects.
     pub answers: Vec<(ProposalWaiter, Outcome)>,
-    /// Bytes of the data now.
+    /// The data size after the batch.
     pub live_bytes: u64,
-    /// The store's revision now.
+    /// The store's revision after the batch.
     pub revision: i64,
-    /// The revision of users and roles now.
+    /// The auth revision after the batch.
     pub auth_revision: u64,
     /// Counts of the applied commands, for metrics.
     pub tally: ApplyStats,
 }
 
-/// One slice of the removal of compacted history.
+/// The result of one slice of a physical compaction.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Compaction {
-    /// Nothing is to be removed, or not now.
+    /// Nothing can be removed at present.
     Idle,
     /// The compaction needs further steps.
     More,
@@ -100,7 +99,7 @@ impl Machine {
             waiting_reads: BTreeMap::new(),
             is_checkpointing: false,
             has_failed: false,
-            // What the last compaction left undone is found again.
+            // Resumes an unfinished compaction.
             is_compacting: true,
             hashes_wanted: VecDeque::new(),
             hash_planned: None,
@@ -129,7 +128,7 @@ impl Machine {
                 tally.note(&entry.data, outcome, &effects[before..]);
             }
             if entry.index <= self.replay_end {
-                // Whether a token would have run out meanwhile, nobody knows.
+                // A replayed token may have expired long ago.
                 effects.pop_if(|last| matches!(last, Effect::Auth(Notice::Assigned { .. })));
             }
             if entry.kind != Kind::Command {
@@ -142,7 +141,7 @@ impl Machine {
         let revision = state.store.revision();
         let auth_revision = state.auth.revision();
         let last = state.applied;
-        // Whoever waits to read has their turn before the next commands, which are often there already.
+        // Lets waiting readers in before the next commands, which are often already queued.
         RwLockWriteGuard::unlock_fair(state);
         for effect in &effects {
             if let Effect::Compacted { previous, revision } = *effect {
@@ -184,12 +183,12 @@ impl Machine {
         now.into_values().flatten().collect()
     }
 
-    /// Whether history is being removed.
+    /// Whether a physical compaction is in progress.
     pub fn is_compacting(&self) -> bool {
         self.is_compacting
     }
 
-    /// Whether the removal waits for a checkpoint, a backup or a hash.
+    /// Whether the compaction waits for a checkpoint, a backup or a hash.
     pub fn is_hash_waiting(&self) -> bool {
         self.is_hash_waiting
     }
@@ -217,9 +216,8 @@ impl Machine {
         }
     }
 
-    /// Prepares one slice of the next hash that a compaction needs before it removes anything. The
-    /// hash itself once all is prepared; nothing if more is left, if none is needed, or while it has
-    /// to wait for a checkpoint or a backup.
+    /// Plans one slice of the hash that a compaction needs before it removes anything. Returns the job once the plan is
+    /// complete; `None` before that, if no hash is needed, or while a checkpoint or backup blocks it.
     pub fn begin_hash(&mut self) -> Option<mvcc::HashJob> {
         let (previous, revision) = self.hashes_wanted.front().copied()?;
         let mut plan = self.hash_planned.take().unwrap_or_else(|| {
@@ -246,7 +244,7 @@ impl Machine {
         }
     }
 
-    /// A hash that was begun is known, or cannot be.
+    /// Records the result of a hash job; `None` if it failed.
     pub fn hashed(&mut self, hash: Option<mvcc::HashKv>) {
         self.hashes_running -= 1;
         if let Some(hash) = hash {
@@ -254,8 +252,8 @@ impl Machine {
         }
     }
 
-    /// Begins a checkpoint if enough of the log has been applied since the last one. While a backup
-    /// is written none begins: the backup reads what the last checkpoint left.
+    /// Begins a checkpoint if enough entries have been applied since the last one. None begins during a backup, which
+    /// reads the last checkpoint.
     pub fn begin_checkpoint(&mut self) -> Option<(mvcc::CheckpointJob, SnapshotMark)> {
         let enough = self.checkpoint_entries;
         let is_due = self.bytes_since_checkpoint >= CHECKPOINT_LOG_BYTES
@@ -294,8 +292,7 @@ impl Machine {
         Some((job, mark))
     }
 
-    /// A checkpoint ended. Whether it counts: one that failed, or of a state that a received
-    /// snapshot has replaced meanwhile, does not.
+    /// Finishes a checkpoint. Returns false if it failed, or a Raft snapshot has replaced its state.
     pub fn checkpointed(&mut self, result: Result<mvcc::CheckpointDone, mvcc::Error>) -> bool {
         if !std::mem::take(&mut self.is_checkpointing) {
             return false;
@@ -306,7 +303,7 @@ impl Machine {
                 self.state.write().store.finish_checkpoint(done);
                 true
             }
-            // The log still holds what the checkpoint would have.
+            // The WAL still has the data.
             Err(error) => {
                 tracing::warn!(%error, "failed to save a snapshot");
                 false
@@ -325,7 +322,7 @@ impl Machine {
         self.has_failed
     }
 
-    /// A received state takes the place of this one, which is returned.
+    /// Replaces the state with a Raft snapshot's, and returns the old one.
     pub fn install(&mut self, state: State) -> State {
         let mut present = self.state.write();
         assert!(
@@ -349,8 +346,8 @@ impl Machine {
 /// Applies one entry; returns `None` for the empty entry that a new leader appends.
 ///
 /// # Panics
-/// When a committed command cannot be read, or what it needs cannot be read from the disk: going on
-/// would make this member differ from others.
+/// If a committed command cannot be decoded, or its data cannot be read from disk: continuing would make this member
+/// diverge.
 pub fn execute(state: &mut State, entry: &Committed, effects: &mut Effects) -> Option<Outcome> {
     assert!(
         entry.index == state.applied.0 + 1,

@@ -15,7 +15,7 @@ pub(super) struct ApplyMetrics {
     metrics: Arc<Metrics>,
     /// `--warning-apply-duration`.
     warn_after: Duration,
-    /// The time of commands, by kind.
+    /// Apply durations by command kind.
     durations: HashMap<CommandKind, LocalHistogram>,
 }
 
@@ -28,7 +28,7 @@ impl ApplyMetrics {
         }
     }
 
-    /// Notes a batch that took so long. Its commands share the time: they are carried out together.
+    /// Records a batch. Its commands are applied together, so they share its duration.
     pub(super) fn note(&mut self, tally: &ApplyStats, took: Duration) {
         let mvcc = &self.metrics.mvcc;
         mvcc.range.inc_by(tally.ranges);
@@ -62,7 +62,7 @@ impl ApplyMetrics {
         }
     }
 
-    /// A slice of compacted history was removed.
+    /// Records one slice of a physical compaction.
     pub(super) fn slice(&self, took: Duration) {
         let milliseconds = took.as_secs_f64() * 1e3;
         self.metrics.mvcc.compaction_pause.observe(milliseconds);
@@ -72,7 +72,7 @@ impl ApplyMetrics {
             .observe(milliseconds);
     }
 
-    /// All of it was, since the compaction.
+    /// Records a finished physical compaction.
     pub(super) fn compacted(&self, since: Option<Instant>) {
         let Some(since) = since else { return };
         let mvcc = &self.metrics.mvcc;

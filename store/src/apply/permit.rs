@@ -17,8 +17,7 @@ pub(super) fn check(state: &State, caller: &Caller, command: &Command) -> Result
         Command::DeleteRange(request) => delete(state, caller, request),
         Command::Txn(request) => txn(state, caller, request),
         Command::LeaseRevoke(request) => may_write_keys(state, caller, request.id),
-        // Whether a client may ask for these is known before they are proposed, or, of the tables
-        // themselves, with the change.
+        // These are authorized before they are proposed or, for auth commands, when the change is applied.
         Command::Compact(_)
         | Command::LeaseGrant(_)
         | Command::LeaseExpire(_)
@@ -32,10 +31,10 @@ pub(super) fn check(state: &State, caller: &Caller, command: &Command) -> Result
     }
 }
 
-/// Whether a caller may do all that a transaction could, whichever branch it takes.
+/// Authorizes all operations of a transaction, in both branches.
 ///
 /// # Errors
-/// It may not.
+/// Permission is denied.
 pub fn txn(state: &State, caller: &Caller, request: &pb::TxnRequest) -> Result<(), Error> {
     if !state.auth.is_enabled() {
         return Ok(());
@@ -61,7 +60,7 @@ pub fn txn(state: &State, caller: &Caller, request: &pb::TxnRequest) -> Result<(
 
 fn put(state: &State, caller: &Caller, request: &pb::PutRequest) -> Result<(), Error> {
     state.auth.may_write(caller, &request.key, &[])?;
-    // Whoever hangs a key on a lease must be able to take that back, with all that hangs on it.
+    // Attaching a key requires permission to revoke the lease, which deletes all its keys.
     may_write_keys(state, caller, request.lease)?;
     match request.prev_kv {
         true => state.auth.may_read(caller, &request.key, &[]),
@@ -78,20 +77,20 @@ fn delete(state: &State, caller: &Caller, request: &pb::DeleteRangeRequest) -> R
     }
 }
 
-/// Whether a caller may write all keys that hang on a lease.
+/// Checks that the caller may write all keys attached to a lease.
 ///
 /// # Errors
-/// It may not.
+/// Permission is denied.
 pub fn may_write_keys(state: &State, caller: &Caller, lease: i64) -> Result<(), Error> {
     keys(state, caller, lease, |key| {
         state.auth.may_write(caller, key, &[])
     })
 }
 
-/// Whether a caller may read all keys that hang on a lease.
+/// Checks that the caller may read all keys attached to a lease.
 ///
 /// # Errors
-/// It may not.
+/// Permission is denied.
 pub fn may_read_keys(state: &State, caller: &Caller, lease: i64) -> Result<(), Error> {
     keys(state, caller, lease, |key| {
         state.auth.may_read(caller, key, &[])
@@ -107,7 +106,7 @@ fn keys(
     let Some(lease) = state.leases.get(lease) else {
         return Ok(());
     };
-    // Who is in charge need not be asked for each key.
+    // An administrator needs no per-key check.
     if state.auth.may_administer(caller).is_ok() {
         return Ok(());
     }

@@ -4,13 +4,13 @@ use std::time::{Duration, Instant};
 
 /// Backoff after the first failure.
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
-/// The longest: what kept it from working may end at any time, and nothing else tells.
+/// The maximum backoff. Only a retry detects that the cause has gone.
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
 
-/// Failures in a row, and when the next attempt is due.
+/// The backoff state after consecutive failures.
 #[derive(Debug, Default)]
 pub(super) struct Retry {
-    /// The pause after the last failure, and its end; `None` when the last attempt went well.
+    /// The current backoff and its end; `None` if the last attempt succeeded.
     pause: Option<(Duration, Instant)>,
 }
 
@@ -24,12 +24,12 @@ impl Retry {
         self.pause = Some((pause, now + pause));
     }
 
-    /// An attempt went well.
+    /// Resets the backoff.
     pub(super) fn succeeded(&mut self) {
         self.pause = None;
     }
 
-    /// Whether the last attempt failed and its pause is over.
+    /// Whether the last attempt failed and its backoff has elapsed.
     pub(super) fn is_due(&self, now: impl FnOnce() -> Instant) -> bool {
         self.pause.is_some_and(|(_, end)| now() >= end)
     }

@@ -18,18 +18,18 @@ pub struct ApplyStats {
     pub puts: u64,
     /// Deletions, each of a key or a range.
     pub deletes: u64,
-    /// Transactions of more than one of these.
+    /// Transactions with more than one operation.
     pub txns: u64,
     /// Number of watch events.
     pub events: u64,
     /// Bytes of keys and values that were put.
     pub put_bytes: u64,
-    /// How many commands of which kind.
+    /// Command counts by kind.
     pub commands: Vec<(Kind, usize)>,
 }
 
 impl ApplyStats {
-    /// Counts a command by its bytes and what came of it.
+    /// Records an encoded command and its outcome.
     pub(super) fn note(&mut self, command: &[u8], outcome: &Outcome, effects: &[Effect]) {
         let kind = (Command::kind_name(command), outcome.is_ok());
         match self.commands.iter_mut().find(|(known, _)| *known == kind) {
@@ -52,7 +52,7 @@ impl ApplyStats {
                 self.deletes += events.len() as u64;
             }
             let pairs = events.iter().filter_map(|event| event.kv.as_ref());
-            // A deletion has a version of none.
+            // A deletion has version 0.
             let put = pairs.filter(|kv| kv.version > 0);
             self.put_bytes += put
                 .map(|kv| (kv.key.len() + kv.value.len()) as u64)

@@ -1,4 +1,4 @@
-//! Commands carried out on a state in memory, without log, threads or clock.
+//! Tests of applying commands to an in-memory state, without WAL, threads or clock.
 
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ impl Fixture {
         apply(&mut self.state, place, command, &mut self.effects)
     }
 
-    /// Takes a checkpoint and goes on with what it holds.
+    /// Takes a checkpoint and reloads the state from it.
     fn reopen(&mut self) {
         let meta = Meta::of(&self.state);
         let extra = vec![(META_KEY.into(), Some(meta.encode_to_vec().into()))];
@@ -90,7 +90,7 @@ impl Fixture {
         }
     }
 
-    /// What cannot be carried out leaves no trace.
+    /// Asserts that the command fails without changing the state, and returns its error.
     fn refused(&mut self, command: Command) -> String {
         let before = self.picture();
         let text = format!("{command:?}");
@@ -101,7 +101,7 @@ impl Fixture {
         error.to_string()
     }
 
-    /// All that can be seen of the state.
+    /// Dumps all observable state.
     fn picture(&self) -> String {
         let store = &self.state.store;
         let query = crate::mvcc::RangeQuery {
@@ -335,7 +335,7 @@ fn all_compares_are_answered_before_the_first_write() {
     assert_eq!(events.len(), 2, "one revision tells of both puts");
 }
 
-/// Makes an operation, once for each place it is tried in.
+/// Builds an operation, once for each position that it is tested in.
 type Make = fn() -> Request;
 
 #[test]
@@ -463,7 +463,7 @@ fn compares_hold_as_in_etcd() {
             [false, true, false, true],
         ),
         ("x", "", CompareTarget::Value, Value("".into()), [false; 4]),
-        // Every key of a range has to agree.
+        // The comparison must hold for every key in the range.
         (
             "a",
             "c",
@@ -486,7 +486,7 @@ fn compares_hold_as_in_etcd() {
             ModRevision(0),
             [true, false, false, false],
         ),
-        // The value of another target counts as none.
+        // A value for a different target counts as unset.
         (
             "a",
             "",
@@ -539,7 +539,7 @@ fn keys_hang_on_the_lease_that_was_written_last() {
     let keys: Vec<Bytes> = events.iter().map(|e| e.kv.clone().unwrap().key).collect();
     assert_eq!(keys, ["d", "e"], "in the order of the keys");
     assert_eq!(fixture.refused(revoke(7)), "requested lease not found");
-    // A lease without keys goes without a revision.
+    // Revoking a lease without keys creates no revision.
     fixture.ok(Command::DeleteRange(delete("c", "")));
     let before = fixture.state.store.revision();
     fixture.ok(revoke(8));
@@ -800,7 +800,7 @@ fn the_state_comes_back_from_a_checkpoint() {
     assert_eq!(fixture.state.leases.get(7).unwrap().seconds_left(), 20);
     assert_eq!(fixture.state.alarms.no_space(1), Some(true));
     assert!(fixture.state.members.is_removed(7) && fixture.state.conf.is_joint());
-    // What was restored is alive: the key goes with its lease.
+    // The restored key is still attached, so it is deleted with its lease.
     fixture.ok(revoke(7));
     assert_eq!(fixture.value("a"), None);
 }

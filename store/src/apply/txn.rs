@@ -51,7 +51,7 @@ pub(super) fn apply(
 /// Executes a read-only transaction without going through the log.
 ///
 /// # Errors
-/// A revision that is gone or not there yet.
+/// A compacted or future revision.
 pub fn execute_readonly(state: &State, request: &pb::TxnRequest) -> Result<pb::TxnResponse, Error> {
     let plan = plan(&state.store, request)?;
     check(state, &plan)?;
@@ -105,7 +105,7 @@ fn plan<'a>(store: &Store, request: &'a pb::TxnRequest) -> Result<Plan<'a>, Erro
             Some(Request::RequestPut(put)) => steps.push(Step::Put(put)),
             Some(Request::RequestDeleteRange(delete)) => steps.push(Step::Delete(delete)),
             Some(Request::RequestTxn(txn)) => steps.push(Step::Txn(plan(store, txn)?)),
-            // The request checks have refused operations that say nothing.
+            // Request validation has rejected empty operations.
             None => {}
         }
     }
@@ -116,8 +116,7 @@ fn check(state: &State, plan: &Plan<'_>) -> Result<(), Error> {
     for step in &plan.steps {
         match step {
             Step::Range(range) => {
-                // Unlike a range of its own, one in a transaction takes a negative revision for a
-                // compacted one.
+                // Unlike a standalone Range, one in a transaction treats a negative revision as compacted.
                 state
                     .store
                     .check_revision(range.revision, state.store.revision())?;
@@ -181,14 +180,14 @@ fn range_response(result: mvcc::RangeResult, revision: i64) -> pb::RangeResponse
     }
 }
 
-/// Whether a compare holds for every key it names. A key that does not exist compares as zeros,
+/// Whether a compare holds forevery key it names. A key that does not exist compares as zeros,
 /// except that no value can be compared with one that is missing.
 fn holds(store: &Store, compare: &pb::Compare) -> Result<bool, Error> {
     let target = CompareTarget::try_from(compare.target);
     let query = RangeQuery {
         key: compare.key.clone(),
         range_end: compare.range_end.clone(),
-        // The index alone answers what is not about values and leases.
+        // The index suffices unless values or leases are compared.
         keys_only: !matches!(target, Ok(CompareTarget::Value | CompareTarget::Lease)),
         ..Default::default()
     };

@@ -9,7 +9,7 @@ pub(super) fn change(versions: &mut Versions, change: &VersionChange) {
         Ok(VersionStep::Cluster(version)) => versions.cluster = version,
         Ok(VersionStep::Down(target)) => versions.target = Some(target),
         Ok(VersionStep::Cancel) => versions.target = None,
-        // Such a command is not decoded.
+        // Decoding rejects such a command.
         Err(_) => {}
     }
 }

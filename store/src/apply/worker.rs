@@ -27,27 +27,27 @@ use crate::throttle::Throttle;
 use crate::wal::SnapshotMark;
 use crate::{auth, lease, mvcc, watch};
 
-/// How long the thread waits for work before it looks after itself.
+/// How long the thread waits for work before it runs its housekeeping.
 const IDLE: Duration = Duration::from_millis(500);
-/// How often a compaction looks whether the checkpoint or the hash that it waits for is done.
+/// How often a compaction polls for the checkpoint or hash that it waits for.
 const COMPACTION_POLL: Duration = Duration::from_millis(10);
-/// Tasks of one turn at most: whoever took it may have other things to do.
+/// The maximum number of tasks per turn, since an inline caller has other work.
 const TASKS_PER_TURN_MAX: usize = 16;
-/// Commands carried out under one hold of the state's lock at most, so that readers get in.
+/// The maximum number of commands applied per acquisition of the state lock, so that readers are not starved.
 const COMMANDS_PER_HOLD_MAX: usize = 128;
 
-/// Where received states lie.
+/// Storage of received Raft snapshots.
 pub trait Snapshots: Send {
-    /// The state that was received.
+    /// Loads the state of a received snapshot.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// The snapshot cannot be read.
     fn open(&self, received: &Received) -> Result<State, Box<dyn std::error::Error + Send + Sync>>;
 
-    /// It has taken the place of the state before, whose checkpoint is not needed any more.
+    /// Called after the snapshot has replaced the state, whose old checkpoint is now obsolete.
     fn installed(&self, received: &Received);
 
-    /// It is not needed.
+    /// Removes a snapshot that is not needed.
     fn discard(&self, path: &Path);
 }
 
@@ -57,7 +57,7 @@ pub struct Worker {
     pub machine: Machine,
     /// Receiving end of the apply queue.
     pub tasks: Inbox<Task>,
-    /// Where it is left.
+    /// Sending end of the apply queue.
     pub desk: Arc<CombiningQueue<Task>>,
     /// Receives the applied index.
     pub raft: Handle,
@@ -65,7 +65,7 @@ pub struct Worker {
     pub answers: Responder,
     /// Receives watch events.
     pub hub: Arc<watch::Hub>,
-    /// Where leases get their deadlines.
+    /// Tracks lease expiry.
     pub leases: Arc<lease::Lessor>,
     /// Receives the data size, for the quota.
     pub space: Arc<Space>,
@@ -75,27 +75,27 @@ pub struct Worker {
     pub tokens: Arc<auth::Tokens>,
     /// Publishes membership changes.
     pub members: tokio::sync::watch::Sender<Members>,
-    /// Whether history is being removed.
+    /// Whether a physical compaction is in progress.
     pub compacting: tokio::sync::watch::Sender<bool>,
-    /// Where received states lie.
+    /// Storage of received Raft snapshots.
     pub snapshots: Box<dyn Snapshots>,
     /// The member's metrics.
     pub metrics: Arc<Metrics>,
     /// `--warning-apply-duration`.
     pub warn_after: Duration,
-    /// Where commands are kept besides.
+    /// The command archive, if enabled.
     pub archive: Option<Archive>,
 }
 
 struct Run {
     worker: Worker,
-    /// How fast history is removed, and when its next slice is due.
+    /// The compaction's rate limit, and when its next slice is due.
     throttle: Throttle,
     next_slice: Instant,
-    /// When a checkpoint that failed is tried again.
+    /// The backoff for a failed checkpoint.
     checkpoint_retry: Retry,
     metrics_recorder: ApplyMetrics,
-    /// When the removal of history began, and how many revisions there were.
+    /// When the physical compaction began.
     compaction_since: Option<Instant>,
 }
 
@@ -139,8 +139,7 @@ impl Consumer for Run {
                 Task::Checkpointed(result, mark) => self.checkpointed(result, mark),
                 Task::Install(received) => self.install(&received),
                 Task::Discard(received) => self.worker.snapshots.discard(&received.path),
-                // A checkpoint under way is left alone: the log still holds everything, and a stop must not
-                // take as long as that may.
+                // A running checkpoint is not awaited: the WAL still has everything, and shutdown must be quick.
                 Task::Stop => return false,
             }
         }
@@ -191,7 +190,7 @@ impl Run {
         self.worker.answers.outcomes(applied.answers);
     }
 
-    /// Hands commands to the archive before they are carried out: what is acknowledged is on its way there.
+    /// Queues commands for the archive before they are applied, and so before they are acknowledged.
     fn archive(&mut self, batch: &[Committed]) {
         let Some(archive) = &mut self.worker.archive else {
             return;
@@ -220,7 +219,7 @@ impl Run {
                 Effect::Compacted { .. } => {
                     self.compaction_since.get_or_insert_with(Instant::now);
                     self.worker.compacting.send_replace(true);
-                    // Whoever is at work here may have no time for it.
+                    // Leaves the work to the apply thread, since this may be an inline caller.
                     self.worker.desk.unpark();
                 }
                 Effect::Membership(_) => self.publish_members(),
@@ -269,7 +268,7 @@ impl Run {
         self.worker.space.set_live(live);
     }
 
-    /// A hash that cannot be computed is done without.
+    /// Starts a hash job. The compaction proceeds even if it fails.
     fn start_hash(&mut self) {
         let Some(job) = self.worker.machine.begin_hash() else {
             return;
@@ -309,7 +308,7 @@ impl Run {
                 let took = started.elapsed().as_secs_f64();
                 metrics.disk.backend_commit.observe(took);
                 metrics.disk.snap_save_total.observe(took);
-                // The worker is gone when the member stops; what is durable stays so.
+                // The worker is gone if the member is stopping; the checkpoint is durable regardless.
                 desk.push_and_wake(Task::Checkpointed(result, mark));
             });
         if let Err(error) = spawned {
@@ -326,7 +325,7 @@ impl Run {
     ) {
         if self.worker.machine.checkpointed(result) {
             tracing::info!(index = mark.index, "saved snapshot");
-            // The log may let go of what the archive has.
+            // The WAL may be truncated only after the archive is durable.
             if let Some(archive) = &self.worker.archive {
                 archive.sync();
             }
@@ -339,7 +338,7 @@ impl Run {
     }
 
     /// # Panics
-    /// When the state cannot be opened: the log goes on behind it, so there is no way back.
+    /// If the snapshot cannot be opened: the WAL already continues after it, so there is no way back.
     fn install(&mut self, received: &Received) {
         let state = self
             .worker
@@ -363,7 +362,7 @@ impl Run {
                 .revision
                 .store(state.store.revision(), Ordering::Release);
             worker.leases.replaced(&state.leases);
-            // Which of the tokens still count, nobody here was told.
+            // The snapshot does not say which tokens are still valid.
             let notice = auth::Notice::Enabled(state.auth.is_enabled());
             worker.tokens.notice(notice, Instant::now());
         }

@@ -6,7 +6,7 @@ use prost::Message;
 use crate::raft::{Committed, Kind};
 use crate::state::Identity;
 
-/// The form of the files.
+/// The file format version.
 pub(super) const FORMAT: u32 = 1;
 /// Length and checksum before each payload.
 const PREFIX_BYTES: usize = 8;
@@ -19,7 +19,7 @@ pub struct Head {
     /// Version of the archive format.
     #[prost(uint32, tag = "1")]
     pub format: u32,
-    /// The member, and what its cluster began with.
+    /// The member's identity and its cluster's initial members.
     #[prost(message, optional, tag = "2")]
     pub identity: Option<Identity>,
 }
@@ -27,7 +27,7 @@ pub struct Head {
 /// An applied command.
 #[derive(Clone, PartialEq, Message)]
 pub struct Entry {
-    /// Its place in the log of the cluster.
+    /// The Raft index.
     #[prost(uint64, tag = "1")]
     pub index: u64,
     /// The term it was proposed in.
@@ -36,7 +36,7 @@ pub struct Entry {
     /// When the archiving member applied it, in milliseconds of Unix time.
     #[prost(int64, tag = "3")]
     pub time: i64,
-    /// 0 for a command, 1 for one that changes the configuration, 2 for the end of such a change.
+    /// 0 for a command, 1 for a configuration change, 2 for leaving a joint configuration.
     #[prost(uint32, tag = "4")]
     kind: u32,
     /// The encoded command.
@@ -45,7 +45,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// The entry of a command.
+    /// Converts a committed entry.
     pub(crate) fn of(entry: &Committed, time: i64) -> Self {
         Self {
             index: entry.index,
@@ -60,7 +60,7 @@ impl Entry {
         }
     }
 
-    /// The command of an entry; nothing for a kind that this release does not know.
+    /// Converts to a committed entry; `None` for a kind that this release does not know.
     pub(crate) fn committed(self) -> Option<Committed> {
         Some(Committed {
             index: self.index,
@@ -82,7 +82,7 @@ impl Entry {
 pub(super) fn seal(message: &impl Message, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; PREFIX_BYTES]);
-    // A Vec grows as it has to.
+    // Encoding into a Vec cannot fail.
     let _ = message.encode(out);
     let payload = &out[start + PREFIX_BYTES..];
     let length = u32::try_from(payload.len()).unwrap_or(u32::MAX);
@@ -91,7 +91,7 @@ pub(super) fn seal(message: &impl Message, out: &mut Vec<u8>) {
     out[start + 4..start + PREFIX_BYTES].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// Takes a frame off the front; nothing if there is no whole one.
+/// Consumes and decodes one frame; `None` if there is no complete one.
 pub(super) fn open<M: Message + Default>(bytes: &mut Bytes) -> Option<M> {
     let number = |at: usize| -> Option<u32> {
         let four = bytes.get(at..at + 4)?;

@@ -10,7 +10,7 @@ use super::Error;
 use super::frame::{Entry, FORMAT, Head, open};
 use crate::state::Identity;
 
-/// What the names of the files end with.
+/// The suffix of archive file names.
 pub(super) const SUFFIX: &str = ".archive";
 
 /// Reads the files of some directories, one at a time.
@@ -18,19 +18,19 @@ pub(super) const SUFFIX: &str = ".archive";
 pub struct Reader {
     /// Files that are not read yet, by their first index.
     files: VecDeque<PathBuf>,
-    /// What is left of the file that is being read.
+    /// The unread bytes of the current file.
     rest: Bytes,
-    /// The cluster that all files are of.
+    /// The cluster that all files belong to.
     identity: Identity,
     /// Index of the next entry to return.
     next: u64,
 }
 
 impl Reader {
-    /// Opens the archives in `directories`, to read from the entry behind `after` on.
+    /// Opens the archives in `directories`, to read the entries after index `after`.
     ///
     /// # Errors
-    /// There is no file, or they are not of one cluster.
+    /// There are no files, or they belong to different clusters.
     pub fn open(directories: &[PathBuf], after: u64) -> Result<Self, Error> {
         let mut files = Vec::new();
         for directory in directories {
@@ -57,7 +57,7 @@ impl Reader {
         &self.identity
     }
 
-    /// The next entry; nothing at the end.
+    /// The next entry; `None` at the end.
     ///
     /// # Errors
     /// A file cannot be read, or entries are missing.
@@ -69,7 +69,7 @@ impl Reader {
                     continue;
                 }
                 if entry.index > self.next {
-                    // Files come in the order of their first entry: what is missing here is missing.
+                    // Files are sorted by their first index, so no later file can fill the gap.
                     return Err(Error::Gap {
                         wanted: self.next,
                         found: Some(entry.index),
@@ -104,7 +104,7 @@ pub(super) fn list(directory: &Path) -> Result<Vec<PathBuf>, Error> {
     Ok(files)
 }
 
-/// The head of a file, and the bytes behind it.
+/// Returns a file's identity and the bytes after its header.
 pub(super) fn read(path: &Path) -> Result<(Identity, Bytes), Error> {
     let mut bytes = Bytes::from(fs::read(path).map_err(Error::io("read", path))?);
     let head: Option<Head> = open(&mut bytes);

@@ -1,4 +1,4 @@
-//! Entries come back, whatever was torn off, and whoever wrote them.
+//! Tests of reading archives with torn writes and files from several members.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -65,14 +65,14 @@ fn a_start_goes_on_where_the_last_one_ended() {
         read(&[dir.path().to_owned()], 6).0,
         (7..12).collect::<Vec<_>>()
     );
-    // What is torn off the end of the last file is written again by the next start.
+    // The next start rewrites the torn tail of the last file.
     let last = dir.path().join("0000000000000009-0000000000000001.archive");
     let bytes = fs::read(&last).unwrap();
     for length in 0..bytes.len() {
         fs::write(&last, &bytes[..length]).unwrap();
         write(dir.path(), 1, &[6], 12);
         let (found, error) = all();
-        // A file without a head is none; nobody but a crash makes one.
+        // A file without a header is invalid; only a crash leaves one.
         let is_headless = error.is_some() && fs::metadata(&last).unwrap().len() as usize == length;
         assert!(
             is_headless || found == (1..12).collect::<Vec<_>>(),
@@ -140,6 +140,6 @@ fn a_member_that_was_restored_needs_another_directory() {
         "{refused}"
     );
     assert!(Archive::start(dir.path(), identity(1), 8).is_ok());
-    // Another member's files say nothing of this one.
+    // Another member's files do not affect this one.
     assert!(Archive::start(dir.path(), identity(2), 3).is_ok());
 }

@@ -13,34 +13,33 @@ use super::frame::{Entry, FORMAT, Head, open, seal};
 use super::reader::{SUFFIX, list, read};
 use crate::state::Identity;
 
-/// Batches that may wait to be written; more make the member wait.
+/// The capacity of the write queue; when it is full, the apply loop blocks.
 const BATCHES_MAX: usize = 256;
-/// A file is closed when it has as many bytes, so that old ones can be taken away.
+/// The size at which a file is rotated, so that old ones can be removed.
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
-/// How long what was written may wait to be made durable.
+/// The maximum delay between a write and its fsync.
 const FSYNC_INTERVAL: Duration = Duration::from_secs(1);
 
 enum Task {
     Append(Vec<Entry>),
-    /// Make all durable that came before, and say so.
+    /// Sync all earlier writes, then acknowledge.
     Sync(Sender<()>),
 }
 
-/// Takes the commands of a member into its archive.
+/// Appends a member's commands to its archive.
 #[derive(Debug)]
 pub struct Archive {
     tasks: Option<SyncSender<Task>>,
     thread: Option<JoinHandle<()>>,
-    /// The last entry that was handed over.
+    /// The last index that was queued.
     last: u64,
 }
 
 impl Archive {
-    /// Begins to write into `directory`, which is made if it is not there. The member's own log ends at
-    /// the entry `own`.
+    /// Starts writing to `directory`, creating it if needed. `own` is the last index of the member's WAL.
     ///
     /// # Errors
-    /// It cannot be read or written, or reaches beyond the member's log.
+    /// An I/O error, or the archive is ahead of the member's WAL.
     pub fn start(directory: &Path, identity: Identity, own: u64) -> Result<Self, Error> {
         osutil::fs::create_private_dir(directory)
             .and_then(|()| osutil::fs::sync_ancestors(directory))
@@ -71,29 +70,29 @@ impl Archive {
         })
     }
 
-    /// Whether an entry is not in the archive yet: a start carries out again what is.
+    /// Whether an entry is not yet archived. WAL replay applies archived entries again.
     pub(crate) fn wants(&self, index: u64) -> bool {
         index > self.last
     }
 
-    /// Takes entries that follow those before. Waits if the disk is behind.
+    /// Queues the next entries. Blocks if the disk cannot keep up.
     pub(crate) fn append(&mut self, entries: Vec<Entry>) {
         let Some(last) = entries.last() else { return };
         self.last = last.index;
         self.give(Task::Append(entries));
     }
 
-    /// Waits until everything that was taken is durable, or has turned out not to be writable.
+    /// Waits until all queued entries are durable, or writing them has failed.
     pub(crate) fn sync(&self) {
         let (done, is_done) = channel();
         self.give(Task::Sync(done));
-        // The thread ends only with this.
+        // The thread runs until `self` is dropped.
         let _ = is_done.recv();
     }
 
     fn give(&self, task: Task) {
         if let Some(tasks) = &self.tasks {
-            // The thread ends only with this.
+            // The thread runs until `self` is dropped.
             let _ = tasks.send(task);
         }
     }
@@ -103,7 +102,7 @@ impl Drop for Archive {
     fn drop(&mut self) {
         self.tasks = None;
         if let Some(thread) = self.thread.take() {
-            // Whether it ended well, its log tells.
+            // The thread logs its own errors.
             let _ = thread.join();
         }
     }
@@ -115,7 +114,7 @@ fn last_index(directory: &Path, member: u64) -> Result<u64, Error> {
     let mut files = list(directory)?;
     files.retain(|path| path.to_string_lossy().ends_with(&ending));
     files.sort();
-    // The last file may hold nothing that is whole.
+    // The last file may have no complete entry.
     for path in files.iter().rev() {
         let Ok((_, mut rest)) = read(path) else {
             continue;
@@ -151,7 +150,7 @@ impl Writer {
                 Ok(Task::Append(entries)) => self.take(&entries),
                 Ok(Task::Sync(done)) => {
                     self.make_durable();
-                    // Whoever asked may be gone.
+                    // The requester may have stopped waiting.
                     let _ = done.send(());
                 }
                 Err(RecvTimeoutError::Timeout) => self.make_durable(),
@@ -167,7 +166,7 @@ impl Writer {
         }
     }
 
-    /// What cannot be written is missing: a restore says so, and takes it from another member.
+    /// Writes entries. A failure leaves a gap, which a restore reports or fills from another member's archive.
     fn take(&mut self, entries: &[Entry]) {
         if let Err(error) = self.write(entries) {
             self.give_up(&error);
@@ -187,7 +186,7 @@ impl Writer {
         }
     }
 
-    /// The next entries go into another file: nobody knows what this one holds.
+    /// Abandons the current file, whose contents are now unknown; later entries go to a new one.
     fn give_up(&mut self, error: &Error) {
         self.file = None;
         self.unsynced_since = None;
@@ -220,7 +219,7 @@ impl Writer {
         let path = self
             .directory
             .join(format!("{first:016x}-{member:016x}{SUFFIX}"));
-        // One that is there holds nothing that is whole: what does is not written again.
+        // An existing file of this name has no complete entry, since archived entries are never rewritten.
         let mut file = OpenOptions::new()
             .write(true)
             .create(true)

@@ -3,10 +3,10 @@
 /// Each has its own text and code in etcd; see `rpc/status.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// Authentication cannot be enabled without it.
+    /// Enabling authentication requires the root user.
     #[error("root user does not exist")]
     RootUserNotFound,
-    /// Authentication cannot be enabled without it.
+    /// Enabling authentication requires that the root user has the root role.
     #[error("root user does not have root role")]
     RootRoleNotGranted,
     /// A user of that name exists.
@@ -24,19 +24,19 @@ pub enum Error {
     /// There is no such role.
     #[error("role name not found")]
     RoleNotFound,
-    /// No role is named.
+    /// The role name is empty.
     #[error("role name is empty")]
     RoleEmpty,
     /// Wrong name or password.
     #[error("authentication failed, invalid user ID or password")]
     Failed,
-    /// The user has no password, but one was given; or what should be a hashed one is none.
+    /// A password was given for a user without one, or a hashed password is malformed.
     #[error("authentication failed, password was given for no password user")]
     NoPasswordUser,
-    /// A request to grant a permission that names none.
+    /// A grant request has no permission.
     #[error("permission not given")]
     PermissionNotGiven,
-    /// The user may not do that.
+    /// The user lacks the permission.
     #[error("permission denied")]
     PermissionDenied,
     /// The user does not have the role.
@@ -45,19 +45,19 @@ pub enum Error {
     /// The role does not have the permission.
     #[error("permission is not granted to the role")]
     PermissionNotGranted,
-    /// There is nothing to authenticate for.
+    /// Authentication is not enabled.
     #[error("authentication is not enabled")]
     NotEnabled,
-    /// The token is not one that counts.
+    /// The token is invalid or has expired.
     #[error("invalid auth token")]
     InvalidToken,
     /// The change would leave no administrator, or has an invalid key range.
     #[error("invalid auth management")]
     InvalidManagement,
-    /// The tables have changed since the caller was found out.
+    /// The auth revision has changed since the caller was authenticated.
     #[error("revision of auth store is old")]
     OldRevision,
-    /// Tokens are signed elsewhere: only the public key is here.
+    /// Only the public key is configured, so tokens cannot be signed.
     #[error("token signing attempted with verify-only key")]
     VerifyOnly,
     /// A token cannot be signed.

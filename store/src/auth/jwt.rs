@@ -22,19 +22,19 @@ use super::scheme::INVALID;
 use super::{Caller, Error};
 use crate::clock;
 
-/// How long a token lives where that is not said.
+/// The default token TTL.
 const TTL_DEFAULT: Duration = Duration::from_secs(300);
 
 /// Signs and verifies JWT auth tokens.
 pub struct Jwt {
     algorithm: Algorithm,
-    /// Nothing where tokens are signed elsewhere.
+    /// `None` if only the public key is configured.
     signs: Option<EncodingKey>,
     verifies: DecodingKey,
     ttl: Duration,
 }
 
-/// What is in a token.
+/// A token's claims.
 #[derive(Serialize, Deserialize)]
 struct Claims {
     username: String,
@@ -45,10 +45,10 @@ struct Claims {
 }
 
 impl Jwt {
-    /// By what stands behind `jwt` in the flag: options of which each has a name and a value.
+    /// Creates the provider from the `name=value` options after `jwt` in the flag.
     ///
     /// # Errors
-    /// Why that does not do.
+    /// An option or key file is invalid.
     pub fn new(options: &[(&str, &str)]) -> Result<Self, String> {
         for (name, _) in options {
             if !["sign-method", "pub-key", "priv-key", "ttl"].contains(name) {
@@ -76,7 +76,7 @@ impl Jwt {
     /// Signs a token for a user who authenticated at this auth revision.
     ///
     /// # Errors
-    /// The private key is elsewhere.
+    /// Only the public key is configured, so tokens cannot be signed.
     pub fn sign(&self, user: &str, revision: u64) -> Result<String, Error> {
         let key = self.signs.as_ref().ok_or(Error::VerifyOnly)?;
         let ends = clock::unix() + self.ttl;
@@ -94,10 +94,10 @@ impl Jwt {
     /// Verifies a token and returns its caller.
     ///
     /// # Errors
-    /// It is not signed by the key, or too old, or does not say who it is for.
+    /// The token has a bad signature, has expired, or names no user.
     pub fn verify(&self, token: &str) -> Result<Caller, Error> {
         let mut validation = Validation::new(self.algorithm);
-        // A token need not end, but one that has is over at once, as in etcd.
+        // As in etcd, `exp` is optional, but has no leeway.
         validation.required_spec_claims.clear();
         validation.leeway = 0;
         validation.validate_nbf = true;
@@ -124,7 +124,7 @@ impl std::fmt::Debug for Jwt {
     }
 }
 
-/// The options, with what is in the files that they name.
+/// The options, with the contents of their key files.
 struct Options {
     algorithm: Algorithm,
     public: Option<Vec<u8>>,
@@ -163,7 +163,7 @@ impl Options {
     }
 }
 
-/// The methods of etcd, but for those that need P-521.
+/// Parses one of etcd's signing methods, except those that need P-521.
 fn algorithm(name: &str) -> Option<Algorithm> {
     Some(match name {
         "RS256" => Algorithm::RS256,
@@ -182,7 +182,7 @@ fn algorithm(name: &str) -> Option<Algorithm> {
     })
 }
 
-/// The key to sign with, if it is here, and the one to verify with.
+/// Returns the signing key, if configured, and the verification key.
 fn keys(
     algorithm: Algorithm,
     public: Option<&[u8]>,
@@ -221,7 +221,7 @@ enum Kind {
     Ed,
 }
 
-/// Nothing for methods by which both share a secret.
+/// Returns `None` for methods with a shared secret.
 fn kind(algorithm: Algorithm) -> Option<Kind> {
     const P256: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.10045.3.1.7");
     const P384: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.132.0.34");
@@ -234,7 +234,7 @@ fn kind(algorithm: Algorithm) -> Option<Kind> {
     })
 }
 
-/// A private key, and its public half.
+/// Parses a private key and derives its public key.
 fn pair(kind: &Kind, private: &[u8]) -> Result<(EncodingKey, DecodingKey), String> {
     let key = PrivateKeyDer::from_pem_slice(private).map_err(|error| error.to_string())?;
     let der = key.secret_der();
@@ -268,7 +268,7 @@ fn pair(kind: &Kind, private: &[u8]) -> Result<(EncodingKey, DecodingKey), Strin
     })
 }
 
-/// A private key of an elliptic curve (RFC 5915) in the form for keys of any kind (RFC 5208).
+/// Wraps a SEC1 private key (RFC 5915) in PKCS #8 (RFC 5208).
 fn in_pkcs8(sec1: &[u8], curve: &ObjectIdentifier) -> pkcs8::der::Result<Vec<u8>> {
     const PUBLIC_KEY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.10045.2.1");
     let algorithm = AlgorithmIdentifierRef {
@@ -278,7 +278,7 @@ fn in_pkcs8(sec1: &[u8], curve: &ObjectIdentifier) -> pkcs8::der::Result<Vec<u8>
     PrivateKeyInfo::new(algorithm, sec1).to_der()
 }
 
-/// Whether one verifies what the other signs.
+/// Whether the keys are a pair.
 fn belong_together(algorithm: Algorithm, signs: &EncodingKey, verifies: &DecodingKey) -> bool {
     let message = b"pintle";
     jsonwebtoken::crypto::sign(message, signs, algorithm)

@@ -10,20 +10,20 @@ use sha2::{Digest, Sha256};
 
 use super::Error;
 
-/// The most bytes of a password that bcrypt looks at.
+/// bcrypt's maximum password length.
 const PASSWORD_BYTES_MAX: usize = 72;
-/// How many pairs are remembered; then all are forgotten.
+/// The capacity of the verification cache, which is cleared when full.
 const REMEMBERED_MAX: usize = 4_096;
-/// What bcrypt allows, and what etcd takes instead of anything else.
+/// bcrypt's valid costs, and etcd's fallback for an invalid one.
 const COSTS: std::ops::RangeInclusive<u32> = 4..=31;
 const COST_DEFAULT: u32 = 10;
 
 /// Hashes and verifies passwords. Both block for a long time, so do not call them on an async worker thread.
 pub struct Passwords {
     cost: u32,
-    /// Makes what is remembered worthless to anybody else.
+    /// Keys the cached digests, so that they are useless outside this process.
     secret: [u8; 32],
-    /// Digests of a password and of what bcrypt made of it, for those that belong together.
+    /// Digests of verified pairs of password and bcrypt hash.
     remembered: Mutex<HashSet<[u8; 32]>>,
 }
 
@@ -31,7 +31,7 @@ impl Passwords {
     /// `cost` is `--bcrypt-cost`.
     ///
     /// # Errors
-    /// The system gives no random numbers.
+    /// The system's random number generator fails.
     pub fn new(cost: u32) -> Result<Self, getrandom::Error> {
         let mut secret = [0; 32];
         getrandom::fill(&mut secret)?;
@@ -52,7 +52,7 @@ impl Passwords {
         })
     }
 
-    /// What bcrypt makes of a password, in the form in which it is replicated.
+    /// Returns a password's bcrypt hash, encoded for replication.
     ///
     /// # Errors
     /// The password is too long.
@@ -60,7 +60,7 @@ impl Passwords {
         Ok(STANDARD.encode(self.bcrypt(password)?))
     }
 
-    /// What bcrypt makes of a password.
+    /// Returns a password's bcrypt hash.
     ///
     /// # Errors
     /// The password is too long.
@@ -72,13 +72,13 @@ impl Passwords {
         Ok(hashed.format_for_version(Version::TwoA))
     }
 
-    /// Whether this was found right before.
+    /// Whether this pair is in the verification cache.
     pub fn is_remembered(&self, password: &str, hashed: &[u8]) -> bool {
         let digest = self.digest(password, hashed);
         self.remembered.lock().contains(&digest)
     }
 
-    /// Whether bcrypt made this of the password.
+    /// Verifies a password against its bcrypt hash.
     pub fn check(&self, password: &str, hashed: &[u8]) -> bool {
         let is_right = std::str::from_utf8(hashed)
             .is_ok_and(|hashed| bcrypt::verify(password, hashed).unwrap_or(false));

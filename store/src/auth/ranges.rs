@@ -1,16 +1,16 @@
 //! Set of key ranges, used for permission checks.
 
-/// The `range_end` that stands for all keys from the first on.
+/// The `range_end` that means "no end".
 const OPEN: &[u8] = b"\0";
 
-/// Keys as ranges, in order, that neither overlap nor touch.
+/// Sorted key ranges that are neither overlapping nor adjacent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Ranges {
-    /// The first key, and the one behind the last.
+    /// The start and exclusive end of each range.
     sorted: Vec<(Vec<u8>, End)>,
 }
 
-/// The key behind the last one of a range; `Open` is behind all keys.
+/// The exclusive end of a range; `Open` sorts after all keys.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum End {
     Before(Vec<u8>),
@@ -35,7 +35,7 @@ impl End {
 }
 
 impl Ranges {
-    /// All keys of these ranges, each a key and a `range_end`.
+    /// Returns the union of these ranges, each a key and a `range_end`.
     pub(super) fn of<'a>(ranges: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Self {
         let mut given: Vec<(Vec<u8>, End)> = ranges
             .map(|(key, range_end)| (key.to_vec(), End::of(key, range_end)))
@@ -55,8 +55,8 @@ impl Ranges {
         Self { sorted }
     }
 
-    /// Whether all keys of a range are in the set. As in etcd a range whose end is not behind its
-    /// beginning is in it if both are within one of its ranges.
+    /// Whether the set contains a whole range. As in etcd, an empty or inverted range is contained if both bounds are
+    /// within one of the set's ranges.
     pub(super) fn contain(&self, key: &[u8], range_end: &[u8]) -> bool {
         let at = self
             .sorted

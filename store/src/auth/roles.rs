@@ -10,7 +10,7 @@ use super::tables::has_role;
 use super::{Caller, Error, ROOT, Tables};
 
 impl Tables {
-    /// A new role, which permits nothing.
+    /// Adds a role without permissions.
     ///
     /// # Errors
     /// The name is empty or taken.
@@ -34,7 +34,7 @@ impl Tables {
     /// Deletes a role and revokes it from all users.
     ///
     /// # Errors
-    /// There is none, or nobody would be in charge.
+    /// There is no such role, or it is the root role and authentication is enabled.
     pub fn delete_role(&mut self, name: &str) -> Result<(), Error> {
         if self.is_enabled && name == ROOT {
             return Err(Error::InvalidManagement);
@@ -45,10 +45,10 @@ impl Tables {
         Ok(())
     }
 
-    /// A role permits more, or something else on a range that it has.
+    /// Grants a permission to a role, replacing one on the same range.
     ///
     /// # Errors
-    /// There is no such role, or the range is none.
+    /// There is no such role, or the range is invalid.
     pub fn grant_permission(
         &mut self,
         request: &pb::AuthRoleGrantPermissionRequest,
@@ -59,8 +59,7 @@ impl Tables {
         }
         let role = self.roles.get_mut(&request.name);
         let permissions = &mut role.ok_or(Error::RoleNotFound)?.key_permission;
-        // They are in the order of their keys. Of those with the same key only the first is compared,
-        // as in etcd.
+        // Permissions are sorted by key. Of those with the same key only the first is compared, as in etcd.
         let at = permissions.partition_point(|own| own.key < given.key);
         match permissions.get_mut(at) {
             Some(own) if own.key == given.key && own.range_end == given.range_end => {
@@ -76,7 +75,7 @@ impl Tables {
         Ok(())
     }
 
-    /// A role permits nothing on a range any more.
+    /// Revokes a role's permission on a range.
     ///
     /// # Errors
     /// There is no such role, or it has no such range.
@@ -99,7 +98,7 @@ impl Tables {
     /// The names of all roles, in order.
     ///
     /// # Errors
-    /// The caller may not know.
+    /// Permission is denied.
     pub fn list_roles(&self, caller: &Caller) -> Result<Vec<String>, Error> {
         self.may_administer(caller)?;
         Ok(self.roles.keys().cloned().collect())
@@ -108,7 +107,7 @@ impl Tables {
     /// Returns a role's permissions. Users who have the role may read them.
     ///
     /// # Errors
-    /// There is no such role, or the caller may not know.
+    /// There is no such role, or permission is denied.
     pub fn permissions_of(&self, caller: &Caller, name: &str) -> Result<Vec<Permission>, Error> {
         if let Err(error) = self.may_administer(caller) {
             let own = self.users.get(&caller.user);

@@ -2,17 +2,17 @@
 
 use super::Jwt;
 
-/// What is wrong with options, in etcd's words; what exactly is logged.
+/// etcd's message for invalid options; the details are logged.
 pub(super) const INVALID: &str = "auth: invalid auth options";
 
 /// The token type selected by `--auth-token`.
 #[derive(Debug)]
 pub enum Scheme {
-    /// Random tokens that members keep in memory, each for as long as it is used.
+    /// Random tokens that members keep in memory until they are idle for their TTL.
     Simple,
     /// Self-contained JWT tokens.
     Jwt(Box<Jwt>),
-    /// None at all: only certificates name users.
+    /// No tokens: only client certificates authenticate users.
     None,
 }
 
@@ -20,7 +20,7 @@ impl Scheme {
     /// Reads the flag, and the files that it names.
     ///
     /// # Errors
-    /// Why it does not do.
+    /// An option or key file is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut parts = text.split(',');
         let kind = parts.next().unwrap_or_default();

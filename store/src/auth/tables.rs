@@ -8,15 +8,15 @@ use proto::authpb::{Role, User};
 use super::ranges::Ranges;
 use super::{Caller, Error, ROOT};
 
-/// Users and roles, and whether they count.
+/// Users, roles, and whether authentication is enabled.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Tables {
     pub(super) is_enabled: bool,
-    /// Grows with every change; 1 in the beginning.
+    /// The auth revision, which starts at 1 and increases with every change.
     revision: u64,
     pub(super) users: BTreeMap<String, User>,
     pub(super) roles: BTreeMap<String, Role>,
-    /// What the roles of each user add up to.
+    /// Each user's permissions, merged over its roles.
     permitted: HashMap<String, Permitted>,
 }
 
@@ -33,7 +33,7 @@ impl Default for Tables {
 }
 
 impl Tables {
-    /// Tables as they were kept. Revision 0 stands for tables that never were.
+    /// Restores persisted tables. Revision 0 means that none were persisted.
     pub fn new(
         is_enabled: bool,
         revision: u64,
@@ -60,7 +60,7 @@ impl Tables {
         self.is_enabled
     }
 
-    /// Grows with every change; 1 in the beginning.
+    /// The auth revision, which starts at 1 and increases with every change.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -78,7 +78,7 @@ impl Tables {
     /// Enables authentication. Idempotent.
     ///
     /// # Errors
-    /// Nobody would be in charge.
+    /// The root user does not exist or lacks the root role.
     pub fn enable(&mut self) -> Result<(), Error> {
         if self.is_enabled {
             return Ok(());
@@ -103,7 +103,7 @@ impl Tables {
     /// Whether the caller may read all keys of a range.
     ///
     /// # Errors
-    /// It may not, or is not known.
+    /// The caller is unknown or lacks the permission.
     pub fn may_read(&self, caller: &Caller, key: &[u8], range_end: &[u8]) -> Result<(), Error> {
         self.may(caller, key, range_end, |permitted| &permitted.reads)
     }
@@ -111,7 +111,7 @@ impl Tables {
     /// Whether the caller may write and delete all keys of a range.
     ///
     /// # Errors
-    /// It may not, or is not known.
+    /// The caller is unknown or lacks the permission.
     pub fn may_write(&self, caller: &Caller, key: &[u8], range_end: &[u8]) -> Result<(), Error> {
         self.may(caller, key, range_end, |permitted| &permitted.writes)
     }
@@ -140,10 +140,10 @@ impl Tables {
         may.then_some(()).ok_or(Error::PermissionDenied)
     }
 
-    /// Whether the tables are still those by which the caller was found out.
+    /// Checks that the caller was authenticated at the current auth revision.
     ///
     /// # Errors
-    /// They are not.
+    /// The auth revision has changed since the caller was authenticated.
     pub fn is_current(&self, caller: &Caller) -> Result<(), Error> {
         let is_old = self.is_enabled && !caller.is_unknown() && caller.revision < self.revision;
         (!is_old).then_some(()).ok_or(Error::OldRevision)
@@ -152,7 +152,7 @@ impl Tables {
     /// Whether the caller may administer.
     ///
     /// # Errors
-    /// It may not, or is not known.
+    /// The caller is unknown or lacks the permission.
     pub fn may_administer(&self, caller: &Caller) -> Result<(), Error> {
         if !self.is_enabled {
             return Ok(());
@@ -169,7 +169,7 @@ impl Tables {
     /// Checks that the caller is authenticated.
     ///
     /// # Errors
-    /// Nobody knows who asks.
+    /// The caller is not authenticated.
     pub fn must_be_known(&self, caller: &Caller) -> Result<(), Error> {
         let is_missing = self.is_enabled && caller.is_unknown();
         (!is_missing).then_some(()).ok_or(Error::UserEmpty)
@@ -179,7 +179,7 @@ impl Tables {
         self.revision += 1;
     }
 
-    /// Adds up anew what these users may do.
+    /// Recomputes the merged permissions of these users.
     pub(super) fn add_up(&mut self, names: impl IntoIterator<Item = String>) {
         for name in names {
             match self.users.get(&name) {
@@ -192,7 +192,7 @@ impl Tables {
         }
     }
 
-    /// Adds up anew what those may do who have a role.
+    /// Recomputes the merged permissions of all users with this role.
     pub(super) fn add_up_role(&mut self, role: &str) {
         let users = self.users.iter().filter(|(_, user)| has_role(user, role));
         let names: Vec<String> = users.map(|(name, _)| name.clone()).collect();
@@ -219,7 +219,7 @@ impl Tables {
     }
 }
 
-/// Whether a user has a role; those of a user are kept in order.
+/// Whether a user has a role. A user's roles are sorted.
 pub(super) fn has_role(user: &User, role: &str) -> bool {
     user.roles
         .binary_search_by(|own| own.as_str().cmp(role))

@@ -35,7 +35,7 @@ fn permission(
     }
 }
 
-/// root is in charge; u may read [b, d) and write c.
+/// root is the administrator; u may read [b, d) and write c.
 fn tables() -> Tables {
     let mut tables = Tables::default();
     tables.add_user(&user("root")).unwrap();
@@ -64,7 +64,7 @@ fn caller(tables: &Tables, name: &str) -> Caller {
 fn every_change_counts() {
     let mut tables = tables();
     assert_eq!(tables.revision(), 8);
-    // What changes nothing does not.
+    // A no-op does not increase the revision.
     tables.grant_role("u", "r").unwrap();
     tables.enable().unwrap();
     assert_eq!(tables.revision(), 8);
@@ -152,7 +152,7 @@ fn tables_come_back_as_they_were_kept() {
         tables.roles().cloned(),
     );
     assert_eq!(kept, tables);
-    // What never was begins at 1.
+    // Tables that were never persisted start at revision 1.
     assert_eq!(Tables::new(false, 0, [], []), Tables::default());
 }
 
@@ -226,7 +226,7 @@ fn a_password_found_right_is_remembered_with_what_it_was_hashed_to() {
     assert_eq!(passwords.hash(&"x".repeat(73)), Err(Error::PasswordTooLong));
 }
 
-/// Three keys, each the first behind the one before.
+/// Keys over a small alphabet, so that some are adjacent.
 fn key() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(0u8..3, 1..3)
 }
@@ -267,7 +267,7 @@ proptest! {
         let given: Vec<_> = given.into_iter().filter(|(key, end)| is_valid(key, end)).collect();
         prop_assume!(is_valid(&asked.0, &asked.1));
         let ranges = Ranges::of(given.iter().map(|(key, end)| (key.as_slice(), end.as_slice())));
-        // All keys to the end are infinitely many: only a range to the end holds them.
+        // An open-ended range is infinite, so only another open-ended range contains it.
         let is_bounded = asked.1 != b"\0" || given.iter().any(|(_, end)| end == b"\0");
         let expected = is_bounded && all_keys()
             .iter()

@@ -10,25 +10,24 @@ use super::{Caller, Error, Scheme};
 
 /// Letters before the dot of a simple token.
 const LETTERS: usize = 16;
-/// What they are taken from.
+/// The alphabet of those letters.
 const ALPHABET: &[u8; 52] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
-/// How many tokens there are before those that have run out are looked for; later twice as many as
-/// were left the last time.
+/// The token count at which expired ones are first swept; afterwards, twice the count that the last sweep left.
 const SWEEP_AT: usize = 1_000;
 
-/// What a command did that concerns tokens.
+/// A command's effect on tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
     /// Authentication was enabled or disabled.
     Enabled(bool),
-    /// A user has shown its password.
+    /// A user has authenticated.
     Assigned {
         /// The user who owns the token.
         user: String,
         /// The simple token.
         token: String,
     },
-    /// A user is gone, or has another password: its simple tokens end.
+    /// A user was deleted or changed its password, which invalidates its simple tokens.
     Ended(String),
 }
 
@@ -55,7 +54,7 @@ struct Owner {
 }
 
 impl Tokens {
-    /// No token yet; `ttl` is `--auth-token-ttl`.
+    /// Creates a provider without tokens; `ttl` is `--auth-token-ttl`.
     pub fn new(scheme: Scheme, ttl: Duration, is_enabled: bool) -> Self {
         Self {
             scheme,
@@ -73,12 +72,12 @@ impl Tokens {
         self.is_enabled.load(Ordering::Acquire)
     }
 
-    /// How tokens are made.
+    /// The token type.
     pub fn scheme(&self) -> &Scheme {
         &self.scheme
     }
 
-    /// Learns of what a command did.
+    /// Applies a command's effect on tokens.
     pub fn notice(&self, notice: Notice, now: Instant) {
         match notice {
             Notice::Enabled(is_enabled) => {
@@ -104,7 +103,7 @@ impl Tokens {
     /// Resolves a token to its caller at this auth revision. Extends a simple token's lifetime.
     ///
     /// # Errors
-    /// The token does not count, or not any more.
+    /// The token is invalid or has expired.
     pub fn caller(&self, token: &str, revision: u64, now: Instant) -> Result<Caller, Error> {
         match &self.scheme {
             Scheme::Simple => {
@@ -130,22 +129,22 @@ pub(crate) fn assigned_at(token: &str) -> Option<u64> {
     index.parse().ok()
 }
 
-/// A simple token, by the letters that its command brings and the index of that.
+/// Builds a simple token from its command's random prefix and Raft index.
 pub(crate) fn simple(letters: &str, index: u64) -> String {
     format!("{letters}.{index}")
 }
 
-/// The letters of a simple token, drawn by the system.
+/// Generates the random prefix of a simple token.
 ///
 /// # Panics
-/// The system gives no random numbers.
+/// The system's random number generator fails.
 pub(crate) fn letters() -> String {
     let mut text = String::with_capacity(LETTERS);
     while text.len() < LETTERS {
         let mut drawn = [0; LETTERS];
         getrandom::fill(&mut drawn)
             .unwrap_or_else(|error| panic!("failed to get random bytes: {error}"));
-        // Numbers beyond the last whole alphabet would favour its first letters.
+        // Rejection sampling avoids modulo bias.
         let fair = drawn
             .iter()
             .filter(|number| usize::from(**number) < 4 * ALPHABET.len());

@@ -10,7 +10,7 @@ use super::tables::has_role;
 use super::{Caller, Error, ROOT, Tables};
 
 impl Tables {
-    /// A new user, whose password has been hashed.
+    /// Adds a user, whose password is already hashed.
     ///
     /// # Errors
     /// The name is empty or taken.
@@ -40,7 +40,7 @@ impl Tables {
     /// Deletes a user.
     ///
     /// # Errors
-    /// There is none, or nobody would be in charge.
+    /// There is no such user, or it is root and authentication is enabled.
     pub fn delete_user(&mut self, name: &str) -> Result<(), Error> {
         if self.is_enabled && name == ROOT {
             return Err(Error::InvalidManagement);
@@ -50,7 +50,7 @@ impl Tables {
         Ok(())
     }
 
-    /// A user's new password, which has been hashed.
+    /// Sets a user's password, which is already hashed.
     ///
     /// # Errors
     /// There is no such user.
@@ -68,7 +68,7 @@ impl Tables {
         Ok(())
     }
 
-    /// A user gets a role. Nothing happens if it has it.
+    /// Grants a role to a user. Idempotent.
     ///
     /// # Errors
     /// There is no such user or role.
@@ -86,10 +86,10 @@ impl Tables {
         Ok(())
     }
 
-    /// A user loses a role.
+    /// Revokes a role from a user.
     ///
     /// # Errors
-    /// There is no such user, it does not have the role, or nobody would be in charge.
+    /// There is no such user, it lacks the role, or root would lose the root role while authentication is enabled.
     pub fn revoke_role(&mut self, name: &str, role: &str) -> Result<(), Error> {
         if self.is_enabled && name == ROOT && role == ROOT {
             return Err(Error::InvalidManagement);
@@ -106,7 +106,7 @@ impl Tables {
     /// The names of all users, in order.
     ///
     /// # Errors
-    /// The caller may not know.
+    /// Permission is denied.
     pub fn list_users(&self, caller: &Caller) -> Result<Vec<String>, Error> {
         self.may_administer(caller)?;
         Ok(self.users.keys().cloned().collect())
@@ -115,7 +115,7 @@ impl Tables {
     /// Returns a user's roles. Users may always read their own.
     ///
     /// # Errors
-    /// There is no such user, or the caller may not know.
+    /// There is no such user, or permission is denied.
     pub fn roles_of(&self, caller: &Caller, name: &str) -> Result<Vec<String>, Error> {
         if let Err(error) = self.may_administer(caller)
             && caller.user != name
@@ -129,7 +129,7 @@ impl Tables {
     /// Returns a user's password hash and the auth revision at which it is valid.
     ///
     /// # Errors
-    /// Nobody authenticates, there is no such user, or it has no password.
+    /// Authentication is disabled, there is no such user, or it has no password.
     pub fn password_of(&self, name: &str) -> Result<(Bytes, u64), Error> {
         if !self.is_enabled {
             return Err(Error::NotEnabled);
@@ -144,7 +144,7 @@ impl Tables {
     /// Checks that a user whose password was verified may be issued a token.
     ///
     /// # Errors
-    /// As [`Tables::password_of`], though a user without a password is no other failure here.
+    /// As [`Tables::password_of`], but without a distinct error for a user that has no password.
     pub fn may_have_token(&self, name: &str) -> Result<(), Error> {
         match self.password_of(name) {
             Ok(_) => Ok(()),
@@ -153,7 +153,7 @@ impl Tables {
         }
     }
 
-    /// Users lose a role that is gone.
+    /// Removes a deleted role from all users.
     pub(super) fn lose_role(&mut self, role: &str) {
         let mut losers = Vec::new();
         for (name, user) in &mut self.users {
@@ -177,7 +177,7 @@ fn has_no_password(user: &User) -> bool {
         .is_some_and(|options: &UserAddOptions| options.no_password)
 }
 
-/// What bcrypt made of a password, out of the form in which it is replicated.
+/// Decodes a bcrypt hash from its replicated form.
 fn hashed(text: &str) -> Result<Bytes, Error> {
     let decoded = STANDARD.decode(text).map_err(|_| Error::NoPasswordUser)?;
     Ok(decoded.into())

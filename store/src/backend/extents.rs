@@ -27,10 +27,10 @@ use super::barrier::SyncFailure;
 use super::files::EXTENTS as FILE;
 use crate::disk::{Disk, DiskFile, SECTOR};
 
-/// Bytes that may wait for a sync: more at once would hold up the log, which lies on the same disk.
+/// The maximum of unsynced bytes. A larger sync would stall the WAL, which is on the same disk.
 const UNSYNCED_BYTES_MAX: usize = 2 << 20;
 
-/// Where a blob lies, in bytes.
+/// The byte range of a blob in the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Extent {
     offset: u64,
@@ -50,7 +50,7 @@ impl Extent {
         })
     }
 
-    /// With the rest of its last sector: a torn write of its neighbour must not reach it.
+    /// Rounds up to whole sectors, so that a neighbour's torn write cannot reach it.
     fn sectors(self) -> Range<u64> {
         self.offset..self.offset + self.len.next_multiple_of(SECTOR as u64)
     }
@@ -64,20 +64,20 @@ pub(super) struct Extents {
     writer: Mutex<Writer>,
 }
 
-/// What readers need not know.
+/// State that only the writer needs.
 #[derive(Default)]
 struct Writer {
     space: Space,
     unsynced_bytes: usize,
     failure: SyncFailure,
-    /// Slots of which the engine has an older place.
+    /// Slots whose location in the engine is outdated.
     changed: BTreeSet<u32>,
-    /// Extents that are no slot's any more, and that the engine may still name.
+    /// Extents that no slot uses, but the engine may still reference.
     replaced: Vec<Extent>,
 }
 
 impl Extents {
-    /// The file in `dir`, with the slots that the engine has `kept` places of.
+    /// Opens the file in `dir`, with the slot locations that the engine has stored.
     pub(super) fn open(disk: &dyn Disk, dir: &Path, kept: &[(u32, Extent)]) -> io::Result<Self> {
         let path = dir.join(FILE);
         let damaged =
@@ -107,7 +107,7 @@ impl Extents {
         })
     }
 
-    /// Fills a slot; after an error it is as it was.
+    /// Writes a slot, which is unchanged after an error.
     pub(super) fn put(&self, slot: u32, data: &[u8]) -> io::Result<()> {
         let writer = &mut *self.writer.lock();
         writer.failure.check()?;
@@ -133,7 +133,7 @@ impl Extents {
         }
     }
 
-    /// As much of `part` as the slot's blob has; `None` if the slot is clear.
+    /// Reads a byte range of a slot, clamped to the blob's length; `None` if the slot is empty.
     pub(super) fn read(&self, slot: u32, part: Range<usize>) -> io::Result<Option<Bytes>> {
         let Some(extent) = self.place(slot) else {
             return Ok(None);
@@ -149,8 +149,8 @@ impl Extents {
         }
     }
 
-    /// Makes all slots durable as they are. `keep` gets the places that have changed, if any have, and returns when the
-    /// engine has them durably, all or none.
+    /// Makes all slots durable. `keep` is called with the changed locations, if any, and must store them atomically and
+    /// durably.
     pub(super) fn flush(
         &self,
         keep: impl FnOnce(Vec<(u32, Option<Extent>)>) -> io::Result<()>,
@@ -171,7 +171,7 @@ impl Extents {
         self.release(writer)
     }
 
-    /// All slots from here on are clear.
+    /// Returns a bound from which all slots are empty.
     pub(super) fn slots_end(&self) -> u32 {
         self.places.read().len() as u32
     }
@@ -202,7 +202,7 @@ impl Extents {
         Ok(())
     }
 
-    /// Gives the room of replaced extents back, to later ones and to the file system.
+    /// Frees the replaced extents, for reuse and in the file system.
     fn release(&self, writer: &mut Writer) -> io::Result<()> {
         writer.replaced.sort_unstable_by_key(|extent| extent.offset);
         let mut gaps: Vec<Range<u64>> = Vec::new();

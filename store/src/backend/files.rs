@@ -1,4 +1,4 @@
-//! The files of a checkpoint's directory, told apart from foreign ones.
+//! Distinguishes the files of a checkpoint's directory from foreign ones.
 //!
 //! ```text
 //! conf, db                  sled's settings and its log

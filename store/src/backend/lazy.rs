@@ -16,13 +16,13 @@ use parking_lot::Mutex;
 use super::{Backend, Batch, Blob, Error, SledBackend};
 use crate::disk::{Disk, Real};
 
-/// Bytes that stay free: the engine writes segments of 512 KiB, several at once, and moves others
-/// to make room in them.
+/// Disk space that stays free: the engine writes several 512 KiB segments at once, and relocates others to reclaim
+/// them.
 const MARGIN_BYTES: u64 = 16 << 20;
-/// The engine may need so many bytes per byte written.
+/// The engine's worst-case space amplification.
 const COST: u64 = 2;
 
-/// sled in a directory that is made with the first write; empty until then.
+/// A sled backend whose directory is created by the first write.
 pub struct LazyBackend {
     path: PathBuf,
     engine: OnceLock<SledBackend>,
@@ -31,10 +31,10 @@ pub struct LazyBackend {
 }
 
 impl LazyBackend {
-    /// Opens what is in `path`; if there is nothing, that waits for the first write.
+    /// Opens the database in `path` if it exists, and otherwise defers that to the first write.
     ///
     /// # Errors
-    /// The engine refuses what it finds.
+    /// The engine failed to open its directory.
     pub fn open(path: &Path) -> Result<Self, Error> {
         let lazy = Self {
             path: path.to_owned(),
@@ -47,13 +47,13 @@ impl LazyBackend {
         Ok(lazy)
     }
 
-    /// Admits a write of so many bytes, if the disk has room for it.
+    /// Checks that the disk has space for a write of this size.
     fn admit(&self, bytes: usize) -> Result<(), Error> {
         let needed = MARGIN_BYTES + COST * bytes as u64;
-        // The directory may be still to be made.
+        // The directory may not exist yet.
         let near = self.path.ancestors().find(|path| path.exists());
         let Some(Ok(free)) = near.map(|dir| Real::buffered().free_bytes(dir)) else {
-            // Who cannot be asked may still be written to.
+            // A file system that reports no free space statistics may still be writable.
             return Ok(());
         };
         if free >= needed {
@@ -73,7 +73,7 @@ impl LazyBackend {
         let _guard = self.opening.lock();
         if self.engine.get().is_none() {
             let engine = SledBackend::open(&self.path)?;
-            // Nobody else sets it while the lock is held.
+            // Cannot be set concurrently, since the lock is held.
             let _ = self.engine.set(engine);
         }
         Ok(self

@@ -82,8 +82,8 @@ impl MemoryBackend {
         self.crash_before(0, b"");
     }
 
-    /// A crash that keeps the first `kept` of the changes that were not flushed, but no batch that
-    /// writes `key`, and nothing behind it.
+    /// Simulates a crash that keeps the given number of unflushed changes, but stops before the first batch that writes
+    /// `key`.
     pub fn crash_before(&self, kept: usize, key: &[u8]) {
         let images = &mut *self.images.lock();
         let writes = |change: &Change| match change {

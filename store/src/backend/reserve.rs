@@ -15,19 +15,19 @@ use crate::disk::{Disk, Real, allocated_bytes, disable_copy_on_write};
 const BYTES_MIN: u64 = 4 << 20;
 /// For a slot's two pages in the table, with ten fragments each.
 const BYTES_PER_SLOT: u64 = 512;
-/// The file grows by so many bytes at once, so that it gets what there is of too little room.
+/// The file grows in steps of this size, so that a nearly full disk still yields a partial reserve.
 const STEP_BYTES: u64 = 256 << 10;
 
 /// The placeholder file. Errors are ignored: without a reserve the engine works for as long as the disk has space.
 pub(super) struct Reserve(PathBuf);
 
 impl Reserve {
-    /// That of the engine in `dir`.
+    /// The reserve of the engine in `dir`.
     pub(super) fn of(dir: &Path) -> Self {
         Self(dir.join(RESERVE))
     }
 
-    /// Takes the room that an engine with so many slots needs, or as much of it as there is.
+    /// Reserves the space that an engine with this many slots needs, or as much as is free.
     pub(super) fn take(&self, slots: u32) {
         let wanted = BYTES_MIN + BYTES_PER_SLOT * u64::from(slots);
         let Ok(file) = File::options().create(true).append(true).open(&self.0) else {
@@ -49,11 +49,11 @@ impl Reserve {
         }
     }
 
-    /// Gives its room up unless the disk has as much besides.
+    /// Releases the reserve, unless the disk has as much free space without it.
     pub(super) fn give_if_needed(&self) {
         let free = Real::buffered().free_bytes(&self.0);
         if free.is_ok_and(|free| free < self.len()) {
-            // File systems with a journal give blocks out again only once their release is durable.
+            // Journaling file systems reuse blocks only once their release is durable.
             let _ = File::create(&self.0).and_then(|emptied| emptied.sync_all());
         }
     }

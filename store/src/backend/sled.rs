@@ -6,8 +6,8 @@
 //!   since it was last written whole; in between only changes are written, and superseded ones
 //!   keep their place on disk. Every whole write also moves one page out of a segment that is half
 //!   empty; nothing else does, as the background flusher is off;
-//! - the cache looks at accesses only after 64 of them in one of its 256 shards, so a few hundred
-//!   large pages are never evicted;
+//! - the cache processes accesses only after 64 of them in one of its 256 shards, so a few hundred large pages are
+//!   never evicted;
 //! - a replaced page of more than 128 KiB keeps its file until two more segments are full, and for good if the process
 //!   ends before: see [`super::page_table`];
 //! - its flush does not survive a power cut: see [`super::barrier`].
@@ -43,20 +43,20 @@ use super::reserve::Reserve;
 use super::{Backend, Batch, Blob, Error, within};
 use crate::disk::Real;
 
-/// Values of so many bytes and more are an extent.
+/// Values of at least this size are stored in the extent file.
 const EXTENT_BYTES_MIN: usize = 4 << 10;
 /// Bytes of sled's page cache.
 const CACHE_BYTES: u64 = 8 << 20;
-/// Bytes of blobs that may pile up in the cache before they are driven out.
+/// Bytes of blobs that may accumulate in the cache before an eviction is forced.
 const PILE_BYTES_MAX: u64 = 16 << 20;
 /// Keys of a leaf after a split in ascending insertion: one for the blob, the rest fillers.
 const KEYS_PER_SLOT: u8 = 9;
 /// Changes after which sled writes a leaf whole.
 const TOUCHES: u8 = 9;
-/// Slots made at once. More would fill whole segments with pages that die young, which makes sled
-/// move blobs about: 256 at once cost 1.9 bytes written per byte, 32 cost 1.2.
+/// Slots created at once. More would fill whole segments with short-lived pages, which makes sled relocate blobs: write
+/// amplification is 1.9 with 256, and 1.2 with 32.
 const MAKE: u32 = 32;
-/// sled's cache shards, and the accesses a shard collects before it looks at them.
+/// sled's cache shards, and the accesses that a shard buffers before it processes them.
 const SHARDS: u32 = 256;
 const ACCESSES: u32 = 64;
 /// Small pages to read; more than shards, as inner pages take numbers between them.
@@ -65,7 +65,7 @@ const BALLAST_PAGES: u32 = SHARDS + 16;
 const BLOB_BYTES_PER_PADDING: usize = 8;
 /// Bytes of padding that are written at once.
 const PADDING_BYTES: usize = 32 << 10;
-/// How often to look whether a database has been closed.
+/// The poll interval while waiting for a database to close.
 const CLOSE_POLL: Duration = Duration::from_millis(1);
 
 /// A sled database in one directory.
@@ -89,7 +89,7 @@ type Wrote<'a> = &'a dyn Fn(usize) -> sled::Result<()>;
 /// The tree of one family.
 struct Slots {
     tree: sled::Tree,
-    /// Slots below have all their keys.
+    /// All slots below this have their keys.
     made: Mutex<u32>,
 }
 
@@ -132,7 +132,7 @@ impl SledBackend {
             piled_bytes: AtomicU64::new(0),
             blob_file_bytes: AtomicUsize::new(0),
         };
-        // What opening has left to write gets its room before the reserve does.
+        // Pending writes from opening get disk space before the reserve does.
         backend.flush()?;
         Ok(backend)
     }
@@ -188,7 +188,7 @@ impl SledBackend {
         }
     }
 
-    /// Counts bytes that went through the cache, and drives large pages out when there are many.
+    /// Counts bytes that passed through the cache, and evicts large pages beyond a threshold.
     fn count(&self, bytes: usize) -> Result<(), Error> {
         let piled = self.piled_bytes.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64;
         if piled < PILE_BYTES_MAX {
@@ -216,7 +216,7 @@ fn open_extents(dir: &Path, places: &sled::Tree) -> sled::Result<Extents> {
     Ok(Extents::open(&Real::buffered(), dir, &kept)?)
 }
 
-/// Makes a leaf for each number below `BALLAST_PAGES`, unless they are there.
+/// Creates a leaf for each number below `BALLAST_PAGES`, unless they exist.
 fn fill_ballast(ballast: &sled::Tree) -> sled::Result<()> {
     if ballast.contains_key(slot_key(BALLAST_PAGES, 0))? {
         return Ok(());
@@ -235,7 +235,7 @@ impl Slots {
         let last = tree.last()?.and_then(|(key, _)| slot_of(&key));
         Ok(Self {
             tree,
-            // The last slot may have been cut short by a crash; making it again does no harm.
+            // A crash may have left the last slot incomplete; creating it again is harmless.
             made: Mutex::new(last.unwrap_or(0)),
         })
     }
@@ -246,7 +246,7 @@ impl Slots {
             let end = *made + MAKE;
             for slot in *made..end {
                 for filler in 0..KEYS_PER_SLOT {
-                    // Never over a blob that is there already.
+                    // Never overwrites an existing blob.
                     let key = slot_key(slot, filler);
                     if filler > 0 || !self.tree.contains_key(key)? {
                         self.tree.insert(key, &[])?;
@@ -259,7 +259,7 @@ impl Slots {
         Ok(())
     }
 
-    /// Clears a slot; one that is clear, or was never made, stays as it is.
+    /// Clears a slot; a no-op if it is empty or was never created.
     fn clear(&self, slot: u32, wrote: Wrote<'_>) -> sled::Result<()> {
         let held = self.tree.get(slot_key(slot, 0))?;
         match held.is_some_and(|data| !data.is_empty()) {
@@ -284,7 +284,7 @@ fn slot_key(slot: u32, filler: u8) -> [u8; 5] {
     [a, b, c, d, filler]
 }
 
-/// The slot of a key; `None` if the key is none of ours.
+/// Returns a key's slot; `None` for a malformed key.
 fn slot_of(key: &[u8]) -> Option<u32> {
     let (slot, filler) = key.split_first_chunk::<4>()?;
     (filler.len() == 1).then(|| u32::from_be_bytes(*slot))
@@ -293,7 +293,7 @@ fn slot_of(key: &[u8]) -> Option<u32> {
 /// Waits until the database in `path` is closed: sled's threads release it shortly after it is dropped.
 ///
 /// # Errors
-/// Somebody still has it open after so long, or the file cannot be looked at.
+/// The database is still open after the timeout, or its file cannot be accessed.
 pub fn await_closed(path: &Path, wait: Duration) -> Result<(), Error> {
     let failed = |source: std::io::Error| Error::Engine {
         step: "close",
@@ -314,7 +314,7 @@ pub fn await_closed(path: &Path, wait: Duration) -> Result<(), Error> {
     }
 }
 
-/// Whether a source file, as a panic names it, is one of the engine's: it panics on some damage.
+/// Whether a panic's source file belongs to the engine, which panics on some corruption.
 pub fn is_engine(file: &str) -> bool {
     file.split(['/', '\\'])
         .any(|part| part.starts_with("sled-"))
@@ -429,7 +429,7 @@ impl Backend for SledBackend {
     }
 
     fn slots_end(&self, family: Blob) -> u32 {
-        // The last slot may be half made, but no blob lies beyond it.
+        // The last slot may be incomplete, but there is no blob beyond it.
         let made = *self.slots(family).made.lock() + 1;
         made.max(self.extents.slots_end())
     }

@@ -25,7 +25,7 @@ fn blobs(backend: &dyn Backend, family: Blob) -> Vec<(u32, Bytes)> {
         .collect()
 }
 
-/// Exercises a backend through several openings of one place.
+/// Exercises a backend across several reopenings.
 fn suite(open: &dyn Fn() -> Box<dyn Backend>) {
     let mut rng = StdRng::seed_from_u64(9);
     let mut expected = std::collections::BTreeMap::new();
@@ -72,7 +72,7 @@ fn suite(open: &dyn Fn() -> Box<dyn Backend>) {
 }
 
 fn open_sled(path: &Path) -> Box<dyn Backend> {
-    // The engine lets go of its lock a moment after it was dropped.
+    // The engine releases its lock shortly after it is dropped.
     crate::backend::await_closed(path, Duration::from_secs(30)).unwrap();
     Box::new(SledBackend::open(path).unwrap())
 }

@@ -4,7 +4,7 @@ use super::cursor::{Pages, Value, Walk};
 use super::format::{FIRST_DATA_PAGE, HEADER_BYTES, Kind, NO_FREE_LIST, u64_at};
 use super::{BucketHandle, Error, Reader};
 
-/// Buckets within buckets, at most; etcd nests one level.
+/// The maximum bucket nesting; etcd nests one level.
 const NESTING_MAX: usize = 64;
 /// A free list page with this count keeps the true count in its first entry.
 const COUNT_ELSEWHERE: u16 = u16::MAX;
@@ -13,7 +13,7 @@ impl Reader {
     /// Reads every page that the root reaches, and checks that each is used once, that keys are in
     /// order, and that the free list holds exactly the pages that nothing reaches.
     ///
-    /// Returns the first contradiction found.
+    /// Returns the first inconsistency found.
     pub fn check(&self) -> Result<(), Error> {
         let mut visited = Pages::default();
         self.check_bucket(&self.root(), &mut visited, 0)?;

@@ -12,21 +12,21 @@ use super::reader::{BucketHandle, Element, Page, Reader};
 /// No real tree comes near: with two children per branch this is 2^48 leaves.
 const DEPTH_MAX: usize = 48;
 
-/// What a bucket holds under a key.
+/// The value of a key in a bucket.
 #[derive(Debug, Clone)]
 pub enum Value {
     /// A plain value, not a nested bucket.
     Data(Bytes),
-    /// A bucket within the bucket.
+    /// A nested bucket.
     Bucket(BucketHandle),
 }
 
-/// A key of a bucket with what is under it.
+/// A key-value pair of a bucket.
 #[derive(Debug, Clone)]
 pub struct Entry {
     /// The key.
     pub key: Bytes,
-    /// What is under it.
+    /// The value.
     pub value: Value,
 }
 
@@ -56,14 +56,14 @@ impl Iterator for Cursor<'_> {
     }
 }
 
-/// A set of page numbers, a bit each; grows only to the highest number put in.
+/// A bitset of page numbers, which grows to the highest one inserted.
 #[derive(Debug, Default)]
 pub(super) struct Pages {
     words: Vec<u64>,
 }
 
 impl Pages {
-    /// Adds a page; false if it was there.
+    /// Adds a page; false if it was already present.
     pub(super) fn insert(&mut self, page: u64) -> bool {
         let word = (page / 64) as usize;
         let bit = 1 << (page % 64);
@@ -81,8 +81,8 @@ impl Pages {
     }
 }
 
-/// The state of a walk without what it walks on, so that a check of the whole file can share one
-/// set of visited pages among all buckets.
+/// A cursor's state without its reader, so that a check of the whole file can share one set of visited pages among all
+/// buckets.
 #[derive(Debug)]
 pub(super) struct Walk {
     /// Where to start; taken by the first step.
@@ -250,7 +250,7 @@ fn bucket_handle(reader: &Reader, page: u64, value: &Bytes) -> Result<BucketHand
     })
 }
 
-/// The page of an inline bucket that stands in page `id`, given that number for errors.
+/// Parses the page of an inline bucket stored in page `id`, which errors refer to.
 fn inline_page(reader: &Reader, id: u64, bytes: Bytes) -> Result<Page, Error> {
     let damaged = |what: String| reader.damaged(id, format!("inline bucket: {what}"));
     let header = Header::decode(&bytes).map_err(damaged)?;

@@ -11,7 +11,7 @@ pub enum Error {
     Open {
         /// Path of the bbolt file.
         path: PathBuf,
-        /// What the operating system said.
+        /// The OS error.
         source: io::Error,
     },
     /// The operating system failed to read a page.
@@ -21,7 +21,7 @@ pub enum Error {
         path: PathBuf,
         /// The page's number.
         page: u64,
-        /// What the operating system said.
+        /// The OS error.
         source: io::Error,
     },
     /// The operating system failed to write.
@@ -29,7 +29,7 @@ pub enum Error {
     Write {
         /// The number of the page that was to be written.
         page: u64,
-        /// What the operating system said.
+        /// The OS error.
         source: io::Error,
     },
     /// The file is shorter than two meta pages.
@@ -40,13 +40,13 @@ pub enum Error {
         /// File size in bytes.
         bytes: u64,
     },
-    /// Neither meta page is valid: this is no bbolt file.
+    /// Neither meta page is valid: this is not a bbolt file.
     #[error("invalid database: {path}: neither meta page is valid", path = path.display())]
     NotBolt {
         /// Path of the bbolt file.
         path: PathBuf,
     },
-    /// A page contradicts the format.
+    /// A page is malformed.
     #[error("{path}: page {page}: {what}", path = path.display())]
     Damaged {
         /// Path of the bbolt file.
@@ -56,7 +56,7 @@ pub enum Error {
         /// Description of the inconsistency.
         what: String,
     },
-    /// A key of no bytes, which bbolt cannot hold.
+    /// An empty key, which bbolt cannot store.
     #[error("bbolt keys must not be empty")]
     EmptyKey,
     /// A key above [`super::KEY_BYTES_MAX`].

@@ -19,7 +19,7 @@ const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
 const CHECKSUM_AT: usize = META_BYTES - 8;
 
-/// What a page holds.
+/// The type of a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u16)]
 pub(super) enum Kind {
@@ -60,7 +60,7 @@ impl Header {
         bytes
     }
 
-    /// Reads a header, or tells why the bytes are none.
+    /// Decodes a page header.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
         if bytes.len() < HEADER_BYTES {
             return Err(format!("{} bytes are too few for a page", bytes.len()));
@@ -101,7 +101,7 @@ impl Meta {
         bytes
     }
 
-    /// Reads the meta block of a page, if its magic, version and checksum hold.
+    /// Decodes a page's meta block, if its magic, version and checksum are valid.
     pub(super) fn decode_page(page: &[u8]) -> Option<Self> {
         let bytes = page.get(HEADER_BYTES..HEADER_BYTES + META_BYTES)?;
         let sound = u32_at(bytes, 0) == MAGIC

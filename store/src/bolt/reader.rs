@@ -19,7 +19,7 @@ use super::format::{
 };
 use super::{Error, PAGE_SIZE};
 
-/// Page sizes looked at when the first meta page is damaged: 1 KiB to 16 MiB, as bbolt does.
+/// Page sizes tried when the first meta page is damaged: 1 KiB to 16 MiB, as in bbolt.
 const PAGE_SIZE_BITS: Range<u32> = 10..25;
 
 /// An open bbolt file.
@@ -33,9 +33,9 @@ pub struct Reader {
 /// A bucket found in a file; open it with [`Reader::cursor`].
 #[derive(Debug, Clone)]
 pub struct BucketHandle {
-    /// The page to name in errors: the root, or where the inline page stands.
+    /// The page to name in errors: the root, or the one containing the inline page.
     pub(super) page: u64,
-    /// The page in place, if the bucket has no page of its own.
+    /// The inline page, if the bucket has no page of its own.
     pub(super) inline: Option<Bytes>,
 }
 
@@ -118,7 +118,7 @@ impl Reader {
         }
     }
 
-    /// Reads a page with everything that overflows from it, and checks what can be checked in it.
+    /// Reads and validates a page, including its overflow pages.
     pub(super) fn page(&self, id: u64) -> Result<Page, Error> {
         if !(FIRST_DATA_PAGE..self.meta.end).contains(&id) {
             let what = format!("out of range [{FIRST_DATA_PAGE}, {})", self.meta.end);
@@ -157,7 +157,7 @@ impl Reader {
         Ok(bytes)
     }
 
-    /// The claims of a meta page whose checksum holds may still be absurd for this file.
+    /// Validates the meta page against the file size, which its checksum does not cover.
     fn check_meta(&self, file_bytes: u64) -> Result<(), Error> {
         let Meta { page_size, end, .. } = self.meta;
         let bits = page_size.trailing_zeros();
@@ -174,7 +174,7 @@ impl Reader {
     }
 }
 
-/// Reads the valid meta page with the higher transaction id.
+/// Reads the valid meta page with the higher transaction ID.
 fn read_meta(file: &File, file_bytes: u64) -> Option<Meta> {
     let at = |offset| {
         let mut page = [0; HEADER_BYTES + META_BYTES];

@@ -52,7 +52,7 @@ impl<W: Write + Seek> Writer<W> {
         })
     }
 
-    /// Adds the bucket `name`, filled by `fill`. Buckets come in the order of their names.
+    /// Adds the bucket `name`, filled by `fill`. Buckets must be added in name order.
     pub fn bucket<E: From<Error>>(
         &mut self,
         name: &[u8],
@@ -80,7 +80,7 @@ impl<W: Write + Seek> Writer<W> {
             txid: 1,
         };
         self.pages.seek_to(0)?;
-        // The higher transaction id is in page 0, because ids are even there and odd in page 1.
+        // The higher transaction ID is in page 0, because IDs are even there and odd in page 1.
         for (id, txid) in [(0, 2), (1, 1)] {
             let header = Header {
                 id,
@@ -121,7 +121,7 @@ impl<W: Write + Seek> Bucket<'_, W> {
         self.tree.put(self.pages, 0, key, value)
     }
 
-    /// Adds a bucket within this one; its name takes part in the order of keys.
+    /// Adds a nested bucket, whose name must be in order with the keys.
     pub fn bucket<E: From<Error>>(
         &mut self,
         name: &[u8],
@@ -169,7 +169,7 @@ impl<W: Write + Seek> Pages<W> {
         Ok(id)
     }
 
-    /// Writes `page`, padded with zeros to whole pages, where the output stands.
+    /// Writes `page` at the current offset, zero-padded to whole pages.
     fn write_at_cursor(&mut self, id: u64, mut page: Vec<u8>) -> Result<(), Error> {
         page.resize(page.len().next_multiple_of(PAGE_SIZE), 0);
         self.out
@@ -185,11 +185,11 @@ impl<W: Write + Seek> Pages<W> {
     }
 }
 
-/// The tree of one bucket, as far as it has not gone out.
+/// The unwritten portion of one bucket's tree.
 #[derive(Debug, Default)]
 struct Tree {
     leaf: Leaf,
-    /// From the level right above the leaves upwards; empty until the first leaf went out.
+    /// Branch levels, lowest first; empty until the first leaf is written.
     levels: Vec<Level>,
     last_key: Vec<u8>,
     has_buckets: bool,
@@ -257,7 +257,7 @@ impl Tree {
         self.add(pages, 0, leaf.first_key(), id)
     }
 
-    /// Adds a child to a level; a level that is full goes out and becomes a child of the next.
+    /// Adds a child to a level. A full level is written and becomes a child of the next.
     fn add<W: Write + Seek>(
         &mut self,
         pages: &mut Pages<W>,
@@ -304,7 +304,7 @@ fn write_branch<W: Write + Seek>(
     Ok((mem::take(&mut entries[0].0), id))
 }
 
-/// Puts a page together from its elements and what they point to.
+/// Assembles a page from its elements and their data.
 fn page(id: u64, kind: Kind, elements: &[u8], data: &[u8]) -> Vec<u8> {
     let bytes = HEADER_BYTES + elements.len() + data.len();
     let header = Header {
@@ -321,7 +321,7 @@ fn page(id: u64, kind: Kind, elements: &[u8], data: &[u8]) -> Vec<u8> {
     page
 }
 
-/// Children of a branch page that has not gone out: first key and page number of each.
+/// The children of an unwritten branch page: first key and page number of each.
 #[derive(Debug)]
 struct Level {
     entries: Vec<(Vec<u8>, u64)>,
@@ -366,9 +366,8 @@ impl Leaf {
         HEADER_BYTES + self.elements.len() * ELEMENT_BYTES + self.data.len()
     }
 
-    /// Whether an element goes into the page without making it longer. An empty page takes
-    /// anything: a value above the page size makes it overflow, and what then remains of its last
-    /// page is filled as well.
+    /// Whether an element fits without growing the page. An empty page accepts any: a large value overflows, and the
+    /// rest of its last page is filled too.
     fn has_room_for(&self, key: &[u8], value: &[u8]) -> bool {
         let room = self.bytes().next_multiple_of(PAGE_SIZE) - self.bytes();
         self.elements.is_empty() || ELEMENT_BYTES + key.len() + value.len() <= room

@@ -10,18 +10,18 @@ use super::{Conf, ConfError, Error, Member, Members};
 /// A single membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
-    /// A new member, with a vote or as a learner.
+    /// Adds a voter or a learner.
     Add(Member),
-    /// A member goes for good.
+    /// Removes a member permanently.
     Remove(u64),
-    /// A member is reached elsewhere.
+    /// Changes a member's peer URLs.
     UpdatePeerUrls {
         /// ID of the member to update.
         id: u64,
         /// The new peer URLs.
         peer_urls: Vec<String>,
     },
-    /// A learner gets a vote.
+    /// Promotes a learner to a voter.
     Promote(u64),
 }
 
@@ -52,7 +52,7 @@ pub struct Changed {
 /// Applies `changes` in order and atomically. `learners_max` is the proposer's `--max-learners`.
 ///
 /// # Errors
-/// The first change that is refused, and why.
+/// The error of the first rejected change.
 pub fn change(
     members: &Members,
     conf: &Conf,
@@ -74,7 +74,7 @@ pub fn change(
         true => conf.clone(),
         false => conf.change(&raft).map_err(|error| match error {
             ConfError::Joint | ConfError::NotJoint => Error::Pending,
-            // etcd says so by its strict check, and without that check does not survive it.
+            // etcd's strict check returns this error; without that check, etcd crashes.
             ConfError::NoVoters => Error::NotEnoughStarted,
         })?,
     };
@@ -85,7 +85,7 @@ pub fn change(
     })
 }
 
-/// Whether one change is possible, in the order in which etcd looks at it.
+/// Validates one change, in the order of etcd's checks.
 fn check(members: &Members, change: &MemberChange, learners_max: i64) -> Result<(), Error> {
     let id = match change {
         MemberChange::Add(member) => member.id,
@@ -121,7 +121,7 @@ fn check(members: &Members, change: &MemberChange, learners_max: i64) -> Result<
     }
 }
 
-/// No two members may be reached at the same URL.
+/// Checks that no other member has one of the peer URLs.
 fn check_urls(members: &Members, id: u64, urls: &[String]) -> Result<(), Error> {
     let others = members.iter().filter(|member| member.id != id);
     let mut taken = others.flat_map(|member| &member.peer_urls);
@@ -131,10 +131,10 @@ fn check_urls(members: &Members, id: u64, urls: &[String]) -> Result<(), Error> 
     }
 }
 
-/// Whether there are at most `max` learners once `more` have come.
+/// Checks that there are at most `max` learners after adding `more`.
 ///
 /// # Errors
-/// There are more.
+/// There would be too many learners.
 pub fn check_learners(members: &Members, max: i64, more: usize) -> Result<(), Error> {
     let learners = members.iter().filter(|member| member.is_learner).count() + more;
     match i64::try_from(learners).is_ok_and(|learners| learners <= max) {

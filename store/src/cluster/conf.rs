@@ -3,23 +3,23 @@
 /// The configuration at some index of the log. Lists are sorted.
 ///
 /// While `voters_outgoing` is not empty the configuration is *joint*: a decision needs a majority
-/// of `voters` and one of `voters_outgoing` (raft §6).
+/// of `voters` and one of `voters_outgoing` (Raft §6).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Conf {
-    /// Members with a vote.
+    /// The voting members.
     pub voters: Vec<u64>,
-    /// Members that get the log, but have no vote.
+    /// The non-voting members.
     pub learners: Vec<u64>,
     /// The voters of the configuration that is being left.
     pub voters_outgoing: Vec<u64>,
-    /// Voters of the configuration being left that become learners with it.
+    /// Outgoing voters that become learners when the joint configuration is left.
     pub learners_next: Vec<u64>,
     /// The joint configuration is left as soon as it is applied.
     pub auto_leave: bool,
 }
 
 impl Conf {
-    /// A configuration of voters alone.
+    /// A configuration without learners.
     pub fn of_voters(voters: impl IntoIterator<Item = u64>) -> Self {
         let mut voters: Vec<u64> = voters.into_iter().collect();
         voters.sort_unstable();
@@ -29,7 +29,7 @@ impl Conf {
         }
     }
 
-    /// Whether the decisions of two sets of voters are needed.
+    /// Whether this is a joint configuration.
     pub fn is_joint(&self) -> bool {
         !self.voters_outgoing.is_empty()
     }
@@ -39,7 +39,7 @@ impl Conf {
         self.voters.contains(&id) || self.voters_outgoing.contains(&id)
     }
 
-    /// Whether this member decides alone.
+    /// Whether this member is the only voter.
     pub fn is_sole_voter(&self, id: u64) -> bool {
         self.voters == [id] && self.voters_outgoing.is_empty()
     }

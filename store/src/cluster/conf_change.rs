@@ -1,12 +1,12 @@
 //! A proposed Raft configuration change (`ConfChange`).
 
-/// One step of a change of the configuration. Several at once make a joint change.
+/// One step of a configuration change. Several at once use joint consensus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Change {
-    /// The member gets a vote; a learner is promoted by it.
+    /// Adds a voter, or promotes a learner.
     AddVoter(u64),
-    /// The member gets the log, but no vote; a voter is demoted by it.
+    /// Adds a learner, or demotes a voter.
     AddLearner(u64),
-    /// The member is none any more.
+    /// Removes a member.
     Remove(u64),
 }

@@ -1,24 +1,24 @@
 //! Reasons for rejecting a membership change.
 
-/// Why a change of the membership was refused. [`crate::rpc`] has etcd's codes and texts for them.
+/// Why a change of the membership was rejected. [`crate::rpc`] has etcd's codes and texts for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// No such member, or one that was removed: its id is spent.
+    /// The member does not exist or was removed.
     #[error("member not found")]
     NotFound,
-    /// A member of that id exists.
+    /// A member of that ID exists.
     #[error("member id already exists")]
     Exists,
-    /// Another member is reached at one of the URLs.
+    /// Another member has one of the peer URLs.
     #[error("peer URL already exists")]
     PeerUrlExists,
-    /// It has a vote already.
+    /// The member is already a voter.
     #[error("can only promote a learner member")]
     NotLearner,
-    /// The learner lacks too much of the leader's log.
+    /// The learner is not in sync with the leader.
     #[error("can only promote a learner member which is in sync with leader")]
     LearnerNotReady,
-    /// `--max-learners` learners are there.
+    /// The cluster already has `--max-learners` learners.
     #[error("too many learner members in cluster")]
     TooManyLearners,
     /// Too few of the voters that would be left have ever started.

@@ -13,13 +13,13 @@
 
 use sha1::{Digest, Sha1};
 
-/// The id of an initial member with these peer URLs, in any order.
+/// The ID of an initial member with these peer URLs, in any order.
 #[must_use]
 pub fn member_id<S: AsRef<str>>(peer_urls: &[S], token: &str) -> u64 {
     of_urls(peer_urls, token)
 }
 
-/// The id of a member that is added to a running cluster, at a time in unix seconds.
+/// The ID of a member that is added to a running cluster, at a time in unix seconds.
 #[must_use]
 pub fn added_member_id<S: AsRef<str>>(peer_urls: &[S], unix_seconds: i64) -> u64 {
     of_urls(peer_urls, &unix_seconds.to_string())
@@ -36,7 +36,7 @@ fn of_urls<S: AsRef<str>>(peer_urls: &[S], rest: &str) -> u64 {
     first_eight_bytes(hash)
 }
 
-/// The id of a cluster that starts with these members, in any order.
+/// The ID of a cluster that starts with these members, in any order.
 #[must_use]
 pub fn cluster_id(members: &[u64]) -> u64 {
     let mut members = members.to_vec();

@@ -18,15 +18,15 @@ use crate::config::{ClusterState, Config, Url, quote};
 /// A cluster as it starts, seen by one of its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Initial {
-    /// The cluster's id.
+    /// The cluster's ID.
     pub cluster_id: u64,
     /// ID of the member selected by name.
     pub member_id: u64,
-    /// All members by id, without the client URLs: those come when a member starts.
+    /// All members by ID, without client URLs, which a member publishes when it starts.
     pub members: Vec<Member>,
 }
 
-/// Why the flags do not make a cluster, in etcd's words.
+/// Invalid bootstrap flags, with etcd's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct InitialError(String);
@@ -71,8 +71,8 @@ impl Initial {
         Ok(Self::of_members(name, members, token))
     }
 
-    /// A running cluster that is to be joined: the cluster knows already where its new member is
-    /// reached. The ids are not the cluster's yet; see [`super::join`].
+    /// Parses the flags for joining an existing cluster, which already knows the member's peer URLs. The IDs are
+    /// provisional; see [`super::join`].
     ///
     /// # Errors
     /// The member is not among those named, or two of them have the same URL.
@@ -123,7 +123,7 @@ fn find<'a>(
     })
 }
 
-/// Names with their URLs in order; a name may come several times.
+/// Parses member names with their sorted URLs; a name may be repeated.
 fn parse(text: &str) -> Result<BTreeMap<String, Vec<Url>>, InitialError> {
     let mut members = BTreeMap::<_, Vec<Url>>::new();
     for pair in text.split(',').filter(|pair| !pair.is_empty()) {
@@ -154,7 +154,7 @@ fn check_doubles(members: &BTreeMap<String, Vec<Url>>) -> Result<(), InitialErro
     )))
 }
 
-/// Checks that the member advertises what the cluster knows it by.
+/// Checks that the advertised peer URLs match those in the initial cluster.
 fn check_advertised(name: &str, own: &[Url], advertised: &[Url]) -> Result<(), InitialError> {
     const FLAG: &str = "--initial-advertise-peer-urls";
     let mut sorted = advertised.to_vec();

@@ -16,35 +16,35 @@ use crate::config::{Url, quote};
 /// A running cluster, as one of its members describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Remote {
-    /// The cluster's id.
+    /// The cluster's ID.
     pub cluster_id: u64,
     /// The remote cluster's members.
     pub members: Vec<Member>,
-    /// The members that it began with: the log of a new member begins there too.
+    /// The initial members, from which a new member's log starts too.
     pub founders: Vec<Member>,
 }
 
 /// Identity of a member that joins an existing cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Joined {
-    /// The cluster's id.
+    /// The cluster's ID.
     pub cluster_id: u64,
-    /// The member's id.
+    /// The member's ID.
     pub member_id: u64,
-    /// The members that the cluster began with.
+    /// The cluster's initial members.
     pub founders: Vec<Member>,
 }
 
 /// Why a member cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {
-    /// Nobody of those it knows answers.
+    /// No known peer responds.
     #[error(
         "cannot fetch cluster info from peer urls: \
          could not retrieve cluster information from the given URLs"
     )]
     NoAnswer,
-    /// Who answers has no members.
+    /// The responding peer lists no members.
     #[error(
         "cannot fetch cluster info from peer urls: \
          failed to get raft cluster member(s) from the given URLs"
@@ -77,8 +77,7 @@ impl From<MembersResponse> for Remote {
     }
 }
 
-/// Whether a member may be one of the first of a new cluster. `remote` is what another of them
-/// says.
+/// Checks that a member may bootstrap a new cluster. `remote` is another initial member's view of it.
 ///
 /// # Errors
 /// The cluster runs already, and has seen this member start.
@@ -94,7 +93,7 @@ pub fn check_new(initial: &Initial, remote: &Remote) -> Result<(), JoinError> {
 /// Finds the member in the cluster it was added to, by the URLs of all members.
 ///
 /// # Errors
-/// The cluster is another one.
+/// The cluster does not match the flags.
 pub fn join(initial: &Initial, remote: &Remote, learners_max: i64) -> Result<Joined, JoinError> {
     if remote.members.is_empty() {
         return Err(JoinError::NoMembers);
@@ -131,7 +130,7 @@ pub fn join(initial: &Initial, remote: &Remote, learners_max: i64) -> Result<Joi
     })
 }
 
-/// The member of the flags that is reached where `existing` is, or why the last of them is not.
+/// Finds the configured member with the peer URLs of `existing`, or returns the last mismatch.
 fn find<'a>(existing: &Member, named: &'a [Member]) -> Result<&'a Member, String> {
     let mut last = String::new();
     for member in named {

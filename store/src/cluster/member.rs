@@ -8,12 +8,12 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// order and what is left out when empty are etcd's.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// The member's id; see [`super::id::member_id`].
+    /// The member's ID; see [`super::id::member_id`].
     pub id: u64,
-    /// Where peers reach it.
+    /// The peer URLs.
     #[serde(rename = "peerURLs", default, deserialize_with = "null_is_empty")]
     pub peer_urls: Vec<String>,
-    /// Whether it receives the log without a vote.
+    /// Whether it is a non-voting member.
     #[serde(
         rename = "isLearner",
         default,
@@ -23,7 +23,7 @@ pub struct Member {
     /// Its name; empty until it has started once.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
-    /// Where clients reach it; empty until it has started once.
+    /// The client URLs; empty until it has started once.
     #[serde(
         rename = "clientURLs",
         default,

@@ -30,7 +30,7 @@ impl From<pb::Member> for Member {
     }
 }
 
-/// All members, by id, and the ids of those that were removed: an id is never used again.
+/// All members, by ID, and the IDs of those that were removed: an ID is never used again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
     members: BTreeMap<u64, Member>,
@@ -38,7 +38,7 @@ pub struct Members {
 }
 
 impl Members {
-    /// The table that a checkpoint holds.
+    /// Restores the table from a checkpoint.
     pub fn new(
         members: impl IntoIterator<Item = Member>,
         removed: impl IntoIterator<Item = u64>,
@@ -55,20 +55,20 @@ impl Members {
         self.members.insert(member.id, member);
     }
 
-    /// A member goes; its id is remembered.
+    /// Removes a member and records its ID as removed.
     pub fn remove(&mut self, id: u64) {
         self.members.remove(&id);
         self.removed.insert(id);
     }
 
-    /// A learner gets a vote. Unknown ids are passed over.
+    /// Promotes a learner. Unknown IDs are ignored.
     pub fn promote(&mut self, id: u64) {
         if let Some(member) = self.members.get_mut(&id) {
             member.is_learner = false;
         }
     }
 
-    /// A member is reached elsewhere. Unknown ids are passed over.
+    /// Sets a member's peer URLs. Unknown IDs are ignored.
     pub fn set_peer_urls(&mut self, id: u64, urls: Vec<String>) {
         if let Some(member) = self.members.get_mut(&id) {
             member.peer_urls = urls;
@@ -83,27 +83,27 @@ impl Members {
         }
     }
 
-    /// The member of that id.
+    /// The member of that ID.
     pub fn get(&self, id: u64) -> Option<&Member> {
         self.members.get(&id)
     }
 
-    /// Whether a member of that id was removed.
+    /// Whether a member of that ID was removed.
     pub fn is_removed(&self, id: u64) -> bool {
         self.removed.contains(&id)
     }
 
-    /// All members in the order of their ids, as etcd lists them.
+    /// All members in the order of their IDs, as etcd lists them.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Member> {
         self.members.values()
     }
 
-    /// The members with a vote, in the order of their ids.
+    /// The voters, sorted by ID.
     pub fn voters(&self) -> impl Iterator<Item = &Member> {
         self.iter().filter(|member| !member.is_learner)
     }
 
-    /// The ids of removed members, in order.
+    /// The IDs of removed members, in order.
     pub fn removed(&self) -> impl ExactSizeIterator<Item = u64> {
         self.removed.iter().copied()
     }

@@ -13,7 +13,7 @@
 use super::conf_change::Change;
 use super::{Conf, Members};
 
-/// Why a configuration cannot be changed so.
+/// An invalid configuration change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfError {
     /// A joint configuration has to be left first.
@@ -44,7 +44,7 @@ impl Conf {
     /// Applies changes: a single one directly, several through a joint configuration that the leader later leaves.
     ///
     /// # Errors
-    /// The configuration is joint, or nobody would be left to vote.
+    /// The configuration is joint, or no voter would remain.
     pub fn change(&self, changes: &[Change]) -> Result<Self, ConfError> {
         if self.is_joint() {
             return Err(ConfError::Joint);
@@ -66,7 +66,7 @@ impl Conf {
         Ok(next)
     }
 
-    /// Ends a joint configuration: from now on the new voters decide alone.
+    /// Leaves a joint configuration, dropping the outgoing voters.
     ///
     /// # Errors
     /// The configuration is not joint.

@@ -17,12 +17,12 @@ pub struct View<'a> {
     pub own: u64,
     /// All members.
     pub members: &'a Members,
-    /// For how long another member has been connected without a break; nothing if it is not.
+    /// For how long another member has been connected without a break; `None` if it is not.
     pub connected_for: &'a dyn Fn(u64) -> Option<Duration>,
 }
 
 impl View<'_> {
-    /// Whether a member may come.
+    /// Checks whether a member may be added.
     ///
     /// # Errors
     /// With the new one too few members would have started, or be connected.
@@ -77,7 +77,7 @@ impl View<'_> {
         Ok(())
     }
 
-    /// Voters that have told their name, without one of them.
+    /// Counts the voters that have published their name, excluding one member.
     fn started_but(&self, id: Option<u64>) -> usize {
         let others = self.members.voters().filter(|m| Some(m.id) != id);
         others.filter(|member| !member.name.is_empty()).count()
@@ -95,10 +95,10 @@ fn quorum(members: usize) -> usize {
     members / 2 + 1
 }
 
-/// Whether a learner holds enough of the log to be promoted: nine tenths of what the leader does.
+/// Checks that a learner has at least 90 % of the leader's log, as promotion requires.
 ///
 /// # Errors
-/// It does not.
+/// The learner is not in sync with the leader.
 pub fn check_in_sync(learner: u64, leader: u64) -> Result<(), Error> {
     match u128::from(learner) * 10 >= u128::from(leader) * 9 {
         true => Ok(()),

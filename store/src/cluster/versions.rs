@@ -31,7 +31,7 @@ impl Version {
         (is_whole && !is_short).then_some(Self { major, minor })
     }
 
-    /// The only one that a cluster of this version can go down to.
+    /// Returns the only valid downgrade target.
     #[must_use]
     pub fn below(self) -> Option<Self> {
         let minor = self.minor.checked_sub(1)?;
@@ -44,7 +44,7 @@ impl Version {
         format!("{}.{}", self.major, self.minor)
     }
 
-    /// That of this release.
+    /// The version of this release.
     #[must_use]
     pub fn own() -> Self {
         Self::parse(version::CLUSTER).unwrap_or(Self { major: 3, minor: 0 })
@@ -57,12 +57,12 @@ impl fmt::Display for Version {
     }
 }
 
-/// What the cluster has agreed on.
+/// The replicated cluster version and downgrade state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Versions {
-    /// The version that all members speak.
+    /// The cluster version.
     pub cluster: Version,
-    /// The version that the cluster is on its way down to.
+    /// The target of a downgrade in progress.
     pub target: Option<Version>,
 }
 
@@ -75,25 +75,25 @@ impl Default for Versions {
     }
 }
 
-/// Why a cluster is not taken down to a version; the texts are etcd's.
+/// A rejected downgrade request, with etcd's messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DowngradeError {
-    /// It is not the one below.
+    /// The target is not the previous minor version.
     #[error("etcdserver: invalid downgrade target version")]
     Target,
-    /// It is on its way to one already.
+    /// A downgrade is already in progress.
     #[error("etcdserver: cluster has a downgrade job in progress")]
     InProgress,
-    /// It is on no such way.
+    /// No downgrade is in progress.
     #[error("etcdserver: no inflight downgrade job")]
     None,
 }
 
 impl Versions {
-    /// Whether the cluster may be taken down to a version.
+    /// Validates a downgrade to `target`.
     ///
     /// # Errors
-    /// It may not.
+    /// The target is invalid, or a downgrade is in progress.
     pub fn may_go_down_to(&self, target: Version) -> Result<(), DowngradeError> {
         if self.cluster.below() != Some(target) {
             return Err(DowngradeError::Target);
@@ -104,7 +104,7 @@ impl Versions {
         }
     }
 
-    /// The version that the cluster is to have, when it has another one. All members are of this
+    /// Returns the desired cluster version, if it differs from the current one. Assumes that all members run this
     /// release.
     #[must_use]
     pub fn next(&self) -> Option<Version> {

@@ -10,10 +10,10 @@ use crate::raft::{Committed, Kind};
 /// Longer than the test may take.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Who has done how much.
+/// A thread and the weight that it processed.
 type Report = (ThreadId, usize);
 
-/// Tells it.
+/// A consumer that reports each task.
 struct Reporter {
     inbox: Inbox<Task>,
     to: Sender<Report>,
@@ -57,7 +57,7 @@ fn queue() -> (
     let (to, reports) = channel();
     let at = queue.clone();
     let thread = std::thread::spawn(move || at.work(Box::new(Reporter { inbox, to })));
-    // It has begun once something is done.
+    // The first report shows that the consumer has started.
     queue.push(entries(1));
     queue.wake();
     assert!(reports.recv_timeout(LIMIT).is_ok());
@@ -68,7 +68,7 @@ fn queue() -> (
 fn few_commands_are_carried_out_by_whoever_leaves_them_and_more_by_the_thread() {
     let (queue, reports, thread) = queue();
     let own = std::thread::current().id();
-    // The thread may still be at it.
+    // The thread may still hold the lock.
     while queue.consumer.is_locked() {
         std::thread::yield_now();
     }
@@ -81,7 +81,7 @@ fn few_commands_are_carried_out_by_whoever_leaves_them_and_more_by_the_thread() 
         reports.recv_timeout(LIMIT).unwrap(),
         (thread.thread().id(), 1_000)
     );
-    // Nor does the log wait while a received state is opened, say.
+    // Heavy tasks, such as opening a snapshot, never run inline either.
     queue.push(Task::Hashed(None));
     queue.run_inline();
     assert_eq!(reports.recv_timeout(LIMIT).unwrap().0, thread.thread().id());

@@ -8,7 +8,7 @@ use super::DecodeError;
 /// A replicated auth command.
 #[derive(Clone, PartialEq, Message)]
 pub struct Auth {
-    /// The change; always there.
+    /// The change; always set.
     #[prost(oneof = "AuthChange", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub change: Option<AuthChange>,
 }
@@ -20,10 +20,10 @@ pub enum AuthChange {
     /// Enables authentication.
     #[prost(message, tag = "1")]
     Enable(pb::AuthEnableRequest),
-    /// They need not any more.
+    /// Disables authentication.
     #[prost(message, tag = "2")]
     Disable(pb::AuthDisableRequest),
-    /// A user gets a simple token.
+    /// Issues a simple token to a user.
     #[prost(message, tag = "3")]
     Assign(Assign),
     /// Adds a user.
@@ -35,10 +35,10 @@ pub enum AuthChange {
     /// Changes a user's password.
     #[prost(message, tag = "6")]
     UserChangePassword(pb::AuthUserChangePasswordRequest),
-    /// A user gets a role.
+    /// Grants a role to a user.
     #[prost(message, tag = "7")]
     UserGrantRole(pb::AuthUserGrantRoleRequest),
-    /// A user loses a role.
+    /// Revokes a role from a user.
     #[prost(message, tag = "8")]
     UserRevokeRole(pb::AuthUserRevokeRoleRequest),
     /// Adds a role.
@@ -47,21 +47,21 @@ pub enum AuthChange {
     /// Deletes a role.
     #[prost(message, tag = "10")]
     RoleDelete(pb::AuthRoleDeleteRequest),
-    /// A role permits more.
+    /// Grants a permission to a role.
     #[prost(message, tag = "11")]
     RoleGrantPermission(pb::AuthRoleGrantPermissionRequest),
-    /// A role permits less.
+    /// Revokes a permission from a role.
     #[prost(message, tag = "12")]
     RoleRevokePermission(pb::AuthRoleRevokePermissionRequest),
 }
 
-/// A user gets a simple token.
+/// Issues a simple token to a user.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Assign {
     /// The user who owns the token.
     #[prost(string, tag = "1")]
     pub user: String,
-    /// Its random letters; the command's index is put behind them.
+    /// The token's random prefix, to which the command's index is appended.
     #[prost(string, tag = "2")]
     pub letters: String,
 }
@@ -75,7 +75,7 @@ impl From<AuthChange> for Auth {
 }
 
 impl Auth {
-    /// protobuf passes over what it does not know; a member must not.
+    /// Rejects unknown variants, which protobuf would silently skip.
     pub(super) fn check(&self) -> Result<(), DecodeError> {
         match self.change {
             Some(_) => Ok(()),

@@ -45,7 +45,7 @@ enum Kind {
 }
 
 impl Membership {
-    /// What is to be replicated of these changes.
+    /// Builds the command for these changes.
     pub fn new(changes: &[MemberChange], learners_max: i64) -> Self {
         let wrap = |change: &MemberChange| Change {
             kind: Some(match change {
@@ -80,7 +80,7 @@ impl Membership {
         kinds.map(unwrap).collect()
     }
 
-    /// protobuf passes over what it does not know; a member must not.
+    /// Rejects unknown variants, which protobuf would silently skip.
     pub(super) fn check(&self) -> Result<(), DecodeError> {
         let unknown = self.changes.iter().position(|change| change.kind.is_none());
         unknown.map_or(Ok(()), |at| Err(DecodeError::Change(at)))

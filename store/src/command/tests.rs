@@ -89,7 +89,7 @@ fn a_caller_survives_it_too() {
             assert!(matches!(error, DecodeError::Caller), "{cut}: {error}");
         }
     }
-    // A name that does not fit is nobody's.
+    // An oversized name is encoded as anonymous.
     let caller = Caller {
         user: "u".repeat(100_000),
         revision: 7,
@@ -159,7 +159,7 @@ fn commands_that_are_nearly_right_are_refused_or_read() {
     harness::nearly(&seeds, |bytes| {
         let bytes = Bytes::copy_from_slice(bytes);
         let _ = Command::kind_name(&bytes);
-        // What is read is the same again.
+        // Whatever decodes must round-trip.
         if let Ok((id, caller, command)) = Command::decode_by(&bytes) {
             let again = command.encode_by(&caller, id);
             let (id_again, _, command_again) = Command::decode_by(&again).unwrap();

@@ -25,11 +25,11 @@ enum Kind {
 /// The kind of version change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VersionStep {
-    /// The version that all members speak.
+    /// Sets the cluster version.
     Cluster(Version),
-    /// A way down to a version begins.
+    /// Starts a downgrade.
     Down(Version),
-    /// It is over, or given up.
+    /// Finishes or cancels a downgrade.
     Cancel,
 }
 

@@ -8,9 +8,9 @@ use super::settings::Settings;
 /// How the members of a new cluster find each other.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Discovery {
-    /// By keys of another cluster.
+    /// Through the v3 discovery service.
     Service(Box<Service>),
-    /// By SRV records of DNS.
+    /// Through DNS SRV records.
     Dns {
         /// `--discovery-srv`.
         domain: String,
@@ -22,27 +22,27 @@ pub enum Discovery {
 /// Connection settings of the etcd cluster that acts as discovery service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Service {
-    /// `--discovery-token`: which cluster is meant.
+    /// `--discovery-token`, which identifies the cluster.
     pub token: String,
     /// `--discovery-endpoints`.
     pub endpoints: Vec<String>,
-    /// How long it may take to connect.
+    /// The dial timeout.
     pub dial_timeout: Duration,
-    /// How long a request may take.
+    /// The request timeout.
     pub request_timeout: Duration,
     /// Idle time before a keepalive ping.
     pub keepalive_time: Duration,
-    /// How long it may take to say so.
+    /// The timeout of a keepalive ping.
     pub keepalive_timeout: Duration,
-    /// TLS, if it is spoken.
+    /// The TLS settings, if TLS is used.
     pub tls: Option<tls::Settings>,
-    /// Whether its certificate goes unchecked.
+    /// Whether to skip verifying the server's certificate.
     pub skips_verification: bool,
     /// User name and password.
     pub login: Option<(String, String)>,
 }
 
-/// What the flags say; nothing if they name the members.
+/// Reads the discovery flags; `None` for static bootstrap.
 pub(super) fn of(settings: &Settings) -> Option<Discovery> {
     let text = |name| settings.text(name).to_owned();
     let domain = text("discovery-srv");
@@ -68,7 +68,7 @@ pub(super) fn of(settings: &Settings) -> Option<Discovery> {
     })))
 }
 
-/// TLS is spoken if the first endpoint says so, or if it leaves it open and a flag does.
+/// The first endpoint's scheme decides whether TLS is used; without one, the flags do.
 fn tls(settings: &Settings, endpoints: &[String]) -> Option<tls::Settings> {
     let path = |name| PathBuf::from(settings.text(name));
     let files = tls::Settings {
@@ -88,7 +88,7 @@ fn tls(settings: &Settings, endpoints: &[String]) -> Option<tls::Settings> {
     is_spoken.then_some(files)
 }
 
-/// The password may stand behind the name.
+/// Also accepts `user:password`.
 fn login(user: String, password: String) -> Option<(String, String)> {
     match (user.is_empty(), password.is_empty()) {
         (true, _) => None,

@@ -40,7 +40,7 @@ pub(super) fn read(path: &Path) -> Result<Settings, Error> {
     Ok(settings)
 }
 
-/// The words Go uses for an error of the operating system.
+/// Formats an OS error as Go does.
 pub(super) fn os_error(error: &std::io::Error) -> String {
     match error.kind() {
         std::io::ErrorKind::NotFound => "no such file or directory".into(),
@@ -50,7 +50,7 @@ pub(super) fn os_error(error: &std::io::Error) -> String {
     }
 }
 
-/// What the file holds for a setting; nothing for `null`.
+/// Looks up a setting in the file; `None` for `null`.
 fn place<'a>(flag: &Flag, root: &'a Mapping) -> Result<Option<&'a Yaml>, Error> {
     let found = match flag.file {
         File::None => None,
@@ -85,7 +85,7 @@ fn entry<'a>(map: &'a Mapping, name: &str) -> Option<&'a Yaml> {
         .map(|(_, value)| value)
 }
 
-/// Turns what the file holds into the value of a setting.
+/// Converts a YAML value and stores it in a setting.
 fn set(settings: &mut Settings, at: usize, flag: &Flag, found: &Yaml) -> Result<(), Error> {
     let go_type = match flag.kind {
         Kind::Bool => "bool",
@@ -116,7 +116,7 @@ fn set(settings: &mut Settings, at: usize, flag: &Flag, found: &Yaml) -> Result<
             }
             _ => None,
         },
-        // The words of the file are checked later, with an error of their own.
+        // Enumerated values are validated later, with their own error.
         Kind::OneOf(_) | Kind::SomeOf(_) => found.as_str().map(|text| Value::Text(text.into())),
         _ => match found.as_str() {
             Some("") if flag.kind != Kind::Text => return Ok(()),
@@ -128,7 +128,7 @@ fn set(settings: &mut Settings, at: usize, flag: &Flag, found: &Yaml) -> Result<
     Ok(())
 }
 
-/// Reads a value that the file writes as the flag does.
+/// Parses a value that has the same syntax as its flag.
 fn from_text(flag: &Flag, text: &str, current: &Value) -> Result<Value, Error> {
     if flag.kind == Kind::Urls {
         return Url::parse_list(text).map(Value::Urls).map_err(|why| {

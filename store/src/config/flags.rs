@@ -7,21 +7,21 @@ use super::value::Kind;
 use File::{In, Same};
 use Status::{NoEffect, Works};
 
-/// What becomes of a setting here.
+/// Whether a setting is implemented.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Status {
-    /// It does what it says.
+    /// It is implemented.
     Works,
-    /// It is taken and checked; there is nothing to switch, for this reason.
+    /// It is accepted and validated, but has no effect, for this reason.
     NoEffect(&'static str),
 }
 
-/// Where a setting stands in the configuration file.
+/// The location of a setting in the configuration file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum File {
-    /// At the top under its own name.
+    /// At the top level, under the flag's name.
     Same,
-    /// In a section under a name of its own.
+    /// In this section, under this key.
     In(&'static str, &'static str),
     /// Not available in the configuration file.
     None,
@@ -65,14 +65,14 @@ pub struct Flag {
     pub group: Group,
     /// Whether it has an effect in Pintle.
     pub status: Status,
-    /// What it is for; empty for flags that help does not list.
+    /// The help text; empty for hidden flags.
     pub help: &'static str,
-    /// Its place in the configuration file.
+    /// The location of a setting in the configuration file.
     pub file: File,
 }
 
 impl Flag {
-    /// The variable of the environment that holds this setting.
+    /// The setting's environment variable.
     #[must_use]
     pub fn variable(&self) -> String {
         format!("ETCD_{}", self.name.to_uppercase().replace('-', "_"))
@@ -108,7 +108,7 @@ const fn row(
     }
 }
 
-/// The place of a setting in [`ALL`].
+/// Returns the index of a setting in [`ALL`].
 #[must_use]
 pub fn find(name: &str) -> Option<usize> {
     ALL.iter().position(|flag| flag.name == name)

@@ -3,7 +3,7 @@
 //! Every gate of etcd 3.7 is accepted, so that manifests written for it start. Those that concern bbolt or
 //! defragmentation pauses have no effect.
 
-/// How ready a feature is, in Kubernetes' words.
+/// The maturity of a feature, as in Kubernetes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     /// Disabled by default.
@@ -48,7 +48,7 @@ impl Gates {
     /// Adds `name=bool` pairs separated by commas.
     ///
     /// # Errors
-    /// Gives etcd's text for an unknown gate or a value that is no boolean.
+    /// etcd's message for an unknown gate or a non-boolean value.
     pub fn set(&mut self, text: &str) -> Result<(), String> {
         let mut asked = Vec::new();
         for pair in text.split(',').filter(|pair| !pair.is_empty()) {
@@ -80,7 +80,7 @@ impl Gates {
         Ok(())
     }
 
-    /// Whether a gate is on. Names that are no gate are off.
+    /// Whether a gate is enabled; false for unknown names.
     #[must_use]
     pub fn enabled(&self, name: &str) -> bool {
         self.iter().any(|(known, _, on)| known == name && on)

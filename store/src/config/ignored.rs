@@ -7,7 +7,7 @@ use super::gates::KNOWN;
 use super::settings::Settings;
 use super::{Loudness, Notice};
 
-/// The feature gates that switch nothing: what happens instead, and the value that asks for just that.
+/// The feature gates without effect: the actual behaviour, and the value that matches it.
 #[rustfmt::skip]
 const GATES: [(&str, &str, Option<bool>); 6] = [
     ("FastLeaseKeepAlive", "there is only one way to renew a lease", Some(true)),

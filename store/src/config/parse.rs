@@ -7,12 +7,12 @@ use super::typed::{Config, LogConfig};
 use super::value::is_switch;
 use super::{Error, Loudness, Notice, environment, file, flags, ignored, quote, validate};
 
-/// What came of the command line.
+/// The result of parsing the command line.
 #[derive(Debug)]
 pub struct Parsed {
-    /// What to log first.
+    /// Messages to log first.
     pub notices: Vec<Notice>,
-    /// How to log, as far as it is known.
+    /// The logging configuration, as far as it was parsed.
     pub log: LogConfig,
     /// The configuration, or why there is none.
     pub result: Result<Config, Error>,

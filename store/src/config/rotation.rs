@@ -6,10 +6,10 @@ use serde::Deserialize;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Rotation {
-    /// Mebibytes after which a file is put away; 0 for 100.
+    /// The size in MiB at which a file is rotated; 0 means 100.
     #[serde(rename = "maxsize")]
     megabytes: u64,
-    /// Days for which a file is kept; 0 for ever.
+    /// Days for which a file is kept; 0 forever.
     #[serde(rename = "maxage")]
     pub days: u64,
     /// How many files are kept; 0 for all.
@@ -18,14 +18,14 @@ pub struct Rotation {
     /// Whether rotated file names use local time instead of UTC.
     #[serde(rename = "localtime")]
     pub local_time: bool,
-    /// Whether they are packed.
+    /// Whether rotated files are compressed.
     pub compress: bool,
 }
 
 impl Rotation {
     const MEGABYTES_DEFAULT: u64 = 100;
 
-    /// Bytes after which a file is put away.
+    /// The size in bytes at which a file is rotated.
     #[must_use]
     pub fn bytes_max(&self) -> u64 {
         let megabytes = match self.megabytes {
@@ -38,7 +38,7 @@ impl Rotation {
     /// Parses the flag's JSON value.
     ///
     /// # Errors
-    /// Gives etcd's text.
+    /// The input is invalid; the message is etcd's.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let why = match serde_json::from_str(text) {
             Ok(rotation) => return Ok(rotation),

@@ -7,16 +7,16 @@ use tls::{Allowed, Version};
 use super::settings::Settings;
 use super::{Error, quote};
 
-/// TLS on one side of a member.
+/// A member's client or peer TLS settings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Security {
     /// Certificate files and verification settings.
     pub tls: tls::Settings,
-    /// Whether a certificate is made where none is given.
+    /// Whether a self-signed certificate is generated if none is given.
     pub is_automatic: bool,
 }
 
-/// What the flags say of clients.
+/// Reads the client TLS flags.
 pub(super) fn clients(settings: &Settings) -> Result<Security, Error> {
     let path = |name| PathBuf::from(settings.text(name));
     let tls = tls::Settings {
@@ -36,7 +36,7 @@ pub(super) fn clients(settings: &Settings) -> Result<Security, Error> {
     })
 }
 
-/// What the flags say of other members.
+/// Reads the peer TLS flags.
 pub(super) fn peers(settings: &Settings) -> Result<Security, Error> {
     let path = |name| PathBuf::from(settings.text(name));
     let allowed = allowed(
@@ -61,7 +61,7 @@ pub(super) fn peers(settings: &Settings) -> Result<Security, Error> {
     })
 }
 
-/// What holds for both.
+/// Reads the flags common to client and peer TLS.
 fn common(settings: &Settings) -> Result<tls::Settings, Error> {
     let version = |name| match settings.text(name) {
         "TLS1.2" => Some(Version::Tls12),

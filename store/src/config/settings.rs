@@ -19,7 +19,7 @@ impl Settings {
     pub(super) fn new() -> Self {
         let default = |flag: &flags::Flag| {
             let value = value::parse(flag.kind, flag.default, None);
-            // A test reads every default, so this empty text never shows.
+            // A test parses every default, so this fallback is never used.
             value.unwrap_or_else(|_| Value::Text(String::new()))
         };
         let values = flags::ALL.iter().map(default).collect();
@@ -117,7 +117,7 @@ impl Settings {
         }
     }
 
-    /// Puts a text into the setting `name`, as if it had not been given.
+    /// Sets the string `name` without marking it as given.
     pub(super) fn replace_text(&mut self, name: &str, text: String) {
         if let Some(at) = flags::find(name) {
             self.values[at] = Value::Text(text);

@@ -1,4 +1,4 @@
-//! The command line against what etcd 3.7.1 answered to the same arguments.
+//! Tests of the command line against results recorded from etcd 3.7.1.
 
 use super::*;
 use crate::cluster::Initial;
@@ -429,7 +429,7 @@ fn a_member_must_find_itself_in_the_initial_cluster() {
         check(&["--initial-cluster=default=http://localhost:2380,b=http://localhost:2380"]),
         "initial cluster b=http://localhost:2380,default=http://localhost:2380 has duplicate url"
     );
-    // Who joins is known to the cluster by its URLs already.
+    // The cluster already knows a joining member's peer URLs.
     let joining = [
         "--name=a",
         "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2",

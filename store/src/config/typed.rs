@@ -10,28 +10,28 @@ use super::{Error, Loudness, Notice, duration};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The quota when none is asked for: 2 GiB.
+/// The default quota: 2 GiB.
 const QUOTA_DEFAULT_BYTES: u64 = 2 * 1024 * 1024 * 1024;
-/// What `--auth-token-ttl` of 0 stands for.
+/// The TTL used when `--auth-token-ttl` is 0.
 const AUTH_TOKEN_TTL_DEFAULT: Duration = Duration::from_secs(300);
-/// The time between two progress notifications when none is asked for.
+/// The default interval between progress notifications.
 const PROGRESS_NOTIFY_DEFAULT: Duration = Duration::from_secs(600);
-/// The least that `--raft-read-timeout` and `--raft-write-timeout` can be.
+/// The minimum of `--raft-read-timeout` and `--raft-write-timeout`.
 const PEER_TIMEOUT_MIN: Duration = Duration::from_secs(5);
 
-/// The least level that is logged.
+/// The minimum level that is logged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum LogLevel {
     /// Debug messages and above.
     Debug,
-    /// What is worth knowing.
+    /// Informational messages.
     #[default]
     Info,
-    /// What is worth a look.
+    /// Warnings.
     Warn,
     /// Errors and above.
     Error,
-    /// What ends the process.
+    /// Errors that end the process.
     Fatal,
 }
 
@@ -50,7 +50,7 @@ impl LogLevel {
     }
 }
 
-/// How a log line looks.
+/// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum LogFormat {
     /// One JSON object per line.
@@ -69,23 +69,23 @@ pub struct LogConfig {
     pub format: LogFormat,
     /// `default`, `stderr`, `stdout`, [`JOURNAL`] or paths.
     pub outputs: Vec<String>,
-    /// When files are put away; nothing if they never are.
+    /// The log rotation settings, if enabled.
     pub rotation: Option<Rotation>,
 }
 
-/// The output that stands for the journal of systemd.
+/// The name of the output for systemd's journal.
 pub const JOURNAL: &str = "systemd/journal";
 
-/// Where spans of calls go (`--distributed-tracing-…`).
+/// The settings of `--distributed-tracing-…`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tracing {
     /// `host:port` of the collector.
     pub address: String,
     /// The name of the service.
     pub service: String,
-    /// Which of its instances this is; empty for none.
+    /// The service instance ID; may be empty.
     pub instance: String,
-    /// How many of a million calls that belong to no trace begin one.
+    /// The sampling rate, per million calls without a parent trace.
     pub per_million: u32,
 }
 
@@ -104,35 +104,35 @@ impl Default for LogConfig {
 /// Whether the cluster is set up or joined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClusterState {
-    /// This member is among the first.
+    /// This member bootstraps a new cluster.
     New,
     /// This member joins a running cluster.
     Existing,
 }
 
-/// What is compacted on its own.
+/// The auto-compaction mode and retention.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AutoCompaction {
     /// Auto compaction is disabled.
     Off,
-    /// What is older than this.
+    /// Retains this much time.
     Periodic(Duration),
-    /// All but this many revisions.
+    /// Retains this many revisions.
     Revision(i64),
 }
 
-/// Pings on client connections.
+/// Keepalive settings of client connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Keepalive {
     /// A client that pings more often loses its connection; zero allows any rate.
     pub min_time: Duration,
-    /// The server pings this often; nothing if it never does.
+    /// The server pings this often; `None` if it never does.
     pub interval: Option<Duration>,
     /// Time after which a client that has not replied to a ping is disconnected.
     pub timeout: Duration,
 }
 
-/// Everything a member needs to know to start.
+/// A member's complete configuration.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// `--name`.
@@ -141,31 +141,31 @@ pub struct Config {
     pub data_dir: PathBuf,
     /// Entries between two checkpoints.
     pub snapshot_count: u64,
-    /// Entries kept in the log behind a checkpoint.
+    /// Entries retained before a checkpoint, for slow followers.
     pub snapshot_catchup_entries: u64,
     /// `--bootstrap-defrag-threshold-megabytes`; zero if unset.
     pub bootstrap_defrag_threshold_megabytes: u64,
-    /// The time of one raft tick.
+    /// The duration of a Raft tick.
     pub heartbeat_interval: Duration,
-    /// The time after which an election begins.
+    /// The election timeout.
     pub election_timeout: Duration,
-    /// The longest silence of another member.
+    /// The idle timeout of a peer connection.
     pub raft_read_timeout: Duration,
-    /// The longest time another member may take no messages.
+    /// The idle timeout of a peer connection while a write is blocked.
     pub raft_write_timeout: Duration,
-    /// Whether the first election comes early.
+    /// Whether to fast-forward the first election.
     pub initial_election_tick_advance: bool,
     /// `--pre-vote`.
     pub pre_vote: bool,
     /// `--strict-reconfig-check`.
     pub strict_reconfig_check: bool,
-    /// Where members are listened for.
+    /// `--listen-peer-urls`.
     pub listen_peer_urls: Vec<Url>,
-    /// Where clients are listened for.
+    /// `--listen-client-urls`.
     pub listen_client_urls: Vec<Url>,
-    /// Where HTTP is served instead, if anywhere.
+    /// Separate listeners for HTTP clients, if any.
     pub listen_client_http_urls: Vec<Url>,
-    /// Where metrics and health are served too.
+    /// Additional listeners for metrics and health.
     pub listen_metrics_urls: Vec<Url>,
     /// `--initial-advertise-peer-urls`.
     pub initial_advertise_peer_urls: Vec<Url>,
@@ -177,17 +177,17 @@ pub struct Config {
     pub initial_cluster_state: ClusterState,
     /// `--initial-cluster-token`.
     pub initial_cluster_token: String,
-    /// The most bytes of data before writes are refused; nothing if there is no limit.
+    /// The storage quota; `None` if it is disabled.
     pub quota_backend_bytes: Option<u64>,
-    /// The most operations in a transaction.
+    /// The maximum number of operations in a transaction.
     pub max_txn_ops: u64,
-    /// The most bytes in a request.
+    /// The maximum number of bytes in a request.
     pub max_request_bytes: u64,
-    /// The most streams on one connection.
+    /// The maximum number of streams on one connection.
     pub max_concurrent_streams: u32,
     /// `--max-learners`.
     pub max_learners: i64,
-    /// Pings on client connections.
+    /// Keepalive settings of client connections.
     pub keepalive: Keepalive,
     /// `--socket-reuse-port`.
     pub socket_reuse_port: bool,
@@ -199,17 +199,17 @@ pub struct Config {
     pub gates: Gates,
     /// `--auto-compaction-*`.
     pub auto_compaction: AutoCompaction,
-    /// The most revisions removed at once by a compaction.
+    /// The maximum number of revisions removed at once by a compaction.
     pub compaction_batch_limit: u64,
-    /// The pause between two such batches.
+    /// The delay between two such batches.
     pub compaction_sleep_interval: Duration,
-    /// The time between two comparisons of the members' data; 0 for none.
+    /// The interval of the periodic corruption check; 0 disables it.
     pub corrupt_check_time: Duration,
-    /// The time between two comparisons of the members' compactions.
+    /// The interval of the compaction hash check.
     pub compact_hash_check_time: Duration,
     /// The time between two progress notifications on an idle watch.
     pub watch_progress_notify_interval: Duration,
-    /// Allowed origins of web pages; empty or `*` allows all.
+    /// Allowed CORS origins; empty or `*` allows all.
     pub cors: Vec<String>,
     /// Allowed Host headers; empty or `*` allows all.
     pub host_whitelist: Vec<String>,
@@ -219,21 +219,21 @@ pub struct Config {
     pub warning_unary_request_duration: Duration,
     /// An entry that takes longer to apply is logged.
     pub warning_apply_duration: Duration,
-    /// Whether the data start a new cluster of this member alone.
+    /// Whether to start a new one-member cluster from the existing data.
     pub force_new_cluster: bool,
     /// Whether writes are acknowledged before they are durable.
     pub unsafe_no_fsync: bool,
-    /// How the members are found, where they are not named.
+    /// The discovery settings; `None` for static bootstrap.
     pub discovery: Option<Discovery>,
-    /// `--wal-dir`, if the log lies apart.
+    /// `--wal-dir`, if set.
     pub wal_dir: Option<PathBuf>,
     /// `--enable-v2`.
     pub enable_v2: bool,
     /// `--memory-mlock`.
     pub memory_mlock: bool,
-    /// Where spans go, if any are made.
+    /// The tracing settings, if enabled.
     pub tracing: Option<Tracing>,
-    /// `--archive-dir`, if there is to be an archive.
+    /// `--archive-dir`, if set.
     pub archive_dir: Option<PathBuf>,
     /// TLS for clients.
     pub client_security: Security,
@@ -243,16 +243,16 @@ pub struct Config {
     pub auth_token: String,
     /// How long an unused simple token lives.
     pub auth_token_ttl: Duration,
-    /// The work of hashing a password.
+    /// `--bcrypt-cost`.
     pub bcrypt_cost: u32,
-    /// How many years a certificate is valid that a member makes for itself.
+    /// The validity of self-signed certificates, in years.
     pub self_signed_years: u64,
     /// Logging settings.
     pub log: LogConfig,
 }
 
 impl Config {
-    /// Makes the typed configuration from checked settings.
+    /// Creates the typed configuration from checked settings.
     pub(super) fn new(
         mut settings: Settings,
         log: LogConfig,
@@ -387,7 +387,7 @@ impl Config {
     }
 }
 
-/// Where spans go; the rate was checked.
+/// Reads the tracing settings, whose rate is already validated.
 fn tracing(settings: &Settings) -> Tracing {
     let text = |name| settings.text(name).to_owned();
     let rate = settings.int("distributed-tracing-sampling-rate");
@@ -399,7 +399,7 @@ fn tracing(settings: &Settings) -> Tracing {
     }
 }
 
-/// The quota in bytes; nothing if there is no limit.
+/// The quota in bytes; `None` if there is no limit.
 fn quota(asked: i64) -> Option<u64> {
     match asked {
         0 => Some(QUOTA_DEFAULT_BYTES),

@@ -25,9 +25,9 @@ pub struct Url {
     pub scheme: Scheme,
     /// `host:port`, an IPv6 address in brackets; for Unix sockets the part before the path.
     pub authority: String,
-    /// What follows, of a Unix socket's URL.
+    /// The path of a Unix socket's URL.
     path: String,
-    /// The URL as it is written out again.
+    /// The formatted URL.
     text: String,
 }
 
@@ -35,7 +35,7 @@ impl Url {
     /// Parses and validates one URL.
     ///
     /// # Errors
-    /// Gives etcd's text.
+    /// The input is invalid; the message is etcd's.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();
         let fail = |why: &str| Err(format!("parse {}: {why}", super::quote(text)));
@@ -89,10 +89,10 @@ impl Url {
         Ok(url)
     }
 
-    /// Reads a list separated by commas, sorts it and drops doubles.
+    /// Parses a comma-separated list, sorted and deduplicated.
     ///
     /// # Errors
-    /// Gives etcd's text for the first faulty URL.
+    /// etcd's message for the first invalid URL.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, String> {
         let mut urls = text
             .split(',')
@@ -115,7 +115,7 @@ impl Url {
         matches!(self.scheme, Scheme::Https | Scheme::Unixs)
     }
 
-    /// Where it points: `host:port`, or the path of a Unix socket.
+    /// Returns `host:port`, or the path of a Unix socket.
     #[must_use]
     pub fn address(&self) -> String {
         match self.is_unix() {
@@ -166,10 +166,10 @@ pub fn split_scheme(text: &str) -> Result<(&str, &str), &'static str> {
     Ok(("", text))
 }
 
-/// Refuses hosts and ports that no URL may have.
+/// Validates a URL's host and port.
 ///
 /// # Errors
-/// Gives etcd's text.
+/// The input is invalid; the message is etcd's.
 pub fn check_authority(authority: &str) -> Result<(), String> {
     let port = match authority.strip_prefix('[') {
         Some(rest) => match rest.split_once(']') {
@@ -199,7 +199,7 @@ pub fn check_authority(authority: &str) -> Result<(), String> {
     }
 }
 
-/// Splits `host:port`; nothing if there is no port or the host has bare colons.
+/// Splits `host:port`; `None` if there is no port or the host has bare colons.
 #[must_use]
 pub fn split_host_port(authority: &str) -> Option<(&str, &str)> {
     if let Some(rest) = authority.strip_prefix('[') {

@@ -9,7 +9,7 @@ use super::{Error, Loudness, Notice, duration, quote};
 /// The longest election timeout in milliseconds; see etcd's tuning guide.
 const ELECTION_MS_MAX: u64 = 50_000;
 
-/// Reads and checks the settings of the log.
+/// Reads and validates the logging settings.
 pub(super) fn logging(settings: &Settings) -> Result<LogConfig, Error> {
     let invalid = |why: String| Err(Error::Invalid(why));
     match settings.text("logger") {
@@ -75,7 +75,7 @@ fn rotation(settings: &Settings, outputs: &[String]) -> Result<Rotation, Error> 
     Rotation::parse(text).map_err(Error::Invalid)
 }
 
-/// Checks everything but the log, in etcd's order.
+/// Validates everything but logging, in etcd's order.
 pub(super) fn check(settings: &Settings, notices: &mut Vec<Notice>) -> Result<(), Error> {
     for name in [
         "listen-peer-urls",
@@ -98,7 +98,7 @@ pub(super) fn check(settings: &Settings, notices: &mut Vec<Notice>) -> Result<()
     certificates(settings)
 }
 
-/// Listening needs addresses, not names.
+/// Listen URLs need IP addresses, not host names.
 fn bind_urls(urls: &[Url]) -> Result<(), Error> {
     for url in urls.iter().filter(|url| !url.is_unix()) {
         let (host, _) = split_host_port(&url.authority).unwrap_or_default();
@@ -136,7 +136,7 @@ fn empty_host(urls: &[Url]) -> Option<String> {
         .map(|url| format!("unexpected empty host ({url})"))
 }
 
-/// The cluster is found in one way only.
+/// Only one bootstrap method may be set.
 fn bootstrap(settings: &Settings) -> Result<(), Error> {
     let invalid = |why: String| Err(Error::Invalid(why));
     let state = settings.text("initial-cluster-state");
@@ -165,7 +165,7 @@ fn bootstrap(settings: &Settings) -> Result<(), Error> {
     Ok(())
 }
 
-/// Heartbeats and elections must leave each other room.
+/// Validates the heartbeat interval against the election timeout.
 fn timing(settings: &Settings) -> Result<(), Error> {
     let heartbeat = settings.uint("heartbeat-interval");
     let election = settings.uint("election-timeout");
@@ -185,7 +185,7 @@ fn timing(settings: &Settings) -> Result<(), Error> {
     Err(Error::Invalid(why))
 }
 
-/// Auto-compaction, tracing, gates, the name.
+/// Validates auto-compaction, tracing, feature gates and the name.
 fn features(settings: &Settings, notices: &mut Vec<Notice>) -> Result<(), Error> {
     let invalid = |why: String| Err(Error::Invalid(why));
     match settings.text("auto-compaction-mode") {
@@ -230,7 +230,7 @@ fn features(settings: &Settings, notices: &mut Vec<Notice>) -> Result<(), Error>
     Ok(())
 }
 
-/// Versions of TLS, and the suites that fit them.
+/// Validates the TLS versions and cipher suites.
 fn tls_versions(settings: &Settings) -> Result<(), Error> {
     let version = |text: &str| match text {
         "" => Ok(0),
@@ -260,7 +260,7 @@ fn tls_versions(settings: &Settings) -> Result<(), Error> {
     Ok(())
 }
 
-/// Clients that are to be spoken to with TLS must see a certificate.
+/// TLS client listeners need a certificate.
 fn certificates(settings: &Settings) -> Result<(), Error> {
     if !settings.text("cert-file").is_empty() || settings.bool("auto-tls") {
         return Ok(());

@@ -11,18 +11,18 @@ use super::url::Url;
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_config_value::*;
 
-/// What a setting holds and how its text is read.
+/// The type of a setting, which determines its syntax.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// Any text.
     Text,
-    /// `true` or `false`; the flag may stand alone.
+    /// `true` or `false`; the value is optional.
     Bool,
-    /// A signed number of 64 bits.
+    /// A signed 64-bit number.
     Int,
-    /// An unsigned number of 64 bits.
+    /// An unsigned 64-bit number.
     Uint,
-    /// An unsigned number of 32 bits.
+    /// An unsigned 32-bit number.
     Uint32,
     /// A Go duration.
     Duration,
@@ -30,22 +30,22 @@ pub enum Kind {
     Urls,
     /// URLs separated by commas, or `*`.
     Origins,
-    /// Texts separated by commas.
+    /// Comma-separated strings.
     List,
-    /// One of a few words.
+    /// One of these values.
     OneOf(&'static [&'static str]),
-    /// Some of a few words, separated by commas.
+    /// A comma-separated subset of these values.
     SomeOf(&'static [&'static str]),
     /// Feature gates.
     Gates,
-    /// A flag of long ago: taken with or without `=value`, and without effect.
+    /// An obsolete flag: accepted with or without `=value`, and ignored.
     Ignored,
 }
 
 /// The value of a setting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Value {
-    /// Text, one word of a few, or nothing for ignored flags.
+    /// A string or enumerated value; empty for ignored flags.
     Text(String),
     /// A boolean.
     Bool(bool),
@@ -57,13 +57,13 @@ pub enum Value {
     Duration(i64),
     /// URLs, sorted, each once.
     Urls(Vec<Url>),
-    /// Texts, in the order given.
+    /// Strings, in the order given.
     List(Vec<String>),
     /// Feature gates.
     Gates(Gates),
 }
 
-/// Whether a flag of this kind stands without a value.
+/// Whether a flag of this kind needs no value.
 #[must_use]
 pub fn is_switch(kind: Kind) -> bool {
     matches!(kind, Kind::Bool | Kind::Ignored)
@@ -72,7 +72,7 @@ pub fn is_switch(kind: Kind) -> bool {
 /// Reads `text` as a value of `kind`; `current` is what the setting held before.
 ///
 /// # Errors
-/// Gives Go's text for the fault, without the name of the flag.
+/// Go's error message, without the flag's name.
 pub fn parse(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, String> {
     match kind {
         Kind::Text | Kind::Ignored => Ok(Value::Text(text.into())),
@@ -105,7 +105,7 @@ pub fn parse(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, S
     }
 }
 
-/// Reads a list of URLs; texts that a kind lets through unread keep what was set before.
+/// Parses a list of URLs. Values that the kind exempts from parsing keep the previous setting.
 fn urls(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, String> {
     let keep = if kind == Kind::Origins { "*" } else { "" };
     let urls = if text == keep {
@@ -121,7 +121,7 @@ fn urls(kind: Kind, text: &str, current: Option<&Value>) -> Result<Value, String
     })
 }
 
-/// The parts of a text separated by commas, each once; none for an empty text.
+/// Splits at commas and deduplicates; an empty string gives an empty list.
 fn split(text: &str) -> Vec<String> {
     let mut parts: Vec<String> = Vec::new();
     for part in text.split(',').filter(|part| !part.is_empty()) {

@@ -1,4 +1,4 @@
-//! The rules, case by case.
+//! Tests of the corruption checks' decisions.
 
 use super::*;
 

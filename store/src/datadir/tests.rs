@@ -1,4 +1,4 @@
-//! Directories of all kinds: new, ours, locked, somebody else's.
+//! Tests of new, existing, locked and foreign data directories.
 
 use super::*;
 

@@ -10,7 +10,7 @@ use tokio::net::lookup_host;
 use crate::config::Url;
 use crate::logging::Json;
 
-/// The members as `--initial-cluster` would name them; others than this one are numbered.
+/// Returns the members in the format of `--initial-cluster`; peers get numbers as names.
 ///
 /// # Errors
 /// There are records of neither kind, or none that can be used.

@@ -15,17 +15,17 @@ pub(super) fn size_key(token: &str) -> String {
     format!("/_etcd/registry/{token}/_config/size")
 }
 
-/// What the keys of all its members begin with.
+/// The key prefix of a cluster's members.
 pub(super) fn members_prefix(token: &str) -> String {
     format!("/_etcd/registry/{token}/members")
 }
 
-/// The key of one.
+/// The key of one member.
 pub(super) fn member_key(token: &str, id: u64) -> String {
     format!("{}/{id:x}", members_prefix(token))
 }
 
-/// Reads the size; nothing if it is none.
+/// Parses the size; `None` if it is invalid.
 pub(super) fn parse_size(value: &[u8]) -> Option<usize> {
     let size: usize = std::str::from_utf8(value).ok()?.parse().ok()?;
     (size > 0).then_some(size)
@@ -34,15 +34,15 @@ pub(super) fn parse_size(value: &[u8]) -> Option<usize> {
 /// The members registered at the discovery service.
 #[derive(Debug, Default)]
 pub(super) struct Registry {
-    /// Revision at which each came, its key, its URLs.
+    /// Each member's registration revision, key and URLs.
     members: Vec<(i64, String, String)>,
 }
 
 impl Registry {
-    /// Adds what a key says.
+    /// Adds the member that a key registers.
     ///
     /// # Errors
-    /// It is no member, or known already; etcd's words for it.
+    /// etcd's message for an invalid or duplicate member.
     pub(super) fn add(&mut self, pair: &KeyValue) -> Result<(), &'static str> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
         let (key, value) = (text(&pair.key), text(&pair.value));
@@ -61,13 +61,13 @@ impl Registry {
         self.members.len()
     }
 
-    /// Whether a cluster of `size` has no place for `key`: others came before it.
+    /// Whether `size` other members registered before `key`.
     pub(super) fn is_full_for(&self, key: &str, size: usize) -> bool {
         let first = self.members.iter().take(size);
         self.members.len() >= size && !first.into_iter().any(|(_, known, _)| known == key)
     }
 
-    /// The first `size` members as `--initial-cluster` would name them.
+    /// Returns the first `size` members in the format of `--initial-cluster`.
     pub(super) fn initial_cluster(&self, size: usize) -> String {
         let first = self.members.iter().take(size);
         let first: Vec<&str> = first.map(|(_, _, value)| value.as_str()).collect();

@@ -17,17 +17,17 @@ use tonic::transport::Channel;
 use super::registry::{Registry, member_key, members_prefix, parse_size, size_key};
 use crate::config::discovery::Service;
 
-/// The pause before the first try again is twice this; it doubles so many times.
+/// The first backoff is twice this; the second constant limits the doublings.
 const BACKOFF_BASE: Duration = Duration::from_secs(1);
 const BACKOFF_DOUBLINGS_MAX: u32 = 8;
 
-/// What the service says that cannot be helped by asking again.
+/// A permanent discovery error.
 #[derive(Debug, thiserror::Error)]
 pub enum Failed {
     /// The expected cluster size is not set.
     #[error("discovery: size key not found")]
     NoSize,
-    /// That is no number.
+    /// The cluster size is not a valid number.
     #[error("discovery: size key is bad")]
     BadSize,
     /// The expected number of members registered before this one.
@@ -38,13 +38,13 @@ pub enum Failed {
     Tls(#[from] tls::Error),
 }
 
-/// Why a request has to be made again.
+/// A transient error.
 type Again = String;
 
-/// Writes this member down and gives all, as `--initial-cluster` would name them.
+/// Registers this member, and returns all members in the format of `--initial-cluster`.
 ///
 /// # Errors
-/// See [`Failed`]. A service that does not answer is asked again for ever.
+/// See [`Failed`]. An unreachable service is retried forever.
 pub(super) async fn join(settings: &Service, id: u64, own: &str) -> Result<String, Failed> {
     let tls = match &settings.tls {
         Some(files) => {
@@ -122,7 +122,7 @@ impl Session<'_> {
         Ok(known.registry.initial_cluster(known.size))
     }
 
-    /// How many members there are to be, and who has come.
+    /// Reads the cluster size and the registered members.
     async fn check(&mut self) -> Result<ClusterInfo, Failed> {
         loop {
             match self.look().await {
@@ -190,7 +190,7 @@ impl Session<'_> {
         self.in_time(putting).await.map(drop)
     }
 
-    /// Waits for members that are not there yet.
+    /// Watches until the remaining members have registered.
     async fn follow(&self, known: &mut ClusterInfo) -> Result<(), Again> {
         let (channel, token) = self.connect().await?;
         let (prefix, end) = self.members();
@@ -203,7 +203,7 @@ impl Session<'_> {
         let request = pb::WatchRequest {
             request_union: Some(pb::watch_request::RequestUnion::CreateRequest(create)),
         };
-        // The sender lives as long as the stream shall.
+        // Dropping the sender would end the stream.
         let (sender, receiver) = mpsc::channel(1);
         let _ = sender.try_send(request);
         let mut watch = pb::watch_client::WatchClient::new(channel);
@@ -225,7 +225,7 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Connects to the first endpoint that answers, and logs in if somebody is named.
+    /// Connects to the first reachable endpoint, and authenticates if a user is configured.
     async fn connect(&self) -> Result<(Channel, Option<AsciiMetadataValue>), Again> {
         let pings = Pings {
             interval: self.settings.keepalive_time,
@@ -298,7 +298,7 @@ fn range(key: String, end: Vec<u8>) -> pb::RangeRequest {
     }
 }
 
-/// A request of whoever the token names.
+/// Builds a request with the auth token.
 fn by<T>(token: Option<&AsciiMetadataValue>, message: T) -> Request<T> {
     let mut request = Request::new(message);
     if let Some(token) = token {

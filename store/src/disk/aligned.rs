@@ -1,6 +1,6 @@
 //! Byte buffer aligned for direct I/O (`O_DIRECT`).
 
-/// What every direct write accepts: the largest block size in use, and a page.
+/// An alignment that every direct write accepts: the largest block size in use, and a page.
 const ALIGNMENT: usize = 4096;
 
 /// A growable buffer of bytes that starts at a multiple of 4096 in memory.
@@ -40,7 +40,7 @@ impl AlignedBuffer {
         (self.start, self.len) = (0, len);
     }
 
-    /// Gives memory back if the buffer holds more than `bytes_max` of it.
+    /// Releases memory if the capacity exceeds `bytes_max`.
     pub fn shrink(&mut self, bytes_max: usize) {
         if self.bytes.len() > bytes_max {
             *self = AlignedBuffer::default();
@@ -58,7 +58,7 @@ impl AlignedBuffer {
     }
 }
 
-/// Whether `data` can be written past the page cache at `offset`.
+/// Whether `data` can be written with direct I/O at `offset`.
 pub(super) fn is_aligned(data: &[u8], offset: u64, sector: usize) -> bool {
     data.as_ptr().align_offset(ALIGNMENT) == 0
         && data.len().is_multiple_of(sector)

@@ -89,7 +89,7 @@ impl Inventory {
         inner
     }
 
-    /// Records that a file has an own name, but not the content that goes with it.
+    /// Records that a file has one of the store's names, but foreign content.
     pub(crate) fn reject(&mut self, path: &Path) {
         self.files.retain(|own| own != path);
         self.conflict(path, io::Error::other(Cause::Mistakable));

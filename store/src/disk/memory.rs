@@ -44,12 +44,12 @@ struct State {
     durable_names: BTreeMap<PathBuf, usize>,
     dirs: BTreeSet<PathBuf>,
     files: Vec<Content>,
-    /// Goes up with each crash; a handle of an older number is dead.
+    /// Incremented by each crash, which invalidates older handles.
     life: u64,
     faults: Faults,
     written_bytes: u64,
     syncs: u64,
-    /// Writes for which there was no room.
+    /// Writes that failed for lack of space.
     refusals: u64,
     reads: u64,
 }
@@ -68,7 +68,7 @@ struct Content {
     durable_size: u64,
     /// Sectors that were never written are absent, and zero.
     sectors: BTreeMap<u64, [u8; SECTOR]>,
-    /// What sectors written since the last sync held before.
+    /// The previous contents of sectors written since the last sync.
     unsynced: BTreeMap<u64, Option<[u8; SECTOR]>>,
 }
 
@@ -78,21 +78,21 @@ impl MemoryDisk {
         MemoryDisk::default()
     }
 
-    /// A second disk with the same content, live and durable, that goes its own way from here.
+    /// Returns an independent copy of the disk's live and durable contents.
     pub fn fork(&self) -> MemoryDisk {
         MemoryDisk {
             state: Arc::new(Mutex::new(self.state.lock().clone())),
         }
     }
 
-    /// Cuts the power: unsynced data and names survive as `loss` and `seed` say, open handles
-    /// die, and faults are cleared. The same seed on the same content does the same.
+    /// Simulates a crash: `loss` and `seed` decide which unsynced data and names survive, open handles become invalid,
+    /// and faults are cleared. Deterministic.
     pub fn crash(&self, loss: Loss, seed: u64) {
         let state = &mut *self.state.lock();
         state.life += 1;
         state.faults = Faults::default();
         if loss == Loss::Nothing {
-            // What was not synced still is not, and a power cut may come.
+            // Unsynced data stays unsynced, so a later power loss can still drop it.
             return;
         }
         let mut coin = Coin::new(loss, seed);
@@ -122,8 +122,8 @@ impl MemoryDisk {
         self.state.lock().faults.capacity_bytes = bytes;
     }
 
-    /// Lets writes fail with `StorageFull` once `bytes` more bytes are written, the one that
-    /// does not fit after its last whole sector that does, until called again with `None`.
+    /// Fails writes with `StorageFull` after `bytes` more bytes, until called with `None`. The write that crosses the
+    /// limit stops at a sector boundary.
     pub fn fill_after(&self, bytes: Option<u64>) {
         self.state.lock().faults.bytes_until_full = bytes;
     }
@@ -138,19 +138,18 @@ impl MemoryDisk {
         self.state.lock().reads
     }
 
-    /// Lets every sync after the next `count` ones fail; `None` heals it.
+    /// Fails every sync after the next `count`; `None` clears the fault.
     pub fn fail_sync_after(&self, count: Option<u64>) {
         self.state.lock().faults.syncs_until_error = count;
     }
 
-    /// Lets everything that changes the disk fail after `count` more changes, as if the process
-    /// had died there, until the next crash. A write, a sync, a create and a remove are a change
-    /// each.
+    /// Fails all mutations after `count` more, as if the process had died, until the next crash. Each write, sync,
+    /// create and remove counts as one.
     pub fn halt_after(&self, count: u64) {
         self.state.lock().faults.changes_until_halt = Some(count);
     }
 
-    /// Changes a byte behind everyone's back, durably: what rot does.
+    /// Durably changes a byte, to simulate bit rot.
     pub fn corrupt(
         &self,
         path: &Path,
@@ -388,7 +387,7 @@ impl Disk for MemoryDisk {
     }
 }
 
-/// How much of a write of `len` bytes at `offset` is done with room for `left` bytes.
+/// Returns how much of a write of `len` bytes at `offset` completes with `left` bytes of free space.
 fn whole_sectors(left: u64, len: usize, offset: u64) -> usize {
     if left >= len as u64 {
         return len;

@@ -24,8 +24,7 @@ pub struct Real {
 }
 
 impl Real {
-    /// Writes past the page cache (`O_DIRECT`) on file systems that take sectors of 512 bytes
-    /// that way, and through it on all others.
+    /// Uses `O_DIRECT` on file systems that support it with 512-byte sectors, and the page cache on others.
     pub fn new() -> Real {
         Real { direct: true }
     }
@@ -87,7 +86,7 @@ impl Disk for Real {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        // The parent of a relative path of one component is written as nothing.
+        // The parent of a single-component relative path is empty.
         let dir = match dir.as_os_str().is_empty() {
             true => Path::new("."),
             false => dir,
@@ -131,7 +130,7 @@ fn reserve(file: &File, size: u64) -> io::Result<()> {
 
 fn allocate(file: &File, offset: u64, len: u64) -> io::Result<()> {
     match rustix::fs::fallocate(file, FallocateFlags::empty(), offset, len) {
-        // No reservation there: a full disk will only be noticed by a write.
+        // Without fallocate, only a write detects a full disk.
         Err(Errno::OPNOTSUPP | Errno::NOSYS) => Ok(()),
         other => other.map_err(io::Error::from),
     }
@@ -165,13 +164,13 @@ struct RealFile {
 impl RealFile {
     fn new(file: File, path: &Path, direct: bool) -> RealFile {
         let direct = if direct { open_direct(path) } else { None };
-        // Advice only: where it is not taken, nothing but speed is lost.
+        // Advisory: a failure costs only speed.
         let _ = rustix::fs::fadvise(&file, 0, None, Advice::Random);
         RealFile { file, direct }
     }
 }
 
-/// Opens `path` past the page cache, if that works for single sectors.
+/// Opens `path` with `O_DIRECT`, if that works for single sectors.
 fn open_direct(path: &Path) -> Option<File> {
     let file = OpenOptions::new()
         .read(true)
@@ -179,7 +178,7 @@ fn open_direct(path: &Path) -> Option<File> {
         .custom_flags(libc::O_DIRECT)
         .open(path)
         .ok()?;
-    // Some file systems accept the flag and refuse the access; disks with larger sectors refuse
+    // Some file systems accept the flag and reject the access; disks with larger sectors reject
     // it at this offset. Both are found by reading one sector.
     let mut buffer = AlignedBuffer::new();
     buffer.reset(SECTOR);
@@ -204,7 +203,7 @@ impl DiskFile for RealFile {
         fill(buffer, offset, |rest, at| {
             let rest = &mut [io::IoSliceMut::new(rest)];
             match rustix::io::preadv2(&self.file, rest, at, ReadWriteFlags::NOWAIT) {
-                // Where nobody can tell, the disk may have to be waited for.
+                // Without `RWF_NOWAIT`, assume that the read would block.
                 Err(Errno::OPNOTSUPP | Errno::NOSYS) => Err(io::ErrorKind::WouldBlock.into()),
                 read => Ok(read?),
             }
@@ -213,13 +212,13 @@ impl DiskFile for RealFile {
 
     fn fetch(&self, offset: u64, len: u64) {
         let len = std::num::NonZeroU64::new(len);
-        // Advice only, as above.
+        // Advisory, as above.
         let _ = rustix::fs::fadvise(&self.file, offset, len, Advice::WillNeed);
     }
 
     fn discard(&self, offset: u64, len: u64) {
         let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-        // Advice only, as above.
+        // Advisory, as above.
         let _ = rustix::fs::fallocate(&self.file, hole, offset, len);
     }
 
@@ -256,7 +255,7 @@ impl DiskFile for RealFile {
             Ok(found) => Ok(Some(found)),
             // Nothing but holes and reserved space up to the end.
             Err(Errno::NXIO) => Ok(None),
-            // The file system cannot tell: look at every byte.
+            // The file system lacks `SEEK_DATA`, so treat everything as data.
             Err(Errno::INVAL | Errno::OPNOTSUPP) => Ok((offset < self.size()?).then_some(offset)),
             Err(error) => Err(error.into()),
         }

@@ -4,10 +4,10 @@ use std::path::Path;
 
 use crate::config::{Config, Security, Url};
 
-/// Those for other members to see (`--peer-auto-tls`).
+/// Prepares the peer certificates (`--peer-auto-tls`).
 ///
 /// # Errors
-/// A certificate cannot be made.
+/// A certificate cannot be generated.
 pub(super) fn for_peers(config: &mut Config) -> Result<(), tls::Error> {
     let hosts = hosts(&config.listen_peer_urls);
     let dir = config.data_dir.join("fixtures").join("peer");
@@ -17,10 +17,10 @@ pub(super) fn for_peers(config: &mut Config) -> Result<(), tls::Error> {
     Ok(())
 }
 
-/// Those for clients to see (`--auto-tls`).
+/// Prepares the client port's certificates (`--auto-tls`).
 ///
 /// # Errors
-/// A certificate cannot be made.
+/// A certificate cannot be generated.
 pub(super) fn for_clients(config: &mut Config) -> Result<(), tls::Error> {
     let mut hosts = hosts(&config.listen_client_urls);
     hosts.extend(self::hosts(&config.listen_client_http_urls));
@@ -51,7 +51,7 @@ fn make(
         return Ok(());
     }
     let made = tls::self_signed::in_directory(dir, hosts, years)?;
-    // As in etcd nothing else that was said of certificates counts then.
+    // As in etcd, the other certificate flags are then ignored.
     security.tls = tls::Settings {
         suites: security.tls.suites.clone(),
         min: security.tls.min,

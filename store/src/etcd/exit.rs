@@ -7,14 +7,14 @@ use crate::version;
 use std::io::Write as _;
 use std::process::ExitCode;
 
-/// The configuration starts no server: says why in the place etcd says it.
+/// Reports a configuration error on the same stream as etcd.
 pub(super) fn configuration(
     error: &Error,
     log: &LogConfig,
     notices: &[Notice],
     arguments: &[String],
 ) -> ExitCode {
-    // A stream that is closed leaves nobody to tell; the exit code still tells.
+    // If the stream is closed, only the exit code reports the error.
     let _ = match error {
         Error::Version => write!(std::io::stdout(), "{}", version::report()),
         Error::Help => write!(std::io::stderr(), "{USAGE}")
@@ -23,7 +23,7 @@ pub(super) fn configuration(
         Error::Plain(text) => writeln!(std::io::stderr(), "{text}"),
         _ => {
             if logging::install(log).is_err() {
-                // The log of the configuration cannot be had, so its error goes to stderr.
+                // The configured logging is unavailable, so log to stderr.
                 let _ = logging::install(&LogConfig::default());
             }
             log_notices(notices);
@@ -52,13 +52,13 @@ fn logged(error: &Error, arguments: &[String]) {
     }
 }
 
-/// The member ran and ended by itself with an error.
+/// Reports a member that failed while running.
 pub(super) fn running(error: &str) -> ExitCode {
     tracing::error!(fatal = true, error, "member stopped with an error");
     ExitCode::FAILURE
 }
 
-/// The member did not start.
+/// Reports a member that failed to start.
 pub(super) fn start(error: &str) -> ExitCode {
     tracing::error!(fatal = true, error, "failed to start");
     ExitCode::FAILURE

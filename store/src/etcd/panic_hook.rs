@@ -36,7 +36,7 @@ fn end(panic: &PanicHookInfo<'_>, data_dir: &Path) {
     std::process::abort();
 }
 
-/// What `panic!` was given.
+/// Returns a panic's message.
 fn text(payload: &dyn Any) -> &str {
     let literal = payload.downcast_ref::<&str>().copied();
     literal

@@ -2,16 +2,16 @@
 
 use crate::serve::Bound;
 
-/// Says once that the member serves clients.
+/// Announces, once, that the member serves clients.
 #[derive(Debug)]
 pub struct Ready {
-    /// What each listener serves, where, and whether without and with TLS.
+    /// Each listener's traffic type and address, and whether it serves plaintext and TLS.
     listeners: Vec<(&'static str, String, (bool, bool))>,
 }
 
 impl Ready {
     pub(super) fn new(bound: &[Bound]) -> Self {
-        // The address the kernel gave: it tells the port if any was asked for.
+        // The bound address, which has the real port if port 0 was requested.
         let listener =
             |bound: &Bound| (bound.traffic_name(), bound.local_address(), bound.serves());
         Self {

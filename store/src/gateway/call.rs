@@ -18,7 +18,7 @@ use tower::Service as _;
 use super::requests::Requests;
 use super::{error, json};
 
-/// The head of a message in gRPC: whether it is compressed, and its length.
+/// The size of a gRPC message prefix: compression flag and length.
 const HEAD_BYTES: usize = 5;
 /// Headers that are metadata of the call.
 const METADATA: &str = "grpc-metadata-";
@@ -26,7 +26,7 @@ const METADATA: &str = "grpc-metadata-";
 /// Executes a call.
 ///
 /// # Errors
-/// The call failed before anything was answered.
+/// The call failed before the response began.
 pub(super) async fn execute(
     mut grpc: Router,
     call: &MethodDescriptor,
@@ -67,7 +67,7 @@ pub(super) async fn execute(
     by(deadline, answer).await
 }
 
-/// Gives up what takes longer than the caller waits.
+/// Applies the caller's deadline to a future.
 async fn by<T>(
     deadline: Option<Instant>,
     outcome: impl Future<Output = Result<T, Status>>,
@@ -79,7 +79,7 @@ async fn by<T>(
     outcome.unwrap_or_else(|_| Err(Status::deadline_exceeded("context deadline exceeded")))
 }
 
-/// The requests of a stream, as they come. What is no JSON ends them.
+/// Converts streamed JSON requests to gRPC frames. Invalid JSON ends the stream.
 fn messages(call: MethodDescriptor, requests: Requests) -> Body {
     let frames = stream::unfold(Some(requests), move |requests| {
         let call = call.clone();
@@ -96,16 +96,16 @@ fn messages(call: MethodDescriptor, requests: Requests) -> Body {
 fn framed(message: &[u8]) -> Bytes {
     let mut frame = BytesMut::with_capacity(HEAD_BYTES + message.len());
     frame.put_u8(0);
-    // Requests have a bound far below.
+    // The request size limit is far below `u32::MAX`.
     frame.put_u32(u32::try_from(message.len()).unwrap_or(u32::MAX));
     frame.put_slice(message);
     frame.freeze()
 }
 
-/// What the service is told of the HTTP request.
+/// Converts HTTP headers to gRPC metadata.
 fn metadata(from: &HeaderMap, to: &mut HeaderMap) {
     for (name, value) in from {
-        // gRPC's own headers are not for callers.
+        // Callers may not set gRPC's reserved headers.
         if let Some(name) = name.as_str().strip_prefix(METADATA)
             && !name.starts_with("grpc-")
             && let Ok(name) = HeaderName::try_from(name)
@@ -116,7 +116,7 @@ fn metadata(from: &HeaderMap, to: &mut HeaderMap) {
     if let Some(value) = from.get(AUTHORIZATION) {
         to.insert(AUTHORIZATION, value.clone());
     }
-    // By this a service knows that the certificate of the connection is not the caller's.
+    // Marks the call as the gateway's, so that the connection's certificate does not authenticate it.
     let accept = from.get("accept").cloned();
     let accept = accept.unwrap_or(HeaderValue::from_static("*/*"));
     to.insert("grpcgateway-accept", accept);
@@ -147,7 +147,7 @@ fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
     Ok(Some(duration))
 }
 
-/// The answer of a unary call.
+/// Builds the response of a unary call.
 async fn single(
     call: &MethodDescriptor,
     answered: Response<Body>,
@@ -175,7 +175,7 @@ fn ok(body: Body) -> Response<Body> {
     response
 }
 
-/// The error that headers or trailers tell of.
+/// Returns the gRPC error in headers or trailers, if any.
 fn failed(headers: &HeaderMap) -> Result<(), Status> {
     match Status::from_header_map(headers) {
         Some(status) if status.code() != Code::Ok => Err(status),
@@ -183,7 +183,7 @@ fn failed(headers: &HeaderMap) -> Result<(), Status> {
     }
 }
 
-/// The answers of a stream, one a line. Its first decides on the code of HTTP.
+/// Builds a streaming response, one message per line. The first determines the HTTP status.
 async fn stream_of(
     call: &MethodDescriptor,
     answered: Response<Body>,
@@ -215,7 +215,7 @@ fn error_line(status: &Status) -> Bytes {
     format!("{{\"error\":{}}}", error::object(status)).into()
 }
 
-/// The messages of an answer as lines; an error is the last of them.
+/// Converts response messages to lines; an error is the last line.
 fn lines(
     call: MethodDescriptor,
     body: Body,
@@ -252,7 +252,7 @@ fn lines(
     })
 }
 
-/// The next whole message.
+/// Consumes the next complete message.
 fn take(held: &mut BytesMut) -> Option<Bytes> {
     let length = held.get(1..HEAD_BYTES)?;
     let length = u32::from_be_bytes(length.try_into().ok()?);

@@ -34,7 +34,7 @@ pub(super) fn object(status: &Status) -> Value {
 pub(super) fn http_code(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
-        // nginx's number for a client that has gone.
+        // nginx's status for a client that closed the request.
         Code::Cancelled => StatusCode::from_u16(499).unwrap_or(StatusCode::BAD_REQUEST),
         Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {
             StatusCode::BAD_REQUEST

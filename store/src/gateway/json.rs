@@ -6,10 +6,10 @@ use prost_reflect::{DeserializeOptions, DynamicMessage, MessageDescriptor, Seria
 use serde_json::value::RawValue;
 use tonic::Status;
 
-/// The message that an object says; unknown fields are passed over.
+/// Converts a JSON object to a protobuf message, ignoring unknown fields.
 ///
 /// # Errors
-/// `InvalidArgument`: it does not fit the message.
+/// `InvalidArgument` if the object does not match the message type.
 pub(super) fn decode(kind: MessageDescriptor, value: &RawValue) -> Result<Bytes, Status> {
     let text = value.get();
     if !text.starts_with('{') {
@@ -28,10 +28,10 @@ pub(super) fn decode(kind: MessageDescriptor, value: &RawValue) -> Result<Bytes,
     Ok(message.encode_to_vec().into())
 }
 
-/// A message as one object.
+/// Converts a protobuf message to a JSON object.
 ///
 /// # Errors
-/// `Internal`: the bytes are no such message.
+/// `Internal` if the bytes are not a message of this type.
 pub(super) fn encode(kind: MessageDescriptor, message: Bytes) -> Result<String, Status> {
     let internal = |why: String| Status::internal(format!("failed to marshal response: {why}"));
     let message = DynamicMessage::decode(kind, message).map_err(|why| internal(why.to_string()))?;

@@ -9,10 +9,10 @@ use tonic::Status;
 /// Splits a request body into JSON values as it arrives.
 pub(super) struct Requests {
     body: BodyDataStream,
-    /// What has come and has not been given out.
+    /// Received bytes that are not yet consumed.
     held: BytesMut,
     scan: Scan,
-    /// Values larger than this are refused.
+    /// Values larger than this are rejected.
     bytes_max: usize,
 }
 
@@ -27,7 +27,7 @@ struct Scan {
 }
 
 impl Scan {
-    /// Whether an object or a list has ended that lies in no other.
+    /// Scans the new bytes. Returns whether a top-level object or array has ended.
     fn goes_on(&mut self, held: &[u8]) -> bool {
         for byte in held.get(self.at..).unwrap_or_default() {
             self.at += 1;
@@ -60,10 +60,10 @@ impl Requests {
         }
     }
 
-    /// The next value; nothing at the end.
+    /// The next value; `None` at the end.
     ///
     /// # Errors
-    /// `InvalidArgument`: what comes is no JSON, or ends in the middle.
+    /// `InvalidArgument` if the input is invalid or truncated JSON.
     pub(super) async fn next(&mut self) -> Result<Option<Box<RawValue>>, Status> {
         while !self.scan.goes_on(&self.held) {
             if !self.hold_more().await? {
@@ -73,7 +73,7 @@ impl Requests {
         self.take()
     }
 
-    /// The first value; all that comes is waited for.
+    /// Reads the whole body and returns its first value.
     ///
     /// # Errors
     /// As [`Requests::next`].
@@ -82,7 +82,7 @@ impl Requests {
         self.take()
     }
 
-    /// Whether more has come.
+    /// Buffers more input. Returns false at the end of the body.
     async fn hold_more(&mut self) -> Result<bool, Status> {
         let Some(piece) = self.body.next().await else {
             return Ok(false);
@@ -95,7 +95,7 @@ impl Requests {
         Ok(true)
     }
 
-    /// The first value of what is held.
+    /// Consumes the first buffered value.
     fn take(&mut self) -> Result<Option<Box<RawValue>>, Status> {
         let mut values = serde_json::Deserializer::from_slice(&self.held).into_iter();
         let found: Option<Result<Box<RawValue>, _>> = values.next();
@@ -113,7 +113,7 @@ impl Requests {
         Ok(Some(value))
     }
 
-    /// Go's words for what cannot begin a value.
+    /// Go's message for a character that cannot begin a value.
     fn refused(&self) -> String {
         let text = String::from_utf8_lossy(&self.held);
         match text.trim_start().chars().next() {

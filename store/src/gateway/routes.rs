@@ -107,7 +107,7 @@ const ROUTES: [(&str, &str, &str); 51] = [
 pub(super) struct Calls(HashMap<&'static str, MethodDescriptor>);
 
 impl Calls {
-    /// Looks all of them up in the .proto files.
+    /// Resolves all routes against the protobuf descriptors.
     pub(super) fn new() -> Self {
         let pool =
             DescriptorPool::decode(proto::DESCRIPTORS).expect("the compiled descriptors are valid");
@@ -120,10 +120,10 @@ impl Calls {
         Self(found.collect())
     }
 
-    /// The call of a path of a request.
+    /// Returns the method for a request path.
     pub(super) fn find(&self, path: &str) -> Option<&MethodDescriptor> {
         let below = path.strip_prefix("/v3/");
-        // A name of older releases, which etcd still takes.
+        // The prefix of older releases, which etcd still accepts.
         let below = below.or_else(|| path.strip_prefix("/v3beta/"))?;
         self.0.get(below)
     }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub struct Access {
     /// Host headers, without port.
     pub hosts: Vec<String>,
-    /// Origins of web pages.
+    /// Allowed CORS origins.
     pub origins: Vec<String>,
 }
 
@@ -68,7 +68,7 @@ fn text(request: &Request, name: HeaderName) -> Option<&str> {
         .and_then(|value| value.to_str().ok())
 }
 
-/// The origin a web page may call from; nothing if the page may not.
+/// Returns the CORS origin to allow; `None` if the request's origin is not allowed.
 fn allowed_origin(access: &Access, request: &Request) -> Option<HeaderValue> {
     if allows(&access.origins, "*") {
         return Some(HeaderValue::from_static("*"));

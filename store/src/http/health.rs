@@ -39,7 +39,7 @@ pub(super) async fn health(State(shared): State<Shared>, method: Method, uri: Ur
     }
 }
 
-/// Looks at alarms, the leader and a read, in this order; the error is the reason.
+/// Checks alarms, the leader and a read, in this order. The error is the reported reason.
 async fn check(probe: &dyn Probe, excluded: &[String], serializable: bool) -> Result<(), String> {
     let counts = |alarm: &Alarm| !excluded.iter().any(|name| name == alarm.name());
     if let Some(alarm) = probe.alarms().into_iter().find(counts) {

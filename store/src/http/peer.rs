@@ -3,7 +3,7 @@
 //! | path | response |
 //! |---|---|
 //! | `/version` | as on the client port |
-//! | `/members` | the members as JSON, the cluster's id in `X-Etcd-Cluster-Id` |
+//! | `/members` | the members as JSON, the cluster's ID in `X-Etcd-Cluster-Id` |
 //! | `/raft/probing` | `{"OK":true,"Now":"2026-11-25T22:33:50.737658969Z"}` |
 //! | `/downgrade/enabled` | `true` while a downgrade is in progress, else `false` |
 //!

@@ -3,12 +3,12 @@
 /// Undoes the percent-encoding of a path.
 ///
 /// # Errors
-/// Gives Go's text.
+/// The input is malformed; the message is Go's.
 pub(super) fn decode_path(path: &str) -> Result<String, String> {
     decode(path.as_bytes(), false)
 }
 
-/// A path as it stands in a URL.
+/// Percent-encodes a path.
 pub(super) fn encode_path(path: &str) -> String {
     let mut out = String::with_capacity(path.len());
     for byte in path.bytes() {
@@ -23,10 +23,10 @@ pub(super) fn encode_path(path: &str) -> String {
     out
 }
 
-/// Undoes the encoding; what is no UTF-8 then is replaced.
+/// Percent-decodes text, replacing invalid UTF-8.
 ///
 /// # Errors
-/// Gives Go's text.
+/// The input is malformed; the message is Go's.
 pub(super) fn decode(text: &[u8], plus_is_space: bool) -> Result<String, String> {
     let mut decoded = Vec::with_capacity(text.len());
     let mut rest = text;

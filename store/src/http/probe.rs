@@ -16,7 +16,7 @@ pub enum Alarm {
 }
 
 impl Alarm {
-    /// The name as `?exclude=` and the reasons have it.
+    /// The name used in `?exclude=` and in failure reasons.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -38,32 +38,31 @@ pub trait Probe: Send + Sync + 'static {
     /// Whether this member is a learner.
     fn is_learner(&self) -> bool;
 
-    /// The version the cluster agreed on, as `3.7.0`; nothing before it did.
+    /// The cluster version, such as `3.7.0`; `None` until it is decided.
     fn cluster_version(&self) -> Option<String>;
 
-    /// The version of the storage schema, as `3.7.0`; nothing before it is known.
+    /// The storage schema version, such as `3.7.0`; `None` until it is known.
     fn storage_version(&self) -> Option<String>;
 
-    /// Whether the cluster is on its way to the version before.
+    /// Whether a downgrade is in progress.
     fn is_downgrading(&self) -> bool {
         false
     }
 
-    /// The cluster's id.
+    /// The cluster's ID.
     fn cluster_id(&self) -> u64;
 
-    /// The members as this one knows them, in the order of their ids.
+    /// The members as this one knows them, in the order of their IDs.
     fn members(&self) -> Vec<Member>;
 
-    /// Reads one key the way a client would: from local state if `serializable`, else with the
-    /// agreement of the cluster. Ends within the time a request may take.
+    /// Reads one key as a client would, serializably or linearizably, within the request timeout.
     ///
     /// The error is the text a client would get, as `etcdserver: request timed out`.
     fn read(&self, serializable: bool) -> BoxFuture<'_, Result<(), String>>;
 
-    /// What raft says of itself, for `/debug/vars`.
+    /// The Raft status, for `/debug/vars`.
     fn raft_status(&self) -> serde_json::Value;
 
-    /// Sets the gauges that are only worth setting when somebody looks.
+    /// Updates the gauges that are computed at scrape time.
     fn refresh(&self, metrics: &Metrics);
 }

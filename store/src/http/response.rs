@@ -9,7 +9,7 @@ use axum::response::Response;
 /// The content type of all plain texts.
 pub(super) const TEXT: &str = "text/plain; charset=utf-8";
 
-/// A text of some type.
+/// A response with the given content type.
 pub(super) fn typed(code: StatusCode, content_type: &'static str, text: String) -> Response {
     let mut response = Response::new(Body::from(text));
     *response.status_mut() = code;
@@ -19,7 +19,7 @@ pub(super) fn typed(code: StatusCode, content_type: &'static str, text: String) 
     response
 }
 
-/// A text that browsers must not take for anything else.
+/// A plain-text response with `nosniff`.
 pub(super) fn sure_text(code: StatusCode, text: String) -> Response {
     let mut response = typed(code, TEXT, text);
     let no_sniff = HeaderValue::from_static("nosniff");
@@ -29,7 +29,7 @@ pub(super) fn sure_text(code: StatusCode, text: String) -> Response {
     response
 }
 
-/// An error: its text and a line end.
+/// An error response: its message and a newline.
 pub(super) fn plain(code: StatusCode, text: &str) -> Response {
     sure_text(code, format!("{text}\n"))
 }
@@ -39,7 +39,7 @@ pub(super) fn page_not_found() -> Response {
     plain(StatusCode::NOT_FOUND, "404 page not found")
 }
 
-/// A method other than GET.
+/// The response to a method other than GET.
 pub(super) fn not_allowed() -> Response {
     let mut response = plain(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
     response
@@ -56,7 +56,7 @@ pub(super) fn query(uri: &Uri, name: &str) -> Vec<String> {
         .split('&')
         .filter(|pair| !pair.is_empty());
     let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-    // As in Go, a pair that cannot be read is passed over.
+    // As in Go, a pair that cannot be read is skipped.
     let read = |text: &str| percent::decode(text.as_bytes(), true).ok();
     pairs
         .filter(|(known, _)| read(known).is_some_and(|known| known == name))

@@ -1,4 +1,4 @@
-//! The answers against those recorded from etcd 3.7.1.
+//! Tests of the HTTP responses against those recorded from etcd 3.7.1.
 
 use super::*;
 use axum::body::Body;
@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use http_body_util::BodyExt as _;
 use tower::ServiceExt as _;
 
-/// A member in some state.
+/// A fake member.
 #[derive(Default)]
 struct Member {
     alarms: Vec<Alarm>,

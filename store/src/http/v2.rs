@@ -39,12 +39,12 @@ use crate::command::Command;
 use crate::rpc::Member;
 use crate::v2::{self, Event, path};
 
-/// The type of all answers but texts.
+/// The content type of all responses but plain text.
 const JSON: &str = "application/json";
-/// What a request may hold, as in Go's server.
+/// The maximum request body size, as in Go's server.
 const BODY_BYTES_MAX: usize = 10 * 1024 * 1024;
 
-/// What all requests share.
+/// State shared by all handlers.
 struct V2Api {
     member: Arc<Member>,
     /// When it began to serve.
@@ -89,7 +89,7 @@ async fn answer(State(api): State<Arc<V2Api>>, request: Request) -> Response {
     }
 }
 
-/// As Go's server sends away who asks for a path that is not in its one form.
+/// Redirects to the canonical path, as Go's server does.
 fn moved(to: &str, query: Option<&str>) -> Response {
     let mut place = percent::encode_path(to);
     if let Some(query) = query {
@@ -106,7 +106,7 @@ fn moved(to: &str, query: Option<&str>) -> Response {
     response
 }
 
-/// Refuses all methods but these.
+/// Rejects all methods but these.
 fn allowed(request: &Request, methods: &'static str) -> Result<(), Box<Response>> {
     if methods.split(',').any(|known| request.method() == known) {
         return Ok(());
@@ -117,12 +117,12 @@ fn allowed(request: &Request, methods: &'static str) -> Result<(), Box<Response>
     Err(Box::new(response))
 }
 
-/// An object, and a line end.
+/// A JSON response with a trailing newline.
 fn object(code: StatusCode, value: &impl Serialize) -> Response {
     typed(code, JSON, json::text(value) + "\n")
 }
 
-/// A refusal of what is not about keys.
+/// An error response outside the keys API.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
 struct Refusal {
@@ -136,7 +136,7 @@ impl Refusal {
         Self { status, text }
     }
 
-    /// What went wrong inside is told to the log alone.
+    /// An internal error, whose details are only logged.
     fn internal(error: &dyn std::fmt::Display) -> Self {
         tracing::warn!(%error, "failed to handle v2 API request");
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "Internal Server Error")
@@ -158,13 +158,13 @@ impl Refusal {
     }
 }
 
-/// Why something could not be had of the key space.
+/// An error of a v2 store operation.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     /// The v2 store rejected the request.
     #[error(transparent)]
     Refused(#[from] v2::Error),
-    /// The cluster did not carry it out.
+    /// The request failed in Raft.
     #[error("{0}")]
     Cluster(String),
 }
@@ -176,7 +176,7 @@ impl From<Status> for Failure {
 }
 
 impl V2Api {
-    /// Reads a key; with the agreement of the cluster if `quorum`.
+    /// Reads a key, linearizably if `quorum`.
     async fn get(&self, path: &str, recursive: bool, quorum: bool) -> Result<Event, Failure> {
         if quorum {
             self.member.linearizable().await?;
@@ -185,7 +185,7 @@ impl V2Api {
         Ok(self.member.state.read().v2.get(path, recursive, now)?)
     }
 
-    /// Has a write carried out.
+    /// Proposes a write and waits for its event.
     async fn write(&self, request: v2::Request) -> Result<Event, Failure> {
         let outcome = self.member.proposer.propose(&Command::V2(request)).await;
         match outcome.map_err(Status::from)? {
@@ -196,7 +196,7 @@ impl V2Api {
         }
     }
 
-    /// The headers that tell where the cluster is, around an index of the key space.
+    /// Sets the headers with the store's index and the Raft index and term.
     fn note(&self, headers: &mut HeaderMap, index: u64) {
         let link = self.member.raft.link();
         headers.insert("x-etcd-index", index.into());
@@ -204,7 +204,7 @@ impl V2Api {
         headers.insert("x-raft-term", link.term().into());
     }
 
-    /// The header that tells which cluster it is.
+    /// Sets the cluster ID header.
     fn name_cluster(&self, mut response: Response) -> Response {
         let id = format!("{:x}", self.member.identity.cluster_id);
         if let Ok(id) = HeaderValue::try_from(id) {
@@ -225,7 +225,7 @@ fn only_reads(method: &Method) -> bool {
     method == Method::GET || method == Method::HEAD
 }
 
-/// The type that a body is said to be of, without what follows it.
+/// Returns the content type, without parameters.
 fn content_type(headers: &HeaderMap) -> String {
     let given = headers.get(CONTENT_TYPE).and_then(|v| v.to_str().ok());
     let given = given.unwrap_or_default();

@@ -17,7 +17,7 @@ use crate::command::{LeaseExpire, LeaseLeft};
 /// A lease with no more time left than this gets no further checkpoint.
 const CHECKPOINT_MIN_MS: u64 = 2_000;
 
-/// A lease, and not another that gets its id later.
+/// Identifies one grant of a lease, since its ID may be reused later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Which {
     /// The lease ID.
@@ -27,13 +27,13 @@ pub struct Which {
 }
 
 impl Which {
-    /// That its time ran out, as its leader in `term` says.
+    /// Builds the command with which the leader of `term` expires the lease.
     pub fn expire(self, term: u64) -> LeaseExpire {
         let Self { id, granted } = self;
         LeaseExpire { term, id, granted }
     }
 
-    /// That it has so many seconds left; 0 gives it its whole time back.
+    /// Builds a checkpoint of the remaining TTL; 0 resets it to the full TTL.
     pub fn left(self, seconds: i64) -> LeaseLeft {
         let Self { id, granted } = self;
         LeaseLeft {
@@ -44,16 +44,16 @@ impl Which {
     }
 }
 
-/// What has to be proposed for a lease.
+/// A proposal that is due for a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Due {
-    /// Its time ran out.
+    /// The lease has expired.
     Expire(Which),
-    /// So many seconds are left; to be noted.
+    /// The remaining TTL, in seconds, must be checkpointed.
     Checkpoint(Which, i64),
 }
 
-/// A checkpoint of a lease, as its renewal meets it.
+/// Identifies a lease checkpoint, which a renewal must clear.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Noted {
     /// The lease.
@@ -67,13 +67,13 @@ struct Deadline {
     granted: u64,
     ttl: i64,
     ends: u64,
-    /// When it must be looked at: the next checkpoint, or the end.
+    /// When it is next due, for a checkpoint or for expiry.
     look: u64,
-    /// A checkpoint stands in the log (or is on its way there).
+    /// Whether a checkpoint has been proposed or committed.
     is_checkpointed: bool,
     /// Checkpoints since it was granted or taken over.
     checkpoints: u64,
-    /// Its end has been proposed.
+    /// Whether its expiry has been proposed.
     is_ending: bool,
 }
 
@@ -86,14 +86,14 @@ impl Deadline {
     }
 }
 
-/// What a renewal finds.
+/// The result of a renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Renewal {
-    /// It has so many seconds again.
+    /// Renewed with this TTL in seconds.
     Renewed(i64),
-    /// This checkpoint has to be taken back in the log first.
+    /// This checkpoint must first be cleared through the log.
     TakeBack(Noted),
-    /// Its time ran out: its end must be waited for.
+    /// The lease has expired; the caller must wait for its revocation.
     Ending,
     /// There is no such lease.
     Unknown,
@@ -103,12 +103,12 @@ pub enum Renewal {
 #[derive(Debug, Default)]
 pub struct Deadlines {
     leases: HashMap<i64, Deadline>,
-    /// Moments to look at a lease; those that no longer agree with `leases` are passed over.
+    /// A heap of due times. Entries that no longer match `leases` are skipped.
     looks: BinaryHeap<Reverse<(u64, i64)>>,
 }
 
 impl Deadlines {
-    /// A lease was granted, or taken over with so many seconds left.
+    /// Tracks a lease that was granted, or taken over with `left` seconds remaining.
     pub fn insert(&mut self, lease: Which, ttl: i64, left: i64, now: u64) {
         let is_checkpointed = left < ttl;
         self.set(lease, ttl, left, is_checkpointed, now);
@@ -125,19 +125,19 @@ impl Deadlines {
         }
     }
 
-    /// A lease is gone.
+    /// Stops tracking a revoked lease.
     pub fn remove(&mut self, id: i64) {
         self.leases.remove(&id);
     }
 
-    /// Whether its end is to be proposed, or has been: too late to renew.
+    /// Whether the lease has expired, so that it cannot be renewed.
     pub fn is_ending(&self, lease: Which) -> bool {
         let found = self.leases.get(&lease.id);
         found.is_some_and(|d| d.granted == lease.granted && d.is_ending)
     }
 
-    /// Gives a lease its whole time again. `taken_back` is the checkpoint of which the log says
-    /// already that it no longer holds; one made since then has to be taken back as well.
+    /// Resets a lease to its full TTL. `taken_back` is a checkpoint that has already been cleared through the log; a
+    /// later one must be cleared too.
     pub fn renew(&mut self, id: i64, taken_back: Option<Noted>, now: u64) -> Renewal {
         let Some(deadline) = self.leases.get(&id) else {
             return Renewal::Unknown;
@@ -156,7 +156,7 @@ impl Deadlines {
         }
         self.set(lease, ttl, ttl, false, now);
         if let Some(deadline) = self.leases.get_mut(&id) {
-            // A renewal that is taking one back must not mistake a later one for it.
+            // A renewal that is clearing one checkpoint must not mistake a later one for it.
             deadline.checkpoints = checkpoints;
         }
         Renewal::Renewed(ttl)
@@ -177,14 +177,14 @@ impl Deadlines {
         Some((deadline.ends.saturating_sub(now) / 1000) as i64)
     }
 
-    /// Ids in the order in which they end.
+    /// Lease IDs in order of expiry.
     pub fn by_end(&self) -> Vec<i64> {
         let mut all: Vec<(u64, i64)> = self.leases.iter().map(|(id, d)| (d.ends, *id)).collect();
         all.sort_unstable();
         all.into_iter().map(|(_, id)| id).collect()
     }
 
-    /// What is due by now, at most `max` of them.
+    /// Returns up to `max` proposals that are due.
     pub fn due(&mut self, now: u64, max: usize) -> Vec<Due> {
         let mut due = Vec::new();
         while due.len() < max {
@@ -220,7 +220,7 @@ impl Deadlines {
         due
     }
 
-    /// A proposal of an end did not go through: it is due again.
+    /// Makes an expiry due again after its proposal failed.
     pub fn retry(&mut self, lease: Which, now: u64) {
         let found = self.leases.get_mut(&lease.id);
         if let Some(deadline) = found.filter(|d| d.granted == lease.granted && d.is_ending) {
@@ -251,8 +251,7 @@ impl Deadlines {
             },
         );
         self.looks.push(Reverse((look, lease.id)));
-        // Renewals leave stale moments behind; without this they would pile up until the
-        // deadlines they were made for.
+        // Renewals leave stale heap entries, which would otherwise accumulate until their due times.
         if self.looks.len() > 64 + 4 * self.leases.len() {
             self.looks = self
                 .leases

@@ -17,7 +17,7 @@ use crate::propose::Proposer;
 use crate::raft::{Link, ProposeError};
 use crate::state::Shared;
 
-/// How often deadlines are looked at; etcd's interval.
+/// The interval between expiry checks, as in etcd.
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The most expiries and checkpoints that are proposed together. The next ones wait until these are applied, so that a
 /// burst does not starve other writes.
@@ -29,10 +29,10 @@ pub enum RenewError {
     /// The lease does not exist, or expired during the request.
     #[error("requested lease not found")]
     NotFound,
-    /// Another member began to lead before its checkpoint was taken back.
+    /// The leader changed before the lease's checkpoint was cleared.
     #[error("leader changed")]
     LeaderChanged,
-    /// The word that takes back its checkpoint did not go through.
+    /// The proposal to clear the lease's checkpoint failed.
     #[error(transparent)]
     Propose(#[from] ProposeError),
 }
@@ -41,9 +41,9 @@ pub enum RenewError {
 pub struct Lessor {
     begin: Instant,
     deadlines: Mutex<Deadlines>,
-    /// The term in which this member leads and has taken over the table; 0 for none.
+    /// The term in which this member became the primary lessor; 0 for none.
     led_in: AtomicU64,
-    /// Some lease is gone.
+    /// Notified when any lease is revoked.
     gone: Notify,
     /// A renewal waits for a lease that has run out to be revoked.
     overdue: Notify,
@@ -87,14 +87,14 @@ impl Lessor {
         self.deadlines.lock().insert(lease, ttl, ttl, now);
     }
 
-    /// A lease is gone.
+    /// Stops tracking a revoked lease.
     pub(crate) fn gone(&self, id: i64) {
         self.metrics.lease.revoked.inc();
         self.deadlines.lock().remove(id);
         self.gone.notify_waiters();
     }
 
-    /// The table was replaced by a received one.
+    /// Called when a Raft snapshot has replaced the table.
     pub(crate) fn replaced(&self, table: &Table) {
         let now = self.now();
         let mut deadlines = self.deadlines.lock();
@@ -110,13 +110,12 @@ impl Lessor {
         self.deadlines.lock().seconds_left(id, now)
     }
 
-    /// Ids in the order in which they end.
+    /// Lease IDs in order of expiry.
     pub fn by_end(&self) -> Vec<i64> {
         self.deadlines.lock().by_end()
     }
 
-    /// Gives a lease its whole time again; the seconds it has now. One whose time ran out but
-    /// which is not gone yet is waited for: it must not be renewed.
+    /// Renews a lease and returns its TTL. An expired lease is not renewed; this waits for its revocation.
     ///
     /// # Errors
     /// See [`RenewError`].
@@ -194,7 +193,7 @@ impl Lessor {
         }
     }
 
-    /// Proposes what falls due, for as long as this member leads. Never ends by itself.
+    /// Proposes expiries and checkpoints while this member is the leader. Never returns.
     pub async fn run(&self, state: Shared, proposer: Proposer, link: &Link) {
         let mut ticks = tokio::time::interval(INTERVAL);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -209,7 +208,7 @@ impl Lessor {
                 self.led_in.store(0, Ordering::Relaxed);
                 continue;
             }
-            // A checkpoint that an earlier leader took back must not be taken for the truth.
+            // Until all earlier entries are applied, the table may have a checkpoint that a previous leader cleared.
             if !link.leads_with_all() {
                 continue;
             }
@@ -223,8 +222,8 @@ impl Lessor {
         }
     }
 
-    /// A new leader gives each lease what the table says it has left; once per term. Until then it
-    /// knows only of leases granted since it started, so nobody may be served before.
+    /// Sets each lease's deadline from the table, once per term (etcd's `Promote`). A new leader must not serve lease
+    /// requests before that, since it tracks only leases granted since it started.
     pub(crate) fn take_over(&self, state: &Shared, term: u64) {
         if self.led_in.load(Ordering::Acquire) == term {
             return;
@@ -232,7 +231,7 @@ impl Lessor {
         let state = state.read();
         let now = self.now();
         let mut deadlines = self.deadlines.lock();
-        // Whoever comes second has waited for the first here.
+        // A concurrent caller has waited on the lock for the first to finish.
         if self.led_in.swap(term, Ordering::AcqRel) == term {
             return;
         }

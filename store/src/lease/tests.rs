@@ -123,7 +123,7 @@ fn a_checkpoint_made_while_another_was_taken_back_is_taken_back_too() {
         deadlines.renew(1, Some(noted(1)), 46_000),
         Renewal::TakeBack(noted(2))
     );
-    // Another renewal comes first; the next checkpoint is not the one that was taken back.
+    // Another renewal wins; the next checkpoint is not the one that was cleared.
     assert_eq!(
         deadlines.renew(1, Some(noted(2)), 47_000),
         Renewal::Renewed(60)
@@ -164,7 +164,7 @@ fn a_checkpoint_taken_back_is_not_that_of_a_lease_granted_anew() {
         deadlines.renew(1, None, 31_000),
         Renewal::TakeBack(noted(1))
     );
-    // While the log takes it in, the lease is revoked, granted anew, and ages.
+    // While the proposal is in flight, the lease is revoked, granted again, and ages.
     let anew = Which { id: 1, granted: 6 };
     deadlines.remove(1);
     deadlines.insert(anew, 60, 60, 32_000);

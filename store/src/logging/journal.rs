@@ -9,18 +9,18 @@ use std::path::Path;
 
 use crate::config::LogLevel;
 
-/// Where the journal listens.
+/// The journal's socket.
 pub(super) const SOCKET: &str = "/run/systemd/journal/socket";
 
 /// A socket to the systemd journal.
 pub(super) struct Journal {
     socket: UnixDatagram,
-    /// What the lines are found under.
+    /// The syslog identifier.
     program: String,
 }
 
 impl Journal {
-    /// Finds the journal at a path.
+    /// Connects to the journal's socket at `path`.
     pub(super) fn open(path: &Path) -> std::io::Result<Self> {
         let socket = UnixDatagram::unbound()?;
         socket.connect(path)?;
@@ -36,7 +36,7 @@ impl Journal {
     pub(super) fn write(&self, level: LogLevel, caller: &str, line: &[u8]) {
         let message = self.message(level, caller, line.trim_ascii_end());
         if self.socket.send(&message).is_err() {
-            // There is no other place to tell it.
+            // There is nowhere to report this error.
             let _ = std::io::stderr().lock().write_all(line);
         }
     }
@@ -59,7 +59,7 @@ impl Journal {
         for (name, value) in fields {
             message.extend_from_slice(format!("{name}={value}\n").as_bytes());
         }
-        // With its length in front it may hold anything.
+        // The length-prefixed form allows any bytes.
         message.extend_from_slice(b"MESSAGE\n");
         message.extend_from_slice(&(line.len() as u64).to_le_bytes());
         message.extend_from_slice(line);

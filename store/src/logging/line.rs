@@ -9,8 +9,7 @@ use std::fmt;
 use tracing::Metadata;
 use tracing::field::{Field, Visit};
 
-/// Marks text that is JSON already; it cannot stand in a message by accident, since the debug
-/// form of a string escapes it.
+/// Marks text that is already JSON. It cannot occur in a message by accident, since `Debug` escapes it.
 const MARK: char = '\u{1}';
 
 /// A value that is logged as JSON: `urls = ?Json(&list)` gives `"urls":["a","b"]`.
@@ -88,7 +87,7 @@ impl Visit for Fields {
     }
 }
 
-/// Writes a line with its end.
+/// Renders a line, including its newline.
 pub(super) fn render(format: LogFormat, level: LogLevel, caller: &str, fields: &Fields) -> String {
     let level = match level {
         LogLevel::Debug => "debug",

@@ -20,9 +20,9 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::config::Rotation;
 
-/// How the time stands in a name.
+/// The timestamp format in the names of rotated files.
 const TIME: &str = "%Y-%m-%dT%H-%M-%S%.3f";
-/// What ends the name of a packed file.
+/// The suffix of compressed files.
 const PACKED: &str = ".gz";
 
 /// A log file that is rotated when it reaches its size limit.
@@ -34,7 +34,7 @@ pub(super) struct Rotating {
 }
 
 impl Rotating {
-    /// Goes on with the file that is there, or makes it, with the directories on the way.
+    /// Opens the file for appending, creating it and its directories if needed.
     pub(super) fn open(path: &Path, rotation: Rotation) -> io::Result<Self> {
         if let Some(directory) = path.parent() {
             fs::create_dir_all(directory)?;
@@ -68,7 +68,7 @@ impl Rotating {
         };
         let mut time = Timestamp::now();
         let mut away = names.at(time.to_zoned(zone.clone()).datetime());
-        // Two in one millisecond are two.
+        // Two rotations in one millisecond need distinct names.
         while away.exists() {
             time += SignedDuration::from_millis(1);
             away = names.at(time.to_zoned(zone.clone()).datetime());
@@ -77,7 +77,7 @@ impl Rotating {
         self.file = append(&self.path)?;
         self.size = 0;
         let rotation = self.rotation;
-        // Nobody waits for it, and what fails is tried again with the next file.
+        // Runs in the background; failures are retried at the next rotation.
         let tidied = thread::Builder::new().spawn(move || tidy(&names, &rotation));
         drop(tidied);
         Ok(())
@@ -88,12 +88,12 @@ fn append(path: &Path) -> io::Result<File> {
     File::options().create(true).append(true).open(path)
 }
 
-/// What files that were put away are called.
+/// The naming scheme of rotated files.
 struct Names {
     directory: PathBuf,
     /// The part of a rotated file's name before the timestamp.
     begin: String,
-    /// After it, with the dot.
+    /// The extension after the timestamp, with its dot.
     end: String,
 }
 
@@ -114,14 +114,14 @@ impl Names {
         self.directory.join(name)
     }
 
-    /// The time in the name of a file that was put away, packed or not.
+    /// Parses the timestamp in a rotated file's name, compressed or not.
     fn time(&self, name: &str) -> Option<DateTime> {
         let name = name.strip_suffix(PACKED).unwrap_or(name);
         let time = name.strip_prefix(&self.begin)?.strip_suffix(&self.end)?;
         DateTime::strptime(TIME, time).ok()
     }
 
-    /// All of them, the newest first.
+    /// Lists the rotated files, newest first.
     fn list(&self) -> io::Result<Vec<(DateTime, PathBuf)>> {
         let directory = match self.directory.as_os_str().is_empty() {
             true => Path::new("."),
@@ -139,7 +139,7 @@ impl Names {
     }
 }
 
-/// Removes what is too much or too old, and packs the rest if it is to be.
+/// Removes surplus and expired files, and compresses the rest if configured.
 fn tidy(names: &Names, rotation: &Rotation) {
     let Ok(files) = names.list() else {
         return;
@@ -158,7 +158,7 @@ fn tidy(names: &Names, rotation: &Rotation) {
             // It may be gone already.
             let _ = fs::remove_file(path);
         } else if rotation.compress && !path.to_string_lossy().ends_with(PACKED) {
-            // What could not be packed stays as it is.
+            // A file that cannot be compressed is kept as it is.
             let _ = pack(path);
         }
     }
@@ -170,7 +170,7 @@ fn pack(path: &Path) -> io::Result<()> {
     match written {
         Ok(()) => fs::remove_file(path),
         Err(error) => {
-            // Half of it is worth nothing.
+            // Removes the partial output.
             let _ = fs::remove_file(&packed);
             Err(error)
         }

@@ -15,14 +15,13 @@ pub(super) enum Sink {
     Stdout,
     /// Appended to, one line at a time.
     File(Mutex<File>),
-    /// Put away when it is full.
+    /// A file that is rotated by size.
     Rotating(Mutex<Rotating>),
     Journal(Journal),
 }
 
 impl Sink {
-    /// Writes one line. A log that cannot be written must not stop the server, so errors are
-    /// dropped: there is no other place to tell them.
+    /// Writes one line. Errors are ignored: they must not stop the server, and there is nowhere to report them.
     pub(super) fn write(&self, level: LogLevel, caller: &str, line: &[u8]) {
         let _ = match self {
             Sink::Stderr => std::io::stderr().lock().write_all(line),

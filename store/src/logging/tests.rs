@@ -1,9 +1,9 @@
-//! Lines as collectors parse them.
+//! Tests of the log line formats.
 
 use super::*;
 use serde_json::Value;
 
-/// Logs what `emit` says into a file and gives its text.
+/// Runs `emit` with logging to a file, and returns the file's contents.
 fn logged(level: LogLevel, format: LogFormat, emit: impl FnOnce()) -> String {
     let file = tempfile::NamedTempFile::new().unwrap();
     let path = file.path().to_str().unwrap().to_owned();

@@ -17,12 +17,12 @@ use crate::config::{ClusterState, Config, Url};
 use crate::raft::{self, Kind};
 use crate::{peer, wal};
 
-/// How long a member of a new cluster waits for each of the others to say that it is not new.
+/// The per-peer timeout for checking that a member of a new cluster is not already bootstrapped.
 const NEW_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a new member of a running cluster waits for each of the others; etcd's figures both.
+/// The per-peer timeout for joining an existing cluster. Both values are etcd's.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The request id of what nobody waits for.
+/// The request ID of a command without a waiter.
 const NOBODY: u64 = 0;
 
 /// Queries the peers at these URLs for their cluster, with a timeout. Each response is passed to the callback as it
@@ -32,7 +32,7 @@ pub type Ask<'a> = &'a dyn Fn(&[String], Duration, &mut dyn FnMut(Remote) -> Con
 /// Determines the identity of a member without data.
 ///
 /// # Errors
-/// The flags do not fit together, or not to what others say.
+/// The flags are inconsistent, or contradict the peers' responses.
 pub(super) fn identity(config: &Config, ask: Ask<'_>) -> Result<Identity, Error> {
     let initial = Initial::of(config)?;
     match config.initial_cluster_state {
@@ -53,7 +53,7 @@ pub(super) fn identity(config: &Config, ask: Ask<'_>) -> Result<Identity, Error>
             let mut outcome = Err(JoinError::NoAnswer);
             ask(&initial.others(), JOIN_TIMEOUT, &mut |remote| {
                 outcome = cluster::join(&initial, &remote, config.max_learners);
-                // A member that lags behind has not heard of the new one; another one may have.
+                // A lagging peer may not know the new member yet, so try the others.
                 match outcome.is_ok() {
                     true => ControlFlow::Break(()),
                     false => ControlFlow::Continue(()),
@@ -109,14 +109,14 @@ pub(super) fn ask(
     });
 }
 
-/// What `--force-new-cluster` makes of a log.
+/// The changes that `--force-new-cluster` makes to a WAL.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Forced {
-    /// Entries up to here stay.
+    /// The last index that is kept.
     pub(super) kept: u64,
-    /// Entries that follow them: they take all other members out of the cluster.
+    /// The entries to append, which remove all other members.
     pub(super) entries: Vec<wal::Entry>,
-    /// All of it counts as committed.
+    /// The hard state, which commits all entries.
     pub(super) hard_state: wal::HardState,
 }
 
@@ -128,7 +128,7 @@ pub(super) struct Forced {
 /// has an unknown outcome for its client and may take effect. Only a removal of this member that is not known to be
 /// committed is dropped, with all later entries.
 ///
-/// `meta` is what the checkpoint says; `tail` are the log's entries behind it.
+/// `meta` is the checkpoint's metadata, and `tail` the WAL entries after it.
 ///
 /// # Errors
 /// The member itself was removed.
@@ -193,11 +193,11 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Takes the part of an entry that is about the membership.
+    /// Applies an entry's membership change, if it has one.
     fn replay(&mut self, entry: &wal::Entry) -> Result<(), Error> {
         let (kind, data) = raft::read_entry(entry);
         if kind == Kind::Leave {
-            // What cannot be left is left alone by the state machine too.
+            // The state machine also ignores a leave outside a joint configuration.
             self.conf = self.conf.leave().unwrap_or_else(|_| self.conf.clone());
         }
         if data.is_empty() {
@@ -211,7 +211,7 @@ impl Cluster {
             return Ok(());
         };
         let (changes, max) = (change.changes(), change.learners_max);
-        // What was refused then is refused again.
+        // A change that was rejected originally is rejected again.
         if let Ok(changed) = cluster::change(&self.members, &self.conf, &changes, max) {
             self.members = changed.members;
             self.conf = changed.conf;

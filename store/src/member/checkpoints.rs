@@ -15,16 +15,16 @@ use crate::mvcc::{Options, Store, ValueSource};
 use crate::raft::Received;
 use crate::snapshot_transfer::{DiskStaging, Staging};
 
-/// How long whoever still reads a checkpoint that was replaced may take.
+/// The timeout for readers of a replaced checkpoint to finish.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Opens, installs and discards a member's checkpoints.
 pub struct Checkpoints {
-    /// Where values are read that are only in the log.
+    /// Reads values that are only in the WAL.
     pub(super) values: Arc<dyn ValueSource>,
-    /// Where received state lies.
+    /// The staging area of received snapshots.
     pub(super) folder: Arc<DiskStaging>,
-    /// The checkpoint of the present state.
+    /// The checkpoint of the current state.
     pub(super) current: Mutex<PathBuf>,
 }
 
@@ -32,7 +32,7 @@ impl Checkpoints {
     /// The store in the checkpoint at `path`.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// The checkpoint cannot be read.
     pub(super) fn store(&self, path: &Path, backend: Arc<dyn Backend>) -> Result<Store, Error> {
         let options = Options {
             values: Some(self.values.clone()),
@@ -45,10 +45,10 @@ impl Checkpoints {
     }
 }
 
-/// What a checkpoint says besides keys, if there is one.
+/// Reads a checkpoint's metadata; `None` if the backend is empty.
 ///
 /// # Errors
-/// It cannot be read.
+/// The checkpoint cannot be read.
 pub(super) fn read_meta(backend: &dyn Backend) -> Result<Option<Meta>, Error> {
     let Some(bytes) = backend.get(META_KEY)? else {
         return Ok(None);

@@ -11,21 +11,21 @@ use crate::config::AutoCompaction;
 use crate::propose::Proposer;
 use crate::raft::Handle;
 
-/// History is compacted at least this often, however long it is kept; etcd's interval.
+/// The maximum interval between compactions, regardless of the retention, as in etcd.
 const PERIOD_MAX: Duration = Duration::from_secs(60 * 60);
-/// Revisions are noted so many times in a period.
+/// How often the revision is sampled per period.
 const SAMPLES_PER_PERIOD: u32 = 10;
 /// How often history is compacted in revision mode; etcd's interval.
 const REVISION_INTERVAL: Duration = Duration::from_secs(5 * 60);
 
-/// Compacts for as long as it runs; only a leader does so.
+/// Runs auto-compaction, which only the leader proposes.
 pub(super) async fn run(mode: AutoCompaction, state: Shared, proposer: Proposer, raft: Handle) {
     match mode {
         AutoCompaction::Off => std::future::pending().await,
         AutoCompaction::Periodic(retention) => {
             let period = retention.min(PERIOD_MAX);
             let step = period / SAMPLES_PER_PERIOD;
-            // One noted now, and one for each step until it is `retention` old.
+            // One sample for now, and one per step back to `retention`.
             let kept = (retention.as_nanos() / step.as_nanos().max(1)) as usize + 1;
             let mut noted = VecDeque::with_capacity(kept);
             let mut last = None;
@@ -75,7 +75,7 @@ async fn compact(revision: i64, proposer: &Proposer) -> bool {
             tracing::info!(revision, "completed auto compaction");
             true
         }
-        // Somebody compacted further.
+        // A later revision is already compacted.
         Ok(Err(crate::apply::Error::Mvcc(crate::mvcc::Error::Compacted))) => true,
         Ok(Err(error)) => {
             tracing::warn!(revision, %error, "failed auto compaction");

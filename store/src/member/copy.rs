@@ -24,29 +24,28 @@ use crate::raft::Committed;
 use crate::snapshot::{self, Digest, Restore, Restored, Spool, Target};
 use crate::snapshot_transfer::is_checkpoint_name;
 
-/// How often files are copied again that changed while they were copied: a member that takes a
-/// checkpoint lets go of parts of its log.
+/// Attempts to copy files that change meanwhile, since a checkpoint removes WAL segments.
 const ATTEMPTS: usize = 5;
 
-/// What is copied, and to where.
+/// The source and destination of a copy.
 #[derive(Debug)]
 pub struct Copy<'a> {
     /// The data directory of a member.
     pub data_dir: &'a Path,
-    /// Where its log lies, if apart.
+    /// Its WAL directory, if separate.
     pub wal_dir: Option<&'a Path>,
-    /// The data directory to make; may exist if it is empty.
+    /// The data directory to create; may exist if it is empty.
     pub backup_dir: &'a Path,
-    /// Where the log of the copy is to lie, if apart.
+    /// The copy's WAL directory, if separate.
     pub backup_wal_dir: Option<&'a Path>,
     /// Whether the keys, leases and users of the v3 API are copied, too.
     pub with_v3: bool,
 }
 
-/// Why there is no copy.
+/// An error in copying a data directory.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
-    /// There is nothing of a member to copy.
+    /// The source directory has no member.
     #[error("{} is not a Pintle data directory", .0.display())]
     NoMember(PathBuf),
     /// Files cannot be read or written.
@@ -57,22 +56,22 @@ pub enum CopyError {
         /// The underlying I/O error.
         why: io::Error,
     },
-    /// What was copied is damaged.
+    /// The copied files are corrupt.
     #[error(transparent)]
     Open(#[from] Error),
-    /// What was copied cannot be made a state again.
+    /// The state cannot be rebuilt from the copied files.
     #[error(transparent)]
     State(#[from] crate::apply::MetaError),
     /// The store cannot be read.
     #[error(transparent)]
     Mvcc(#[from] mvcc::Error),
-    /// The copy cannot be put in its place.
+    /// The destination cannot be written.
     #[error(transparent)]
     Snapshot(#[from] snapshot::Error),
-    /// The member's name or URLs are none.
+    /// The member's name or URLs are invalid.
     #[error("{0}")]
     Initial(#[from] InitialError),
-    /// Settings do not fit; a random number could not be had.
+    /// The settings are invalid, or the random number generator failed.
     #[error("{0}")]
     Settings(String),
 }
@@ -129,7 +128,7 @@ pub fn restore_from(data_dir: &Path, restore: &Restore<'_>) -> Result<Restored, 
 }
 
 impl Copy<'_> {
-    /// Makes the copy. What is copied is only read; what fails leaves nothing behind.
+    /// Makes the copy. The source is only read, and a failure leaves no files behind.
     ///
     /// # Errors
     /// See [`CopyError`].
@@ -160,7 +159,7 @@ impl Copy<'_> {
         Ok(())
     }
 
-    /// Copies the files and opens what came of it.
+    /// Copies the files and opens the copy.
     fn open_copy(&self, staging: &Path) -> Result<Opened, CopyError> {
         let mut attempt = 0;
         loop {
@@ -195,7 +194,7 @@ impl Copy<'_> {
                 copy_file(file, &target.join(name))?;
             }
         }
-        // The log last: it may go further than the checkpoint, but not the other way round.
+        // The WAL is copied last: it may be ahead of the checkpoint, but not behind it.
         let segments = datadir::segments(&log).map_err(unusable)?;
         if segments.is_empty() {
             return Err(CopyError::NoMember(self.data_dir.to_owned()));
@@ -207,8 +206,8 @@ impl Copy<'_> {
         Ok(())
     }
 
-    /// The state at the end of the log, without what is not wanted. How much of it is committed a
-    /// member knows later than the clients that were told so: all of it counts.
+    /// Returns the state at the end of the WAL, without the data that is excluded. All entries are applied, since the
+    /// persisted commit index lags behind acknowledged writes.
     fn state(&self, opened: Opened) -> Result<Shared, CopyError> {
         let Opened {
             mut state, boot, ..
@@ -247,11 +246,11 @@ fn settings(flags: &[String]) -> Result<Config, CopyError> {
 
 fn open_member(data_dir: &Path) -> Result<Opened, CopyError> {
     let config = settings(&[format!("--data-dir={}", data_dir.display())])?;
-    // A member that has data asks nobody.
+    // A member that has data contacts no peer.
     Ok(open(&config, Arc::new(Real::new()), &|_, _, _| {})?)
 }
 
-/// A cluster of this member alone, with ids that no other has.
+/// Returns a one-member cluster with unique IDs.
 fn initial(name: &str, peer_urls: &[String]) -> Result<Initial, CopyError> {
     let token = getrandom::u64().map_err(|error| CopyError::Settings(error.to_string()))?;
     let cluster: Vec<String> = peer_urls

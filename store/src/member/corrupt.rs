@@ -17,10 +17,10 @@ use crate::mvcc::{self, HashKv};
 use crate::read;
 use crate::rpc::Member;
 
-/// How long a member that starts asks again those who are not connected yet, or not as far as it
-/// is: the start is not to wait longer for one that is down.
+/// How long a starting member retries peers that are unconnected or lagging. A peer that is down delays the start by
+/// this much.
 const INITIAL_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long it waits before it asks again.
+/// The delay between those retries.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs the initial corruption check: compares this member, once it has caught up, with all peers that respond.
@@ -146,7 +146,7 @@ async fn periodic(member: &Member) -> Result<(), String> {
             describe(*fault)
         );
     }
-    // Others follow at the next comparison, as in etcd: the cluster has stopped by then anyway.
+    // As in etcd, further members are reported by the next check; one alarm already stops the cluster.
     if let Some((id, _)) = found.first() {
         raise(member, *id).await;
     }
@@ -169,8 +169,8 @@ fn describe(fault: Fault) -> &'static str {
     }
 }
 
-/// Compares compactions, from the newest back to the first that all members can be compared by, or
-/// to the last that was found equal everywhere (`checked`).
+/// Compares compaction hashes, newest first, until one is comparable on all members or was already verified
+/// (`checked`).
 async fn compactions(member: &Member, checked: &mut i64) {
     let own = member.identity.member_id;
     let local = format!("{own:x}");
@@ -246,7 +246,7 @@ async fn compactions(member: &Member, checked: &mut i64) {
     );
 }
 
-/// Puts the alarm on for a member; 0 stands for the whole cluster.
+/// Raises the CORRUPT alarm for a member; 0 means the whole cluster.
 async fn raise(member: &Member, id: u64) {
     let request = pb::AlarmRequest {
         action: AlarmAction::Activate as i32,
@@ -273,8 +273,7 @@ fn others(member: &Member) -> Vec<u64> {
     ids.filter(|id| *id != own).collect()
 }
 
-/// Asks all others at once for their hash of `revision`; those who are not connected or not so far
-/// again and again for as long as the patience lasts.
+/// Requests the hash at `revision` from all peers concurrently, retrying unconnected or lagging ones for `retry_for`.
 async fn ask(member: &Member, revision: i64, retry_for: Duration) -> Vec<Peer> {
     let until = Instant::now() + retry_for;
     let asking = others(member).into_iter().map(|id| async move {

@@ -6,7 +6,7 @@ use tokio::sync::watch;
 
 use crate::raft::Handle;
 
-/// Looks, one election time-out apart, that find no leader before it counts; etcd's number.
+/// Consecutive checks without a leader, one election timeout apart, before it counts as lost, as in etcd.
 const LEADERLESS_CHECKS: u32 = 3;
 
 /// Monitors the leader for as long as there are receivers.

@@ -19,9 +19,9 @@ use crate::raft;
 use crate::rpc::Member;
 use crate::snapshot_transfer::{self, Greeting, Inbox};
 
-/// How long the raft of a member that received a snapshot may take to say so.
+/// The timeout for a follower's Raft to acknowledge a received snapshot.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// How often to look whether it did.
+/// The poll interval for that acknowledgement.
 const INSTALL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a snapshot transfer may seem to stand still. The transport detects a dead receiver; this has to cover the
 /// 10 MiB that can be in flight on a slow link.
@@ -30,12 +30,12 @@ const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(600);
 /// The local member as the peer transport calls it.
 pub(super) struct Local {
     pub(super) member: Arc<Member>,
-    /// Where received state arrives.
+    /// Receives Raft snapshots.
     pub(super) inbox: Inbox,
-    /// Told when another member says that this one was removed.
+    /// Notified when a peer reports that this member was removed.
     pub(super) removed: Arc<Notify>,
-    /// Whether other members may compare their data with this one's: before it has been compared
-    /// itself, a damaged member could keep sound ones from starting.
+    /// Whether peers' HashKV requests are served. Before its own check, a corrupt member could keep healthy ones from
+    /// starting.
     pub(super) is_hashing: Arc<AtomicBool>,
 }
 
@@ -91,8 +91,8 @@ impl peer::Local for Local {
         );
         Handle::current().block_on(async {
             let sent = sending.await.map_err(|error| error.to_string())?;
-            // Told at once, raft would go on from where the transfer began, find the log cut there,
-            // and begin another one. The receiver's own raft says where it is, a moment later.
+            // If success were reported now, Raft would resume from the index at which the transfer began, find it
+            // compacted, and send another snapshot. So wait for the follower to report its index.
             let deadline = Instant::now() + INSTALL_TIMEOUT;
             while Instant::now() < deadline {
                 let progress = self.member.raft.progress().await;

@@ -18,7 +18,7 @@ use crate::raft::Boot;
 use crate::snapshot_transfer::{self, DiskStaging};
 use crate::wal::{self, Wal};
 
-/// What a data directory holds.
+/// The recovered contents of a data directory.
 pub struct Opened {
     /// The member's identity.
     pub identity: Identity,
@@ -26,19 +26,18 @@ pub struct Opened {
     pub state: State,
     /// Raft's initial state.
     pub boot: Boot,
-    /// The log, ready to be written.
+    /// The WAL, ready to be written.
     pub wal: Wal,
     /// `<data-dir>/member`.
     pub directory: PathBuf,
-    /// How a checkpoint becomes the state.
+    /// Loads checkpoints.
     pub checkpoints: Checkpoints,
 }
 
 /// Opens the member in `config.data_dir`, or bootstraps it if there is none, querying its peers for the cluster.
 ///
 /// # Errors
-/// The directory cannot be used, or what it holds is damaged or not this member's; or the cluster
-/// is not one for a new member with these flags.
+/// The directory is unusable, corrupt or another member's; or a new member cannot join the cluster with these flags.
 pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened, Error> {
     let directory = config.data_dir.join("member");
     disk.create_dir_all(&directory)
@@ -127,7 +126,7 @@ pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened
     })
 }
 
-/// Where the checkpoint lies; other ones, and what was being received, are removed.
+/// Returns the path of the current checkpoint, and removes all others and partial snapshots.
 fn checkpoint(member: &Path, mark: Option<&wal::SnapshotMark>) -> Result<PathBuf, Error> {
     let applied = |path: &Path| {
         let backend = LazyBackend::open(path).ok()?;
@@ -138,9 +137,9 @@ fn checkpoint(member: &Path, mark: Option<&wal::SnapshotMark>) -> Result<PathBuf
     Ok(current)
 }
 
-/// The log names a checkpoint only after that is durable, and lets go of what it covers: an older
-/// checkpoint is a damaged one. Only where nothing is left of it, and the log still goes back to
-/// its first entry, is there a way on: everything is carried out again.
+/// The WAL records a checkpoint only once it is durable, and then drops the entries that it covers, so an older
+/// checkpoint means corruption. Recovery is possible only if the checkpoint is entirely missing and the WAL still
+/// starts at its first entry: then everything is replayed.
 fn check_mark(
     mark: Option<&wal::SnapshotMark>,
     applied: u64,
@@ -166,14 +165,14 @@ fn check_mark(
 
 type Log = (Wal, wal::Summary, Vec<(wal::Entry, wal::Position)>);
 
-/// Opens the log, with those of its entries that may have to be carried out again.
+/// Opens the WAL, and collects the entries that may need to be replayed.
 fn read_log(disk: &Arc<dyn Disk>, dir: &Path, options: &wal::Options) -> Result<Log, wal::Error> {
     let mut entries: Vec<(wal::Entry, wal::Position)> = Vec::new();
     let (wal, summary) =
         Wal::open_with(disk.clone(), dir, options.clone(), &mut |step| match step {
             wal::Step::Entry(entry, position) => entries.push((entry.to_entry(), position)),
             wal::Step::Truncate { from } => entries.retain(|(entry, _)| entry.index < from),
-            // A log that is whole may have to stand in for a lost checkpoint; see `check_mark`.
+            // A complete WAL may have to replace a lost checkpoint; see `check_mark`.
             wal::Step::Covered(_) if entries.first().is_some_and(|(entry, _)| entry.index == 1) => {
             }
             wal::Step::Covered(index) => entries.retain(|(entry, _)| entry.index > index),

@@ -38,7 +38,7 @@ impl Probe for Member {
     }
 
     fn storage_version(&self) -> Option<String> {
-        // It follows as soon as the cluster's has changed.
+        // The storage version follows the cluster version immediately.
         self.cluster_version()
     }
 
@@ -143,7 +143,7 @@ impl Member {
         let known = &metrics.network.known_peers;
         known.reset();
         let own = format!("{:x}", self.identity.member_id);
-        // As in etcd a member knows itself, too.
+        // As in etcd, a member is among its own known peers.
         for other in members.iter() {
             let labels = [own.as_str(), &format!("{:x}", other.id)];
             known.with_label_values(&labels).set(1);

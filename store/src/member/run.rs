@@ -37,27 +37,27 @@ use crate::rpc::{Limits, Member, MemoryBudget, Others};
 use crate::threads::Threads;
 use crate::watch::Hub;
 
-/// Besides two election time-outs, how long a request may take inside the server; etcd's figure.
+/// The request timeout, to which two election timeouts are added, as in etcd.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the only voter waits to lead before it gives up; one of several waits for the others.
+/// The timeout for a sole voter to become leader. With several voters there is none.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
-/// After how long a read that got no answer from the leader is asked for again; etcd's figure.
+/// The delay before an unacknowledged ReadIndex request is retried, as in etcd.
 const READ_RETRY: Duration = Duration::from_millis(500);
-/// What `--snapshot-count` is when nobody sets it.
+/// The default of `--snapshot-count`.
 const SNAPSHOT_COUNT_DEFAULT: u64 = 10_000;
-/// How often a member that starts looks whether it is led.
+/// How often a starting member polls for a leader.
 const LEADER_POLL: Duration = Duration::from_millis(1);
 
-/// A member that serves.
+/// A running member.
 pub struct Running {
-    /// What its services are made of.
+    /// The components that its services use.
     pub member: Arc<Member>,
     raft: raft::Handle,
     desk: Arc<CombiningQueue<Task>>,
     driver: JoinHandle<()>,
     persister: JoinHandle<Result<(), crate::wal::Error>>,
     worker: JoinHandle<()>,
-    /// Fires when the log cannot be written any more.
+    /// Fires when the WAL cannot be written any more.
     pub failed: tokio::sync::oneshot::Receiver<()>,
     /// The cluster's members, as far as this member has applied.
     pub members: watch::Receiver<Members>,
@@ -208,7 +208,7 @@ impl Running {
     /// Waits for a leader, then publishes this member's name and client URLs.
     ///
     /// # Errors
-    /// The only voter does not come to lead, or the member is stopping.
+    /// The sole voter does not become leader, or the member is stopping.
     pub async fn join(&self, config: &Config) -> Result<(), Error> {
         let began = Instant::now();
         let link = self.raft.link();
@@ -221,7 +221,7 @@ impl Running {
         loop {
             match self.publish(config).await {
                 Ok(()) => return Ok(()),
-                // The leader may have gone meanwhile; etcd tries on as well.
+                // The leader may have changed; etcd also retries.
                 Err(ProposeError::Timeout | ProposeError::NoLeader) => {
                     tracing::warn!("failed to publish local member to cluster through raft");
                 }
@@ -236,7 +236,7 @@ impl Running {
     }
 
     async fn publish(&self, config: &Config) -> Result<(), ProposeError> {
-        // What the member publishes counts from the state as it is now.
+        // Catches up first, so that the published attributes are compared with the current state.
         match read::linearizable(&self.raft, self.member.limits.request_timeout).await {
             Ok(()) => {}
             Err(ReadError::Stopped) => return Err(ProposeError::Stopped),
@@ -267,7 +267,7 @@ impl Running {
                 client_ur_ls: client_urls,
                 ..Default::default()
             };
-            // Nothing in the state can refuse it.
+            // Applying this command cannot fail.
             drop(member.proposer.propose(&Command::Publish(own)).await?);
         }
         tracing::info!("published local member to cluster through raft");
@@ -286,14 +286,14 @@ impl Running {
         transfer_leadership(&self.member, election_timeout, is_reached).await;
     }
 
-    /// Stops everything; what was acknowledged is in the log.
+    /// Stops all threads and tasks. Acknowledged writes are already in the WAL.
     ///
     /// # Errors
-    /// The log could not be written.
+    /// The WAL could not be written.
     pub fn stop(mut self) -> Result<(), Error> {
         self.background.abort_all();
         self.raft.stop();
-        // A thread that panicked has said so itself.
+        // A panic has already been reported.
         let _ = self.driver.join();
         let persisted = self.persister.join();
         self.desk.push_and_wake(Task::Stop);
@@ -338,9 +338,8 @@ pub(super) async fn transfer_leadership(
     tracing::info!(took = ?began.elapsed(), "leadership transfer finished");
 }
 
-/// Who is to lead next: of the voters that are reached the one that has most of the log. raft takes a
-/// member for active for an election time-out after it was heard of last; one that is gone with its
-/// process is known to be gone at once.
+/// Picks the leadership transferee: the connected voter with the longest log. Raft considers a member active for an
+/// election timeout after its last message, but the transport detects a dead process at once.
 fn successor(
     own: u64,
     progress: &BTreeMap<u64, Progress>,
@@ -353,7 +352,7 @@ fn successor(
     best.map(|(id, _)| *id)
 }
 
-/// A number that no other start has, as far as chance allows.
+/// Returns a random nonce for this start.
 fn random(directory: &Path) -> Result<u64, Error> {
     getrandom::u64().map_err(no_random(directory))
 }
@@ -365,14 +364,13 @@ fn no_random(directory: &Path) -> impl FnOnce(getrandom::Error) -> Error {
     }
 }
 
-/// Passwords checked at once: half of the processors, so that whoever guesses does not keep the
-/// others from being served.
+/// Concurrent password checks: half of the CPUs, so that password guessing cannot starve other requests.
 fn hashing_at_once() -> usize {
     let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
     (processors / 2).max(1)
 }
 
-/// How many ticks that is, at least one.
+/// Converts a duration to ticks, at least one.
 fn ticks(config: &Config, time: Duration) -> usize {
     let ticks = time.as_millis() / config.heartbeat_interval.as_millis().max(1);
     (ticks as usize).max(1)
@@ -412,8 +410,8 @@ fn background(member: &Arc<Member>, config: &Config) -> JoinSet<()> {
     tasks
 }
 
-/// `--snapshot-count`, where it was asked for: by default the bytes of the log alone decide, since
-/// a checkpoint costs by the byte and ten thousand small entries are not worth one.
+/// `--snapshot-count`, if it was set. By default only the WAL's bytes trigger a checkpoint, since ten thousand small
+/// entries are not worth one.
 fn checkpoint_entries(config: &Config) -> Option<u64> {
     (config.snapshot_count != SNAPSHOT_COUNT_DEFAULT).then_some(config.snapshot_count)
 }

@@ -25,16 +25,14 @@ use crate::serve::{self, Bound, ConnectionLimit, Options, Services};
 use crate::snapshot_transfer::Inbox;
 use crate::spans::Spans;
 
-/// How long a connection to another member may take to come about: what etcd gives it, which is
-/// one second and one election time-out.
+/// The peer dial timeout is this plus one election timeout, as in etcd.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How often a member that starts looks whether it is connected, and how many times.
+/// The interval and number of a starting member's polls for peer connections.
 const CONNECT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const CONNECT_POLLS_MAX: usize = 100;
 
-/// How long a member that finds itself removed goes on, as etcd's does: the others may still need its
-/// vote to learn of it.
+/// How long a removed member keeps running, as in etcd: the others may still need its vote to learn of the removal.
 const REMOVED_LINGERS: Duration = Duration::from_secs(1);
 
 /// Why a member ends.
@@ -42,18 +40,18 @@ const REMOVED_LINGERS: Duration = Duration::from_secs(1);
 enum End {
     /// A shutdown was requested.
     Requested,
-    /// Its log cannot be written any more.
+    /// Its WAL cannot be written any more.
     LogBroken,
     /// Its log lacks entries that it has acknowledged.
     LogLost(LostLog),
-    /// It belongs to the cluster no more.
+    /// It was removed from the cluster.
     Removed,
 }
 
 /// Serves until shutdown is requested, the WAL becomes unwritable, or the member is removed from its cluster.
 ///
 /// # Errors
-/// The member cannot be opened or started, or its log failed.
+/// The member cannot be opened or started, or its WAL failed.
 pub async fn serve(given: Start) -> Result<(), Failure> {
     serve_embedded(given, oneshot::channel().0).await
 }
@@ -181,7 +179,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     connecting.abort();
     hurrying.abort();
     peers.stop();
-    // The listeners are there for as long as their task.
+    // The listeners' task holds the receiver.
     let _ = stop_peers.send(true);
     serving_peers.await?;
     drop(data);
@@ -193,15 +191,14 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     }
 }
 
-/// Keeps what the process has in memory, or will have, from being written to a swap device. Only what is
-/// really used is locked.
+/// Locks current and future memory against swapping. Pages are locked only once they are used.
 fn lock_memory() -> Result<(), Failure> {
     let flags = MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT;
     rustix::mm::mlockall(flags)
         .map_err(|error| format!("failed to lock memory (--memory-mlock): {error}").into())
 }
 
-/// Waits until the member is led, and compares its data with that of the others if it is to.
+/// Waits for a leader, then runs the initial corruption check if it is enabled.
 async fn join(running: &Running, config: &Config, is_hashing: &AtomicBool) -> Result<(), Error> {
     running.join(config).await?;
     if !is_hashing.load(Ordering::Acquire) {
@@ -212,7 +209,7 @@ async fn join(running: &Running, config: &Config, is_hashing: &AtomicBool) -> Re
     Ok(())
 }
 
-/// Keeps the transport's idea of the members that of the state.
+/// Keeps the transport's peers in sync with the membership.
 async fn connect(peers: Arc<Peers>, mut members: watch::Receiver<Members>) {
     loop {
         let now: Vec<(u64, Vec<String>)> = members
@@ -228,9 +225,8 @@ async fn connect(peers: Arc<Peers>, mut members: watch::Receiver<Members>) {
     }
 }
 
-/// Once the member is connected to enough others it need not wait for the whole election time-out
-/// of its start (`--initial-election-tick-advance`): as in etcd two ticks are left, so that a leader
-/// there is has time to speak.
+/// Fast-forwards the election timer once enough peers are connected (`--initial-election-tick-advance`). As in etcd,
+/// two ticks remain for an existing leader's heartbeat to arrive.
 async fn hurry(peers: Arc<Peers>, member: Arc<Member>, config: Arc<Config>) {
     if !config.initial_election_tick_advance {
         return;
@@ -254,7 +250,7 @@ async fn hurry(peers: Arc<Peers>, member: Arc<Member>, config: Arc<Config>) {
     }
 }
 
-/// Serves other members until the stop.
+/// Serves peers until shutdown.
 fn serve_peers(
     running: &Running,
     config: &Config,
@@ -277,7 +273,7 @@ fn serve_peers(
     tokio::spawn(serve::run(bound, services, Options::peers(config), stop))
 }
 
-/// Serves clients until the end.
+/// Serves clients until shutdown.
 async fn serve_clients(
     running: &Running,
     listeners: Listeners,
@@ -288,7 +284,7 @@ async fn serve_clients(
     let mut served = pin!(listeners.run(bound, stopped));
     let end = async {
         let reason = end.await;
-        // While clients are still served: they need not notice that another member leads.
+        // Transfers leadership while clients are still served, so that they do not notice.
         if reason == End::Requested {
             running
                 .hand_over(running.member.limits.election_timeout)
@@ -299,7 +295,7 @@ async fn serve_clients(
     let mut end = pin!(end);
     tokio::select! {
         reason = &mut end => {
-            // Requests under way may end, unless there is no log that could keep them.
+            // In-flight requests may finish, unless the WAL has failed.
             let _ = stop.send(true);
             if matches!(reason, End::Requested | End::Removed) {
                 served.await;
@@ -326,7 +322,7 @@ async fn end(
         }
     };
     tokio::select! {
-        // Who could ask for it being gone is a stop too.
+        // A dropped sender also requests shutdown.
         _ = stop.wait_for(|stop| *stop) => End::Requested,
         Ok(()) = failed => End::LogBroken,
         lost = member.raft.link().lost_log() => End::LogLost(lost),

@@ -7,10 +7,10 @@ use crate::command::{Command, VersionStep};
 use crate::propose::Proposer;
 use crate::raft::Handle;
 
-/// How often the leader looks; etcd's interval.
+/// The interval between the leader's checks, as in etcd.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// Looks for as long as it runs.
+/// Runs the periodic check. Never returns.
 pub(super) async fn run(state: Shared, proposer: Proposer, raft: Handle) {
     loop {
         tokio::time::sleep(INTERVAL).await;

@@ -32,7 +32,7 @@ const GAUGES: &[&str] = &[
     "promhttp_metric_handler_requests_in_flight",
 ];
 
-/// Counters of the same, and of what a single member never does.
+/// Counters of those components, and of events that never occur here.
 const COUNTERS: &[&str] = &[
     "etcd_debugging_store_expires_total",
     "etcd_debugging_store_watch_requests_total",

@@ -4,25 +4,25 @@ use super::Error;
 use super::register::Register;
 use prometheus::{Histogram, IntGauge};
 
-/// The log and the backend.
+/// The WAL and the backend.
 pub struct Disk {
-    /// The time of one sync of the log.
+    /// WAL fsync latency.
     pub wal_fsync: Histogram,
-    /// The time of one write to the log.
+    /// WAL write latency.
     pub wal_write: Histogram,
-    /// Bytes written to the log.
+    /// Bytes written to the WAL.
     pub wal_write_bytes: IntGauge,
-    /// The time of one commit to the backend.
+    /// Backend commit latency.
     pub backend_commit: Histogram,
-    /// The time of a defragmentation.
+    /// The duration of a defragmentation.
     pub backend_defrag: Histogram,
-    /// The time of a snapshot of the backend.
+    /// The duration of a snapshot of the backend.
     pub backend_snapshot: Histogram,
     /// 1 while a defragmentation runs.
     pub defrag_inflight: IntGauge,
     /// The time to save a checkpoint.
     pub snap_save_total: Histogram,
-    /// The time of one sync of a checkpoint.
+    /// The duration of one sync of a checkpoint.
     pub snap_fsync: Histogram,
 }
 

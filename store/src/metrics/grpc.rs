@@ -100,7 +100,7 @@ const UNARY: &str = "unary";
 const SERVER: &str = "server_stream";
 const BIDI: &str = "bidi_stream";
 
-/// The names of the codes, at the place of their numbers.
+/// The names of the status codes, indexed by number.
 const CODES: [&str; 17] = [
     "OK",
     "Canceled",
@@ -121,12 +121,12 @@ const CODES: [&str; 17] = [
     "Unauthenticated",
 ];
 
-/// The outcome of a call.
+/// A gRPC status code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Code(u8);
 
 impl Code {
-    /// The client went away before there was an outcome.
+    /// The client canceled the call.
     pub const CANCELED: Code = Code(1);
     /// The outcome is not known.
     pub const UNKNOWN: Code = Code(2);
@@ -248,17 +248,17 @@ impl Call {
         self.method.is_unary
     }
 
-    /// A message came in.
+    /// Counts a received message.
     pub fn received(&self) {
         self.method.received.inc();
     }
 
-    /// A message went out.
+    /// Counts a sent message.
     pub fn sent(&self) {
         self.method.sent.inc();
     }
 
-    /// The call is over.
+    /// Counts a completed call.
     pub fn handled(&self, code: Code) {
         if let Some(counter) = self.method.handled.get(usize::from(code.0)) {
             counter.inc();

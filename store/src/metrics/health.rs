@@ -32,7 +32,7 @@ impl Health {
         })
     }
 
-    /// Notes the result of one check of `/livez` or `/readyz`.
+    /// Records the result of one check of `/livez` or `/readyz`.
     pub fn record(&self, kind: &str, name: &str, passed: bool) {
         let status = if passed { "success" } else { "error" };
         self.check

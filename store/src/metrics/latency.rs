@@ -34,7 +34,7 @@ impl Latency {
         self.squares += took * took;
     }
 
-    /// The mean, and how far they are from it.
+    /// Returns the mean and the standard deviation.
     fn spread(&self) -> (f64, f64) {
         if self.count == 0 {
             return (0.0, 0.0);

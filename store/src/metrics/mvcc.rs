@@ -26,7 +26,7 @@ pub struct Mvcc {
     pub compact_revision: IntGauge,
     /// Revisions removed by compactions.
     pub compaction_keys: IntCounter,
-    /// The time of the last compaction, in seconds of Unix time.
+    /// The duration of the last compaction, in seconds of Unix time.
     pub compaction_last: IntGauge,
     /// The pauses of compactions, in milliseconds.
     pub compaction_pause: Histogram,
@@ -40,9 +40,9 @@ pub struct Mvcc {
     pub db_size_in_use: IntGauge,
     /// Reads in progress.
     pub open_reads: IntGauge,
-    /// The time of a hash over all.
+    /// The duration of a Hash call.
     pub hash_duration: Histogram,
-    /// The time of a hash up to a revision.
+    /// The duration of a HashKV call.
     pub hash_rev_duration: Histogram,
 }
 

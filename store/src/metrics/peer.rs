@@ -30,14 +30,14 @@ pub struct Peer {
     snapshot_receive_seconds: HistogramVec,
 }
 
-/// What is counted of one other member all the time.
+/// The metrics of one peer.
 #[derive(Clone)]
 pub struct PeerMetrics {
-    /// 1 while it is reached.
+    /// 1 while it is connected.
     pub active: IntGauge,
-    /// Times it was reached no more.
+    /// The number of disconnects.
     pub disconnected: IntCounter,
-    /// Bytes of raft's messages to it.
+    /// Bytes of Raft's messages to it.
     pub sent_bytes: IntCounter,
     /// Messages to it that were dropped.
     pub sent_failures: IntCounter,
@@ -47,15 +47,15 @@ pub struct PeerMetrics {
     pub latency: Arc<Mutex<Latency>>,
 }
 
-/// What is counted of the transfers of snapshots in one direction with one member.
+/// The metrics of snapshot transfers to or from one peer.
 pub struct SnapshotMetrics {
-    /// Transfers that went well.
+    /// Successful transfers.
     pub success: IntCounter,
     /// Transfers in flight.
     pub inflight: IntGauge,
     /// Transfers that failed.
     pub failures: IntCounter,
-    /// The time of those that went well.
+    /// The duration of successful transfers.
     pub seconds: Histogram,
 }
 
@@ -168,7 +168,7 @@ impl Peer {
         self.received_bytes.with_label_values(&[&from])
     }
 
-    /// Streams of a member that broke off.
+    /// Failed inbound streams from a member.
     pub fn received_failures(&self, from: u64) -> IntCounter {
         let from = format!("{from:x}");
         self.received_failures.with_label_values(&[&from])
@@ -198,10 +198,10 @@ impl Peer {
         }
     }
 
-    /// Shows a member that is none any more no longer among those that can be reached.
+    /// Drops a removed member from the gauge of active peers.
     pub fn forget(&self, local: u64, remote: u64) {
         let (local, remote) = (format!("{local:x}"), format!("{remote:x}"));
-        // It may never have been shown.
+        // The series may not exist.
         let _ = self.active.remove_label_values(&[&local, &remote]);
     }
 }

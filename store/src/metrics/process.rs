@@ -54,7 +54,7 @@ impl Process {
         })
     }
 
-    /// Reads all figures anew. What cannot be read keeps its value.
+    /// Refreshes all metrics. One that cannot be read keeps its value.
     pub(super) fn refresh(&self) {
         if let Some(stat) = Stat::read() {
             raise(&self.cpu_seconds, stat.cpu.as_secs_f64());
@@ -78,7 +78,7 @@ impl Process {
     }
 }
 
-/// Sets a counter that is kept elsewhere.
+/// Advances a counter to an externally tracked total.
 fn raise(counter: &Counter, value: f64) {
     let more = value - counter.get();
     if more > 0.0 {

@@ -10,9 +10,9 @@ pub struct Proxy {
     pub cache_keys: IntGauge,
     /// Reads served from the cache.
     pub cache_hits: IntGauge,
-    /// Reads that could have been, and were not.
+    /// Cacheable reads that missed the cache.
     pub cache_misses: IntGauge,
-    /// Events that went to more clients than they came for.
+    /// Events delivered to additional clients by coalescing.
     pub events_coalescing: IntCounter,
     /// Watchers that share another one's watch.
     pub watchers_coalescing: IntGauge,

@@ -12,22 +12,22 @@ use super::register::Register;
 
 /// Kinds that are counted on a hot path.
 const FREQUENT: [&str; 5] = ["Range", "Put", "Txn", "DeleteRange", "ReadonlyTxn"];
-/// Versions that are told apart, and the letters of each: clients choose them.
+/// Limits on the number and length of version labels, which clients control.
 const VERSIONS_MAX: usize = 64;
 const VERSION_LETTERS_MAX: usize = 16;
-/// What further versions are counted as.
+/// The label for all further versions.
 const OTHERS: &str = "other";
 
 /// Counters and latency histograms of client requests.
 pub struct Requests {
     durations: HistogramVec,
-    /// Those of [`FREQUENT`], first of the failed ones.
+    /// The histograms of [`FREQUENT`]: failure, then success.
     frequent: Vec<[Histogram; 2]>,
     ranges: [Histogram; 2],
     by_version: IntCounterVec,
-    /// Those already seen: of unary calls, and of streams.
+    /// Counters by version: unary calls, then streams.
     versions: RwLock<HashMap<Vec<u8>, [IntCounter; 2]>>,
-    /// All of them; not shown.
+    /// The total of completed requests; not exported.
     answered: AtomicU64,
 }
 
@@ -88,12 +88,12 @@ impl Requests {
         }
     }
 
-    /// A range was read, which began then.
+    /// Records a Range that started at `began`.
     pub fn observe_range(&self, success: bool, began: Instant) {
         self.ranges[usize::from(success)].observe(began.elapsed().as_secs_f64());
     }
 
-    /// A client calls that speaks `version` (empty if it does not say).
+    /// Counts a call by the client's API version, which may be empty.
     pub fn count(&self, version: &[u8], is_stream: bool) {
         let at = usize::from(is_stream);
         if let Some(counters) = self.versions.read().get(version) {

@@ -34,7 +34,7 @@ pub struct Server {
     pub snapshot_apply_in_progress: IntGauge,
     /// The quota in bytes.
     pub quota_backend_bytes: IntGauge,
-    /// Leases that ran out.
+    /// Expired leases.
     pub lease_expired: IntCounter,
     /// The time to apply an entry, by `op`, `success`, `version` (`v3`).
     pub apply_duration: HistogramVec,
@@ -141,19 +141,19 @@ impl Server {
         })
     }
 
-    /// Shows the identity of this member.
+    /// Exports this member's ID.
     pub fn set_id(&self, id: u64) {
         self.id.reset();
         self.id.with_label_values(&[&format!("{id:x}")]).set(1);
     }
 
-    /// Shows the version the cluster agreed on, as `3.7`.
+    /// Exports the cluster version, such as `3.7`.
     pub fn set_cluster_version(&self, version: &str) {
         self.cluster_version.reset();
         self.cluster_version.with_label_values(&[version]).set(1);
     }
 
-    /// Shows which feature gates are on.
+    /// Exports the state of the feature gates.
     pub fn set_features(&self, gates: &Gates) {
         for (name, stage, on) in gates.iter() {
             self.feature_enabled

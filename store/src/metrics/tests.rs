@@ -47,7 +47,7 @@ fn every_name_of_etcd_is_there_with_its_type() {
         let (name, kind) = line.split_once(' ').unwrap();
         let found = ours.iter().find(|(known, _)| known == name);
         let (_, found) = found.unwrap_or_else(|| panic!("{name} is missing"));
-        // Go's summary of its collections has no counterpart.
+        // Go's GC duration summary has no counterpart.
         assert!(
             found == kind || name == "go_gc_duration_seconds",
             "{name} is a {found}"

@@ -28,7 +28,7 @@ use super::state::Store;
 use super::values::ValueReader;
 use crate::backend::{Backend, Batch};
 
-/// Bytes of old chunks that one checkpoint writes again at most.
+/// The maximum bytes of old chunks that one checkpoint rewrites.
 const REWRITE_BYTES_MAX: usize = 32 << 20;
 
 /// A checkpoint to run with [`CheckpointJob::run`], on any thread.
@@ -39,14 +39,14 @@ pub struct CheckpointJob {
     sealed: Sealed,
     revision: i64,
     compacted: i64,
-    /// Chunks that stay as they are, and groups to be written again as one.
+    /// Chunks to keep, and groups of chunks to merge and rewrite.
     plan: Vec<Step>,
     slots: Slots,
     extra: Vec<(Bytes, Option<Bytes>)>,
     token: Token,
 }
 
-/// Held by the job; the store sees by it whether the job lives, and which slots it wrote.
+/// Shared with the job, so that the store can detect whether it still runs, and which slots it wrote.
 type Token = Arc<Mutex<BTreeSet<u32>>>;
 
 /// A finished job, for [`Store::finish_checkpoint`].
@@ -74,9 +74,9 @@ enum Step {
 pub(super) struct PendingCheckpoint {
     /// Empty on both sides before the first job, and after a finished one.
     token: Token,
-    /// Records that died meanwhile, with their bytes.
+    /// Records compacted during the job, with their sizes.
     pub(super) died: Vec<(Revision, usize)>,
-    /// Slots that jobs wrote which did not finish.
+    /// Slots written by jobs that did not finish.
     leaked: BTreeSet<u32>,
 }
 
@@ -154,7 +154,7 @@ impl Store {
     }
 }
 
-/// Decides which chunks to write again: those mostly dead, together with small neighbours.
+/// Selects the chunks to rewrite: the mostly dead ones, with their small neighbours.
 fn plan(directory: &[Chunk], chunk_bytes: usize) -> Vec<Step> {
     let mut steps = Vec::with_capacity(directory.len());
     let mut budget = REWRITE_BYTES_MAX;
@@ -181,12 +181,12 @@ fn plan(directory: &[Chunk], chunk_bytes: usize) -> Vec<Step> {
 }
 
 impl CheckpointJob {
-    /// The revision the checkpoint brings to the backend.
+    /// The revision that the checkpoint persists.
     pub fn revision(&self) -> i64 {
         self.revision
     }
 
-    /// Writes the checkpoint and makes it durable. After an error the last checkpoint stands.
+    /// Writes the checkpoint and makes it durable. After an error, the previous checkpoint remains valid.
     pub fn run(self) -> Result<CheckpointDone, Error> {
         let mut slots = self.slots;
         slots.clear_stale(&*self.backend)?;
@@ -243,7 +243,7 @@ impl CheckpointJob {
     }
 }
 
-/// The header of a record whose value has so many bytes.
+/// Returns the header of a record whose value has `value_len` bytes.
 pub(super) fn header_of(record: &Record, value_len: usize) -> Header {
     Header {
         rev: record.rev,
@@ -256,7 +256,7 @@ pub(super) fn header_of(record: &Record, value_len: usize) -> Header {
     }
 }
 
-/// Where a job writes.
+/// The chunk writer of a job.
 pub(super) struct Output<'a> {
     pub(super) backend: &'a dyn Backend,
     slots: Slots,
@@ -309,7 +309,7 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
-    /// Copies what lives of an old chunk.
+    /// Copies the live records of an old chunk.
     fn rewrite(&mut self, chunk: &Chunk) -> Result<(), Error> {
         if chunk.is_dead() {
             return Ok(());

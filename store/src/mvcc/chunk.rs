@@ -32,8 +32,8 @@ use super::revision::Revision;
 use super::varint::{Cursor, put, put_signed};
 use crate::backend::{self, Backend, Blob};
 
-/// A chunk's main revisions spread no further: positions in it have 32 bits, and a restored store
-/// may leap by billions of revisions.
+/// The maximum span of main revisions in a chunk: offsets in it have 32 bits, and a restore may bump the revision by
+/// billions.
 pub(super) const SPREAD_MAX: i64 = 1 << 31;
 
 const TOMBSTONE: u8 = 1;
@@ -69,7 +69,7 @@ pub(super) struct Builder {
     bytes: usize,
 }
 
-/// What a finished chunk consists of.
+/// The encoded entries of a finished chunk.
 #[derive(Debug)]
 pub(super) struct Built {
     pub(super) first: Revision,
@@ -96,8 +96,7 @@ impl Builder {
         self.first.main
     }
 
-    /// Whether a record has to begin the next chunk, if one shall have about `chunk_bytes` of keys
-    /// and values.
+    /// Whether a record must start a new chunk, given a target of `chunk_bytes` of keys and values.
     pub(super) fn is_full_for(&self, header: &Header, chunk_bytes: usize) -> bool {
         let grown = self.bytes + header.key.len() + header.value_len;
         let spread = header.rev.main - self.first.main;
@@ -170,14 +169,14 @@ pub(super) fn put_header<K: AsRef<[u8]>>(
     }
 }
 
-/// Appends the place of a record that follows the one at `last`.
+/// Appends a revision, delta-encoded against `last`.
 pub(super) fn put_rev(out: &mut Vec<u8>, last: Revision, rev: Revision) {
     put(out, (rev.main - last.main) as u64);
     let base = if rev.main == last.main { last.sub } else { 0 };
     put(out, (rev.sub - base) as u64);
 }
 
-/// Takes the place of the record that follows the one at `last`.
+/// Decodes a revision that is delta-encoded against `last`.
 pub(super) fn take_rev(cursor: &mut Cursor<'_>, last: Revision) -> Option<Revision> {
     let step = cursor.positive()?;
     let base = if step == 0 { last.sub } else { 0 };
@@ -210,20 +209,20 @@ pub(super) fn checksum(entry: &[u8]) -> u32 {
     crc.map_or(0, |crc| u32::from_le_bytes(*crc))
 }
 
-/// Whether an entry has the checksum it begins with.
+/// Whether an entry's leading checksum is valid.
 pub(super) fn is_whole(entry: &[u8]) -> bool {
     entry
         .split_first_chunk::<CRC_BYTES>()
         .is_some_and(|(crc, body)| crc32c::crc32c(body) == u32::from_le_bytes(*crc))
 }
 
-/// The number of records that an entry says it has; it is not verified.
+/// Returns an entry's declared record count, unverified.
 pub(super) fn count(entry: &[u8]) -> usize {
     let count = start(entry).map_or(0, |(marked, ..)| marked & !MARKS);
     usize::try_from(count).unwrap_or(0)
 }
 
-/// Why an entry is not a chunk.
+/// A description of a chunk's corruption.
 pub(super) type Damage = &'static str;
 
 /// Checks the checksum.
@@ -234,7 +233,7 @@ fn verify(entry: &[u8]) -> Result<(), Damage> {
     }
 }
 
-/// The number of records with its marks, the base of the first, and the rest.
+/// Returns the record count with its flag bits, the base revision, and the remaining bytes.
 fn start(entry: &[u8]) -> Result<(u64, Revision, Cursor<'_>), Damage> {
     let mut cursor = Cursor::new(entry.get(CRC_BYTES..).unwrap_or_default());
     let mut start = || {
@@ -247,7 +246,7 @@ fn start(entry: &[u8]) -> Result<(u64, Revision, Cursor<'_>), Damage> {
     Ok((count, first, cursor))
 }
 
-/// Calls `visit` for every header of an entry, in revision order.
+/// Calls `visit` forevery header of an entry, in revision order.
 pub(super) fn read_headers(entry: &[u8], mut visit: impl FnMut(&Header)) -> Result<(), Damage> {
     verify(entry)?;
     let (count, first, mut cursor) = start(entry)?;
@@ -269,7 +268,7 @@ pub(super) fn read_headers(entry: &[u8], mut visit: impl FnMut(&Header)) -> Resu
     }
 }
 
-/// Takes the header that follows `header` and puts it in its place.
+/// Decodes the next header into `header`, which holds the previous one.
 pub(super) fn next_header(cursor: &mut Cursor<'_>, header: &mut Header) -> Option<()> {
     header.rev = take_rev(cursor, header.rev)?;
     let flags = cursor.byte()?;

@@ -19,11 +19,11 @@ use super::error::Error;
 use super::revision::Revision;
 use crate::backend::{Backend, Blob, WHOLE};
 
-/// Bound for the heads of values entries that are kept for further reads, in bytes.
+/// The capacity of the cache of value entries' heads, in bytes.
 const CACHE_BYTES_MAX: usize = 8 << 20;
-/// What it takes to keep a head, about; that of a single large value has far fewer bytes itself.
+/// The approximate overhead of a cached head, which exceeds the head of a single large value.
 const KEEPING_BYTES: usize = 96;
-/// So many bytes are read for a head; few are longer.
+/// The bytes read for a head; few are longer.
 const HEAD_BYTES: usize = if cfg!(test) { 64 } else { 4 << 10 };
 
 /// A record of a chunk that compaction removed, relative to the chunk's first main revision.
@@ -62,7 +62,7 @@ impl Chunk {
         self.dead.len() == self.records
     }
 
-    /// Worth writing again: more than half of it is dead.
+    /// Whether more than half of it is dead, so that it is worth rewriting.
     pub(super) fn is_mostly_dead(&self) -> bool {
         self.dead.len() * 2 > self.records || self.dead_bytes * 2 > self.bytes
     }
@@ -87,7 +87,7 @@ impl Chunk {
         entry.ok_or_else(|| self.damaged("its headers are missing"))
     }
 
-    /// A part of the values entry, not verified yet.
+    /// Reads a byte range of the values entry, unverified.
     fn read_values(&self, backend: &dyn Backend, part: Range<usize>) -> Result<Bytes, Error> {
         let entry = backend.read_blob(Blob::Values, self.slot, part)?;
         entry.ok_or_else(|| self.damaged("its values are missing"))
@@ -103,7 +103,7 @@ impl Chunk {
         values.map_err(|detail| self.damaged_values(detail))
     }
 
-    /// What tells where single values are. Of a short entry, and of one in an earlier format, that is all of it.
+    /// Reads the head, which locates single values. For a short or legacy entry, that is the whole entry.
     fn head(&self, backend: &dyn Backend) -> Result<Head, Error> {
         let mut entry = self.read_values(backend, 0..HEAD_BYTES)?;
         if entry.len() == HEAD_BYTES {
@@ -116,7 +116,7 @@ impl Chunk {
     }
 }
 
-/// Which slots may be written.
+/// The slot allocator.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Slots {
     /// Slots from here on were never used.
@@ -128,7 +128,7 @@ pub(super) struct Slots {
 }
 
 impl Slots {
-    /// A slot to write to.
+    /// Allocates a slot.
     pub(super) fn take(&mut self) -> u32 {
         let slot = self.free.pop_first().unwrap_or_else(|| {
             self.end += 1;
@@ -138,7 +138,7 @@ impl Slots {
         slot
     }
 
-    /// Leaves `slots` alone until they are abandoned.
+    /// Excludes `slots` from allocation until they are abandoned.
     pub(super) fn keep_off(&mut self, slots: &BTreeSet<u32>) {
         if let Some(last) = slots.last() {
             self.free.extend(self.end..=*last);
@@ -148,7 +148,7 @@ impl Slots {
         self.stale.retain(|slot| !slots.contains(slot));
     }
 
-    /// Gives `slots` free; what they hold is to be cleared.
+    /// Frees `slots`, whose contents are cleared later.
     pub(super) fn abandon(&mut self, slots: BTreeSet<u32>) {
         self.free.extend(&slots);
         self.stale.extend(slots);
@@ -164,7 +164,7 @@ impl Slots {
     }
 }
 
-/// Heads of values entries by their slots; the first ones in are the first to go.
+/// A FIFO cache of value entries' heads, by slot.
 #[derive(Debug, Default)]
 struct Cache {
     entries: Vec<Option<Head>>,
@@ -186,7 +186,7 @@ impl Cache {
         self.entries.resize(self.entries.len().max(at + 1), None);
         self.bytes += Self::cost(&entry);
         match self.entries[at].replace(entry) {
-            // Two readers wanted it at once.
+            // Two readers loaded it concurrently.
             Some(same) => self.bytes -= Self::cost(&same),
             None => self.order.push_back(slot),
         }
@@ -217,7 +217,7 @@ impl Chunks {
         (rev <= self.directory[at].last).then_some(at)
     }
 
-    /// Notes that a record is dead; false if no chunk has it.
+    /// Records that a record is dead; false if no chunk has it.
     pub(super) fn kill(&mut self, rev: Revision, bytes: usize) -> bool {
         let Some(at) = self.position(rev) else {
             return false;
@@ -234,7 +234,7 @@ impl Chunks {
         true
     }
 
-    /// Those values of a chunk that lie in `revs`, and few others.
+    /// Loads the blocks of a chunk that have the values in `revs`.
     pub(super) fn some_values(
         &self,
         backend: &dyn Backend,

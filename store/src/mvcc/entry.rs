@@ -81,8 +81,8 @@ impl Versions {
         }
     }
 
-    /// How many of the oldest versions a compaction at `compact` removes: all before the newest
-    /// one at or below it, and that one too if it is a deletion older than `compact`.
+    /// Returns how many of the oldest versions a compaction at `compact` removes: all before the newest one at or below
+    /// it, and that one too if it is a tombstone older than `compact`.
     pub(super) fn dead_at(&self, compact: i64) -> usize {
         let versions = self.as_slice();
         let after = versions.partition_point(|version| version.main() <= compact);

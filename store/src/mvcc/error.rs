@@ -5,7 +5,7 @@ use crate::backend;
 /// Why a read or write failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The revision lies below the last compaction.
+    /// The revision is compacted.
     #[error("mvcc: required revision has been compacted")]
     Compacted,
     /// The revision does not exist yet.
@@ -17,7 +17,7 @@ pub enum Error {
     /// The checkpoint could not be read or written.
     #[error(transparent)]
     Backend(#[from] backend::Error),
-    /// A value could not be read back from the log.
+    /// A value could not be read back from the WAL.
     #[error("cannot read the value of revision {revision} from the log: {source}")]
     Log {
         /// Main revision of the record.
@@ -25,12 +25,12 @@ pub enum Error {
         /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The checkpoint holds something that cannot have been written by this store.
+    /// The checkpoint is corrupt.
     #[error("the checkpoint is damaged: chunk {chunk}: {detail}")]
     Damaged {
         /// Name of the chunk: `main.sub` of its first record.
         chunk: String,
-        /// What is wrong with it.
+        /// A description of the corruption.
         detail: String,
     },
     /// An entry of the checkpoint's description is missing or unreadable.
@@ -39,8 +39,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether this member's own data cannot be read or written, rather than that any member
-    /// would refuse as much.
+    /// Whether this is a local storage failure, as opposed to an error that every member would return.
     pub fn is_damage(&self) -> bool {
         match self {
             Self::Compacted | Self::Future | Self::KeyNotFound => false,

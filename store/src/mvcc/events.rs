@@ -13,10 +13,10 @@ use super::revision::Revision;
 use super::state::Store;
 use super::values::ValueReader;
 
-/// Records looked at in one call, so that a watcher of a quiet key holds the lock only briefly.
+/// Records scanned per call, so that a watcher of a quiet key holds the lock only briefly.
 const SCAN_RECORDS_MAX: usize = 50_000;
 
-/// A stretch of history.
+/// A batch of historical events.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct History {
     /// In revision order; whole revisions only.
@@ -109,7 +109,7 @@ impl Store {
             last_main: 0,
             full: false,
         };
-        // The first transaction in memory may have lost its beginning to a chunk.
+        // The first transaction in memory may start in a chunk.
         let in_memory = self
             .recents
             .first_rev()
@@ -140,7 +140,7 @@ impl Store {
         before: i64,
         found: &mut Collector<'_>,
     ) -> Result<(), Error> {
-        // Dead records lie below the compact revision, so none is looked at here.
+        // Dead records are below the compact revision, so none is visited here.
         let mut headers: Vec<Header> = Vec::new();
         chunk::read_headers(&chunk.headers(&*self.backend)?, |header| {
             let wanted = header.rev.main < before && found.admits(header.rev.main);

@@ -25,7 +25,7 @@ use super::state::Store;
 use super::transfer::ExportJob;
 use super::tree::Skip;
 
-/// Hashes of compactions that are remembered; as many as in etcd.
+/// The number of compaction hashes retained, as in etcd.
 const HASHES_MAX: usize = 10;
 /// How many records are read from the checkpoint at once.
 const BATCH_RECORDS: usize = 4096;
@@ -44,9 +44,8 @@ pub struct HashKv {
 impl Store {
     /// Hashes all records up to `revision`; 0 means the newest. Costs a read of every record.
     ///
-    /// For a revision that was compacted at, it is the hash of what stood before that compaction,
-    /// while that is remembered (see [`Store::remember_hash`]): members may be compared by it,
-    /// whether they have compacted already or not.
+    /// For a compact revision, returns the hash from before that compaction while it is retained (see
+    /// [`Store::remember_hash`]), so members are comparable whether or not they have compacted yet.
     pub fn hash_kv(&self, revision: i64) -> Result<HashKv, Error> {
         if let Some(hash) = self.remembered(revision) {
             return Ok(hash);
@@ -82,7 +81,7 @@ impl Store {
         })
     }
 
-    /// Begins what [`Store::hash_kv`] does, for a thread that leaves the store to others meanwhile.
+    /// Starts an incremental [`Store::hash_kv`], during which the caller can release the store's lock.
     pub fn plan_hash(&self, revision: i64) -> Result<Planned, Error> {
         if let Some(hash) = self.remembered(revision) {
             return Ok(Planned::Known(hash));
@@ -103,7 +102,7 @@ impl Store {
             .copied()
     }
 
-    /// What counts for the hash at `revision`, if that is there.
+    /// Returns the rule that selects the records of the hash at `revision`, if that is readable.
     fn rule(&self, revision: i64) -> Result<Rule, Error> {
         if revision > 0 && revision < self.compacted {
             return Err(Error::Compacted);
@@ -145,20 +144,20 @@ impl Store {
 pub enum Planned {
     /// The hash is known already.
     Known(HashKv),
-    /// It is to be computed by this.
+    /// The plan that computes the hash.
     New(HashPlan),
 }
 
 /// A hash computation in progress; see [`HashPlan::begin`].
 pub struct HashJob {
     view: ExportJob,
-    /// What counts, in no order.
+    /// The revisions to hash, unordered.
     revs: Vec<Revision>,
     rule: Rule,
 }
 
 impl HashJob {
-    /// Reads all records once. To be run on a thread that may take its time.
+    /// Reads and hashes the records. Blocks, so run it on a background thread.
     pub fn run(mut self) -> Result<HashKv, Error> {
         self.revs.sort_unstable();
         let mut wanted = self.revs.into_iter().peekable();

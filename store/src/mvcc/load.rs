@@ -15,11 +15,11 @@ use super::revision::{Revision, Version};
 use super::state::Store;
 use super::values::{Unread, ValueReader};
 
-/// From this part of a chunk on (a quarter), values share its memory instead of being copied.
+/// A read of at least this fraction (a quarter) of a chunk shares its memory instead of copying values.
 const SHARE_PART: usize = 4;
 
 impl Store {
-    /// The record behind a version of the index.
+    /// Loads the record of an index version.
     pub(super) fn load(&self, key: &[u8], version: &Version) -> Result<KeyValue, Error> {
         let rev = version.rev();
         if let Some(record) = self.recents.finder().get(rev) {
@@ -130,7 +130,7 @@ fn value_in(chunk: &Chunk, values: &Values, version: &Version) -> Result<(Bytes,
     found.map_err(|detail| chunk.damaged_values(detail))
 }
 
-/// What the index knows of a pair.
+/// Returns a pair with only the fields that the index has.
 pub(super) fn indexed(key: Bytes, version: &Version) -> KeyValue {
     KeyValue {
         key,

@@ -27,9 +27,9 @@ use super::revision::Version;
 use super::state::Store;
 use super::values::Unread;
 
-/// Keys that a range may have to be read at once.
+/// The maximum number of keys in a range that is read in one step.
 const LONG_KEYS: usize = 2_000;
-/// Keys looked at in one step.
+/// Keys scanned in one step.
 const SELECT_KEYS: usize = 10_000;
 /// Records read in one step.
 const LOAD_RECORDS: usize = 1_000;
@@ -41,20 +41,20 @@ pub struct LongRange {
     query: RangeQuery,
     /// The revision read at.
     main: i64,
-    /// The store's when the read began.
+    /// The store's revision when the read began.
     revision: i64,
-    /// Where to go on selecting.
+    /// The key at which selection resumes.
     next: Bytes,
-    /// All keys of the range.
+    /// The number of keys in the range.
     count: i64,
     /// Whether `count` was known at the beginning.
     is_counted: bool,
-    /// What is to be answered; the values are missing.
+    /// The response's pairs, initially without values.
     kvs: Vec<KeyValue>,
-    /// Their versions and places in `kvs`; once arranged, those to load, in revision order.
+    /// Their versions and indexes in `kvs`; after sorting, those to load, in revision order.
     wanted: Vec<(Version, usize)>,
     loaded: usize,
-    /// How many of them the last step loaded, and what it has left to the log.
+    /// How many of them the last step loaded, and its deferred WAL reads.
     step: usize,
     unread: Unread,
     more: bool,
@@ -67,7 +67,7 @@ impl Store {
             return false;
         };
         if query.revision > 0 && query.revision != self.current {
-            // The tree does not count what was alive in the past.
+            // The tree has no live counts for past revisions.
             return self.tree.sums().keys > LONG_KEYS;
         }
         let fetch = query.fetch_limit();
@@ -221,15 +221,15 @@ impl LongRange {
         Ok(self.loaded == self.wanted.len())
     }
 
-    /// Reads what the last step has left to the log, without the store.
+    /// Performs the last step's deferred WAL reads, without the store's lock.
     ///
     /// # Errors
-    /// The log may have let go of it: [`Self::load_again`].
+    /// The WAL segment may have been removed; call [`Self::load_again`].
     pub fn read_log(&mut self) -> Result<(), Error> {
         std::mem::take(&mut self.unread).read_into(&mut self.kvs)
     }
 
-    /// Does the last step again, all of it while the store is held.
+    /// Repeats the last step entirely under the store's lock.
     pub fn load_again(&mut self, store: &Store) -> Result<(), Error> {
         self.loaded -= self.step;
         self.load(store)?;

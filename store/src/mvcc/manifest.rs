@@ -21,7 +21,7 @@ pub(super) const KEY: &[u8] = b"mvcc";
 /// with a file for each large blob, was in no release.
 const FORMAT: u64 = 6;
 
-/// A chunk that counts.
+/// A chunk that belongs to the checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Named {
     pub(super) slot: u32,
@@ -30,7 +30,7 @@ pub(super) struct Named {
     pub(super) dead: Vec<Dead>,
 }
 
-/// What a checkpoint consists of.
+/// The contents of a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Manifest {
     pub(super) revision: i64,

@@ -22,16 +22,16 @@ use super::recent::{LogRef, Record, Value};
 use super::revision::Revision;
 use super::varint::{Cursor, put, put_signed};
 
-/// Records that a read decodes at most.
+/// The maximum number of records that one lookup decodes.
 const RUN_RECORDS: usize = 16;
 
-/// Values up to this size stay in memory: a reference to the log would take as much.
+/// Values up to this size stay in memory: a reference to the WAL would take as much.
 const SMALL_VALUE_BYTES: usize = 32;
 
 /// Few keys are longer.
 const KEY_BYTES: usize = 128;
 
-/// The forms of a large value.
+/// Tags for the encodings of a large value.
 const HELD: u8 = 0;
 const SAME_SEGMENT: u8 = 1;
 const OTHER_SEGMENT: u8 = 2;
@@ -43,13 +43,13 @@ pub(super) struct Packed {
     runs: Box<[Run]>,
     last: Revision,
     count: usize,
-    /// Large values that the log does not have, in the order of their records.
+    /// Large values that the WAL does not have, in the order of their records.
     held: Box<[Bytes]>,
     /// A bit for each record, set for those that were removed; no bits at all before the first.
     dead: Box<[u64]>,
 }
 
-/// Where a run begins.
+/// The start of a run.
 #[derive(Debug, Clone, Copy)]
 struct Run {
     first: Revision,
@@ -93,7 +93,7 @@ impl Packed {
         self.last
     }
 
-    /// Bytes in memory, about, without the values held.
+    /// The approximate memory size, excluding the held values.
     #[cfg(test)]
     pub(super) fn cost(&self) -> usize {
         size_of::<Self>()
@@ -146,7 +146,7 @@ impl Packed {
     }
 }
 
-/// The place that the first reference of a run is coded against.
+/// The base against which a run's first WAL reference is delta-encoded.
 const NOWHERE: LogRef = LogRef {
     segment: 0,
     offset: 0,
@@ -221,7 +221,7 @@ pub(super) struct Iter<'a> {
     last_place: LogRef,
 }
 
-/// What was decoded of the value of a record.
+/// A record's decoded value.
 #[derive(Clone, Copy)]
 enum Found<'a> {
     Small(&'a [u8]),
@@ -246,7 +246,7 @@ impl<'a> Iter<'a> {
         }
     }
 
-    /// Goes on to `rev` if it is among the next few records.
+    /// Advances to `rev` if it is among the next few records.
     pub(super) fn seek(&mut self, rev: Revision) -> bool {
         let beyond = self.packed.runs.get(self.next / RUN_RECORDS + 1);
         if rev > self.packed.last || beyond.is_some_and(|run| rev >= run.first) {
@@ -256,7 +256,7 @@ impl<'a> Iter<'a> {
         self.header.rev == rev
     }
 
-    /// Goes on to the next record; false at the end.
+    /// Advances to the next record; false at the end.
     fn step(&mut self) -> bool {
         if self.next == self.packed.count {
             return false;
@@ -297,7 +297,7 @@ impl<'a> Iter<'a> {
         Some(())
     }
 
-    /// The record that was stepped to.
+    /// Returns the current record.
     pub(super) fn record(&self) -> Record {
         let header = &self.header;
         let (key, value) = match self.value {

@@ -20,10 +20,10 @@ use crate::backend::{Backend, Batch, Blob};
 /// Bytes written between two flushes: few enough that a flush does not keep the disk busy for long.
 const FLUSH_BYTES: usize = 8 << 20;
 
-/// Why something was not taken in.
+/// An error in importing a piece.
 #[derive(Debug, thiserror::Error)]
 pub enum PieceImportError {
-    /// It is not what a sender may send.
+    /// The sender's data is invalid.
     #[error("{0}")]
     Refused(String),
     /// It could not be stored or read back.
@@ -39,9 +39,9 @@ fn refused(what: impl Into<String>) -> PieceImportError {
 pub struct PieceImporter {
     backend: Arc<dyn Backend>,
     directory: Vec<Chunk>,
-    /// Of the last record taken in; zeros before the first.
+    /// The revision of the last imported record; zero before the first.
     last: Revision,
-    /// Up to where the roll has been called.
+    /// The revision up to which the lists of live revisions have been applied.
     called: Revision,
     unflushed: usize,
 }
@@ -58,15 +58,15 @@ impl PieceImporter {
         }
     }
 
-    /// The place of the last record taken in; zeros before the first.
+    /// The revision of the last imported record; zero before the first.
     pub fn last(&self) -> Revision {
         self.last
     }
 
-    /// Takes in the records that follow; returns how many there are.
+    /// Imports the next records, and returns their count.
     ///
     /// # Errors
-    /// They are damaged or do not follow, then nothing has changed; or they cannot be written.
+    /// The records are corrupt or out of order, in which case nothing has changed; or they cannot be written.
     pub fn take(&mut self, piece: &Piece) -> Result<usize, PieceImportError> {
         let mut chunk = check(piece, self.last).map_err(refused)?;
         chunk.slot = self.directory.len() as u32;
@@ -87,21 +87,21 @@ impl PieceImporter {
         Ok(records)
     }
 
-    /// Prepares to hear from the beginning which records are still there.
+    /// Restarts the lists of live revisions from the first record.
     pub fn begin_roll(&mut self) {
         self.called = Revision::default();
     }
 
-    /// Whether the roll has been called up to the last record.
+    /// Whether the lists of live revisions have covered all imported records.
     pub fn is_roll_complete(&self) -> bool {
         self.called >= self.last
     }
 
-    /// Removes the records that a roll call does not name.
+    /// Removes the records that a list of live revisions omits.
     ///
     /// # Errors
-    /// It is malformed or does not follow the one before, then nothing has changed; or what is
-    /// there cannot be read back.
+    /// The list is malformed or out of order, in which case nothing has changed; or imported records cannot be read
+    /// back.
     pub fn call(&mut self, roll: &LiveRevisions) -> Result<(), PieceImportError> {
         let present =
             decode(roll, self.called).ok_or_else(|| refused("malformed live revision list"))?;
@@ -143,12 +143,11 @@ impl PieceImporter {
         Ok(())
     }
 
-    /// Makes everything durable as a checkpoint at `revision`, compacted at `compacted` (-1 for
-    /// never), with `extra` entries of the caller. What the compaction makes unreachable is removed
-    /// after opening.
+    /// Commits a checkpoint at `revision`, compacted at `compacted` (-1 for never), with the caller's `extra` entries.
+    /// Compacted records are removed after opening.
     ///
     /// # Errors
-    /// The revisions do not fit what was taken in, or it cannot be written.
+    /// The revisions do not match the imported records, or the checkpoint cannot be written.
     pub fn finish(
         mut self,
         revision: i64,
@@ -180,7 +179,7 @@ impl PieceImporter {
     }
 }
 
-/// Verifies a piece whose records have to lie behind `last`; the chunk that it makes.
+/// Verifies a piece, whose records must follow `last`, and returns its chunk.
 fn check(piece: &Piece, last: Revision) -> Result<Chunk, String> {
     let values = Values::open(piece.values.clone()).map_err(|what| format!("values: {what}"))?;
     let mut chunk = Chunk {
@@ -236,7 +235,7 @@ fn add(chunk: &mut Chunk, header: &Header, values: &Values) -> Result<(), String
     Ok(())
 }
 
-/// The places in a roll call, which ascend from behind `from`.
+/// Decodes a list of live revisions, which must ascend from after `from`.
 fn decode(roll: &LiveRevisions, from: Revision) -> Option<Vec<Revision>> {
     let mut cursor = Cursor::new(&roll.present);
     let count = cursor.size()?;

@@ -24,9 +24,9 @@ use super::values::ValueReader;
 use super::varint::put;
 use crate::backend::{Backend, Blob};
 
-/// Records in one roll call, about; each takes one or two bytes.
+/// The approximate length of one list of live revisions; each takes one or two bytes.
 const ROLL_RECORDS: usize = if cfg!(test) { 7 } else { 32 << 10 };
-/// A chunk with fewer of the bytes a chunk should have goes together with others.
+/// A chunk below this fraction of the target size is merged with others.
 const SMALL_PART: usize = 4;
 
 /// A run of records, as the two entries of a chunk (drawn in `chunk.rs`).
@@ -44,13 +44,13 @@ impl Piece {
         chunk::count(&self.headers)
     }
 
-    /// How many bytes it would have if nothing of it were packed: what it costs goes by that.
+    /// The uncompressed size, which determines its cost.
     pub fn unpacked_len(&self) -> usize {
         self.headers.len() + chunk::unpacked_len(&self.values)
     }
 }
 
-/// Says which records there are between the end of the roll call before and `upto`, that included.
+/// Lists the records that exist after the previous list's end, up to and including `upto`.
 ///
 /// ```text
 /// present: | count | (main - main before | sub, minus the one before if the main is the same) * count |
@@ -59,30 +59,30 @@ impl Piece {
 pub struct LiveRevisions {
     /// The last revision that the list covers.
     pub upto: Revision,
-    /// The places of the records.
+    /// The encoded revisions of the records.
     pub present: Bytes,
 }
 
-/// The records of a view behind some place, and roll calls of those before it. It holds the view.
+/// Iterates over a view's records after a resume revision, and the lists of live revisions up to it. Owns the view.
 pub struct Pieces {
     job: ExportJob,
     after: Revision,
-    /// The next chunk to be shown.
+    /// The next chunk to emit.
     next: usize,
-    /// Behind which record those in memory go on.
+    /// The revision after which the in-memory records resume.
     shown: Revision,
     builder: Builder,
-    /// A chunk that goes as it is, once the builder's records have gone; its last record.
+    /// A chunk to emit unchanged after the builder's records, with its last revision.
     whole: Option<(Piece, Revision)>,
     /// The last record of the last piece.
     reached: Revision,
-    /// The next chunk to be called, and behind which record those in memory go on.
+    /// The next chunk to list, and the revision after which the in-memory records resume.
     next_called: usize,
     called: Revision,
 }
 
 impl Pieces {
-    /// Shows what `view` has behind `after`.
+    /// Iterates over the records of `view` that follow `after`.
     pub fn new(view: ExportJob, after: Revision) -> Self {
         Self {
             next: view.directory.partition_point(|chunk| chunk.last <= after),
@@ -102,12 +102,12 @@ impl Pieces {
         &self.job
     }
 
-    /// Up to where records have been shown.
+    /// The revision of the last record emitted.
     pub fn reached(&self) -> Revision {
         self.reached
     }
 
-    /// The next roll call; nothing when all records up to the place have been called.
+    /// Returns the next list of live revisions; `None` once the resume revision is reached.
     pub fn next_roll(&mut self) -> Result<Option<LiveRevisions>, Error> {
         if self.called >= self.after {
             return Ok(None);
@@ -143,7 +143,7 @@ impl Pieces {
         }))
     }
 
-    /// The next run of records; nothing when all have been shown.
+    /// Returns the next run of records; `None` at the end.
     pub fn next_piece(&mut self) -> Result<Option<Piece>, Error> {
         if let Some((whole, last)) = self.whole.take() {
             self.reached = last;
@@ -229,7 +229,7 @@ fn whole(chunk: &Chunk, backend: &dyn Backend) -> Result<Piece, Error> {
     Ok(Piece { headers, values })
 }
 
-/// Adds the places of what lives of a chunk.
+/// Adds the revisions of a chunk's live records.
 fn live_places(
     chunk: &Chunk,
     backend: &dyn Backend,

@@ -25,7 +25,7 @@ use super::state::Store;
 use super::tree::{End, Skip};
 use super::values::Unread;
 
-/// So many keys are few.
+/// The maximum number of keys in a short range.
 const SHORT_KEYS: usize = 100;
 
 /// The fields of a range request that the store uses.
@@ -35,13 +35,13 @@ pub struct RangeQuery {
     pub key: Bytes,
     /// Empty: only `key`. One zero byte: all from `key` on. Otherwise the excluded end.
     pub range_end: Bytes,
-    /// At most so many pairs; 0 or less: all.
+    /// The maximum number of pairs; 0 or less means no limit.
     pub limit: i64,
     /// Main revision to read at; 0 or less: the newest.
     pub revision: i64,
     /// Direction of the order.
     pub sort_order: SortOrder,
-    /// What to order by.
+    /// The field to sort by.
     pub sort_target: SortTarget,
     /// Leave values out.
     pub keys_only: bool,
@@ -58,7 +58,7 @@ pub struct RangeQuery {
 }
 
 impl From<&RangeRequest> for RangeQuery {
-    /// Unknown orders and targets, which the front door refuses, count as the defaults.
+    /// Unknown orders and targets, which request validation rejects, map to the defaults.
     fn from(request: &RangeRequest) -> Self {
         Self {
             key: request.key.clone(),
@@ -78,8 +78,7 @@ impl From<&RangeRequest> for RangeQuery {
 }
 
 impl RangeQuery {
-    /// How many keys to take from the index before sorting; one above the limit tells if there is
-    /// more. 0: all.
+    /// How many keys to fetch from the index before sorting: one above the limit, to detect more. 0 means all.
     pub(super) fn fetch_limit(&self) -> usize {
         let in_key_order = self.sort_order == SortOrder::None
             || (self.sort_order == SortOrder::Ascend && self.sort_target == SortTarget::Key);
@@ -93,10 +92,10 @@ impl RangeQuery {
         }
     }
 
-    /// Whether it takes a few microseconds, however many keys there are.
+    /// Whether the query takes only microseconds, regardless of the store's size.
     pub fn is_short(&self) -> bool {
         let is_bounded = self.count_only || (1..=SHORT_KEYS).contains(&self.fetch_limit());
-        // How many keys there were in the past, only a walk tells.
+        // Counting keys at a past revision needs a scan.
         self.range_end.is_empty() || (is_bounded && self.revision <= 0)
     }
 }
@@ -106,13 +105,13 @@ impl RangeQuery {
 pub struct RangeResult {
     /// The matching key-value pairs.
     pub kvs: Vec<KeyValue>,
-    /// All keys of the range at the revision.
+    /// The number of keys in the range at the revision.
     pub count: i64,
-    /// There are more pairs than the limit let through.
+    /// Whether the limit truncated the result.
     pub more: bool,
 }
 
-/// A part of a long range in key order.
+/// One page of a long range, in key order.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Slice {
     /// The key-value pairs of this slice.
@@ -138,7 +137,7 @@ pub(super) fn bounds<'a>(key: &'a [u8], range_end: &'a [u8]) -> Option<(&'a [u8]
 }
 
 impl Store {
-    /// Refuses revisions that a transaction must not read: `revision` other than 0 above `newest`
+    /// Rejects revisions that a transaction must not read: `revision` other than 0 above `newest`
     /// or below the last compaction. Outside transactions [`Store::range`] checks by itself, and
     /// takes negative revisions for the newest.
     pub fn check_revision(&self, revision: i64, newest: i64) -> Result<(), Error> {
@@ -273,7 +272,7 @@ impl Store {
         count
     }
 
-    /// The first `fetch` keys of the query (0: all), and the number of all.
+    /// Returns the first `fetch` keys of the query (0 means all), and the total count.
     fn select(&self, query: &RangeQuery, main: i64, fetch: usize) -> (Vec<Hit<'_>>, i64) {
         let Some((from, end)) = bounds(&query.key, &query.range_end) else {
             let hits = Vec::from_iter(self.hit(&query.key, main));

@@ -25,10 +25,10 @@ use super::revision::Revision;
 /// Records in one block. A copy forced by a checkpoint in progress costs about 20 µs. Tests use
 /// small blocks, so that transactions cross their bounds.
 const BLOCK_RECORDS: usize = if cfg!(test) { 4 } else { 256 };
-/// A block that was given so many bytes takes no more: values leave memory block by block, and those of the last never do.
+/// The size at which a block is closed. Values are evicted block by block, and never from the last one.
 const BLOCK_BYTES: usize = 1 << 20;
 
-/// Where the bytes of a value lie in the log, in the terms of the caller's [`ValueSource`].
+/// The location of a value in the WAL, as defined by the caller's [`ValueSource`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogRef {
     /// The segment's number.
@@ -39,19 +39,19 @@ pub struct LogRef {
     pub len: u32,
 }
 
-/// Reads values back from the log.
+/// Reads values back from the WAL.
 pub trait ValueSource: Send + Sync {
-    /// For reading one, or many in the order in which they were written.
+    /// Returns a cursor for reading one value, or many in WAL order.
     fn cursor(&self) -> Box<dyn ValueCursor>;
 }
 
-/// Reads values of a [`ValueSource`]; does best in their order.
+/// Reads values from a [`ValueSource`], fastest in WAL order.
 pub trait ValueCursor: Send {
     /// The bytes of a value, verified.
     fn read(&mut self, place: LogRef) -> std::io::Result<Bytes>;
 
-    /// Reads a value only if that is known not to wait for the disk; otherwise returns nothing. Those up to `last`,
-    /// which lies in the same segment, will be asked for next.
+    /// Reads a value only if that cannot block on the disk, and otherwise returns `None`. The values up to `last`, in
+    /// the same segment, will be read next.
     fn read_ready(&mut self, place: LogRef, last: LogRef) -> std::io::Result<Option<Bytes>> {
         let _ = (place, last);
         Ok(None)
@@ -63,7 +63,7 @@ pub trait ValueCursor: Send {
 pub(super) enum Value {
     /// In memory, with its position in the WAL if that is known.
     Inline(Bytes, Option<LogRef>),
-    /// Only in the log.
+    /// Only in the WAL.
     Log(LogRef),
     /// The record was removed by a compaction before it reached a checkpoint.
     Dead,
@@ -87,7 +87,7 @@ impl Record {
         matches!(self.value, Value::Dead)
     }
 
-    /// What this record holds in memory, about.
+    /// The approximate memory size of this record.
     fn cost(&self) -> usize {
         size_of::<Self>() + self.bytes()
     }
@@ -116,7 +116,7 @@ enum Records {
     Packed(Packed),
 }
 
-/// Why a block can be asked for its first and last record.
+/// The invariant that gives a block a first and a last record.
 const NOT_EMPTY: &str = "no block is empty";
 
 impl Block {
@@ -158,7 +158,7 @@ impl Block {
 }
 
 fn find(records: &[Record], rev: Revision) -> Option<usize> {
-    // Most transactions make one record, so that its place is known.
+    // Most transactions have one record, so its index can be guessed.
     let first = records.first()?.rev.main;
     let place = usize::try_from(rev.main - first).ok()?;
     match records.get(place) {
@@ -198,9 +198,9 @@ struct Slot {
 #[derive(Debug)]
 pub(super) struct Recents {
     blocks: VecDeque<Slot>,
-    /// Blocks at the front whose values were moved to the log where possible.
+    /// Blocks at the front whose values were moved to the WAL where possible.
     demoted_blocks: usize,
-    /// Cost of the records behind the demoted blocks.
+    /// The memory size of the records after the demoted blocks.
     inline_bytes: usize,
     inline_bytes_max: usize,
     /// Bytes of the records that were pushed since a block was begun.
@@ -240,7 +240,7 @@ impl Sealed {
         self.0.iter().flat_map(|block| block.iter())
     }
 
-    /// The records behind `rev`.
+    /// Iterates over the records after `rev`.
     pub(super) fn after(&self, rev: Revision) -> impl Iterator<Item = Cow<'_, Record>> {
         let before = self.0.partition_point(|block| block.last() <= rev);
         let blocks = self.0[before..].iter().flat_map(|block| block.iter());
@@ -300,7 +300,7 @@ impl Recents {
         Arc::make_mut(&mut last.block).plain_mut().push(record);
     }
 
-    /// Removes the newest record; for a transaction that is given up.
+    /// Removes the newest record, to roll back a transaction.
     pub(super) fn pop(&mut self) -> Option<Record> {
         let block = &mut self.blocks.back_mut()?.block;
         assert!(
@@ -370,8 +370,7 @@ impl Recents {
         true
     }
 
-    /// Closes what is there, so that no later record shares a block with it, and returns the
-    /// blocks that are not in the backend yet.
+    /// Seals the current block against later records, and returns the blocks that are not yet checkpointed.
     pub(super) fn seal(&mut self) -> Sealed {
         if let Some(last) = self.blocks.back_mut()
             && !last.block.sealed
@@ -385,7 +384,7 @@ impl Recents {
         Sealed(blocks.map(|slot| slot.block.clone()).collect())
     }
 
-    /// Everything up to `main` is in the backend: keeps of it only what is cheap.
+    /// Records that everything up to `main` is in the backend, and evicts all of it that is costly to keep.
     pub(super) fn checkpointed(&mut self, main: i64) {
         assert!(
             main >= self.checkpointed,
@@ -424,7 +423,7 @@ impl Recents {
         }
     }
 
-    /// Panics where the bookkeeping is not what a count would give.
+    /// Panics if the cached totals differ from a recount.
     #[cfg(test)]
     pub(super) fn check(&self) {
         let packed = |slot: &&Slot| matches!(slot.block.records, Records::Packed(_));

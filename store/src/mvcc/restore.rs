@@ -16,7 +16,7 @@ use super::revision::{Revision, Version};
 use super::tree::Tree;
 use crate::backend::{Backend, Blob};
 
-/// What a checkpoint brings back.
+/// The state loaded from a checkpoint.
 pub(super) struct Restored {
     pub(super) revision: i64,
     pub(super) compacted: i64,
@@ -122,16 +122,16 @@ fn newest_leases(tree: &Tree, leases: Leases) -> Vec<(Bytes, i64)> {
         .collect()
 }
 
-/// Versions put into the index at once. They are sorted first, because a walk through the tree in
-/// key order finds its nodes in the processor's cache: a third of the time of random order.
+/// Versions inserted into the index per batch. They are sorted first, because insertion in key order hits the CPU cache
+/// and takes a third of the time.
 const SORTED_AT_ONCE: usize = 64 << 10;
-/// Batches that may wait for the index.
+/// The capacity of the queue to the indexing thread.
 const BATCHES_MAX: usize = 1;
 
-/// Versions on their way into the index.
+/// A batch of versions to insert into the index.
 #[derive(Default)]
 struct Batch {
-    /// Their keys, end to end, and where each lies.
+    /// Their concatenated keys, and each one's range.
     keys: Vec<u8>,
     versions: Vec<(Range<usize>, Version)>,
 }
@@ -150,7 +150,7 @@ impl Batch {
     }
 }
 
-/// What is known of the chunks so far, which are read in revision order.
+/// The state of loading the chunks, in revision order.
 struct Load {
     batch: Batch,
     full: SyncSender<Batch>,
@@ -172,7 +172,7 @@ impl Load {
 
     fn hand_over(&mut self) {
         self.batch.sort();
-        // Whoever puts them in ends before this only by a panic, which is passed on.
+        // The indexing thread exits early only by a panic, which is propagated.
         let _ = self.full.send(std::mem::take(&mut self.batch));
     }
 

@@ -2,8 +2,7 @@
 
 use std::num::NonZeroU64;
 
-/// The place of one record in history: `main` counts write transactions, `sub` orders the records
-/// inside one.
+/// The position of a record in history: `main` counts write transactions, and `sub` orders the records within one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Revision {
     /// The store's revision after the transaction; the first write makes 2.
@@ -18,11 +17,10 @@ impl Revision {
         Self { main, sub: 0 }
     }
 
-    /// Of `len` stretches of history in their order, the last one whose `first` revision is not behind this one.
+    /// Of `len` sorted revision ranges, finds the last whose `first` revision is at most this one.
     ///
-    /// Stretches tend to be of a length, so it looks first where the revision would lie if all were, and from there in steps
-    /// that double. That is two or three looks where halving takes a dozen, most of them a miss of the cache; at worst it is
-    /// twice as many.
+    /// The ranges tend to be equally long, so this interpolates and then gallops. That takes two or three probes
+    /// instead of a binary search's dozen cache misses, and at worst twice as many.
     pub(super) fn locate(self, len: usize, first: impl Fn(usize) -> Self) -> Option<usize> {
         let (mut low, mut high) = (0, len.checked_sub(1)?);
         let oldest = Some(first(low)).filter(|oldest| *oldest <= self)?;
@@ -32,7 +30,7 @@ impl Revision {
         }
         let part = (self.main - oldest.main) as f64 / (newest.main - oldest.main).max(1) as f64;
         let (mut at, mut step) = ((part * high as f64) as usize, 1);
-        // `low` begins at or before the revision, `high` behind it.
+        // `low` starts at or before the revision, `high` after it.
         while high - low > 1 {
             at = at.clamp(low + 1, high - 1);
             let is_before = first(at) <= self;

@@ -16,14 +16,14 @@ use super::restore::{Restored, restore};
 use super::tree::Tree;
 use crate::backend::Backend;
 
-/// How much the store keeps in memory, and where else it may read.
+/// The store's memory limits and value source.
 #[derive(Clone)]
 pub struct Options {
     /// Bound for records whose values stay in memory, in bytes, counting keys and bookkeeping.
     pub inline_bytes_max: usize,
     /// Keys and values of one chunk of the checkpoint, in bytes.
     pub chunk_bytes: usize,
-    /// Reads values back from the log; without it, log references given with puts are not used.
+    /// Reads values back from the WAL; without it, log references given with puts are not used.
     pub values: Option<Arc<dyn ValueSource>>,
 }
 
@@ -37,7 +37,7 @@ impl Default for Options {
     }
 }
 
-/// What the index knows of a key without reading its record.
+/// A key's metadata, which the index has without reading the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KeyMeta {
     /// Revision of the put that made the key.
@@ -67,9 +67,9 @@ pub struct Store {
     /// Set while a compaction has keys left to visit.
     pub(super) compaction: Option<Progress>,
     pub(super) underway: PendingCheckpoint,
-    /// Alive while an export is.
+    /// Can be upgraded while an export is running.
     pub(super) exporting: Weak<()>,
-    /// What [`Recents::written_bytes`] said when the last checkpoint began.
+    /// The value of [`Recents::written_bytes`] when the last checkpoint began.
     pub(super) saved_at: u64,
     /// Revisions that compactions have removed.
     pub(super) removed: u64,
@@ -99,7 +99,7 @@ impl Store {
             current: revision,
             compacted,
             live_bytes,
-            // What the last compaction left undone is found again.
+            // Resumes an unfinished compaction.
             compaction: (compacted > 0).then(Progress::default),
             underway: PendingCheckpoint::default(),
             exporting: Weak::new(),
@@ -150,12 +150,12 @@ impl Store {
         self.backend.bytes_on_disk()
     }
 
-    /// The key as it is now.
+    /// Returns a key's current pair.
     pub fn get(&self, key: &[u8]) -> Result<Option<KeyValue>, Error> {
         self.get_at(key, self.current)
     }
 
-    /// What is known of the key as it is now, without touching its value.
+    /// Returns a key's current metadata, without reading its value.
     pub fn meta(&self, key: &[u8]) -> Option<KeyMeta> {
         let version = self.tree.get(key)?.versions.at(self.current)?;
         Some(KeyMeta {

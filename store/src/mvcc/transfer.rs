@@ -33,7 +33,7 @@ use super::values::ValueReader;
 use crate::backend::{Backend, Batch};
 use crate::throttle::ThreadThrottle;
 
-/// Bytes that may be written before an export stops giving way: the log grows for as long as it lasts.
+/// Bytes of concurrent writes after which an export is no longer throttled, since the WAL grows until it ends.
 const THROTTLED_BYTES_MAX: u64 = 128 << 20;
 
 /// A view of all records, for [`ExportJob::run`] on any thread.
@@ -92,20 +92,20 @@ impl ExportJob {
         self.compacted
     }
 
-    /// Whether records that the last compaction made unreachable are still among those shown.
+    /// Whether the view still has records that the last compaction made unreachable.
     pub fn is_compacting(&self) -> bool {
         self.is_compacting
     }
 
-    /// Bytes of keys and values that the store has taken in since the view was taken. As no
-    /// checkpoint may begin, the log has grown by about as much.
+    /// Bytes of keys and values written since the view was taken. No checkpoint may begin meanwhile, so the WAL has
+    /// grown by about as much.
     pub fn written_since(&self) -> u64 {
         let now = self.written.load(Ordering::Relaxed);
         now.saturating_sub(self.written_before)
     }
 
-    /// Shows each record to `visit`: where it stands, whether it is a deletion, and the pair (of a
-    /// deletion only the key). Sleeps now and then while others write to the store.
+    /// Calls `visit` with each record's revision, tombstone flag and pair (only the key for a tombstone). Throttled
+    /// while the store is being written.
     pub fn run<E: From<Error>>(
         self,
         mut visit: impl FnMut(Revision, bool, KeyValue) -> Result<(), E>,
@@ -130,7 +130,7 @@ impl ExportJob {
     }
 }
 
-/// What lives of a chunk, with the values.
+/// Reads a chunk's live records, with their values.
 pub(super) fn live_records(
     chunk: &Chunk,
     backend: &dyn Backend,
@@ -198,9 +198,8 @@ impl<'a> Import<'a> {
     /// Adds a record.
     ///
     /// # Panics
-    /// When it does not follow the one before, when it is no deletion and its create revision or
-    /// its version is not positive, and when its place or value is beyond 32 bits: to be checked
-    /// by who reads records from outside.
+    /// If the record is out of order, if a put's create revision or version is not positive, or if its sub revision or
+    /// value length exceeds 32 bits. Callers must validate external input.
     pub fn push(&mut self, rev: Revision, tombstone: bool, pair: &KeyValue) -> Result<(), Error> {
         assert!(rev > self.last, "{rev:?} does not follow {:?}", self.last);
         assert!(
@@ -226,14 +225,13 @@ impl<'a> Import<'a> {
         Ok(())
     }
 
-    /// The last record's place; zeros before the first.
+    /// The revision of the last imported record; zero before the first.
     pub fn last(&self) -> Revision {
         self.last
     }
 
-    /// Makes everything durable as a checkpoint at `revision`, compacted at `compacted` (-1 for
-    /// never), with `extra` entries of the caller. What the compaction makes unreachable is removed
-    /// after opening.
+    /// Commits a checkpoint at `revision`, compacted at `compacted` (-1 for never), with the caller's `extra` entries.
+    /// Compacted records are removed after opening.
     ///
     /// # Panics
     /// When `revision` is before the last record, or `compacted` after it.

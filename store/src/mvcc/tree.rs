@@ -6,7 +6,7 @@
 //! Invariants:
 //!
 //! - keys in a leaf ascend, and every entry has at least one version;
-//! - for every child but the first of a branch, its key <= all keys below it, and > all keys of the
+//! - forevery child but the first of a branch, its key <= all keys below it, and > all keys of the
 //!   children before it (the key of the first child is not used: it counts as minus infinity);
 //! - `sums` of a child equal what a walk of the child would count;
 //! - only the root may be empty.
@@ -22,7 +22,7 @@ use super::revision::Version;
 /// Entries of a full leaf, and children of a full branch. Tests use small nodes, to have deep trees of few keys.
 const NODE_MAX: usize = if cfg!(test) { 8 } else { 64 };
 
-/// What lies in a part of the tree.
+/// The counts of a subtree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Sums {
     /// Keys whose newest version is not a deletion.
@@ -59,14 +59,14 @@ impl SubAssign for Sums {
     }
 }
 
-/// What a visit may skip.
+/// The subtrees that a traversal may skip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Skip {
     /// Visit every entry.
     Nothing,
-    /// Pass over branches in which every key is deleted.
+    /// Skip subtrees in which every key is deleted.
     Dead,
-    /// Pass over branches in which no key has history or is deleted.
+    /// Skip subtrees in which no key has history or is deleted.
     Plain,
 }
 
@@ -92,7 +92,7 @@ struct Child {
     node: Node,
 }
 
-/// What an edit did: what to take from and to add to the sums of every branch above it.
+/// The change that an edit makes to the sums of its ancestors.
 #[derive(Debug, Default)]
 struct Delta {
     minus: Sums,
@@ -159,7 +159,7 @@ impl Tree {
         }
     }
 
-    /// Changes the versions of `key`, if it is there. `edit` returns false to remove the key.
+    /// Changes the versions of `key`, if it exists. `edit` returns false to remove the key.
     pub(super) fn edit(&mut self, key: &[u8], edit: impl FnOnce(&mut Versions) -> bool) {
         let delta = edit_node(&mut self.root, key, edit);
         delta.apply(&mut self.sums);
@@ -255,12 +255,12 @@ fn entry(entries: &Row<Versions>, at: usize) -> Entry<'_> {
     }
 }
 
-/// The child in which `key` lies or would lie.
+/// Returns the child whose range contains `key`.
 fn child_of(children: &Row<Child>, key: &[u8]) -> usize {
     children.search(1, key).unwrap_or_else(|after| after - 1)
 }
 
-/// Puts a half of what was split into a branch.
+/// Inserts one half of a split node into a branch.
 fn adopt(children: &mut Row<Child>, at: usize, half: Child) {
     let low = match &half.node {
         Node::Leaf(entries) => entries.key(0).to_vec(),
@@ -366,7 +366,7 @@ fn tidy(children: &mut Row<Child>, at: usize) {
     match (&mut left.node, right.node) {
         (Node::Leaf(entries), Node::Leaf(more)) => entries.append(more),
         (Node::Branch(children), Node::Branch(mut more)) => {
-            // It is the first no longer, so its bound counts from now on.
+            // It is no longer the first child, so its lower bound now matters.
             children.insert(children.len(), &low, more.remove(0));
             children.append(more);
         }

@@ -21,11 +21,11 @@ pub struct PutOptions {
     pub ignore_value: bool,
     /// Keep the old lease; the key must exist.
     pub ignore_lease: bool,
-    /// Where the value lies in the log, so that memory need not hold it until the checkpoint.
+    /// The value's location in the WAL, so that it can be evicted before the checkpoint.
     pub log: Option<LogRef>,
 }
 
-/// What a range deletion did.
+/// The result of a range deletion.
 #[derive(Debug, Default)]
 pub struct Deleted {
     /// Number of keys deleted.
@@ -39,8 +39,8 @@ pub struct Deleted {
 pub struct Committed {
     /// The store's revision after it: grown by one exactly if `events` is not empty.
     pub revision: i64,
-    /// What changed, in order. `prev_kv` is set only where the transaction had to read it anyway;
-    /// a put with `version` 1 has none, others are found by [`Store::previous`].
+    /// The events, in order. `prev_kv` is set only if the transaction had to read it anyway; a put with `version` 1 has
+    /// none, and [`Store::previous`] finds the others.
     pub events: Vec<Event>,
 }
 
@@ -69,7 +69,7 @@ impl WriteTxn<'_> {
         self.store
     }
 
-    /// The revision a reply would name now.
+    /// The revision for a response header at this point.
     pub fn revision(&self) -> i64 {
         self.store.current
     }

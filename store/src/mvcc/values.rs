@@ -8,20 +8,20 @@ use proto::mvccpb::KeyValue;
 use super::error::Error;
 use super::recent::{LogRef, Record, Value, ValueCursor, ValueSource};
 
-/// What the page cache has or lacks as a whole, in bytes.
+/// The page size of the page cache.
 const PAGE_BYTES: usize = 4096;
-/// Why a record that is looked for has a value.
+/// The invariant that a requested record has a value.
 const NOT_DEAD: &str = "the record was compacted";
 
-/// Gets the values of several records; of those that only the log has it does best in revision order.
+/// Reads the values of several records; those in the WAL are fastest in revision order.
 pub(super) struct ValueReader<'a> {
     source: Option<&'a dyn ValueSource>,
-    /// Begun by the first record that needs it.
+    /// Created on first use.
     cursor: Option<Box<dyn ValueCursor>>,
 }
 
 impl<'a> ValueReader<'a> {
-    /// Without a source no value may have moved to the log.
+    /// Without a source no value may have moved to the WAL.
     pub(super) fn new(source: Option<&'a dyn ValueSource>) -> Self {
         Self {
             source,
@@ -54,12 +54,12 @@ impl<'a> ValueReader<'a> {
 #[derive(Default)]
 pub struct Unread {
     source: Option<Arc<dyn ValueSource>>,
-    /// Where each lies, the place of its pair, and its revision.
+    /// Each value's WAL location, the index of its pair, and its revision.
     values: Vec<(LogRef, usize, i64)>,
 }
 
 impl Unread {
-    /// Takes the value of a record that is not dead and belongs to the pair at `at`; nothing yet if only the log has it.
+    /// Returns the value of a live record for the pair at `at`, or defers the read if it is only in the WAL.
     pub(super) fn take(
         &mut self,
         record: &mut Record,
@@ -77,20 +77,20 @@ impl Unread {
         }
     }
 
-    /// On how many pages of 4 KiB they lie, if none shares one with another.
+    /// The number of 4 KiB pages that the values span, assuming that none is shared.
     pub fn pages(&self) -> usize {
         let pages = |(place, ..): &(LogRef, usize, i64)| place.len as usize / PAGE_BYTES + 1;
         self.values.iter().map(pages).sum()
     }
 
-    /// The pairs have moved.
+    /// Remaps the pairs' indexes.
     pub(super) fn moved(&mut self, place: impl Fn(usize) -> usize) {
         for (_, at, _) in &mut self.values {
             *at = place(*at);
         }
     }
 
-    /// Reads those for which no disk has to be waited for; the others are left.
+    /// Reads the values that are available without blocking; the others stay deferred.
     pub fn read_ready(&mut self, kvs: &mut [KeyValue]) {
         let Some(mut cursor) = self.source.as_ref().map(|source| source.cursor()) else {
             return;
@@ -102,24 +102,23 @@ impl Unread {
             for &(place, at, revision) in run {
                 match cursor.read_ready(place, last) {
                     Ok(Some(value)) => kvs[at].value = value,
-                    // Whoever reads the rest meets the error again.
+                    // An error recurs when the remaining values are read.
                     Ok(None) | Err(_) => self.values.push((place, at, revision)),
                 }
             }
         }
     }
 
-    /// Into the order in which the log has them.
+    /// Sorts into WAL order.
     fn sort(&mut self) {
         let place = |(place, ..): &(LogRef, usize, i64)| (place.segment, place.offset);
         self.values.sort_unstable_by_key(place);
     }
 
-    /// Reads them, in the order in which the log has them.
+    /// Reads the values in WAL order.
     ///
     /// # Errors
-    /// The log has let go of them since, as the store's checkpoint has them; or it is damaged. To be read again from the
-    /// store.
+    /// A checkpoint has removed the WAL segment, or it is corrupt. The caller must read from the store again.
     pub fn read_into(mut self, kvs: &mut [KeyValue]) -> Result<(), Error> {
         self.sort();
         let mut reader = ValueReader::new(self.source.as_deref());

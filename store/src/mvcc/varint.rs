@@ -14,8 +14,7 @@ pub(super) fn put_signed(out: &mut Vec<u8>, value: i64) {
     put(out, ((value << 1) ^ (value >> 63)) as u64);
 }
 
-/// Takes numbers and byte strings off the front of a buffer. `None` means that it is too short or
-/// malformed.
+/// Consumes numbers and byte strings from a buffer. `None` means that it is truncated or malformed.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cursor<'a> {
     rest: &'a [u8],
@@ -71,7 +70,7 @@ impl<'a> Cursor<'a> {
         usize::try_from(self.number()?).ok()
     }
 
-    /// A number that is a revision or the like: it fits an `i64`.
+    /// Reads a number that must fit an `i64`, such as a revision.
     pub(super) fn positive(&mut self) -> Option<i64> {
         i64::try_from(self.number()?).ok()
     }

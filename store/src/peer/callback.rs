@@ -42,7 +42,7 @@ const TOKEN: HeaderName = HeaderName::from_static("x-pintle-callback");
 /// Requests that may wait for one notice stream.
 const REQUESTS_MAX: usize = 8;
 
-/// The peers that can be asked for a callback, and the requests that wait for one.
+/// The peers from which a callback can be requested, and the pending requests.
 #[derive(Default)]
 pub(super) struct Callbacks {
     /// The notice streams of control connections, oldest first.
@@ -61,7 +61,7 @@ impl Callbacks {
         tokens
     }
 
-    /// Asks a peer for a connection. `None` if it has no notice stream, or that ends first.
+    /// Requests a connection from a peer. `None` if it has no notice stream, or that ends first.
     pub(super) async fn request(&self, peer: u64) -> Option<TokioIo<Upgraded>> {
         let stream = {
             let streams = self.streams.lock();
@@ -120,7 +120,7 @@ enum Error {
 
 /// Calls a peer back, and serves the connection until it ends.
 pub(super) async fn serve(shared: Arc<Shared>, peer: u64, url: Url, token: u64) {
-    // The peer logs that it has no connection, and asks again.
+    // The peer logs that it has no connection, and retries.
     if let Err(error) = try_serve(&shared, peer, &url, token).await {
         tracing::debug!(%error, %url, "failed to serve callback connection");
     }

@@ -28,10 +28,9 @@ use crate::config::Url;
 use crate::idle_timeout::IdleTimeout;
 use crate::inline_executor::InlineExecutor;
 
-/// What the other end may send on one stream before it was read: answers are small.
+/// The receive window of a stream; responses are small.
 const WINDOW_BYTES: u32 = 1024 * 1024;
-/// What is handed to the connection of one stream at most before the socket took it. More waits
-/// in the queue, where it is bounded and seen.
+/// The send buffer of a stream. Further messages wait in the bounded queue.
 const SEND_BUFFER_BYTES: usize = 256 * 1024;
 /// The largest message that is read. etcd's members have the same bound.
 pub(super) const MESSAGE_BYTES_MAX: usize = 512 * 1024 * 1024;
@@ -39,7 +38,7 @@ pub(super) const MESSAGE_BYTES_MAX: usize = 512 * 1024 * 1024;
 /// Timeouts of a peer connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timeouts {
-    /// To take a connection.
+    /// The timeout for establishing a connection.
     pub(super) dial: Duration,
     /// Without a byte from the peer.
     pub(super) read: Duration,
@@ -54,7 +53,7 @@ pub(super) enum Protocol {
     Http2,
 }
 
-/// Why there is no connection.
+/// An error in connecting to a peer.
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
     /// The member has no URL that can be used.
@@ -92,15 +91,15 @@ pub enum DialError {
 }
 
 impl DialError {
-    /// Whether the other process seems to be gone: its system refuses the connection, or what is
-    /// in between takes it and closes it at once.
+    /// Whether the peer's process seems to be down: the connection is refused, or a proxy accepts it and closes it at
+    /// once.
     pub(super) fn is_nobody(&self) -> bool {
         match self {
             Self::Socket {
                 network, source, ..
             } => match source.kind() {
                 io::ErrorKind::ConnectionRefused | io::ErrorKind::ConnectionReset => true,
-                // A name that is not found in DNS says nothing of a process.
+                // A failed DNS lookup does not show that the process is down.
                 io::ErrorKind::NotFound => *network == "unix",
                 _ => false,
             },
@@ -163,10 +162,10 @@ impl Connection {
     }
 }
 
-/// The calls to another member.
+/// A gRPC client of a peer.
 pub type Client = PeerClient<Caller>;
 
-/// Sends requests over one connection, each with the greeting.
+/// Sends requests over one connection, adding the handshake metadata to each.
 #[derive(Clone)]
 pub struct Caller {
     requests: http2::SendRequest<Body>,
@@ -194,7 +193,7 @@ impl tower::Service<Request<Body>> for Caller {
 #[derive(Clone, Debug, Default)]
 pub struct Dialer {
     settings: Arc<tls::Settings>,
-    /// Made for the first URL that asks for it: the machine's own authorities take long to read.
+    /// Created for the first TLS URL, since loading the system's CAs is slow.
     tls: Arc<OnceLock<Result<tls::Client, String>>>,
     /// The local address of TCP connections; the kernel chooses if there is none.
     source: Option<IpAddr>,
@@ -205,7 +204,7 @@ type Socket = Either<Plain, Box<tls::ClientStream<Plain>>>;
 type Plain = Either<TcpStream, UnixStream>;
 
 impl Dialer {
-    /// What shows the certificate of this member to the others.
+    /// Creates a dialer that presents this member's peer certificate.
     #[must_use]
     pub fn new(settings: tls::Settings) -> Self {
         Self {
@@ -236,7 +235,7 @@ impl Dialer {
     /// runtime.
     ///
     /// # Errors
-    /// Nobody answers there, or it is somebody else.
+    /// The address is unreachable, or its server is not a peer.
     pub(super) async fn dial(
         &self,
         url: &Url,
@@ -350,10 +349,10 @@ pub(super) async fn handshake(
     })
 }
 
-/// Small messages leave at once, and a lost one is repeated at a steady pace instead of ever more
-/// slowly: after a cut was mended, heartbeats must flow again soon.
+/// Disables Nagle's algorithm and exponential retransmission backoff, so that heartbeats resume soon after a partition
+/// heals.
 pub(super) fn tune(socket: &TcpStream) {
-    // A socket that refuses either is a slower one, not a broken one.
+    // Both options are only optimizations.
     let _ = socket.set_nodelay(true);
     let _ = socket2::SockRef::from(socket).set_tcp_thin_linear_timeouts(true);
 }
@@ -366,6 +365,6 @@ fn origin(url: &Url) -> Uri {
     });
     parts.authority = url.authority.parse().ok();
     parts.path_and_query = Some(PathAndQuery::from_static("/"));
-    // A host that is no authority was connected to all the same; the other end reads no host.
+    // The connection exists even if the host is not a valid `:authority`, which the peer ignores.
     Uri::from_parts(parts).unwrap_or(Uri::from_static("http://peer"))
 }

@@ -15,10 +15,10 @@ const MIN_CLUSTER: HeaderName = HeaderName::from_static("x-min-cluster-version")
 const URLS: HeaderName = HeaderName::from_static("x-peerurls");
 const STREAM: HeaderName = HeaderName::from_static("x-pintle-stream");
 
-/// What stands for a version that was not stated; etcd takes silence for as old.
+/// The version assumed for a peer that sends none, as in etcd.
 const VERSION_UNKNOWN: &str = "2.0.0";
 
-/// What a caller says of itself.
+/// The metadata that identifies a calling peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Greeting {
     pub(super) cluster_id: u64,
@@ -30,19 +30,19 @@ pub(super) struct Greeting {
     pub(super) kind: Kind,
 }
 
-/// Why a call does not belong here.
+/// Why a peer's call is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Refusal {
-    /// The caller is of another cluster.
+    /// The caller belongs to another cluster.
     #[error("cluster ID mismatch")]
     ClusterIdMismatch,
     /// The call is addressed to another member ID, so peer URLs are misconfigured.
     #[error("to field mismatch")]
     ToMismatch,
-    /// The two do not get along with each other's version.
+    /// The versions are incompatible.
     #[error("incompatible version")]
     IncompatibleVersion,
-    /// The caller was a member.
+    /// The caller was removed from the cluster.
     #[error("the member has been permanently removed from the cluster")]
     Removed,
     /// The metadata is missing or cannot be read.
@@ -50,7 +50,7 @@ pub enum Refusal {
     InvalidFrom,
 }
 
-/// Whether a call opens another member's stream of log entries.
+/// Whether a request opens a peer's append stream.
 pub fn brings_entries<B>(request: &Request<B>) -> bool {
     request.uri().path() == "/pintle.peer.v1.Peer/Messages"
         && Kind::from_word(text(request.headers(), &STREAM)) == Kind::Append
@@ -75,7 +75,7 @@ impl Refusal {
         }
     }
 
-    /// The answer to the caller, which learns who refused.
+    /// Returns the status for the caller, which identifies the rejecting side.
     pub(super) fn status(self, own: &Settings) -> Status {
         let mut status = Status::new(self.code(), self.to_string());
         let cluster_id = hex(own.cluster_id);
@@ -86,7 +86,7 @@ impl Refusal {
         status
     }
 
-    /// What another member's answer means, and which cluster it says it is of.
+    /// Parses a peer's rejection and its cluster ID.
     pub(super) fn of(status: &Status) -> Option<(Self, String)> {
         let refusal = Self::ALL.into_iter().find(|refusal| {
             refusal.code() == status.code() && refusal.to_string() == status.message()
@@ -97,7 +97,7 @@ impl Refusal {
 }
 
 impl Greeting {
-    /// What this member says to another.
+    /// Builds this member's handshake for a peer.
     pub(super) fn new(own: &Settings, urls: Vec<String>, to: u64, kind: Kind) -> Self {
         Self {
             cluster_id: own.cluster_id,
@@ -121,17 +121,17 @@ impl Greeting {
             (MIN_CLUSTER, &self.min_cluster),
             (URLS, &urls),
         ] {
-            // URLs with odd characters are not worth losing the connection for.
+            // A URL that is not a valid header value is omitted, rather than failing the connection.
             if let Ok(value) = HeaderValue::from_str(value) {
                 headers.insert(name, value);
             }
         }
     }
 
-    /// What a caller says of itself.
+    /// Parses a caller's handshake.
     ///
     /// # Errors
-    /// It says not enough, or something that is no number.
+    /// A required header is missing or malformed.
     pub(super) fn read(headers: &HeaderMap) -> Result<Self, Refusal> {
         let number = |name| {
             let number = text(headers, &name).and_then(|text| u64::from_str_radix(text, 16).ok());
@@ -151,10 +151,10 @@ impl Greeting {
         })
     }
 
-    /// Whether the caller belongs here, in etcd's order of checks.
+    /// Validates the caller, in the order of etcd's checks.
     ///
     /// # Errors
-    /// Why it does not.
+    /// The reason for the rejection.
     pub(super) fn check(&self, own: &Settings, is_removed: bool) -> Result<(), Refusal> {
         let (theirs, ours) = (minor(&self.version), minor(version::SERVER));
         if theirs < minor(version::MIN_CLUSTER) || minor(&self.min_cluster) > ours {
@@ -169,7 +169,7 @@ impl Greeting {
         if self.to != own.member_id {
             return Err(Refusal::ToMismatch);
         }
-        // 0 is raft's word for nobody, and this member does not write to itself.
+        // 0 is Raft's invalid ID, and a member never calls itself.
         if self.from == 0 || self.from == own.member_id {
             return Err(Refusal::InvalidFrom);
         }
@@ -177,7 +177,7 @@ impl Greeting {
     }
 }
 
-/// Major and minor number; what is no version counts as older than all.
+/// Parses the major and minor version; an invalid one sorts before all others.
 fn minor(version: &str) -> (u64, u64) {
     let mut parts = version.split('.').map(|part| part.parse().unwrap_or(0));
     (parts.next().unwrap_or(0), parts.next().unwrap_or(0))

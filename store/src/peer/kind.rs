@@ -18,12 +18,12 @@ pub(super) enum Kind {
     Bulk,
 }
 
-/// The key of field 1, a number.
+/// The protobuf tag of field 1, a varint.
 const TYPE_KEY: u8 = 1 << 3;
 /// The types of messages with log entries.
 const TYPE_PROPOSE: u8 = 2;
 const TYPE_APPEND: u8 = 3;
-/// The type of the answer to entries.
+/// The type of an append response.
 const TYPE_APPENDED: u8 = 4;
 
 impl Kind {
@@ -45,7 +45,7 @@ impl Kind {
         }
     }
 
-    /// As it stands in the metadata.
+    /// The value in the handshake metadata.
     pub(super) fn word(self) -> &'static str {
         match self {
             Self::Control => "control",
@@ -54,7 +54,7 @@ impl Kind {
         }
     }
 
-    /// Reads [`Self::word`]; who says nothing sends small messages.
+    /// Parses [`Self::word`]; the default is the control stream.
     pub(super) fn from_word(word: Option<&str>) -> Self {
         match word {
             Some("append") => Self::Append,

@@ -31,19 +31,19 @@ use crate::clock;
 use crate::config::Url;
 use crate::inline_executor::InlineExecutor;
 
-/// The first pause after a failure; each further one is twice as long.
+/// Initial reconnect backoff, which doubles with each failure.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
 /// Maximum reconnect backoff.
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
-/// How long an attempt may have gone on before word from the other side begins a new one: packets
-/// lost in a cut are repeated more slowly than a new attempt is made.
+/// An attempt older than this is restarted when the peer opens a stream, since after a partition a new connection is
+/// faster than TCP's retransmission.
 const ATTEMPT_FRESH_FOR: Duration = Duration::from_millis(50);
-/// A clock that is further off is worth a line in the log.
+/// Clock drift beyond this is logged.
 const CLOCK_DRIFT_MAX: Duration = Duration::from_secs(1);
-/// How often such a line is written at most.
+/// The minimum interval between such log lines.
 const DRIFT_LOG_EVERY: Duration = Duration::from_secs(30);
 
-/// Why a stream is over.
+/// Why a stream ended.
 #[derive(Debug, thiserror::Error)]
 enum Lost {
     #[error(transparent)]
@@ -69,7 +69,7 @@ pub(super) struct Lane {
     pub(super) kind: Kind,
 }
 
-/// A stream that the other side has taken.
+/// A stream that the peer has accepted.
 struct Session {
     receipts: Streaming<Receipt>,
     _connection: Connection,
@@ -82,7 +82,7 @@ impl Lane {
         let mut heard = self.link.heard.subscribe();
         let mut pause = BACKOFF_MIN;
         let mut attempt = 0_usize;
-        // Connections in a row that found nobody, since the member was last reached.
+        // Consecutive refused connections.
         let mut found_nobody = 0;
         let mut has_been_up = false;
         loop {
@@ -98,8 +98,8 @@ impl Lane {
             let url = known.get(attempt % known.len().max(1)).cloned();
             let lost = {
                 let moved = async {
-                    // The link is held by this task, so its sender cannot be gone.
-                    // A new first URL is the cluster's, and goes before that of a handshake.
+                    // The link is held by this task, so its sender cannot be gone. A new first URL is the membership's,
+                    // and takes precedence over a handshake's.
                     let is_other = |now: &Arc<[Url]>| {
                         now.first().is_some_and(|first| !known.contains(first))
                             || url.as_ref().is_none_or(|url| !now.contains(url))
@@ -141,7 +141,7 @@ impl Lane {
                 Lost::Dial(error) if error.is_nobody() => found_nobody + 1,
                 _ => 0,
             };
-            // Once nobody is found at any of its URLs.
+            // All of the peer's URLs have refused the connection.
             if has_been_up && self.kind == Kind::Control && found_nobody >= known.len().max(1) {
                 has_been_up = false;
                 self.shared.vanished(&self.link);
@@ -186,7 +186,7 @@ impl Lane {
         }
     }
 
-    /// Connects, and waits until the other side has taken the stream.
+    /// Connects, and waits until the peer accepts the stream.
     async fn open(&self, url: &Url) -> Result<Session, Lost> {
         let (link, settings) = (&self.link, &self.shared.settings);
         let stream = link.queue(self.kind).open();
@@ -223,7 +223,7 @@ impl Lane {
         })
     }
 
-    /// One task for the connection; batches are larger while the member has much to do.
+    /// Runs the connection as one task, with larger batches while the member is busy.
     fn executor(&self) -> InlineExecutor {
         let shared = Arc::downgrade(&self.shared);
         InlineExecutor::new(move || {
@@ -232,7 +232,7 @@ impl Lane {
         })
     }
 
-    /// Watches over a stream until it is lost.
+    /// Monitors a stream until it is lost.
     async fn attend(&self, mut session: Session) -> Lost {
         let settings = &self.shared.settings;
         let probing = self.kind == Kind::Control;
@@ -262,7 +262,7 @@ impl Lane {
         }
     }
 
-    /// Notes a round trip, and what the other clock shows.
+    /// Records a round trip, and checks the peer's clock drift.
     fn answered(&self, receipt: &Receipt, took: Duration, last_drift: &mut Option<Instant>) {
         self.link
             .peer_metrics
@@ -284,7 +284,7 @@ impl Lane {
         }
     }
 
-    /// What the other side's error means.
+    /// Classifies the peer's error.
     fn refused(&self, status: &tonic::Status) -> Lost {
         let Some((refusal, cluster_id)) = Refusal::of(status) else {
             return match status.code() {
@@ -337,7 +337,7 @@ impl Lane {
         }
     }
 
-    /// Drops what waits and tells raft.
+    /// Drops the queued messages and reports the peer to Raft as unreachable.
     fn close(&self, lost: &Lost, was_up: bool) {
         let link = &self.link;
         #[cfg(test)]
@@ -356,7 +356,7 @@ impl Lane {
             link.set_client(None);
             link.set_disk(DiskState::Ok);
             link.has_notices.send_replace(false);
-            // A change of URLs is no failure of the member.
+            // A change of URLs is not a failure.
             if !matches!(lost, Lost::Moved) {
                 link.status.deactivate(&self.described(lost));
             }
@@ -375,7 +375,7 @@ impl Lane {
     }
 }
 
-/// The queue as the body of the call.
+/// The send queue as a request stream.
 struct Batches {
     link: Arc<Link>,
     kind: Kind,

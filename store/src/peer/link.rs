@@ -16,10 +16,10 @@ use super::status::Status;
 use crate::config::Url;
 use crate::metrics::{Metrics, PeerMetrics};
 
-/// Bytes of small messages that may wait for one member.
+/// The capacity of a peer's control queue, in bytes.
 const CONTROL_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Bytes of log entries that may wait for one member. A member that takes none must not cost the
-/// others their memory; what is dropped here, raft sends again.
+/// The capacity of a peer's append queue, in bytes, so that a stuck peer cannot exhaust memory. Raft retransmits
+/// dropped entries.
 const APPEND_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// The state shared by all connections to one peer.
@@ -30,16 +30,16 @@ pub(super) struct Link {
     bulk: Queue,
     /// Whether the peer sends notices on the control connection, and so knows the bulk stream.
     pub(super) has_notices: watch::Sender<bool>,
-    /// Where it is reached; one is used until it fails.
+    /// The peer's URLs; one is used until it fails.
     pub(super) urls: watch::Sender<Arc<[Url]>>,
-    /// Told when the member has been heard of: then it is worth trying again at once.
+    /// Notified when the peer opens a stream, which ends the reconnect backoff.
     pub(super) heard: watch::Sender<()>,
     /// What the peer last reported of its disk, while it is connected.
     pub(super) disk: watch::Sender<DiskState>,
     pub(super) renewals: Arc<Renewals>,
     pub(super) status: Status,
     pub(super) peer_metrics: PeerMetrics,
-    /// The way for single calls, while the member is reached.
+    /// The client for unary RPCs, while the peer is connected.
     client: Mutex<Option<Client>>,
     /// The snapshot that is being sent.
     transfer: Mutex<Option<AbortHandle>>,
@@ -82,7 +82,7 @@ impl Link {
         }
     }
 
-    /// Replaces the URLs, if they are others.
+    /// Replaces the URLs. Returns whether they changed.
     pub(super) fn set_urls(&self, urls: Arc<[Url]>) -> bool {
         self.urls.send_if_modified(|known| {
             let is_new = *known != urls;
@@ -98,7 +98,7 @@ impl Link {
             .send_if_modified(|known| std::mem::replace(known, disk) != disk);
     }
 
-    /// Since when it is reached.
+    /// When the peer became active; `None` while it is not.
     pub(super) fn active_since(&self) -> Option<Instant> {
         self.status.active_since()
     }
@@ -111,14 +111,14 @@ impl Link {
         *self.client.lock() = client;
     }
 
-    /// Notes a transfer; one that was under way ends.
+    /// Registers a snapshot transfer, aborting the previous one.
     pub(super) fn set_transfer(&self, task: AbortHandle) {
         if let Some(before) = self.transfer.lock().replace(task) {
             before.abort();
         }
     }
 
-    /// Ends the transfer that is under way, if one is.
+    /// Aborts the running snapshot transfer, if any.
     pub(super) fn end_transfer(&self) {
         if let Some(transfer) = self.transfer.lock().take() {
             transfer.abort();

@@ -7,8 +7,7 @@ use proto::peer::{LeaseRenewResponse, MembersResponse};
 use tokio::sync::mpsc;
 use tonic::Status;
 
-/// Both directions of the transfer of a snapshot. Each end is used from a thread, with the blocking
-/// calls; a peer that is gone shows as a channel that is closed.
+/// The two channels of a snapshot transfer, for blocking use on a thread. They close when the peer disconnects.
 pub struct Frames {
     /// To the other member.
     pub outgoing: mpsc::Sender<Bytes>,
@@ -16,11 +15,11 @@ pub struct Frames {
     pub incoming: mpsc::Receiver<Bytes>,
 }
 
-/// The member, as the transport sees it. A [`Status`] is what the caller's client gets.
+/// The member, as the transport sees it. A returned [`Status`] is passed on to the calling peer's client.
 ///
 /// The local member, as the transport calls it. Unsupported calls return [`tonic::Code::Unimplemented`].
 pub trait Local: Send + Sync + 'static {
-    /// Hands on raft's messages from a member, in order. Never blocks.
+    /// Steps a peer's Raft messages, in order. Never blocks.
     fn step(&self, from: u64, messages: Vec<Bytes>);
 
     /// Steps messages from a thread that may block on the disk.
@@ -28,15 +27,15 @@ pub trait Local: Send + Sync + 'static {
         self.step(from, messages);
     }
 
-    /// Whether many requests of clients are under way here.
+    /// Whether this member has many requests in flight.
     fn is_busy(&self) -> bool {
         false
     }
 
-    /// A member is not reached; messages to it were dropped.
+    /// Reports a peer as unreachable: messages to it are dropped.
     fn unreachable(&self, id: u64);
 
-    /// A member that was reached seems to be gone with its process: connections to it are refused.
+    /// Reports that a peer's process seems to be down: connections to it are refused.
     fn vanished(&self, id: u64) {
         let _ = id;
     }
@@ -44,39 +43,37 @@ pub trait Local: Send + Sync + 'static {
     /// The transfer that `Outbox::send_snapshot` began has ended.
     fn snapshot_sent(&self, to: u64, ok: bool);
 
-    /// Whether the member of this id was removed from the cluster.
+    /// Whether the member of this ID was removed from the cluster.
     fn is_removed(&self, id: u64) -> bool;
 
-    /// Another member says that this one was removed. Said once for each member that says so.
+    /// Called once per peer that reports this member as removed.
     fn removed(&self);
 
-    /// Sends this member's state, with raft's message, to another member. Called on a thread of its
-    /// own, and ends with the transfer.
+    /// Sends a Raft snapshot, with its `MsgSnapshot`, to a peer. Runs on a dedicated thread until the transfer ends.
     ///
     /// # Errors
-    /// Why the other member did not get it.
+    /// The transfer failed.
     fn send_snapshot(&self, to: u64, message: Bytes, frames: Frames) -> Result<(), String> {
         let _ = (to, message, frames);
         Err("this member does not send snapshots".into())
     }
 
-    /// Receives the state of another member. Called on a thread of its own, and ends with the
-    /// transfer.
+    /// Receives a Raft snapshot from a peer. Runs on a dedicated thread until the transfer ends.
     ///
     /// # Errors
-    /// Why it is not of use; the sender is told.
+    /// The transfer failed; the message is returned to the sender.
     fn receive_snapshot(&self, from: u64, frames: Frames) -> Result<(), String> {
         let _ = (from, frames);
         Err("this member does not receive snapshots".into())
     }
 
-    /// Renews leases; only a leader does.
+    /// Renews leases. Leader only.
     fn renew(&self, ids: Vec<i64>) -> BoxFuture<'_, Result<LeaseRenewResponse, Status>> {
         let _ = ids;
         not_offered()
     }
 
-    /// Tells what a lease has left; only a leader knows.
+    /// Returns a lease's remaining TTL. Leader only.
     fn time_to_live(
         &self,
         request: pb::LeaseTimeToLiveRequest,
@@ -85,7 +82,7 @@ pub trait Local: Send + Sync + 'static {
         not_offered()
     }
 
-    /// Makes a learner a voter; only a leader knows if it is in sync.
+    /// Promotes a learner. Leader only, since only it knows whether the learner is in sync.
     fn promote(
         &self,
         request: pb::MemberPromoteRequest,
@@ -108,7 +105,7 @@ pub trait Local: Send + Sync + 'static {
         Err(unimplemented())
     }
 
-    /// The version the cluster agreed on, as `3.7.0`; nothing before it did.
+    /// The cluster version, such as `3.7.0`; `None` until it is decided.
     fn cluster_version(&self) -> Option<String> {
         None
     }

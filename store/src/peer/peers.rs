@@ -28,8 +28,8 @@ use crate::metrics::{Latency, Metrics};
 use crate::raft::Outbox;
 use crate::threads::Threads;
 
-/// Members that are written to before the cluster's state names them, at most: those who wrote
-/// first. More than a few mean that somebody plays.
+/// The maximum number of remotes: peers that have connected but are not yet in the local membership. A real cluster has
+/// only a few.
 const REMOTES_MAX: usize = 16;
 
 /// The local member's identity and the transport's timeouts.
@@ -39,9 +39,9 @@ pub struct Settings {
     pub cluster_id: u64,
     /// The local member's ID.
     pub member_id: u64,
-    /// How long a connection may take to come about.
+    /// The timeout for establishing a connection.
     pub dial_timeout: Duration,
-    /// How long another member may be silent (`--raft-read-timeout`).
+    /// The idle timeout of a connection (`--raft-read-timeout`).
     pub read_timeout: Duration,
     /// The same while a write to it is blocked (`--raft-write-timeout`).
     pub write_timeout: Duration,
@@ -59,7 +59,7 @@ impl Settings {
     }
 }
 
-/// What all streams share.
+/// State shared by all streams.
 pub(super) struct Shared {
     pub(super) settings: Settings,
     pub(super) metrics: Arc<Metrics>,
@@ -73,12 +73,12 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// The member; nothing before the start and after the stop.
+    /// The local member; `None` before the start and after the stop.
     pub(super) fn local(&self) -> Option<Arc<dyn Local>> {
         self.local.read().clone()
     }
 
-    /// Whether the member has many requests under way.
+    /// Whether this member has many requests in flight.
     pub(super) fn is_busy(&self) -> bool {
         let local = self.local.read();
         local.as_ref().is_some_and(|local| local.is_busy())
@@ -88,14 +88,14 @@ impl Shared {
         self.own_urls.read().clone()
     }
 
-    /// A member that was reached is gone with its process.
+    /// Reports that a peer's process seems to be down: connections to it are refused.
     pub(super) fn vanished(&self, link: &Link) {
         if let Some(local) = self.local() {
             local.vanished(link.id);
         }
     }
 
-    /// Messages to a member were dropped, or would be.
+    /// Reports a peer as unreachable: messages to it are dropped.
     pub(super) fn dropped(&self, link: &Link, count: usize) {
         link.peer_metrics.sent_failures.inc_by(count as u64);
         if let Some(local) = self.local() {
@@ -104,7 +104,7 @@ impl Shared {
     }
 }
 
-/// The other members and the streams to them; see the module.
+/// The peer transport: all remote members and the streams to them.
 pub struct Peers {
     pub(super) shared: Arc<Shared>,
     pub(super) inbounds: Inbounds,
@@ -117,7 +117,7 @@ pub struct Peers {
 
 struct Entry {
     link: Arc<Link>,
-    /// Not named by the cluster's state: it wrote first.
+    /// Whether the peer has connected but is not yet in the local membership.
     is_remote: bool,
     /// Its URLs in the cluster's state.
     urls: Vec<String>,
@@ -153,7 +153,7 @@ impl Drop for Entry {
 }
 
 impl Peers {
-    /// A transport without members; its tasks run on `runtime`, but for those of [`Self::entries`].
+    /// Creates a transport without peers. Its tasks run on `runtime`, except those of [`Self::entries`].
     pub fn new(settings: Settings, metrics: Arc<Metrics>, runtime: Handle) -> Arc<Self> {
         Arc::new_cyclic(|peers| Self {
             shared: Arc::new(Shared {
@@ -174,17 +174,17 @@ impl Peers {
         })
     }
 
-    /// The thread of the streams of log entries; those that other members open belong there, too.
+    /// The thread that runs the inbound and outbound append streams.
     pub fn entries(&self) -> &Threads {
         &self.entries
     }
 
-    /// From now on what comes in goes to `local`. Until then calls of other members are put off.
+    /// Starts delivering inbound messages to `local`. Until then, peers' calls fail and are retried.
     pub fn start(&self, local: Arc<dyn Local>) {
         *self.shared.local.write() = Some(local);
     }
 
-    /// Ends all streams and lets go of the member.
+    /// Ends all streams and drops the local member.
     pub fn stop(&self) {
         let _changing = self.changing.lock();
         *self.shared.local.write() = None;
@@ -217,8 +217,8 @@ impl Peers {
         })
     }
 
-    /// Makes the links those of the cluster's members: id and peer URLs, this member among them.
-    /// Streams to and from members that are none any more end.
+    /// Syncs the links with the membership: IDs and peer URLs, including this member's. Ends the streams of removed
+    /// members.
     pub fn set_members(&self, members: &[(u64, Vec<String>)]) {
         let _changing = self.changing.lock();
         let own = self.shared.settings.member_id;
@@ -250,7 +250,7 @@ impl Peers {
         Some((latency, link.peer_metrics.sent_failures.get()))
     }
 
-    /// Since when a member is reached; nothing while it is not.
+    /// When the peer became active; `None` while it is not.
     pub fn active_since(&self, id: u64) -> Option<Instant> {
         self.links.read().get(&id)?.link.active_since()
     }
@@ -264,7 +264,7 @@ impl Peers {
         })
     }
 
-    /// The calls to a member, while it is reached.
+    /// Returns a peer's client, while it is connected.
     pub fn client(&self, id: u64) -> Option<Client> {
         self.links.read().get(&id)?.link.client()
     }
@@ -273,7 +273,7 @@ impl Peers {
     /// arrive while others are in flight are batched. Must run inside the runtime.
     ///
     /// # Errors
-    /// The leader is not reached, or is none any more; [`Status`] as it came from there.
+    /// The leader is unreachable or has stepped down; its [`Status`] is passed through.
     pub async fn renew(&self, leader: u64, id: i64) -> Result<i64, Status> {
         Ok(self.renew_all(leader, vec![id]).await?[0])
     }
@@ -286,7 +286,7 @@ impl Peers {
         link.renewals.renew(client, ids).await
     }
 
-    /// A member has opened a stream to this one.
+    /// Called when a peer opens a stream to this member.
     pub(super) fn heard(&self, id: u64, urls: &[String]) {
         if let Some(entry) = self.links.write().get_mut(&id) {
             entry.claimed = urls.to_vec();
@@ -294,8 +294,7 @@ impl Peers {
             entry.link.heard.send_replace(());
             return;
         }
-        // This member lags behind: the sender was added by changes it has not seen. To answer, it
-        // has to know the way.
+        // This member has not yet applied the change that added the sender, but needs a link to respond.
         let _changing = self.changing.lock();
         let remotes = self.links.read().values().filter(|e| e.is_remote).count();
         let is_known = self.links.read().contains_key(&id);
@@ -320,7 +319,7 @@ impl Peers {
         );
     }
 
-    /// Adds a link, or gives one other URLs.
+    /// Adds a link, or updates its URLs.
     fn set(&self, id: u64, urls: &[String], is_remote: bool) {
         let own = self.shared.settings.member_id;
         let mut links = self.links.write();
@@ -334,7 +333,7 @@ impl Peers {
         } else {
             let link = Arc::new(Link::new(own, id, parse(urls), &self.shared.metrics));
             let lanes = [Kind::Control, Kind::Append, Kind::Bulk].map(|kind| {
-                // What raft says before the lane has had its first turn waits for it.
+                // Messages sent before the stream's task first runs are queued.
                 link.queue(kind).open();
                 let lane = Lane {
                     shared: self.shared.clone(),
@@ -386,7 +385,7 @@ impl Peers {
     }
 }
 
-/// What a client learns of a member that is not reached.
+/// The error that a client gets for an unreachable peer.
 fn unreached() -> Status {
     Status::unavailable("etcdserver: request timed out, possibly due to connection lost")
 }
@@ -407,7 +406,7 @@ impl Outbox for Peers {
             Kind::Bulk if !*link.has_notices.borrow() => Kind::Append,
             kind => kind,
         };
-        // Most rounds of raft have messages of one kind only for a member.
+        // Most Raft rounds have only one kind of message per peer.
         while let Some(kind) = messages.first().map(kind_of) {
             let others = messages.extract_if(1.., |message| kind_of(message) != kind);
             let others = others.collect();
@@ -423,7 +422,7 @@ impl Outbox for Peers {
                 link.set_transfer(self.runtime.spawn(sending).abort_handle());
             }
             (None, Some(local)) => local.snapshot_sent(to, false),
-            // Stopped: nobody is left to be told.
+            // The transport has stopped.
             (_, None) => {}
         }
     }

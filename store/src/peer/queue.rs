@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-/// Bytes of messages in a batch at most, unless one message alone has more.
+/// The maximum size of a batch, unless it is a single message.
 pub(super) const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
 /// A bounded queue of encoded Raft messages for one stream.
@@ -23,16 +23,16 @@ struct Inner {
     waiting: VecDeque<Bytes>,
     /// The bytes of `waiting`.
     bytes: usize,
-    /// A number to be sent along, for the other end to return; 0 for none.
+    /// A probe number for the peer to echo; 0 for none.
     probe: u64,
-    /// Whether messages are taken in: there is a stream, or one is being made.
+    /// Whether messages are accepted: a stream is established or connecting.
     is_open: bool,
-    /// Counts the streams; an old one gets nothing of what is for the new one.
+    /// The stream's generation, so that an old stream cannot take a new one's messages.
     stream: u64,
     reader: Option<Waker>,
 }
 
-/// What is sent at once.
+/// Messages that are sent together.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Batch {
     pub(super) messages: Vec<Bytes>,
@@ -42,7 +42,7 @@ pub(super) struct Batch {
 }
 
 impl Queue {
-    /// An empty queue, closed at first. Nothing is taken in while `bytes_max` wait.
+    /// Creates a closed queue, which drops messages while it holds `bytes_max`.
     pub(super) fn new(bytes_max: usize) -> Self {
         Self {
             inner: Mutex::new(Inner {
@@ -57,7 +57,7 @@ impl Queue {
         }
     }
 
-    /// Adds messages; gives how many were dropped.
+    /// Queues messages. Returns how many were dropped.
     pub(super) fn push(&self, messages: Vec<Bytes>) -> usize {
         let mut inner = self.inner.lock();
         if !inner.is_open {
@@ -65,7 +65,7 @@ impl Queue {
         }
         let mut dropped = 0;
         for message in messages {
-            // The last one may go beyond the bound, so that one larger than it gets through at all.
+            // The last message may exceed the limit, so that an oversized one can be sent at all.
             if inner.bytes >= self.bytes_max {
                 dropped += 1;
                 continue;
@@ -81,7 +81,7 @@ impl Queue {
         dropped
     }
 
-    /// Sends a number along with the next batch.
+    /// Adds a probe number to the next batch.
     pub(super) fn probe(&self, number: u64) {
         let mut inner = self.inner.lock();
         inner.probe = number;
@@ -92,7 +92,7 @@ impl Queue {
         }
     }
 
-    /// Takes messages in from now on, for a stream that is to be made; gives its number.
+    /// Starts accepting messages for a new stream, and returns its generation.
     pub(super) fn open(&self) -> u64 {
         let mut inner = self.inner.lock();
         inner.is_open = true;
@@ -100,7 +100,7 @@ impl Queue {
         inner.stream
     }
 
-    /// Ends the stream and drops what waits; gives how many that were.
+    /// Ends the stream and drops the queued messages. Returns their count.
     pub(super) fn close(&self) -> usize {
         let mut inner = self.inner.lock();
         let dropped = inner.waiting.len();
@@ -117,7 +117,7 @@ impl Queue {
         dropped
     }
 
-    /// The next batch for the stream of that number; `None` once the stream is over.
+    /// Polls for the next batch of a stream generation; `None` once that has ended.
     pub(super) fn poll_take(&self, stream: u64, context: &Context<'_>) -> Poll<Option<Batch>> {
         let mut inner = self.inner.lock();
         if inner.stream != stream {

@@ -26,7 +26,7 @@ pub enum AskError {
 /// Fetches the member list from the peer at `url`, for joining its cluster. Must run inside the runtime.
 ///
 /// # Errors
-/// There is no answer.
+/// The peer is unreachable, fails or times out.
 pub async fn members(
     dialer: &Dialer,
     url: &Url,
@@ -34,7 +34,7 @@ pub async fn members(
 ) -> Result<MembersResponse, AskError> {
     let timeouts = Timeouts {
         dial: timeout,
-        // The timeout of the whole request comes first.
+        // The timeout of the whole request fires first.
         read: timeout * 2,
         write: timeout * 2,
     };

@@ -27,11 +27,10 @@ use crate::clock;
 use crate::threads::Threads;
 use crate::version;
 
-/// Refusals that are remembered, so that each is logged once.
+/// Rejections that are remembered, so that each is logged once.
 const REFUSALS_MAX: usize = 64;
 
-/// The streams that other members have opened to this one: one of each kind from each. A newer one
-/// ends the one before.
+/// The inbound streams: one per peer and kind. A new one ends its predecessor.
 #[derive(Default)]
 pub(super) struct Inbounds {
     open: Mutex<HashMap<(u64, Kind), oneshot::Sender<()>>>,
@@ -39,7 +38,7 @@ pub(super) struct Inbounds {
 }
 
 impl Inbounds {
-    /// Notes a new stream; what is returned resolves when it has to end.
+    /// Registers a stream. The returned receiver resolves when it must end.
     fn begin(&self, from: u64, kind: Kind) -> oneshot::Receiver<()> {
         let (sender, over) = oneshot::channel();
         self.open.lock().insert((from, kind), sender);
@@ -56,7 +55,7 @@ impl Inbounds {
         self.open.lock().clear();
     }
 
-    /// Whether this refusal is news.
+    /// Whether this rejection has not been logged yet.
     fn is_new_refusal(&self, from: u64, refusal: Refusal) -> bool {
         let mut refused = self.refused.lock();
         if refused.len() >= REFUSALS_MAX {
@@ -85,7 +84,7 @@ impl Service {
         local.ok_or_else(|| Status::unavailable("etcdserver: server stopped"))
     }
 
-    /// Who calls, if it may.
+    /// Validates the caller's handshake.
     pub(super) fn caller<T>(
         &self,
         request: &Request<T>,
@@ -265,7 +264,7 @@ pub(super) struct Inbound {
 }
 
 impl Inbound {
-    /// Takes all messages that have come, up to the next thing to be answered.
+    /// Drains the received messages, up to the next one that needs a response.
     fn poll_batches(
         &mut self,
         context: &mut Context<'_>,
@@ -289,7 +288,7 @@ impl Inbound {
         }
     }
 
-    /// Why a stream that the other side would go on with ends.
+    /// The status with which this side ends a stream.
     fn end(&self) -> Status {
         if self.local.is_removed(self.from) {
             return Status::permission_denied(Refusal::Removed.to_string());
@@ -303,14 +302,14 @@ impl Stream for Inbound {
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        // Looked at first, since a busy stream might never be found waiting.
+        // Checked first, since a busy stream may never be pending.
         if let Some(over) = &mut this.over
             && Pin::new(over).poll(context).is_ready()
         {
             this.over = None;
             return Poll::Ready(Some(Err(this.end())));
         }
-        // Together, so that entries which came while the last ones were written share one sync.
+        // Batched, so that entries that arrived during the last write share one fsync.
         let mut messages = Vec::new();
         let next = this.poll_batches(context, &mut messages);
         if !messages.is_empty() {

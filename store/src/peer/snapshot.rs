@@ -30,7 +30,7 @@ use super::{Frames, Local};
 use crate::inline_executor::InlineExecutor;
 use crate::metrics::{Metrics, SnapshotMetrics};
 
-/// Frames that may wait on each side; each is as large as a chunk of a checkpoint.
+/// The channel capacity on each side, in frames of a checkpoint chunk's size.
 const FRAMES_MAX: usize = 2;
 
 /// Why a snapshot was not sent.
@@ -38,7 +38,7 @@ const FRAMES_MAX: usize = 2;
 enum SendError {
     #[error(transparent)]
     Dial(#[from] DialError),
-    /// The sender's own end.
+    /// An error on the sending side.
     #[error("{0}")]
     Local(String),
     /// The receiver reported an error.
@@ -141,7 +141,7 @@ async fn transfer(
     let sent = sending
         .await
         .map_err(|error| SendError::Local(error.to_string()))?;
-    // The receiver's words say more than that it went away.
+    // The receiver's error is more specific than a closed channel.
     ended.map_err(remote)?;
     sent.map_err(SendError::Local)
 }
@@ -150,7 +150,7 @@ fn remote(status: Status) -> SendError {
     SendError::Remote(status.message().to_owned())
 }
 
-/// Passes frames on to the thread, until there are no more or it wants none.
+/// Forwards frames to the thread, until either side closes.
 async fn pass_on(
     frames: &mut Streaming<SnapshotFrame>,
     thread: mpsc::Sender<Bytes>,
@@ -161,12 +161,12 @@ async fn pass_on(
         }
     }
     drop(thread);
-    // What follows nobody reads, but how it ends counts.
+    // Discards the remaining frames, to get the final status.
     while frames.message().await?.is_some() {}
     Ok(())
 }
 
-/// Receives the state of another member; gives the frames that go back.
+/// Receives a peer's snapshot, and returns the stream of response frames.
 pub(super) fn receive(
     from: u64,
     local: Arc<dyn Local>,
@@ -196,16 +196,16 @@ pub(super) fn receive(
                     break;
                 }
             }
-            // The thread learns that nothing follows.
+            // Signals the end of input to the thread.
             drop(arriving);
         };
         let writing = async {
             while let Some(frame) = leaving.recv().await {
-                // A sender that is gone shows in what arrives.
+                // The inbound stream reports a disconnected sender.
                 let _ = answers.send(Ok(SnapshotFrame { frame })).await;
             }
         };
-        // The thread ends writing by letting go of its end, whatever still arrives.
+        // The thread ends the response by dropping its sender, even if frames still arrive.
         tokio::pin!(reading, writing);
         tokio::select! {
             () = &mut writing => {}

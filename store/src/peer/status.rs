@@ -12,9 +12,9 @@ use super::greeting::Refusal;
 pub(super) struct Status {
     id: u64,
     active_since: Mutex<Option<Instant>>,
-    /// What was last logged of a refusal, so that it is not said at each attempt.
+    /// The last rejection logged, so that retries do not repeat it.
     refused: Mutex<Option<(Refusal, String)>>,
-    /// Whether messages were dropped since the member was last reached anew.
+    /// Whether messages were dropped since the peer last became active.
     has_dropped: AtomicBool,
     active: IntGauge,
     disconnected: IntCounter,
@@ -32,7 +32,7 @@ impl Status {
         }
     }
 
-    /// Since when the member is reached; nothing while it is not.
+    /// When the peer became active; `None` while it is not.
     pub(super) fn active_since(&self) -> Option<Instant> {
         *self.active_since.lock()
     }
@@ -59,12 +59,12 @@ impl Status {
         }
     }
 
-    /// Whether this is the first drop on a stream that is up; others are not worth a line.
+    /// Whether this is the first drop on an active stream; later ones are not logged.
     pub(super) fn is_first_drop(&self) -> bool {
         self.active_since().is_some() && !self.has_dropped.swap(true, Ordering::Relaxed)
     }
 
-    /// Whether this refusal is news.
+    /// Whether this rejection has not been logged yet.
     pub(super) fn is_new_refusal(&self, refusal: Refusal, cluster_id: &str) -> bool {
         let mut last = self.refused.lock();
         let now = Some((refusal, cluster_id.to_owned()));

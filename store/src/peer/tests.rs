@@ -28,7 +28,7 @@ use crate::serve::{self, Options, Services};
 
 const CLUSTER: u64 = 0xc1;
 
-/// Longer than anything here takes.
+/// The timeout for any awaited condition.
 const DEADLINE: Duration = Duration::from_secs(20);
 
 /// The transport's timeouts. They never fire: a lost stream drops its messages, and no Raft retransmits them here.
@@ -36,34 +36,34 @@ const LONG_TIMEOUT: Duration = Duration::from_secs(600);
 /// Only for tests of the timeouts, which must tolerate a lost stream.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a member was told.
+/// The calls that a fake member received.
 #[derive(Default)]
 struct Record {
     messages: Vec<(u64, Bytes)>,
-    /// How many messages each step brought.
+    /// The number of messages in each step.
     steps: Vec<usize>,
     unreachable: Vec<u64>,
     removed: usize,
     /// How many leases each call renewed.
     renewals: Vec<usize>,
     snapshots_sent: Vec<(u64, bool)>,
-    /// What was received of each transfer.
+    /// The frames received in each transfer.
     snapshots: Vec<(u64, Vec<Bytes>)>,
 }
 
-/// A member that remembers.
+/// A fake member that records its calls.
 #[derive(Default)]
 struct Member {
     id: AtomicU64,
     record: Mutex<Record>,
     gone: Mutex<Vec<u64>>,
-    /// While this is there and the other end lives, log entries are not taken.
+    /// If set, stepping log entries blocks until the sender is dropped.
     gate: Mutex<Option<std::sync::mpsc::Receiver<()>>>,
-    /// While its other end lives, a thread that may wait for the disk does.
+    /// If set, the next inline WAL write blocks until the sender is dropped.
     disk: Mutex<Option<std::sync::mpsc::Receiver<()>>>,
-    /// While this is true, renewals are not answered.
+    /// While true, renewals get no response.
     holds_renewals: tokio::sync::watch::Sender<bool>,
-    /// While its other end lives, the next snapshot is not read.
+    /// If set, the next snapshot is not read until the sender is dropped.
     stuck: Mutex<Option<std::sync::mpsc::Receiver<()>>>,
 }
 
@@ -71,8 +71,7 @@ impl Local for Member {
     fn step(&self, from: u64, messages: Vec<Bytes>) {
         let is_open = || self.gate.try_lock().is_some_and(|gate| gate.is_none());
         if messages.iter().any(|message| message[1] == 3) && !is_open() {
-            // Not the worker itself, neither for the gate nor for whoever waits there already: it may be the one that
-            // the others have left the sockets to.
+            // Neither the channel nor its lock may block a runtime worker, which may be the one that drives I/O.
             tokio::task::block_in_place(|| {
                 if let Some(gate) = &*self.gate.lock() {
                     let _ = gate.recv();
@@ -102,7 +101,7 @@ impl Local for Member {
         self.record.lock().snapshots_sent.push((to, ok));
     }
 
-    /// Frames of 1 MiB, as many as the message has bytes, behind what the other side asks for.
+    /// Waits for the receiver's position, then sends one 1 MiB frame per byte of `message`.
     fn send_snapshot(&self, to: u64, message: Bytes, mut frames: Frames) -> Result<(), String> {
         let first = frames.incoming.blocking_recv().ok_or("no position came")?;
         if first != format!("position of {to}") {
@@ -142,7 +141,7 @@ impl Local for Member {
     fn renew(&self, ids: Vec<i64>) -> BoxFuture<'_, Result<LeaseRenewResponse, Status>> {
         async move {
             self.record.lock().renewals.push(ids.len());
-            // So that others come meanwhile.
+            // Lets further renewals queue up meanwhile.
             let mut is_held = self.holds_renewals.subscribe();
             let _ = is_held.wait_for(|is_held| !is_held).await;
             if ids.contains(&-1) {
@@ -299,7 +298,7 @@ impl Node {
     }
 }
 
-/// Two members that reach each other.
+/// Two connected members.
 async fn pair() -> (Node, Node) {
     connected(Node::start(CLUSTER, 1, 0), Node::start(CLUSTER, 2, 0)).await
 }
@@ -320,7 +319,7 @@ async fn until(what: &str, mut condition: impl FnMut() -> bool) {
     assert!(holds.await, "{what}: not within {DEADLINE:?}");
 }
 
-/// A message as raft encodes it: the type first.
+/// A message as Raft encodes it: the type first.
 fn message(kind: u8, number: u64, len: usize) -> Bytes {
     let mut bytes = vec![0; len.max(10)];
     bytes[..2].copy_from_slice(&[8, kind]);
@@ -340,7 +339,7 @@ fn number(message: &Bytes) -> u64 {
     u64::from_be_bytes(message[2..10].try_into().unwrap())
 }
 
-/// The numbers of what came of a kind, in order.
+/// Returns the sequence numbers of the received messages of one type.
 fn numbers(node: &Node, kind: u8) -> Vec<u64> {
     let record = node.member.record.lock();
     let of_kind = record
@@ -355,7 +354,7 @@ async fn messages_keep_their_order_and_travel_in_batches() {
     let (a, b) = pair().await;
     const COUNT: u64 = 20_000;
     let peers = a.peers.clone();
-    // From a thread of its own, as raft's.
+    // Sends from a dedicated thread, as Raft does.
     let sender = std::thread::spawn(move || {
         for n in 0..COUNT {
             peers.send(2, vec![append(n, 100), heartbeat(n)]);
@@ -416,7 +415,7 @@ async fn a_member_that_comes_back_is_reached_again() {
         a.metric(r#"etcd_network_disconnected_peers_total{Local="1",Remote="2"}"#),
         1.0
     );
-    // While nobody is there, what is sent is dropped and reported.
+    // While the peer is down, messages are dropped and reported.
     until("drops are reported", || {
         a.member.record.lock().unreachable.clear();
         a.peers.send(2, vec![heartbeat(0)]);
@@ -440,7 +439,7 @@ async fn a_member_that_comes_back_is_reached_again() {
 async fn word_from_the_other_side_ends_the_pause() {
     let a = Node::start(CLUSTER, 1, 0);
     let b = Node::start(CLUSTER, 2, 0);
-    // Nobody listens there: a pauses ever longer.
+    // Nothing listens there, so the backoff grows.
     let (url, listener) = (b.url(), b.address.port());
     b.stop().await;
     a.peers.set_members(&[(1, vec![a.url()]), (2, vec![url])]);
@@ -464,7 +463,7 @@ async fn another_url_is_tried_when_one_fails() {
     let urls = vec![dead_url.clone(), b.url()];
     a.peers.set_members(&[(1, vec![a.url()]), (2, urls)]);
     until("the second is used", || a.peers.active_since(2).is_some()).await;
-    // The first never answered; the one in use stays when the other goes.
+    // Removing the dead URL does not disturb the one in use.
     a.peers
         .set_members(&[(1, vec![a.url()]), (2, vec![b.url()])]);
     a.peers.send(2, vec![heartbeat(1)]);
@@ -518,7 +517,7 @@ async fn a_member_may_move() {
         !numbers(&moved, 3).is_empty() && !numbers(&moved, 8).is_empty()
     })
     .await;
-    // Moving is no failure.
+    // A change of URLs is not a failure.
     assert_eq!(
         a.metric(r#"etcd_network_disconnected_peers_total{Local="1",Remote="2"}"#),
         0.0
@@ -537,7 +536,7 @@ async fn who_does_not_belong_is_refused() {
     a.member.gone.lock().push(4);
     stranger.knows(&[&a]);
     gone.knows(&[&a]);
-    // It takes a for member 9.
+    // It expects member 9 at the URL of member 1.
     misled
         .peers
         .set_members(&[(3, vec![misled.url()]), (9, vec![a.url()])]);
@@ -556,14 +555,14 @@ async fn who_does_not_belong_is_refused() {
         assert!(node.peers.active_since(to).is_none());
         assert!(node.peers.client(to).is_none());
     }
-    // Each tries again, and takes nothing along.
+    // Retries deliver no messages either.
     for node in [&stranger, &misled, &gone] {
         let tried = || node.member.record.lock().unreachable.len();
         let before = tried();
         until("it has tried again", || tried() >= before + 4).await;
     }
     assert_eq!(a.received(), 0);
-    // Once, however often it tries.
+    // The removal is reported once, despite retries.
     assert_eq!(gone.member.record.lock().removed, 1);
     for node in [a, stranger, misled, gone] {
         node.stop().await;
@@ -600,7 +599,7 @@ async fn an_unknown_member_of_the_cluster_is_answered() {
     a.knows(&[]);
     b.knows(&[&a]);
     until("a finds the way back", || a.peers.active_since(2).is_some()).await;
-    // A change that does not name it yet keeps it, one that removes it does not.
+    // A membership change that omits the remote keeps it; its removal does not.
     a.knows(&[]);
     assert!(a.peers.active_since(2).is_some());
     a.member.gone.lock().push(2);
@@ -623,7 +622,7 @@ async fn a_stopped_process_is_found_out_by_its_silence() {
     let a = Node::with_short_timeouts(1);
     a.peers.set_members(&[(1, vec![a.url()]), (2, vec![url])]);
     let first = deaf.accept().await.unwrap();
-    // It is given up and tried again, though its socket stays open.
+    // The connection times out and is redialled, though its socket stays open.
     let both = async { (deaf.accept().await.unwrap(), deaf.accept().await.unwrap()) };
     tokio::time::timeout(DEADLINE, both).await.unwrap();
     assert!(a.peers.active_since(2).is_none());
@@ -655,7 +654,7 @@ async fn garbage_on_the_port_harms_nobody() {
             .await
             .unwrap();
     }
-    // A call without a greeting, and one whose batch is none.
+    // A call without handshake metadata.
     let url = crate::config::Url::parse(&a.url()).unwrap();
     let timeouts = settings(CLUSTER, 7, LONG_TIMEOUT).timeouts();
     let nobody = Dialer::default()
@@ -707,7 +706,7 @@ async fn heartbeats_pass_log_entries_that_are_stuck() {
     b.stop().await;
 }
 
-/// This runtime has one thread: were it the one to wait, nothing would go on.
+/// This runtime has one thread, so blocking it would stall the test.
 #[tokio::test]
 async fn the_thread_that_may_wait_for_the_disk_holds_up_no_heartbeat() {
     let (a, b) = pair().await;
@@ -787,7 +786,7 @@ async fn members_call_each_other() {
         (version.server.as_str(), version.cluster.as_str()),
         ("3.7.1", "3.7.0")
     );
-    // A removed member has nothing to say.
+    // A removed member's calls are rejected.
     b.member.gone.lock().push(1);
     let request = pb::LeaseTimeToLiveRequest { id: 3, keys: true };
     let status = client.lease_time_to_live(request).await.unwrap_err();
@@ -874,11 +873,11 @@ async fn a_snapshot_is_streamed() {
         assert_eq!(heads, (0..12).collect::<Vec<u8>>());
         assert!(frames.iter().all(|frame| frame.len() == 1024 * 1024));
     }
-    // The receiver refuses in the middle, and says why.
+    // The receiver fails in the middle of the transfer.
     a.peers.send_snapshot(2, Bytes::from_static(&[0; 100]));
     until("it failed", || sent(&a) == [(2, true), (2, false)]).await;
     assert_eq!(b.member.record.lock().snapshots.len(), 1);
-    // Nobody is there.
+    // An unknown peer.
     a.peers.send_snapshot(9, Bytes::new());
     until("that failed, too", || sent(&a).len() == 3).await;
     assert_eq!(sent(&a)[2], (9, false));
@@ -915,7 +914,7 @@ async fn a_snapshot_ends_with_its_receiver() {
         a.metric(r#"etcd_network_peer_sent_bytes_total{To="2"}"#) > 2e6
     })
     .await;
-    // The receiver reads nothing, so only so much has left.
+    // The receiver reads nothing, so backpressure limits the bytes sent.
     assert!(a.metric(r#"etcd_network_peer_sent_bytes_total{To="2"}"#) < 64e6);
     b.stop.send_replace(true);
     until("it failed", || {

@@ -12,7 +12,7 @@ impl Wake for Task {
     }
 }
 
-/// The waker that was handed in, if the poll went through.
+/// Returns the waker passed to the inner future, if it was polled.
 fn polled(gate: &mut PollGate, task: &Waker, outcome: Poll<()>) -> Option<Waker> {
     let mut given = None;
     let returned = gate.poll(&Context::from_waker(task), |context| {
@@ -33,7 +33,7 @@ fn what_waits_is_left_alone_until_it_wakes_the_task() {
     given.wake();
     assert_eq!(task.0.load(Ordering::Relaxed), 1);
     assert!(polled(&mut gate, &waker, Poll::Ready(())).is_some());
-    // What was ready may have more.
+    // After a ready poll, the next one is not skipped.
     assert!(polled(&mut gate, &waker, Poll::Pending).is_some());
     assert!(polled(&mut gate, &waker, Poll::Pending).is_none());
     gate.force_next_poll();

@@ -14,8 +14,8 @@ use crate::command::Command;
 pub const PROPOSALS_MAX: usize = 65_536;
 /// Maximum total bytes of proposals in flight.
 pub const PROPOSAL_BYTES_MAX: usize = crate::raft::driver::PROPOSAL_BYTES_MAX;
-/// Writes of keys leave one part in so many of both to all other commands: however many clients put, leases are granted and
-/// end, and history is compacted.
+/// Both limits divided by this are reserved for commands other than key writes, so that puts cannot starve lease
+/// operations and compaction.
 const PARTS: usize = 16;
 
 /// Counts the proposals in flight and their bytes.
@@ -25,14 +25,14 @@ pub(super) struct Backlog {
     pending: IntGauge,
 }
 
-/// A proposal's share of the bounds, given back when dropped.
+/// A proposal's share of the limits, released when dropped.
 pub(super) struct Admitted<'a> {
     backlog: &'a Backlog,
     bytes: usize,
 }
 
 impl Backlog {
-    /// Empty; `pending` is told how many there are.
+    /// Creates an empty backlog that reports its count to `pending`.
     pub(super) fn new(pending: IntGauge) -> Self {
         Self {
             count: AtomicUsize::new(0),
@@ -41,7 +41,7 @@ impl Backlog {
         }
     }
 
-    /// The share of a command that has so many bytes, if there is room.
+    /// Admits a command of this size, if the limits allow.
     pub(super) fn admit(&self, command: &Command, bytes: usize) -> Option<Admitted<'_>> {
         let bound = |all: usize| match command {
             Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_) => all - all / PARTS,

@@ -6,7 +6,7 @@ use crate::mvcc;
 use crate::outcome::ReadWaiter;
 use crate::wal::SnapshotMark;
 
-/// What there is to do.
+/// A task for the apply loop.
 pub enum Task {
     /// Apply these committed entries.
     Apply(Vec<Committed>),
@@ -17,15 +17,15 @@ pub enum Task {
         /// The reads that wait for it.
         waiters: Vec<ReadWaiter>,
     },
-    /// The hash of a compaction is known, or cannot be.
+    /// A compaction's hash job finished; `None` if it failed.
     Hashed(Option<mvcc::HashKv>),
     /// A checkpoint ended.
     Checkpointed(Result<mvcc::CheckpointDone, mvcc::Error>, SnapshotMark),
-    /// Put this state in the present one's place: the log names it already.
+    /// Replace the state with this snapshot, which the WAL already records.
     Install(Received),
-    /// This state came too late.
+    /// Remove this stale snapshot.
     Discard(Received),
-    /// Finish what was given, and end.
+    /// Finish the queued work and exit.
     Stop,
 }
 

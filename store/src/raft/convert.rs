@@ -13,7 +13,7 @@ use super::{Change, Received};
 use crate::cluster::Conf;
 use crate::wal;
 
-/// raft's entry kinds, as the log keeps them.
+/// Raft's entry kinds, as the log keeps them.
 const KIND_NORMAL: u8 = 0;
 const KIND_CONF_CHANGE: u8 = 1;
 const KIND_CONF_CHANGE_V2: u8 = 2;
@@ -41,7 +41,7 @@ pub(super) fn to_raft(entry: &wal::Entry) -> Entry {
         KIND_NORMAL => EntryType::EntryNormal,
         KIND_CONF_CHANGE => EntryType::EntryConfChange,
         KIND_CONF_CHANGE_V2 => EntryType::EntryConfChangeV2,
-        // The WAL's checksums hold, so no release wrote this.
+        // The WAL's checksums are valid, but no release writes this kind.
         other => panic!("log entry {} has unknown kind {other}", entry.index),
     };
     Entry {
@@ -53,7 +53,7 @@ pub(super) fn to_raft(entry: &wal::Entry) -> Entry {
     }
 }
 
-/// An entry that changes the configuration; the command rides along.
+/// Builds a configuration change entry, with the command as its context.
 pub(super) fn change_to_raft(changes: &[Change], command: Bytes) -> Entry {
     let mut change = ConfChangeV2::default();
     for step in changes {
@@ -79,10 +79,10 @@ pub(super) fn change_to_raft(changes: &[Change], command: Bytes) -> Entry {
     entry
 }
 
-/// What [`change_to_raft`] wrote; an empty one leaves the joint configuration.
+/// Decodes an entry of [`change_to_raft`]. An empty change leaves the joint configuration.
 ///
 /// # Panics
-/// When a committed entry is something else: going on would make this member differ from others.
+/// If a committed entry is malformed: continuing would make this member diverge.
 pub(super) fn change_from_raft(entry: &Entry) -> ConfChangeV2 {
     assert!(
         entry.get_entry_type() == EntryType::EntryConfChangeV2,
@@ -136,7 +136,7 @@ pub(super) fn message_from_bytes(bytes: &Bytes) -> Option<Message> {
         .ok()
 }
 
-/// The leader's message, about the state that has really been received.
+/// Returns the leader's `MsgSnapshot`, updated to the snapshot that was actually received.
 pub(super) fn snapshot_message(received: &Received) -> Option<Message> {
     let mut message = message_from_bytes(&received.message)?;
     let metadata = message.mut_snapshot().mut_metadata();

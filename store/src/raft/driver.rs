@@ -55,17 +55,17 @@ use crate::wal::{self, Position};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_raft_driver::*;
 
-/// Bytes of entries in one message to a follower at most.
+/// The maximum bytes of entries per append message.
 const MESSAGE_BYTES_MAX: u64 = 512 * 1024;
-/// Messages to one follower that may be under way at once.
+/// The maximum number of in-flight appends per follower.
 const INFLIGHT_MESSAGES_MAX: usize = 512;
-/// Bytes of committed entries handed out at once at most: bounds what the apply queue holds.
+/// The maximum bytes of committed entries per `Ready`, which bounds the apply queue.
 const COMMITTED_BYTES_PER_READY_MAX: u64 = 16 * 1024 * 1024;
 
 /// Maximum total bytes of proposals in flight, which the proposer enforces.
 pub(crate) const PROPOSAL_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// Bytes of entries that are not committed at most. Proposers that stop waiting leave theirs
-/// behind, so while the disk stands still nothing else bounds them.
+/// The maximum bytes of uncommitted entries. Timed-out proposals stay in the log, so nothing else bounds them while the
+/// disk stalls.
 pub(super) const UNCOMMITTED_BYTES_MAX: u64 = 2 * PROPOSAL_BYTES_MAX as u64;
 
 /// The Raft state machine of one member.
@@ -79,34 +79,33 @@ pub struct Driver {
     quorum: Quorum,
     /// The followers that were sent an empty append since the last tick.
     probed: Vec<u64>,
-    /// The highest commit index that followers have been told along with entries.
+    /// The highest commit index sent to followers with entries.
     commit_told: u64,
-    /// The last entry of this log that another member proposed.
+    /// The index of the last entry that another member forwarded.
     foreign_last: u64,
     hard_state: HardState,
-    /// The number of the last ready.
+    /// The number of the last `Ready`.
     given: u64,
-    /// The last job that brings another term or vote, until it is persisted.
+    /// The last job that changes the term or vote, until it is persisted.
     voting: Option<u64>,
     /// Messages to be sent when the job of that number is persisted.
     held_back: VecDeque<(u64, Vec<Message>)>,
-    /// Changes of the configuration that the state machine has not decided on yet.
+    /// Configuration changes that the state machine has not yet applied.
     changing: VecDeque<(u64, ConfChangeV2)>,
-    /// A received snapshot, from the moment raft takes it until the WAL names it, with the number
-    /// of the job that does so.
+    /// A snapshot that Raft has accepted, and the number of the job that will record it in the WAL.
     installing: Option<(u64, Received)>,
-    /// What raft is being told of just now.
+    /// The snapshot that is currently being stepped.
     offered: Option<Received>,
-    /// Index of the last snapshot received: what was handed out before it does not count any more.
+    /// The index of the last installed snapshot, which supersedes earlier committed entries.
     installed: u64,
     election_ticks: usize,
-    /// Instead of what raft draws at random.
+    /// Overrides Raft's randomized election timeout.
     election_timeout: Option<usize>,
-    /// For so many ticks more of the log is kept, for a member that is being brought up to date.
+    /// For how many more ticks extra entries are retained for a follower that is catching up.
     held_ticks: usize,
     disk: Disk,
     vanished: LeaderFailure,
-    /// The term of the last entry handed out.
+    /// The term of the last entry passed to the state machine.
     handed_term: u64,
     standing: Option<LeaderStatus>,
     /// Once this is set the member takes no part any more: it could help to elect a leader that lacks committed entries.
@@ -116,10 +115,10 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// A member that knows what `boot` says. `source` reads back what has left the memory.
+    /// Creates a driver from the recovered state. `source` reads entries that were evicted from memory.
     ///
     /// # Errors
-    /// raft refuses the settings.
+    /// Raft rejects the settings.
     pub fn new(
         settings: Settings,
         boot: &Boot,
@@ -135,10 +134,10 @@ impl Driver {
             max_committed_size_per_ready: COMMITTED_BYTES_PER_READY_MAX,
             max_uncommitted_size: UNCOMMITTED_BYTES_MAX,
             check_quorum: true,
-            // What is committed is told along with the next entries, or when it gets quiet.
+            // The commit index is sent with the next entries, or when the leader becomes idle.
             skip_bcast_commit: true,
-            // raft-rs puts appends together so that a follower may be told of a commit that it does
-            // not hold: the simulation finds it (a heartbeat's `to_commit` out of range).
+            // With raft-rs's batching, a follower may get a commit index beyond its log. The simulation finds this as a
+            // heartbeat's `to_commit` out of range.
             batch_append: false,
             pre_vote: settings.pre_vote,
             ..Default::default()
@@ -183,7 +182,7 @@ impl Driver {
         self.election_timeout = Some(ticks);
     }
 
-    /// Takes in what happened, and says what has to be done.
+    /// Processes events and returns the resulting actions.
     pub fn handle(&mut self, events: impl IntoIterator<Item = Event>) -> Actions {
         let mut actions = Actions::default();
         for event in events {
@@ -197,7 +196,7 @@ impl Driver {
             self.ready(&mut actions);
         }
         if self.is_commit_untold() && self.foreign_last > self.commit_told {
-            // Some follower's client waits for it.
+            // A follower's client waits for this commit index.
             self.quiet();
             while self.raw.has_ready() {
                 self.ready(&mut actions);
@@ -209,7 +208,7 @@ impl Driver {
         actions
     }
 
-    /// Requests of this member that have not been answered.
+    /// The number of this member's requests in flight.
     pub(super) fn in_flight(&self) -> usize {
         self.proposals.in_flight() + self.reads.in_flight()
     }
@@ -247,14 +246,14 @@ impl Driver {
             Event::Install(received) => self.install(received, actions),
             Event::Persisted { number, positions } => self.persisted(number, &positions, actions),
             Event::Changed { index, conf } => self.changed(index, conf, actions),
-            // What was carried out before a snapshot took its place does not count any more.
+            // Progress from before an installed snapshot is stale.
             Event::Applied(index) if index < self.raw.raft.raft_log.applied => {}
             Event::Applied(index) => {
                 self.raw.advance_apply_to(index);
                 let is_held = self.held_ticks > 0;
                 self.raw.mut_store().trim(index, is_held);
             }
-            // Nor does a checkpoint of that.
+            // So is a checkpoint from before it.
             Event::Checkpointed(mark) if mark.index < self.installed => {}
             Event::Checkpointed(mark) => {
                 let needed = self.raw.store().first();
@@ -265,20 +264,20 @@ impl Driver {
             Event::Quiet => self.quiet(),
             Event::Gathered => self.reads.gathered(),
             Event::Campaign => self.campaign(),
-            // Who no longer waits needs no answer.
+            // The waiter may have timed out.
             Event::Progress(waiter) => drop(waiter.send(self.progress())),
         }
     }
 
     fn tick(&mut self, actions: &mut Actions) {
-        // At each tick: raft draws another whenever it stands, which it may do in every one of them.
+        // Set at every tick, since Raft draws a new timeout whenever it campaigns.
         if let Some(ticks) = self.election_timeout {
             self.raw.raft.set_randomized_election_timeout(ticks);
         }
         if self.may_campaign() {
             self.raw.tick();
         }
-        // Who is heard of is forgotten once in each election time-out, so it is not looked at alone.
+        // Raft resets `recent_active` every election timeout, so a single check is not enough.
         self.held_ticks = match self.is_bringing_up() {
             true => self.election_ticks,
             false => self.held_ticks.saturating_sub(1),
@@ -348,7 +347,7 @@ impl Driver {
     fn persisted(&mut self, number: u64, positions: &[(u64, Position)], actions: &mut Actions) {
         self.raw.mut_store().written(positions);
         self.disk.persisted(number);
-        // Readies without anything to write rode on this job: they count up to the next job.
+        // This job also completes the following `Ready`s that had nothing to persist, up to the next job.
         let upto = match self.disk.oldest() {
             Some(next) => next - 1,
             None => u64::MAX,
@@ -356,8 +355,8 @@ impl Driver {
         let installing = self.installing.take_if(|(n, _)| *n <= number);
         self.raw.on_persist_ready(upto);
         if let Some((_, received)) = installing {
-            // From here on raft must not look for entries that the snapshot replaced, as it would
-            // when it stands for election before the state machine says how far it is.
+            // Raft must not read entries that the snapshot replaced, as it would if it campaigned before the state
+            // machine reports its index.
             self.raw.advance_apply_to(received.index);
             actions.install = Some(received);
         }
@@ -444,14 +443,14 @@ impl Driver {
         }
     }
 
-    /// First and last index that can be had.
+    /// The first and last available log index.
     #[cfg(test)]
     pub(super) fn window(&self) -> (u64, u64) {
         (self.raw.store().first(), self.raw.store().last())
     }
 }
 
-/// Whether the message rests on something that must not be forgotten: entries held, or a vote.
+/// Whether the message depends on durable state: it acknowledges entries or casts a vote.
 fn is_promise(message: &Message) -> bool {
     matches!(
         message.get_msg_type(),

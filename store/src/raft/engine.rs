@@ -29,41 +29,41 @@ use super::{Link, Outbox};
 use crate::combining_queue::CombiningQueue;
 use crate::responder::Responder;
 
-/// Events taken into one round at most: bounds what one append can hold.
+/// The maximum number of events per round, which bounds one WAL append.
 const EVENTS_PER_ROUND_MAX: usize = 4_096;
 
 /// How long the leader waits for further entries to carry the commit index before it broadcasts the index alone.
 pub const QUIET: Duration = Duration::from_millis(1);
 
-/// For how long reads gather under load.
+/// The batching delay of reads under load.
 pub const GATHER: Duration = Duration::from_millis(2);
 
-/// With more requests under way than these, rounds are left to the thread.
+/// With more requests in flight, rounds run only on the Raft thread.
 const INLINE_IN_FLIGHT_MAX: usize = 4;
 
-/// Rounds that one caller runs at most, since others may bring events meanwhile.
+/// The maximum number of rounds that one caller runs inline, since other threads may keep adding events.
 const ROUNDS_MAX: usize = 4;
 
 /// The Raft event queue, and the lock under which any thread may run a round.
 pub(super) struct Engine {
     events: Sender<Event>,
-    /// Events that no round has taken in.
+    /// The number of unprocessed events.
     queued: AtomicUsize,
-    /// Requests of this member that raft has not answered.
+    /// The number of this member's requests in flight.
     in_flight: AtomicUsize,
-    /// Nothing once the member stops.
+    /// `None` once the member stops.
     rounds: Mutex<Option<Rounds>>,
     thread: OnceLock<Thread>,
-    /// Where rounds leave what has to be durable.
+    /// The WAL writer's queue.
     pub(super) log: Arc<CombiningQueue<Job>>,
-    /// Whether that is written here.
+    /// Decides whether the WAL is written inline.
     pub(super) fast_path: FastPath,
-    /// Where rounds leave what is committed.
+    /// The apply loop's queue.
     apply_queue: Arc<CombiningQueue<Task>>,
 }
 
 impl Engine {
-    /// An engine without rounds yet.
+    /// Creates an engine without a driver yet.
     pub(super) fn new(
         log: Arc<CombiningQueue<Job>>,
         fast_path: FastPath,
@@ -83,22 +83,22 @@ impl Engine {
         (engine, inbox)
     }
 
-    /// Hands over an event that can wait for the next one.
+    /// Queues an event without triggering a round.
     pub(super) fn push(&self, event: Event) {
         self.queued.fetch_add(1, Ordering::SeqCst);
         if self.events.send(event).is_err() {
-            // The driver is gone, and so is whoever waits for it.
+            // The driver has stopped.
             self.queued.fetch_sub(1, Ordering::SeqCst);
         }
     }
 
-    /// Hands over an event, and has the thread look at it.
+    /// Queues an event and wakes the Raft thread.
     pub(super) fn push_and_wake(&self, event: Event) {
         self.push(event);
         self.wake();
     }
 
-    /// Hands over an event, and looks at it at once unless much is under way.
+    /// Queues an event and processes it inline, unless the member is busy.
     pub(super) fn push_and_run(&self, event: Event) {
         self.push(event);
         match self.is_busy() {
@@ -141,12 +141,12 @@ impl Engine {
         }
     }
 
-    /// Whether many requests of this member are under way.
+    /// Whether this member has many requests in flight.
     pub(super) fn is_busy(&self) -> bool {
         self.in_flight.load(Ordering::Relaxed) > INLINE_IN_FLIGHT_MAX
     }
 
-    /// Has the thread look at what there is.
+    /// Wakes the Raft thread.
     pub(super) fn wake(&self) {
         if let Some(thread) = self.thread.get() {
             thread.unpark();
@@ -155,7 +155,7 @@ impl Engine {
 
     fn run_inline(&self) {
         for _ in 0..ROUNDS_MAX {
-            // Whoever runs a round looks at the queue again when it is done.
+            // The lock holder rechecks the queue after its round.
             let Some(mut rounds) = self.rounds.try_lock() else {
                 return;
             };
@@ -178,14 +178,14 @@ impl Engine {
         self.wake();
     }
 
-    /// Whether events have come that whoever left the lock last has not seen: those who brought them
-    /// found it taken, and rely on it.
+    /// Whether events are queued. Must be checked after unlocking, since producers that found the lock held rely on its
+    /// holder.
     fn is_more(&self) -> bool {
         fence(Ordering::SeqCst);
         self.queued.load(Ordering::SeqCst) > 0
     }
 
-    /// False when nobody is left to act for.
+    /// Runs one round. Returns false once the member has stopped.
     fn round(&self, rounds: &mut Rounds) -> bool {
         let is_alive = rounds.run(&self.queued);
         let in_flight = rounds.driver.in_flight();
@@ -193,9 +193,9 @@ impl Engine {
         is_alive
     }
 
-    /// Runs rounds until the member stops; what the thread does.
+    /// The Raft thread's loop: runs rounds until the member stops.
     pub(super) fn run(&self, rounds: Rounds) {
-        // Those that are told before this wait for the first round.
+        // Events pushed before this wait for the first round.
         let _ = self.thread.set(std::thread::current());
         *self.rounds.lock() = Some(rounds);
         loop {
@@ -205,7 +205,7 @@ impl Engine {
             };
             let is_over = running.link.is_stopping.load(Ordering::Acquire);
             if is_over || !self.round(running) {
-                // Whoever waits for an answer is told by this that there will be none.
+                // Dropping the driver fails all waiters.
                 *rounds = None;
                 return;
             }
@@ -220,7 +220,7 @@ impl Engine {
     }
 }
 
-/// The driver, and what its actions need.
+/// The driver and the components that execute its actions.
 pub(super) struct Rounds {
     pub(super) driver: Driver,
     pub(super) inbox: Receiver<Event>,
@@ -232,11 +232,11 @@ pub(super) struct Rounds {
     /// `--heartbeat-interval`.
     pub(super) tick: Duration,
     pub(super) next_tick: Instant,
-    /// Until when nothing has to come for followers to be told what is committed.
+    /// When the commit index is broadcast, unless new entries carry it first.
     pub(super) quiet_at: Option<Instant>,
     /// Whether that was set since the thread last went to sleep.
     pub(super) was_untold: bool,
-    /// Until when reads gather.
+    /// The end of the reads' batching delay.
     pub(super) gathering_until: Option<Instant>,
     /// Until when the thread sleeps.
     pub(super) thread_until: Instant,
@@ -263,14 +263,14 @@ impl Rounds {
     fn thread_waits(&mut self) -> Duration {
         let now = Instant::now();
         self.thread_until = self.due();
-        // While commit follows on commit it looks by itself, instead of being woken for each only to sleep again.
+        // While commits keep arriving, the thread polls instead of being woken for each.
         if std::mem::take(&mut self.was_untold) {
             self.thread_until = self.thread_until.min(now + QUIET);
         }
         self.thread_until.saturating_duration_since(now)
     }
 
-    /// Takes in what has come and what time brings. False when nobody is left to act for.
+    /// Processes queued events and expired timers. Returns false once the member has stopped.
     fn run(&mut self, queued: &AtomicUsize) -> bool {
         let mut events: Vec<Event> = self.inbox.try_iter().take(EVENTS_PER_ROUND_MAX).collect();
         queued.fetch_sub(events.len(), Ordering::SeqCst);
@@ -289,7 +289,7 @@ impl Rounds {
         events.is_empty() || self.round(events)
     }
 
-    /// False when nobody is left to act for.
+    /// Runs one round. Returns false once the member has stopped.
     fn round(&mut self, events: Vec<Event>) -> bool {
         let actions = self.driver.handle(events);
         self.quiet_at = actions.is_commit_untold.then(|| Instant::now() + QUIET);
@@ -357,7 +357,7 @@ impl Rounds {
         true
     }
 
-    /// Messages to the same member go together.
+    /// Sends messages, batched by peer.
     fn send(&self, messages: Vec<(u64, Bytes)>) {
         let mut batches: Vec<(u64, Vec<Bytes>)> = Vec::new();
         for (to, message) in messages {

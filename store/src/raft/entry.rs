@@ -7,10 +7,10 @@ use super::convert::{change_from_raft, change_to_raft, from_raft, to_raft};
 use super::{Change, Committed, Kind};
 use crate::wal;
 
-/// What an entry is, and the encoded command in it, if there is one.
+/// Returns an entry's kind and its encoded command, which may be empty.
 ///
 /// # Panics
-/// When the entry is none that a member writes.
+/// If the entry is malformed.
 pub fn read_entry(entry: &wal::Entry) -> (Kind, Bytes) {
     let entry = to_raft(entry);
     if entry.get_entry_type() == EntryType::EntryNormal {
@@ -41,8 +41,7 @@ impl Committed {
     }
 }
 
-/// An entry that changes the configuration, with the command that says the same; without changes
-/// it leaves a joint one.
+/// Builds a configuration change entry with its equivalent command. Without changes it leaves a joint configuration.
 pub fn change_entry(index: u64, term: u64, changes: &[Change], command: Bytes) -> wal::Entry {
     wal::Entry {
         index,

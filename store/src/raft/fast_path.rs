@@ -13,23 +13,24 @@ use std::time::Duration;
 use super::Link;
 use crate::metrics::Metrics;
 
-/// A write is calm if not more entries than these were written, and not more requests answered since the one before.
+/// Load is low if a write has at most this many entries, and at most this many requests completed since the previous
+/// one.
 const CALM_BATCH_MAX: u64 = 4;
 /// Number of consecutive calm writes after which a client counts as alone. Under load, too, small batches occur between
 /// large ones.
 const CALM_STREAK_MIN: u32 = 16;
-/// An append that takes longer is left to the thread.
+/// After a slower append, writes move to the WAL thread.
 const INLINE_LATENCY_MAX: Duration = Duration::from_millis(1);
 
 /// Tracks recent write load and latency to decide whether to write inline.
 pub(super) struct FastPath {
     link: Arc<Link>,
     metrics: Arc<Metrics>,
-    /// Requests that had been answered at the last write.
+    /// The count of completed requests at the last write.
     answered: AtomicU64,
-    /// Writes in a row that were calm and quick.
+    /// Consecutive fast writes under low load.
     calm: AtomicU32,
-    /// Whether the last one was quick.
+    /// Whether the last write was fast.
     was_quick: AtomicBool,
 }
 
@@ -44,7 +45,7 @@ impl FastPath {
         }
     }
 
-    /// Notes that so many entries were written, and how long that took. Only one writes at a time.
+    /// Records a write's entry count and latency. Never called concurrently.
     pub(super) fn wrote(&self, entries: usize, took: Duration) {
         let answered = self.metrics.requests.answered();
         let before = self.answered.swap(answered, Ordering::Relaxed);
@@ -60,13 +61,13 @@ impl FastPath {
             .store(took <= INLINE_LATENCY_MAX, Ordering::Relaxed);
     }
 
-    /// Whether the log is to be written here.
+    /// Whether the WAL should be written inline.
     pub(super) fn should_write_inline(&self) -> bool {
         self.calm.load(Ordering::Relaxed) >= CALM_STREAK_MIN && self.link.is_sole_voter()
     }
 
-    /// Whether the log is to be written on the thread of other members' entries. A leader sends its own by that thread, and
-    /// proposals that a follower passes on are not to wait for a slow disk.
+    /// Whether the WAL should be written on the append streams' thread. A leader sends its entries on that thread, and
+    /// a follower's forwarded proposals must not wait for a slow disk.
     pub(super) fn should_write_on_peer_thread(&self) -> bool {
         self.was_quick.load(Ordering::Relaxed) && !self.link.is_leader()
     }

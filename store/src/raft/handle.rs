@@ -14,7 +14,7 @@ use crate::cluster::Conf;
 use crate::outcome::{ProposalWaiter, ReadWaiter};
 use crate::wal::SnapshotMark;
 
-/// The way to the driver; cheap to clone.
+/// A handle to the Raft driver. Cheap to clone.
 #[derive(Clone)]
 pub struct Handle {
     pub(super) engine: Arc<Engine>,
@@ -22,14 +22,14 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// What is known of raft.
+    /// The current Raft status.
     pub fn link(&self) -> &Link {
         &self.link
     }
 
-    /// Hands over a command to be ordered.
+    /// Proposes a command.
     pub fn propose(&self, data: Bytes, waiter: ProposalWaiter) {
-        // A driver that is gone drops the waiter, which tells the other end.
+        // A stopped driver drops the waiter, which fails the receiver.
         self.engine.push_and_run(Event::Propose { data, waiter });
     }
 
@@ -38,20 +38,19 @@ impl Handle {
         self.engine.push_and_run(Event::Read(waiter));
     }
 
-    /// Tells raft how far the state machine has come.
+    /// Reports the applied index to Raft.
     pub(crate) fn applied(&self, index: u64) {
         // Nothing waits for it.
         self.engine.push(Event::Applied(index));
     }
 
-    /// The state machine decided on the change of the configuration at `index`: what it is from
-    /// then on, or nothing if it was refused. To be told before [`Handle::applied`].
+    /// Reports the result of the configuration change at `index`: the new configuration, or `None` if it was rejected.
+    /// Must precede [`Handle::applied`].
     pub(crate) fn changed(&self, index: u64, conf: Option<Conf>) {
         self.engine.push_and_wake(Event::Changed { index, conf });
     }
 
-    /// Lets go of the log before `mark`, which a durable checkpoint covers, as far as no other
-    /// member may need it.
+    /// Compacts the log up to `mark`, which a durable checkpoint covers, except for entries that followers may need.
     pub(crate) fn checkpointed(&self, mark: SnapshotMark) {
         self.engine.push_and_wake(Event::Checkpointed(mark));
     }
@@ -65,12 +64,12 @@ impl Handle {
         });
     }
 
-    /// Another member's message has arrived.
+    /// Steps a peer's message.
     pub fn step(&self, message: Bytes) {
         self.engine.push_and_run(Event::Message(message));
     }
 
-    /// Messages have arrived on a thread that may wait for the disk, and do whatever else follows from them.
+    /// Steps messages on a thread that may block, so that their WAL write and apply can run inline.
     pub fn step_and_stay(&self, messages: Vec<Bytes>) {
         self.engine
             .push_and_run_blocking(messages.into_iter().map(Event::Message));
@@ -81,12 +80,12 @@ impl Handle {
         self.engine.is_busy()
     }
 
-    /// Messages to this member were lost.
+    /// Reports a peer as unreachable: messages to it are dropped.
     pub fn unreachable(&self, id: u64) {
         self.engine.push_and_wake(Event::Unreachable(id));
     }
 
-    /// The process of this member is gone: its system refuses connections.
+    /// Reports that a peer's process seems to be down: connections to it are refused.
     pub fn vanished(&self, id: u64) {
         self.engine.push_and_wake(Event::Vanished(id));
     }
@@ -106,21 +105,21 @@ impl Handle {
         self.engine.push_and_wake(Event::Transfer(to));
     }
 
-    /// How far the members are; empty unless this member leads.
+    /// Returns the members' replication progress; empty unless this member is the leader.
     pub async fn progress(&self) -> BTreeMap<u64, Progress> {
         let (waiter, progress) = tokio::sync::oneshot::channel();
         self.engine.push_and_wake(Event::Progress(waiter));
         progress.await.unwrap_or_default()
     }
 
-    /// Lets this many ticks pass at once.
+    /// Fast-forwards by this many ticks.
     pub(crate) fn advance(&self, ticks: usize) {
         for _ in 0..ticks {
             self.engine.push_and_wake(Event::Tick);
         }
     }
 
-    /// Ends both threads once they have done what they were given.
+    /// Stops both threads after their queued work.
     pub fn stop(&self) {
         self.link.is_stopping.store(true, Ordering::Release);
         self.engine.wake();

@@ -22,9 +22,9 @@ pub struct Link {
     applied_term: AtomicU64,
     pub(super) is_full: Arc<AtomicBool>,
     pub(super) is_stopping: AtomicBool,
-    /// How often a leader was heard of that was not it before.
+    /// The number of leader changes seen.
     leader_changes: AtomicU64,
-    /// When the present leader was first heard of; the last one's moment while there is none.
+    /// When the current leader was first seen, or the last one while there is none.
     leader_since: Mutex<Option<Instant>>,
     appends_sent: AtomicU64,
     appends_received: AtomicU64,
@@ -41,27 +41,27 @@ impl Link {
         self.term.load(Ordering::Relaxed)
     }
 
-    /// Id of the leader, 0 when there is none.
+    /// ID of the leader, 0 when there is none.
     pub fn leader(&self) -> u64 {
         self.leader.load(Ordering::Relaxed)
     }
 
-    /// Whether this member leads.
+    /// Whether this member is the leader.
     pub fn is_leader(&self) -> bool {
         self.is_leader.load(Ordering::Relaxed)
     }
 
-    /// When the present leader was first heard of as such.
+    /// When the current leader was first seen.
     pub fn leader_since(&self) -> Option<Instant> {
         *self.leader_since.lock()
     }
 
-    /// How often a leader was heard of that was not it before.
+    /// The number of leader changes seen.
     pub fn leader_changes(&self) -> u64 {
         self.leader_changes.load(Ordering::Relaxed)
     }
 
-    /// How many messages of the leader's log were sent, and received.
+    /// The number of append messages sent and received.
     pub fn appends(&self) -> (u64, u64) {
         let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
         (read(&self.appends_sent), read(&self.appends_received))
@@ -73,7 +73,7 @@ impl Link {
         add(&self.appends_received, appends.received);
     }
 
-    /// Whether this member decides alone.
+    /// Whether this member is the only voter.
     pub fn is_sole_voter(&self) -> bool {
         self.is_sole_voter.load(Ordering::Acquire)
     }

@@ -25,11 +25,11 @@ use crate::wal::{self, Position};
 const MEMORY_ENTRIES_MAX: usize = 5_000;
 /// Bytes of applied entries kept in memory at most, in a cluster of one.
 const MEMORY_BYTES_ALONE: usize = 1024 * 1024;
-/// Bytes of applied entries kept in memory at most, where members follow.
+/// The maximum bytes of applied entries in memory, with followers.
 const MEMORY_BYTES_FOLLOWED: usize = 4 * 1024 * 1024;
-/// Entries that can be had at most while a member that lives is being brought up to date.
+/// The maximum number of entries retained while an active follower is catching up.
 const HELD_ENTRIES_MAX: usize = 100_000;
-/// Bytes of entries referred to at most: they keep segments of the WAL from being removed.
+/// The maximum bytes of entries referenced in the WAL, whose segments they pin.
 const REFERRED_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// Reads the data of entries back from where the WAL keeps them.
@@ -47,7 +47,7 @@ impl EntrySource for wal::Reader {
     }
 }
 
-/// Where raft starts from: what the WAL and the checkpoint said.
+/// Raft's initial state, recovered from the WAL and the checkpoint.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Boot {
     /// The newest term known.
@@ -76,18 +76,17 @@ struct Reference {
 pub(super) struct Log {
     hard_state: HardState,
     conf_state: ConfState,
-    /// Index and term just before the first entry that can be had.
+    /// The index and term just before the first available entry.
     before: (u64, u64),
     references: VecDeque<Reference>,
     referred_bytes: u64,
     entries: VecDeque<Entry>,
     bytes: usize,
-    /// Where the WAL keeps the entries in memory, as far as it has said so: those of the first
-    /// ones, without gaps.
+    /// The WAL positions of the persisted prefix of the in-memory entries.
     positions: VecDeque<Position>,
-    /// Index and term of the last entry that the state machine has carried out.
+    /// The index and term of the last applied entry.
     applied: (u64, u64),
-    /// How many entries behind the applied one can be had.
+    /// The number of applied entries retained for slow followers.
     catchup_entries: usize,
     source: Option<Arc<dyn EntrySource>>,
 }
@@ -136,13 +135,12 @@ impl Log {
         self.first_in_memory() - 1 + self.entries.len() as u64
     }
 
-    /// Index of the first entry that can be had.
+    /// The index of the first available entry.
     pub(super) fn first(&self) -> u64 {
         self.before.0 + 1
     }
 
-    /// Adds entries; such as stand there already with the same index, and all after them, are
-    /// replaced (raft resolves conflicts so).
+    /// Appends entries, truncating any conflicting suffix.
     ///
     /// # Panics
     /// When the entries would leave a gap, or replace an applied entry that left the memory.
@@ -166,7 +164,7 @@ impl Log {
         }
     }
 
-    /// The WAL tells where it keeps entries. What was replaced since is passed over.
+    /// Records the WAL positions of entries, skipping those truncated since.
     pub(super) fn written(&mut self, positions: &[(u64, Position)]) {
         for (index, position) in positions {
             let next = self.first_in_memory() + self.positions.len() as u64;
@@ -187,7 +185,7 @@ impl Log {
         self.positions.get(at as usize).copied()
     }
 
-    /// A received snapshot takes the place of everything.
+    /// Replaces the whole log with a snapshot.
     pub(super) fn install(&mut self, index: u64, term: u64, conf: ConfState) {
         self.before = (index, term);
         self.references.clear();
@@ -206,14 +204,13 @@ impl Log {
         self.conf_state = conf;
     }
 
-    /// How many entries behind the applied one can be had for sure.
+    /// The number of applied entries retained for slow followers.
     pub(super) fn catchup_entries(&self) -> u64 {
         self.catchup_entries as u64
     }
 
-    /// The state machine is at `index`: what is not needed in memory any more leaves it. While a
-    /// member is being brought up to date, more is kept (`is_held`): what it is to be sent next must
-    /// not go while it still takes in what came before.
+    /// Evicts entries once the state machine has reached `index`. While a follower is catching up (`is_held`), more are
+    /// retained, so that its next entries remain available.
     pub(super) fn trim(&mut self, index: u64, is_held: bool) {
         if let Ok(term) = self.term(index) {
             self.applied = (index, term);
@@ -223,7 +220,7 @@ impl Log {
             true => MEMORY_BYTES_ALONE,
             false => MEMORY_BYTES_FOLLOWED,
         };
-        // Nobody gets what is older than that, wherever it is.
+        // Older entries are never sent, from memory or from the WAL.
         let memory_max = self.catchup_entries.min(MEMORY_ENTRIES_MAX);
         while self.entries.len() > memory_max || self.bytes > bytes_max {
             let Some((front, position)) = self.entries.front().zip(self.positions.front()) else {
@@ -259,7 +256,7 @@ impl Log {
         }
     }
 
-    /// An entry that may have left the memory.
+    /// Loads an entry from memory or the WAL.
     fn load(&self, index: u64) -> Result<Entry, StorageError> {
         if index <= self.before.0 {
             return Err(StorageError::Compacted);
@@ -309,7 +306,7 @@ impl Storage for Log {
         for index in low..high {
             let entry = self.load(index).map_err(Error::Store)?;
             bytes += entry.data.len() as u64;
-            // At least one, or raft would not get on.
+            // At least one entry, or Raft could not make progress.
             if !entries.is_empty() && bytes > max_size {
                 break;
             }
@@ -342,8 +339,7 @@ impl Storage for Log {
         Ok(self.last())
     }
 
-    /// Only says that there is a snapshot: what is sent is the state as it is when the transfer
-    /// begins, which is this one or a newer one.
+    /// Returns only snapshot metadata. The transfer sends the state as of its own start, which may be newer.
     fn snapshot(&self, request_index: u64, _to: u64) -> raft::Result<Snapshot> {
         if self.applied.0 == 0 || self.applied.0 < request_index {
             return Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable));

@@ -38,7 +38,7 @@ impl slog::Drain for Forward {
             return Ok(());
         }
         let mut fields = Fields(String::new());
-        // A field that cannot be printed is left out: it is for people only.
+        // A field that cannot be formatted is omitted.
         let _ = record.kv().serialize(record, &mut fields);
         let _ = values.serialize(record, &mut fields);
         let message = format!("{}{}", record.msg(), fields.0);

@@ -15,29 +15,28 @@ use crate::wal::{self, Batch, SnapshotMark, Wal};
 
 /// How long to wait before a full disk is tried again.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// How often the room left on the disk is looked at while nothing is written.
+/// How often free disk space is checked while idle.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An append that takes longer is logged, at most once per [`SLOW_WARNING_INTERVAL`].
 const SLOW_APPEND: Duration = Duration::from_millis(100);
 const SLOW_WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Writing so many bytes takes as long as carrying out a command.
+/// Writing this many bytes takes as long as applying one command.
 const BYTES_PER_COMMAND: usize = 4096;
 
-/// What there is to do.
+/// A job for the WAL writer.
 pub enum Job {
     /// Append this to the WAL and fsync it.
     Persist(PersistJob),
-    /// A checkpoint is durable: segments with nothing from index `before` on are not needed any
-    /// more.
+    /// A checkpoint is durable, so segments that end before index `before` can be removed.
     Cut {
         /// Index and term of the checkpoint.
         mark: SnapshotMark,
         /// The first entry that is still wanted.
         before: u64,
     },
-    /// Finish what was given, and end.
+    /// Finish the queued work and exit.
     Stop,
 }
 
@@ -53,12 +52,12 @@ impl Work for Job {
     }
 }
 
-/// Jobs that become one append.
+/// Jobs merged into one append.
 #[derive(Debug, Default)]
 pub struct Gathered {
     /// The merged batch to append.
     pub batch: Batch,
-    /// The last of them.
+    /// The number of the last job.
     pub number: Option<u64>,
     /// The first entry that is still wanted, once a checkpoint covers those before.
     pub cut_before: Option<u64>,
@@ -66,8 +65,7 @@ pub struct Gathered {
     pub stop: bool,
 }
 
-/// Takes as many jobs as one append can hold: its mark comes before its entries, so a mark begins
-/// a new one.
+/// Merges as many jobs as fit one append. A snapshot mark precedes an append's entries, so it starts a new one.
 pub fn gather(jobs: &mut VecDeque<Job>) -> Gathered {
     let mut gathered = Gathered::default();
     while let Some(job) = jobs.pop_front() {
@@ -104,16 +102,16 @@ pub(super) struct Persister {
     pub(super) wal: Wal,
     pub(super) jobs: Inbox<Job>,
     pub(super) engine: Arc<Engine>,
-    /// Set while the disk has no room.
+    /// Set while the disk is full.
     pub(super) is_full: Arc<AtomicBool>,
     pub(super) metrics: Arc<Metrics>,
-    /// Why the log could not be written; nothing after the last confirmed job may be acknowledged.
+    /// Why the WAL could not be written; nothing after the last confirmed job may be acknowledged.
     pub(super) error: Arc<Mutex<Option<wal::Error>>>,
-    /// What is to be written.
+    /// Dequeued jobs that are not yet written.
     pub(super) taken: VecDeque<Job>,
-    /// When that was done last.
+    /// The time of the last write.
     pub(super) wrote: Instant,
-    /// What a full disk did not take.
+    /// The batch that failed on a full disk.
     pub(super) refused: Option<Gathered>,
     /// When a slow append was last logged.
     pub(super) warned: Option<Instant>,
@@ -136,7 +134,7 @@ impl Consumer for Persister {
         if idle < IDLE_INTERVAL {
             return IDLE_INTERVAL - idle;
         }
-        // Nothing is proposed while the disk is full, so no append would look.
+        // Nothing is proposed while the disk is full, so no append would detect free space.
         self.wal.look_for_space();
         self.note_space();
         IDLE_INTERVAL
@@ -144,13 +142,13 @@ impl Consumer for Persister {
 }
 
 impl Persister {
-    /// Writes what has been taken. False if nothing comes after.
+    /// Writes the dequeued jobs. Returns false after a stop.
     fn write(&mut self) -> Result<bool, wal::Error> {
         while let Some(gathered) = self.next() {
             if !self.append(&gathered)? {
                 let is_stop = |job: &Job| matches!(job, Job::Stop);
                 let stops = gathered.stop || self.taken.iter().any(is_stop);
-                // The thread tries again after its rest, whoever has tried now.
+                // The WAL thread retries after its backoff, even if this attempt ran inline.
                 self.refused = Some(gathered);
                 return Ok(!stops);
             }
@@ -201,7 +199,7 @@ impl Persister {
             let event = Event::Persisted { number, positions };
             match self.taken.is_empty() && self.jobs.is_empty() {
                 true => self.engine.persisted(event),
-                // The next append matters more.
+                // The next append takes priority over running this round inline.
                 false => self.engine.push_and_wake(event),
             }
         }

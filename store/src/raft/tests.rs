@@ -54,7 +54,7 @@ fn persisted(job: &PersistJob) -> Event {
     }
 }
 
-/// Persists whatever is asked for until nothing more is.
+/// Completes persist jobs until there are no more.
 fn settle(driver: &mut Driver, mut actions: Actions) -> Vec<(u64, Bytes)> {
     let mut applied = Vec::new();
     loop {
@@ -164,7 +164,7 @@ fn nothing_is_applied_before_it_is_persisted() {
     let (second, _outcome) = proposal(2);
     let later = driver.handle([second]);
     assert!(later.apply.is_empty());
-    // The first job alone frees the first entry alone.
+    // Persisting the first job commits only the first entry.
     let freed = driver.handle([persisted(&actions.persist[0])]);
     assert_eq!(freed.apply.iter().map(|c| c.index).collect::<Vec<_>>(), [2]);
     assert!(
@@ -250,7 +250,7 @@ fn while_nothing_is_persisted_proposals_are_refused_in_the_end() {
         }
     }
     assert!(refused.is_some_and(|n| n > 32), "refused: {refused:?}");
-    // What is persisted and handed out makes room.
+    // Committed entries no longer count towards the limit.
     driver.handle([persisted(jobs.last().unwrap())]);
     let (event, mut outcome) = proposal(2);
     driver.handle([event]);

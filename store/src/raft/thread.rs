@@ -28,7 +28,7 @@ use crate::wal::Wal;
 
 /// The running threads.
 pub struct Started {
-    /// The way to them.
+    /// The handle to the driver.
     pub handle: Handle,
     /// Ends when the driver does.
     pub driver: JoinHandle<()>,
@@ -36,30 +36,30 @@ pub struct Started {
     pub persister: JoinHandle<Result<(), crate::wal::Error>>,
 }
 
-/// What the threads are started with.
+/// The inputs of the Raft threads.
 pub struct Start {
-    /// How this member takes part.
+    /// The Raft settings.
     pub settings: Settings,
     /// `--heartbeat-interval`.
     pub tick: Duration,
     /// The write-ahead log.
     pub wal: Wal,
-    /// Where committed entries and confirmed reads go.
+    /// The apply queue, which receives committed entries and confirmed reads.
     pub desk: Arc<CombiningQueue<Task>>,
-    /// The way to other members.
+    /// The peer transport.
     pub outbox: Arc<dyn Outbox>,
     /// Delivers results to waiting requests.
     pub answers: Responder,
     /// The member's metrics.
     pub metrics: Arc<Metrics>,
-    /// Fires when the log cannot be written any more.
+    /// Fires when the WAL cannot be written any more.
     pub failed: tokio::sync::oneshot::Sender<()>,
 }
 
-/// Starts both threads of a member that knows what `boot` says.
+/// Starts both threads from the recovered state.
 ///
 /// # Errors
-/// raft refuses the settings, or a thread cannot be started.
+/// Raft rejects the settings, or a thread cannot be started.
 pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
     let Start {
         settings,
@@ -101,7 +101,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
                 return Ok(());
             };
             tracing::error!(%error, "WAL is no longer writable");
-            // Who no longer listens is stopping already.
+            // The receiver is dropped if the member is already stopping.
             let _ = failed.send(());
             Err(error)
         })?;
@@ -109,7 +109,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         engine: engine.clone(),
         link: link.clone(),
     };
-    // A sole voter need not wait for a time-out to know that nobody leads.
+    // A sole voter campaigns without waiting for an election timeout.
     if boot.conf.is_sole_voter(settings.id) {
         engine.push(Event::Campaign);
     }

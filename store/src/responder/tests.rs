@@ -4,7 +4,7 @@ use tokio::sync::oneshot;
 use super::*;
 use crate::apply::Reply;
 
-/// Asks for so many answers of each kind, and waits until all have come.
+/// Submits `count` results of each kind, and waits until all are delivered.
 fn all_are_told(answers: &Responder, count: usize) {
     let (waiters, ready): (Vec<ReadWaiter>, Vec<_>) =
         (0..count).map(|_| oneshot::channel()).unzip();
@@ -37,7 +37,7 @@ fn everybody_is_told_be_they_few_or_many() {
     ] {
         all_are_told(&answers, count);
     }
-    // Nobody delivers any more but whoever brings them.
+    // Without the runtime, the producer delivers inline.
     drop(runtime);
     all_are_told(&answers, 10 * INLINE_BATCH_MAX);
 }

@@ -201,7 +201,7 @@ impl pb::auth_server::Auth for Service {
 type Header = Option<pb::ResponseHeader>;
 
 impl Member {
-    /// Has a change carried out that is as the client sent it.
+    /// Proposes a client's request unchanged.
     async fn change<T>(
         &self,
         request: Request<T>,
@@ -211,7 +211,7 @@ impl Member {
         self.change_auth(&by, wrap(request.into_inner())).await
     }
 
-    /// Has a change carried out.
+    /// Proposes an auth change.
     async fn change_auth(&self, by: &Credentials, change: AuthChange) -> Result<Header, Status> {
         match self.propose(by, Command::Auth(change.into())).await? {
             Reply::Auth(revision) => Ok(self.header(revision)),
@@ -219,7 +219,7 @@ impl Member {
         }
     }
 
-    /// Looks at the tables.
+    /// Reads the auth tables.
     async fn look<T>(
         &self,
         by: &Credentials,
@@ -232,7 +232,7 @@ impl Member {
         Ok((self.header(state.store.revision()), seen))
     }
 
-    /// A token for who shows the right password.
+    /// Verifies the password and issues a token.
     async fn authenticate(
         &self,
         request: pb::AuthenticateRequest,
@@ -270,7 +270,7 @@ impl Member {
         }
     }
 
-    /// The revision of the tables at which the password is right.
+    /// Verifies the password, and returns the auth revision at which it was valid.
     async fn check_password(&self, request: &pb::AuthenticateRequest) -> Result<u64, Status> {
         let (hashed, revision) = self.state.read().auth.password_of(&request.name)?;
         if self.passwords.is_remembered(&request.password, &hashed) {
@@ -290,8 +290,7 @@ impl Member {
             .await??)
     }
 
-    /// Does what takes long by intent, beside those who serve others, and never so much of it at
-    /// once that these get nothing done.
+    /// Runs bcrypt on the blocking pool, with bounded concurrency so that it cannot starve other requests.
     pub(crate) async fn slowly<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Passwords) -> T + Send + 'static,

@@ -100,7 +100,7 @@ fn txn_ops(request: &pb::TxnRequest, ops_max: usize) -> Checked {
     Ok(())
 }
 
-/// What a branch, with all that is nested in it, puts and deletes.
+/// The puts and deletes of a branch, including nested transactions.
 #[derive(Default)]
 struct Touched {
     puts: HashSet<Bytes>,
@@ -115,8 +115,8 @@ impl Touched {
         })
     }
 
-    /// Adds a put that must not meet another, nor a deletion. Puts in `exclusive` are in a branch
-    /// that is never taken together with this one.
+    /// Adds a put, which must not overlap another put or a delete. Puts in `exclusive` belong to a mutually exclusive
+    /// branch.
     fn put(&mut self, key: &Bytes, exclusive: Option<&HashSet<Bytes>>) -> Checked {
         let is_taken = self.puts.contains(key) && !exclusive.is_some_and(|e| e.contains(key));
         if is_taken || self.deletes_key(key) {
@@ -127,7 +127,7 @@ impl Touched {
     }
 }
 
-/// Two puts of a key, or a put of a deleted one, cannot stand in one transaction.
+/// Rejects two puts of a key, or a put and a delete of it, in one transaction.
 fn overlaps(ops: &[pb::RequestOp]) -> Result<Touched, Status> {
     let mut touched = Touched::default();
     for op in ops {

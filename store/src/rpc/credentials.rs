@@ -8,15 +8,14 @@ use tonic::{Request, Status};
 use super::Member;
 use crate::auth::{Caller, assigned_at};
 
-/// Where a token stands, and where the JSON gateway puts it.
+/// The metadata keys of a token: the native one and the JSON gateway's.
 const TOKEN: [&str; 2] = ["token", "authorization"];
-/// What may stand before a token.
+/// An optional prefix of a token.
 const BEARER: &str = "Bearer ";
 /// The JSON gateway's mark: its connection, and so its certificate, is not the caller's.
 const GATEWAY: &str = "grpcgateway-accept";
 
-/// The common name of the certificate that a client has shown, as the connection puts it into the
-/// extensions of each request.
+/// The Common Name of the client certificate, which the connection adds to each request's extensions.
 #[derive(Clone, Debug)]
 pub struct CommonName(pub Arc<str>);
 
@@ -26,14 +25,14 @@ pub(super) struct Credentials(Option<Box<Shown>>);
 
 #[derive(Clone, Debug)]
 enum Shown {
-    /// It counts for more than a certificate.
+    /// A token, which takes precedence over a certificate.
     Token(String),
     /// The common name of a certificate.
     Name(Arc<str>),
 }
 
 impl Member {
-    /// What this request brings along.
+    /// Extracts a request's credentials.
     pub(super) fn credentials<T>(&self, request: &Request<T>) -> Credentials {
         if !self.tokens.is_enabled() {
             return Credentials::default();
@@ -52,18 +51,18 @@ impl Member {
     /// Resolves credentials to a caller.
     ///
     /// # Errors
-    /// A token that does not count, or a member that cannot find out.
+    /// The token is invalid, or this member cannot verify it.
     pub(super) async fn caller(&self, by: &Credentials) -> Result<Caller, Status> {
         match &by.0 {
             None => Ok(Caller::default()),
-            // Boxed, so that requests of nobody in particular do not carry its state around.
+            // Boxed, to keep the future of anonymous requests small.
             Some(shown) => Box::pin(self.find_out(shown)).await,
         }
     }
 
     async fn find_out(&self, shown: &Shown) -> Result<Caller, Status> {
         if let Shown::Token(token) = shown {
-            // It may have been assigned by another member, and be known here in a moment.
+            // Another member may have issued the token in an entry that is not yet applied here.
             let applied = self.raft.link().applied_index();
             if assigned_at(token).is_some_and(|index| index > applied) {
                 self.linearizable().await?;
@@ -85,21 +84,21 @@ impl Member {
         }
     }
 
-    /// Lets nobody but who is in charge through.
+    /// Requires an administrator.
     ///
     /// # Errors
-    /// It is somebody else.
+    /// The caller is not one.
     pub(super) async fn require_root(&self, by: &Credentials) -> Result<(), Status> {
         let caller = self.caller(by).await?;
         Ok(self.state.read().auth.may_administer(&caller)?)
     }
 
-    /// Lets nobody through who is not known.
+    /// Requires an authenticated user.
     ///
     /// # Errors
-    /// Nobody knows who asks.
+    /// The caller is not authenticated.
     pub(super) async fn require_user(&self, by: &Credentials) -> Result<Caller, Status> {
-        // Renewals come by here: while nobody has to say who they are, the state is left alone.
+        // Keep-alives take this path, so avoid the state lock while authentication is disabled.
         if !self.tokens.is_enabled() {
             return Ok(Caller::default());
         }

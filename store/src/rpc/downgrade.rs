@@ -9,7 +9,7 @@ use crate::cluster::{DowngradeError, Version};
 use crate::command::{Command, VersionStep};
 
 impl Member {
-    /// Answers with the version of the cluster as it is now.
+    /// Handles a Downgrade request. The response has the current cluster version.
     pub(super) async fn downgrade(
         &self,
         request: &pb::DowngradeRequest,

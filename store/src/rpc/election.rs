@@ -19,7 +19,7 @@ use super::session::{Waiting, created_at, found, key, op, prefix, prefix_end, wi
 use super::{Member, status};
 use crate::watch::{Spec, Stream, Update};
 
-/// Answers of an observation that may wait for the client.
+/// The capacity of an Observe stream's response queue.
 const ANSWERS_MAX: usize = 4;
 
 pub(super) struct Service(pub(super) Arc<Member>);
@@ -90,7 +90,7 @@ impl election::election_server::Election for Service {
         };
         tokio::spawn(async move {
             tokio::select! {
-                // It ends when something fails, as etcd's does: the stream is closed.
+                // As in etcd, any failure closes the stream.
                 _ = observer.run() => {}
                 () = observer.sender.closed() => {}
             }
@@ -250,7 +250,7 @@ impl Observer {
         }
     }
 
-    /// Waits until somebody stands.
+    /// Waits for the first candidate.
     async fn first_put(&self, from: i64) -> Option<KeyValue> {
         let spec = Spec {
             key: self.prefix.clone(),
@@ -266,7 +266,7 @@ impl Observer {
         }
     }
 
-    /// Tells what a leader proclaims, until its key is deleted.
+    /// Sends a leader's proclamations until its key is deleted.
     async fn follow(&self, key: Bytes, from: i64) -> Option<()> {
         let mut stream = self.watch(Spec {
             key,

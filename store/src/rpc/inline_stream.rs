@@ -17,14 +17,14 @@ use crate::poll_gate::PollGate;
 
 struct Slot<T> {
     answer: Option<Result<T, Status>>,
-    /// The session has the next one ready.
+    /// Whether the producer is waiting with the next response.
     is_awaited: bool,
 }
 
 /// A response stream that owns and polls the future producing its items.
 pub(super) struct InlineStream<T> {
     session: Option<BoxFuture<'static, ()>>,
-    /// Whoever sends asks for answers until there is none, and again when it has sent them.
+    /// Skips redundant polls: the transport polls until the stream is pending, and again after sending.
     gate: PollGate,
     place: Arc<Mutex<Slot<T>>>,
 }
@@ -51,8 +51,8 @@ impl<T: Send + 'static> InlineStream<T> {
 }
 
 impl<T> Outbox<T> {
-    /// Waits until the answer before this one was taken. Nobody needs to be woken then: the stream goes on with the
-    /// session before it asks for more.
+    /// Waits until the previous response was taken. No wakeup is needed, since the stream polls the producer before it
+    /// checks for more.
     pub(super) async fn send(&self, answer: Result<T, Status>) {
         let mut answer = Some(answer);
         poll_fn(|_| {

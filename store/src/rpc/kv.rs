@@ -26,7 +26,7 @@ const STREAM_FIRST_PAIRS: i64 = 10;
 /// Messages of a range stream that may wait for the client. One is being built meanwhile.
 const STREAM_MESSAGES_MAX: usize = 1;
 
-/// The compressions that a client takes for its answer.
+/// The header with the compressions that a client accepts.
 const ACCEPT_ENCODING: &str = "grpc-accept-encoding";
 
 pub(super) struct Service(pub(super) Arc<Member>);
@@ -59,7 +59,7 @@ impl pb::kv_server::Kv for Service {
         let Some(held) = held else {
             return Ok(Response::new(response));
         };
-        // What tonic has to compress, it has to have.
+        // tonic needs the whole message to compress it.
         let long = match is_compressed {
             true => Err(response),
             false => Long::new(response),
@@ -91,7 +91,7 @@ impl pb::kv_server::Kv for Service {
         let member = self.0.clone();
         tokio::spawn(async move {
             if let Err(error) = stream_range(&member, &caller, request, &sender).await {
-                // A client that has gone away needs no error.
+                // The client may have disconnected.
                 let _ = sender.send(Err(error)).await;
             }
         });
@@ -229,8 +229,8 @@ impl Member {
     }
 }
 
-/// Has a task of its own do what may take long: that of the connection has others to look after. It ends with whoever
-/// waits for it.
+/// Runs slow work in its own task, so that it does not block the connection's other requests. Aborted when this future
+/// is dropped.
 async fn apart<T: Send + 'static>(
     work: impl Future<Output = Result<T, Status>> + Send + 'static,
 ) -> Result<T, Status> {
@@ -305,7 +305,7 @@ async fn send(sender: &Pieces, piece: pb::RangeResponse) -> Result<(), Status> {
         .map_err(|_| Status::cancelled("client disconnected"))
 }
 
-/// The smallest key behind the last one.
+/// Returns the smallest key after the last one.
 fn after(kvs: &[proto::mvccpb::KeyValue]) -> Bytes {
     let mut key = kvs.last().map(|kv| kv.key.to_vec()).unwrap_or_default();
     key.push(0);

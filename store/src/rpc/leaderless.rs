@@ -13,14 +13,14 @@ use tonic::metadata::MetadataMap;
 use super::{Member, status};
 use crate::poll_gate::PollGate;
 
-/// Whether the caller wants nothing of a member that knows of no leader.
+/// Whether the call requires a leader.
 pub(super) fn requires_leader(metadata: &MetadataMap) -> bool {
     metadata
         .get("hasleader")
         .is_some_and(|value| value.as_bytes() == b"true")
 }
 
-/// A stream that may end for want of a leader.
+/// A stream that ends if the leader is lost.
 pub(super) struct Guarded<S> {
     inner: S,
     lost: Option<(PollGate, BoxFuture<'static, ()>)>,
@@ -28,7 +28,7 @@ pub(super) struct Guarded<S> {
 }
 
 impl Member {
-    /// Guards a stream, if its caller wants so.
+    /// Guards a stream if its call requires a leader.
     pub(super) fn guard<S>(&self, metadata: &MetadataMap, inner: S) -> Guarded<S> {
         let lost = requires_leader(metadata).then(|| lost(self.leaderless.clone()).boxed());
         Guarded {

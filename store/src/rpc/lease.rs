@@ -99,7 +99,7 @@ impl pb::lease_server::Lease for Service {
 }
 
 impl Member {
-    /// Grants a lease, choosing an id where none is given and raising too small a TTL.
+    /// Grants a lease, choosing an ID if none is given and enforcing the minimum TTL.
     pub(super) async fn grant(
         &self,
         by: &Credentials,
@@ -107,7 +107,7 @@ impl Member {
     ) -> Result<pb::LeaseGrantResponse, Status> {
         self.require_user(by).await?;
         while request.id == 0 {
-            // A positive number, as clients expect of ids that they did not choose.
+            // A positive number, as clients expect of IDs that they did not choose.
             request.id = (rand_u64() >> 1) as i64;
         }
         request.ttl = request.ttl.max(self.limits.lease_ttl_min);

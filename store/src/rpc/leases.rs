@@ -43,7 +43,7 @@ impl Member {
         .await
     }
 
-    /// What a lease has left, wherever the leader is.
+    /// Returns a lease's remaining TTL, forwarding to the leader if needed.
     pub(super) async fn time_to_live(
         &self,
         request: &pb::LeaseTimeToLiveRequest,
@@ -55,10 +55,10 @@ impl Member {
         .await
     }
 
-    /// Gives a lease its whole time again, if this member leads.
+    /// Renews a lease, if this member is the leader.
     ///
     /// # Errors
-    /// It does not lead, or is not known to.
+    /// This member is not the leader, or cannot confirm it.
     pub async fn renew_here(&self, id: i64) -> Result<i64, Status> {
         Ok(self.renew_all_here(&[id]).await?[0])
     }
@@ -80,10 +80,10 @@ impl Member {
         Ok(ttls)
     }
 
-    /// What a lease has left, if this member leads.
+    /// Returns a lease's remaining TTL, if this member is the leader.
     ///
     /// # Errors
-    /// It does not lead, or is not known to.
+    /// This member is not the leader, or cannot confirm it.
     pub async fn time_to_live_here(
         &self,
         request: &pb::LeaseTimeToLiveRequest,
@@ -114,13 +114,13 @@ impl Member {
         })
     }
 
-    /// Makes sure that this member leads and that it reckons with all leases; the term.
+    /// Confirms that this member is the leader and tracks all leases. Returns the term.
     async fn lead(&self) -> Result<u64, Status> {
         let term = self.raft.link().term();
         if !self.raft.link().is_leader() {
             return Err(status::not_leader());
         }
-        // A quorum confirms it: a leader that was cut off must not promise a lease its time.
+        // Needs a quorum, since a partitioned leader must not renew leases.
         self.linearizable().await?;
         self.still_leads(term)?;
         self.leases.take_over(&self.state, term);

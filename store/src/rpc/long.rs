@@ -26,7 +26,7 @@ use tonic::body::Body;
 use tonic::server::NamedService;
 use tower::Service;
 
-/// About so many bytes are encoded at once.
+/// The approximate number of bytes encoded at once.
 const PIECE_BYTES: usize = 256 * 1024;
 
 /// A large Range response, attached as an extension of the HTTP response.
@@ -38,7 +38,7 @@ pub(super) struct Long {
 }
 
 impl Long {
-    /// Gives back what is too large for a message of gRPC, which tonic refuses.
+    /// Returns the response unchanged if it exceeds gRPC's message size, for tonic to reject.
     pub(super) fn new(answer: RangeResponse) -> Result<Self, RangeResponse> {
         match u32::try_from(answer.encoded_len()) {
             Ok(len) => Ok(Self { answer, len }),
@@ -46,7 +46,7 @@ impl Long {
         }
     }
 
-    /// The body of a response that has nothing else, and no compression.
+    /// Returns a body with this one uncompressed message.
     fn into_body(self) -> Body {
         let RangeResponse {
             header,

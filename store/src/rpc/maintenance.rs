@@ -16,15 +16,15 @@ use crate::mvcc::{Begun, HashKv, Planned};
 use crate::throttle::ThreadThrottle;
 use crate::{mvcc, snapshot, version};
 
-/// Pieces of a snapshot that may wait for the client.
+/// The capacity of a snapshot stream's queue, in chunks.
 const PIECES_MAX: usize = 4;
 
-/// How often it is looked at whether another member leads by now.
+/// The poll interval while waiting for a leadership transfer.
 const LEADER_POLL: Duration = Duration::from_millis(5);
-/// How often a hash that needs the last checkpoint asks whether the next one is done.
+/// The poll interval while a hash waits for a running checkpoint.
 const CHECKPOINT_POLL: Duration = Duration::from_millis(20);
 
-/// What an empty database occupies: clients take 0 for "unknown".
+/// The reported size of an empty database, since clients read 0 as unknown.
 const DB_BYTES_MIN: u64 = 16 * 1024;
 
 pub(super) struct Service(pub(super) Arc<Member>);
@@ -58,7 +58,7 @@ impl pb::maintenance_server::Maintenance for Service {
                 self.0.linearizable().await?;
                 self.0.state.read().alarms.get(&request)
             }
-            // etcd 3.7 ends with a nil dereference here.
+            // etcd 3.7 crashes with a nil dereference here.
             Err(_) => return Err(status::unknown_alarm_action()),
         };
         response.header = self.0.header_now();
@@ -107,7 +107,7 @@ impl pb::maintenance_server::Maintenance for Service {
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
         self.0.require_root(&self.0.credentials(&request)).await?;
         self.0.refuse_learner()?;
-        // Space is given back as it becomes free: there is nothing to stop the world for.
+        // Space is released continuously, so there is nothing to defragment.
         let _timer = self.0.metrics.disk.backend_defrag.start_timer();
         Ok(Response::new(pb::DefragmentResponse { header: None }))
     }
@@ -151,7 +151,7 @@ impl pb::maintenance_server::Maintenance for Service {
         let member = self.0.clone();
         tokio::task::spawn_blocking(move || {
             if let Err(error) = member.send_snapshot(&sender) {
-                // A client that has gone away needs no error.
+                // The client may have disconnected.
                 let _ = sender.blocking_send(Err(error));
             }
         });
@@ -180,7 +180,7 @@ impl pb::maintenance_server::Maintenance for Service {
 }
 
 impl Member {
-    /// Hands the leadership to another voter, and waits until it leads.
+    /// Transfers leadership to another voter, and waits until it is the leader.
     async fn move_leader(&self, target: u64) -> Result<(), Status> {
         let link = self.raft.link();
         if !link.is_leader() {
@@ -221,13 +221,13 @@ impl Member {
         state.store.live_bytes().max(DB_BYTES_MIN)
     }
 
-    /// The hash of this member's keys, as etcd reckons it.
+    /// Computes this member's KV hash, as etcd does.
     ///
     /// # Errors
-    /// The revision is compacted or not there yet, or a value cannot be read.
+    /// A compacted or future revision, or an unreadable value.
     pub async fn hash_kv(&self, revision: i64) -> Result<HashKv, Status> {
         let (state, metrics) = (self.state.clone(), self.metrics.clone());
-        // It reads every value: not a thing for a thread that serves others.
+        // This reads every value, so it must not run on a runtime thread.
         let hashing = tokio::task::spawn_blocking(move || {
             let timers = &metrics.mvcc;
             let _timer = match revision {
@@ -241,7 +241,7 @@ impl Member {
             .map_err(|error| Status::internal(error.to_string()))?
     }
 
-    /// Blocks: on the disk, and on the client.
+    /// Streams a backup. Blocks on the disk and on the client.
     fn send_snapshot(
         &self,
         sender: &mpsc::Sender<Result<pb::SnapshotResponse, Status>>,
@@ -274,7 +274,7 @@ impl Member {
     }
 }
 
-/// Hashes the keys while others use the state. Blocks: on the disk, and on a checkpoint under way.
+/// Hashes the keys without holding the state lock throughout. Blocks on the disk and on a running checkpoint.
 fn hash(state: &Shared, revision: i64) -> Result<HashKv, mvcc::Error> {
     loop {
         let planned = state.read().store.plan_hash(revision)?;

@@ -15,7 +15,7 @@ use crate::command::{Command, Membership};
 use crate::config::Url;
 
 impl Member {
-    /// A new member at these URLs. Answers with its id, and with the members.
+    /// Adds a member with these peer URLs. Returns its ID and all members.
     pub(crate) async fn add_member(
         &self,
         peer_urls: &[String],
@@ -34,14 +34,13 @@ impl Member {
         Ok((id, members))
     }
 
-    /// A member goes for good.
+    /// Removes a member permanently.
     pub(crate) async fn remove_member(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
         self.strictly(|view| view.may_remove(id))?;
         self.change_members(MemberChange::Remove(id)).await
     }
 
-    /// A member is reached elsewhere. etcd's server takes any text here, and its members do not
-    /// survive one that is no URL.
+    /// Updates a member's peer URLs. etcd accepts any text here, and its members crash on an invalid URL.
     pub(crate) async fn update_member(
         &self,
         id: u64,
@@ -55,9 +54,8 @@ impl Member {
         self.change_members(change).await
     }
 
-    /// A learner gets a vote; whoever does not lead has the leader see to it. Unlike etcd, which
-    /// asks the leader again and again until the time is up, every refusal of the leader is passed
-    /// on.
+    /// Promotes a learner, forwarding to the leader if needed. Every error of the leader is returned, whereas etcd
+    /// retries until the timeout.
     pub(super) async fn promote_member(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
         let link = self.raft.link();
         let term = link.term();
@@ -84,7 +82,7 @@ impl Member {
     /// Promotes a learner, if this member is the leader. Followers forward promotions here.
     ///
     /// # Errors
-    /// This member does not lead, or etcd would refuse it too.
+    /// This member does not lead, or etcd would reject it too.
     pub async fn promote_here(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
         let own = self.identity.member_id;
         if self.raft.link().leader() != own {
@@ -109,7 +107,7 @@ impl Member {
         self.change_members(MemberChange::Promote(id)).await
     }
 
-    /// Asks what `--strict-reconfig-check` asks, if it is on.
+    /// Runs a check if `--strict-reconfig-check` is enabled.
     fn strictly(
         &self,
         ask: impl FnOnce(&View<'_>) -> Result<(), cluster::Error>,
@@ -146,7 +144,7 @@ impl Member {
     }
 }
 
-/// The URLs in order, if they are such.
+/// Validates and sorts the URLs.
 fn checked(urls: &[String]) -> Result<Vec<String>, Status> {
     let parsed: Result<Vec<Url>, String> = urls.iter().map(|url| Url::parse(url)).collect();
     let parsed = parsed.map_err(|_| status::bad_member_urls())?;

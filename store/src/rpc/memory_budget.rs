@@ -46,22 +46,22 @@ impl MemoryBudget {
     /// A quarter of this machine's memory.
     pub fn of_machine(timeout: Duration) -> Self {
         let machine = rustix::system::sysinfo();
-        // The width of these differs between machines.
+        // The integer widths depend on the platform.
         #[allow(clippy::useless_conversion, clippy::unnecessary_cast)]
         let memory = machine.totalram as u64 * u64::from(machine.mem_unit);
         Self::new(memory / 4, timeout)
     }
 
-    /// Waits for the room of an answer with so many bytes of keys and values; a small one needs none. One that is larger
-    /// than all there is takes all.
+    /// Acquires budget for a response with this many bytes of keys and values. A small one needs none, and one above
+    /// the whole budget takes all of it.
     ///
     /// # Errors
-    /// `etcdserver: too many requests`: none came free in time.
+    /// `etcdserver: too many requests` if the budget is not available in time.
     pub(super) async fn take(&self, bytes: usize) -> Result<Option<MemoryPermit>, Status> {
         if bytes <= FREE {
             return Ok(None);
         }
-        // They are there twice for a moment: as they were read, and as they are sent.
+        // The bytes briefly exist twice: as read, and as encoded.
         let units = u32::try_from(2 * bytes as u64 / UNIT).unwrap_or(u32::MAX);
         let taking = self.free.clone().acquire_many_owned(units.min(self.all));
         match tokio::time::timeout(self.timeout, taking).await {

@@ -11,16 +11,16 @@ use super::status;
 use crate::metrics::Latency;
 use crate::peer::Peers;
 
-/// The other members, as far as the services have to do with them.
+/// The peer operations that the services need.
 pub trait Others: Send + Sync {
-    /// Since when a member has been connected without a break; nothing if it is not.
+    /// Since when a member has been connected without a break; `None` if it is not.
     fn active_since(&self, id: u64) -> Option<Instant>;
 
-    /// Asks the leader to promote a learner: it alone knows how far the learner is. The answer is
-    /// the members, or the leader's own refusal.
+    /// Forwards a learner's promotion to the leader, which alone knows its progress. Returns the members, or the
+    /// leader's error.
     fn promote(&self, leader: u64, id: u64) -> BoxFuture<'_, Result<Vec<pb::Member>, Status>>;
 
-    /// Has the leader renew a lease; the seconds it has then, 0 if there is none.
+    /// Forwards a renewal to the leader. Returns the TTL, or 0 if the lease does not exist.
     fn renew(&self, leader: u64, id: i64) -> BoxFuture<'_, Result<i64, Status>>;
 
     /// As [`Others::renew`], for several leases.
@@ -28,18 +28,17 @@ pub trait Others: Send + Sync {
         try_join_all(ids.into_iter().map(|id| self.renew(leader, id))).boxed()
     }
 
-    /// Asks the leader what a lease has left.
+    /// Requests a lease's remaining TTL from the leader.
     fn time_to_live(
         &self,
         leader: u64,
         request: pb::LeaseTimeToLiveRequest,
     ) -> BoxFuture<'_, Result<pb::LeaseTimeToLiveResponse, Status>>;
 
-    /// How soon a member answers, and how many messages to it were dropped; nothing of one that is not
-    /// known.
+    /// Returns a peer's latency and dropped message count; `None` for an unknown peer.
     fn exchanged(&self, id: u64) -> Option<(Latency, u64)>;
 
-    /// Has a member hash its keys up to a revision.
+    /// Requests a peer's KV hash at a revision.
     fn hash_kv(&self, id: u64, revision: i64) -> BoxFuture<'_, Result<pb::HashKvResponse, Status>>;
 }
 

@@ -8,7 +8,7 @@ use crate::apply::Shared;
 use crate::auth::Caller;
 use crate::mvcc::{LongRange, RangeQuery, RangeResult, Unread};
 
-/// Of values on so few pages of the log it is tried first which are there without a disk; more are read in larger pieces.
+/// Values on at most this many WAL pages are first tried from the page cache; more are read in larger blocks.
 const CACHED_READ_PAGES_MAX: usize = 64;
 
 /// The result of a range read.
@@ -16,7 +16,7 @@ pub(super) struct Answer {
     pub(super) result: RangeResult,
     /// The store's revision that it was read at.
     pub(super) revision: i64,
-    /// Its room, until it is sent.
+    /// Its share of the memory budget, held until it is sent.
     pub(super) held: Option<MemoryPermit>,
 }
 
@@ -75,7 +75,7 @@ fn begin(state: &Shared, caller: &Caller, query: &RangeQuery) -> Result<Begun, S
     Ok(Begun::Whole(result, unread, held.store.revision()))
 }
 
-/// Puts in what only the log has; nothing if it has let go of some of that.
+/// Fills in the values from the WAL; `None` if a segment has been removed.
 async fn completed(mut result: RangeResult, mut unread: Unread) -> Option<RangeResult> {
     if unread.pages() <= CACHED_READ_PAGES_MAX {
         unread.read_ready(&mut result.kvs);
@@ -83,7 +83,7 @@ async fn completed(mut result: RangeResult, mut unread: Unread) -> Option<RangeR
     if unread.pages() == 0 {
         return Some(result);
     }
-    // Others need not wait for the disk.
+    // Reads on the blocking pool, so that other requests do not wait for the disk.
     let read = move || {
         let read = unread.read_into(&mut result.kvs);
         read.is_ok().then_some(result)
@@ -91,7 +91,7 @@ async fn completed(mut result: RangeResult, mut unread: Unread) -> Option<RangeR
     tokio::task::spawn_blocking(read).await.ok().flatten()
 }
 
-/// Reads once more, all of it from the store: the checkpoint has what the log has let go of.
+/// Repeats the read under the state lock: the checkpoint has the values that left the WAL.
 fn again(
     state: &Shared,
     caller: &Caller,

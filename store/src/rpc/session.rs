@@ -22,7 +22,7 @@ use crate::command::Command;
 use crate::mvcc::RangeQuery;
 use crate::watch::{Spec, Stream, Update};
 
-/// Seconds of the lease that is granted where the caller brings none.
+/// The TTL of the lease that is granted if the caller supplies none.
 const LEASE_TTL: i64 = 60;
 
 /// Replaces the status code with `Unknown`, as etcd's Lock and Election services do.
@@ -35,7 +35,7 @@ pub(super) fn prefix(name: &[u8]) -> Bytes {
     [name, b"/"].concat().into()
 }
 
-/// The key of a lease's holder. A negative id stands in it with its sign, as Go writes it.
+/// Returns the key for a lease. A negative ID keeps its sign, as Go formats it.
 pub(super) fn key(prefix: &[u8], lease: i64) -> Bytes {
     let sign = if lease < 0 { "-" } else { "" };
     let digits = format!("{sign}{:x}", lease.unsigned_abs());
@@ -65,7 +65,7 @@ impl Waiting {
         }
     }
 
-    /// The wait was worth it.
+    /// Ends a successful wait, keeping the key.
     pub(super) fn end(mut self) {
         self.given_up = None;
     }
@@ -95,7 +95,7 @@ pub(super) fn prefix_end(prefix: &[u8]) -> Bytes {
     Bytes::from_static(b"\0")
 }
 
-/// The key was created by this revision; 0 for a key that does not exist.
+/// Compares a key's create revision; 0 matches a missing key.
 pub(super) fn created_at(key: Bytes, revision: i64) -> pb::Compare {
     pb::Compare {
         result: CompareResult::Equal as i32,
@@ -122,7 +122,7 @@ pub(super) fn found(response: &pb::TxnResponse, n: usize) -> Option<&KeyValue> {
 }
 
 impl Member {
-    /// The lease to use: the caller's, which is renewed as by a session that begins, or a new one.
+    /// Returns the caller's lease, renewed as a new session would, or grants one.
     pub(super) async fn session(&self, by: &Credentials, lease: i64) -> Result<i64, Status> {
         if lease == 0 {
             let request = pb::LeaseGrantRequest {
@@ -131,7 +131,7 @@ impl Member {
             };
             return Ok(self.grant(by, request).await?.id);
         }
-        // An unknown lease is found out when a key is to hang on it.
+        // An unknown lease fails later, when the key is attached.
         let mut ids = vec![lease];
         if self.retain_renewable(by, &mut ids).await.is_ok() {
             let _ = self.renew(&ids).await;
@@ -139,7 +139,7 @@ impl Member {
         Ok(lease)
     }
 
-    /// Carries out a transaction that writes; its header is complete.
+    /// Proposes a write transaction, and completes its response header.
     pub(super) async fn write(
         &self,
         by: &Credentials,

@@ -24,7 +24,7 @@ errors! {
     invalid_sort_option = InvalidArgument, "etcdserver: invalid sort option";
     invalid_client_api_version = InvalidArgument, "etcdserver: invalid client api version";
     request_too_large = InvalidArgument, "etcdserver: request is too large";
-    /// Ours alone: etcd does not survive it.
+    /// Pintle's own error: etcd crashes instead.
     unknown_alarm_action = InvalidArgument, "etcdserver: unknown alarm action";
     compacted = OutOfRange, "etcdserver: mvcc: required revision has been compacted";
     future_revision = OutOfRange, "etcdserver: mvcc: required revision is a future revision";
@@ -39,7 +39,7 @@ errors! {
     unknown_method = Unknown, "etcdserver: unknown method";
     bad_member_urls = InvalidArgument, "etcdserver: given member URLs are invalid";
     unhealthy = Unavailable, "etcdserver: unhealthy cluster";
-    /// etcd loses this error's code on the way.
+    /// etcd returns this error without its code.
     not_enough_started = Unknown, "etcdserver: re-configuration failed due to not enough started members";
     not_for_learners = FailedPrecondition, "etcdserver: rpc not supported for learner";
     lease_not_found = NotFound, "etcdserver: requested lease not found";
@@ -61,7 +61,7 @@ errors! {
     invalid_auth_token = Unauthenticated, "etcdserver: invalid auth token";
     invalid_auth_management = InvalidArgument, "etcdserver: invalid auth management";
     auth_old_revision = InvalidArgument, "etcdserver: revision of auth store is old";
-    /// etcd has no code for it, nor for the three behind it.
+    /// etcd has no code for this error or the next three.
     no_password_user = Unknown, "auth: authentication failed, password was given for no password user";
     verify_only = Unknown, "auth: token signing attempted with verify-only key";
     token_not_signed = Unknown, "auth: failed to sign token";
@@ -76,7 +76,7 @@ errors! {
     corrupt = DataLoss, "etcdserver: corrupt cluster";
     not_leader = FailedPrecondition, "etcdserver: not leader";
     bad_leader_transferee = FailedPrecondition, "etcdserver: bad leader transferee";
-    /// etcd loses this error's code on the way.
+    /// etcd returns this error without its code.
     too_many_requests = Unknown, "etcdserver: too many requests";
     /// etcd has no code for it.
     leader_transfer_timeout = Unknown, "etcdserver: request timed out, leader transfer took too long";

@@ -8,7 +8,7 @@ use tonic::Status;
 use super::{Member, status};
 use crate::cluster::Members;
 
-/// What may have held a write up.
+/// The likely cause of a write's timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
     /// A leader was elected while it waited.
@@ -26,9 +26,9 @@ pub(super) struct View<'a> {
     pub(super) members: &'a Members,
     /// When it began to wait.
     pub(super) began: Instant,
-    /// When the present leader was first heard of.
+    /// When the current leader was first seen.
     pub(super) elected: Option<Instant>,
-    /// How long an election takes before anybody stands: two time-outs.
+    /// The time before a member campaigns: two election timeouts.
     pub(super) election: Duration,
     pub(super) active_since: &'a dyn Fn(u64) -> Option<Instant>,
 }

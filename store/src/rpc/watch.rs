@@ -23,17 +23,17 @@ use super::{Member, status};
 use crate::poll_gate::PollGate;
 use crate::watch::{Spec, Stream, Update};
 
-/// The id in responses that concern no watch.
+/// The ID in responses that concern no watch.
 const NO_WATCH: i64 = -1;
-/// Progress intervals are stretched at random by at most one part in so many, so that streams
-/// begun together do not report together.
+/// Progress intervals get random jitter of up to the interval divided by this, so that streams that start together do
+/// not report together.
 const JITTER_PART: u64 = 10;
 
 pub(super) struct Service(pub(super) Arc<Member>);
 
 #[tonic::async_trait]
 impl encoded::watch_server::Watch for Service {
-    /// While its client does not read, the session stands still, and its watches lag.
+    /// While its client does not read, the session is not polled, and its watches become unsynced.
     type WatchStream = Guarded<InlineStream<WatchResponse>>;
 
     async fn watch(
@@ -66,7 +66,7 @@ struct Manner {
 }
 
 struct Session {
-    /// Whose watches these are: looked at when one is created.
+    /// The client's credentials, checked when a watch is created.
     by: Credentials,
     member: Arc<Member>,
     stream: Stream,
@@ -74,9 +74,9 @@ struct Session {
     outbox: Outbox<WatchResponse>,
 }
 
-/// What a session waits for besides events.
+/// A session's inputs other than events.
 enum Rare {
-    /// The client's next word; nothing if it has no more.
+    /// The client's next request; `None` after a half-close.
     Request(Option<Result<pb::WatchRequest, Status>>),
     ProgressDue,
 }
@@ -101,9 +101,9 @@ impl Session {
             tokio::select! {
                 rare = rare => match rare {
                     Rare::Request(Some(Ok(request))) => self.requested(request).await,
-                    // A client that asks for nothing more may go on listening.
+                    // A client that half-closes may keep receiving.
                     Rare::Request(None) => is_open = false,
-                    // It has gone.
+                    // The client has disconnected.
                     Rare::Request(Some(Err(_))) => return,
                     Rare::ProgressDue => self.report_progress().await,
                 },
@@ -120,7 +120,7 @@ impl Session {
             Some(RequestUnion::CreateRequest(request)) => self.create(request).await,
             Some(RequestUnion::CancelRequest(request)) => self.cancel(request.watch_id).await,
             Some(RequestUnion::ProgressRequest(_)) => self.progress_asked().await,
-            // etcd ignores a request that says nothing.
+            // etcd ignores an empty request.
             None => {}
         }
     }
@@ -137,7 +137,7 @@ impl Session {
         let id = request.watch_id;
         let spec = spec(request);
         if let Err(refused) = self.may_watch(&spec).await {
-            // etcd tells the whole error here, as Go's gRPC writes it.
+            // etcd reports the whole error here, in grpc-go's format.
             let (code, text) = (refused.code(), refused.message());
             return self
                 .refuse(format!("rpc error: code = {code:?} desc = {text}"))
@@ -192,7 +192,7 @@ impl Session {
         .await
     }
 
-    /// What has happened is sent first, so that the report holds for it as well.
+    /// Handles a progress request. Pending events are sent first, so that the notification covers them.
     async fn progress_asked(&mut self) {
         while let Ok(Some(update)) = self.stream.try_next().await {
             self.updated(update).await;
@@ -286,7 +286,7 @@ fn spec(request: pb::WatchCreateRequest) -> Spec {
     Spec {
         no_put: has(FilterType::Noput),
         no_delete: has(FilterType::Nodelete),
-        // The smallest key there is stands for the beginning.
+        // An empty key means the smallest key.
         key: if request.key.is_empty() {
             Bytes::from_static(b"\0")
         } else {
@@ -298,8 +298,7 @@ fn spec(request: pb::WatchCreateRequest) -> Spec {
     }
 }
 
-/// Splits a response so that each piece stays below `bytes_max`, or holds a single event. All
-/// pieces but the last say that there is more.
+/// Splits a response into fragments below `bytes_max`, or of a single event. All but the last have `fragment` set.
 fn fragments(response: WatchResponse, bytes_max: usize) -> Vec<WatchResponse> {
     if response.encoded_len() < bytes_max || response.events.len() < 2 {
         return vec![response];

@@ -17,37 +17,36 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Pieces up to this size wait for the next one, or for a flush.
+/// Writes up to this size are buffered until the next write or a flush.
 const PIECE_BYTES_MAX: usize = 4096;
 
-/// With more requests under way than these no turn is for nothing: if it gathers no answers, then
-/// questions.
+/// With more requests in flight, yielding always pays: it batches requests if not responses.
 const QUIET_IN_FLIGHT_MAX: usize = 4;
 
-/// Turns for nothing in a row, after which flushes do without: one that tells watchers of changes is
-/// no answer to a request, but comes with others.
+/// Consecutive yields that batched nothing, after which flushes stop yielding. Watch events benefit without being
+/// requests in flight.
 const MISSES: u32 = 16;
 
-/// Flushes that then do without, before a turn is tried again.
+/// The number of flushes that then skip the yield before it is tried again.
 const SKIPS: u32 = 15;
 
 /// Socket wrapper that coalesces small writes.
 #[derive(Debug)]
 pub(super) struct Coalesce<S> {
     socket: S,
-    /// Requests that the listeners have not answered.
+    /// The number of requests in flight on all listeners.
     in_flight: Arc<AtomicUsize>,
     held: Vec<u8>,
-    /// How much of what is held has been written.
+    /// How many of the buffered bytes have been written.
     written: usize,
     flush: Flush,
-    /// Turns for nothing since the last one that gathered something.
+    /// Consecutive yields that batched nothing.
     misses: u32,
-    /// Flushes that are still to do without.
+    /// The remaining flushes that skip the yield.
     skips: u32,
 }
 
-/// What became of the flush of what is held.
+/// The state of the current flush.
 #[derive(Debug)]
 enum Flush {
     /// No flush is pending.
@@ -73,7 +72,7 @@ impl<S> Coalesce<S> {
 }
 
 impl<S: AsyncWrite + Unpin> Coalesce<S> {
-    /// Writes what is held and then `next`; how much of `next` went along.
+    /// Writes the buffer and then `next`. Returns how many bytes of `next` were written.
     fn poll_write_held(&mut self, cx: &mut Context<'_>, next: &[u8]) -> Poll<io::Result<usize>> {
         while self.written < self.held.len() {
             let held = self.held.get(self.written..).unwrap_or_default();
@@ -93,7 +92,7 @@ impl<S: AsyncWrite + Unpin> Coalesce<S> {
         Poll::Ready(Ok(0))
     }
 
-    /// Whether a flush is to wait for the task's next turn.
+    /// Whether a flush should yield first.
     fn lets_others_go_first(&mut self) -> bool {
         match self.flush {
             Flush::None if self.held.is_empty() => return false,
@@ -158,7 +157,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Coalesce<S> {
         Pin::new(&mut self.socket).poll_shutdown(cx)
     }
 
-    // By `is_write_vectored`, which is false unless it is overridden, h2 knows the kind of socket.
+    // h2 chooses how to write by `is_write_vectored`, which defaults to false.
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for Coalesce<S> {

@@ -41,22 +41,22 @@ use tokio::sync::watch;
 use tokio_util::either::Either;
 use tower::Service as _;
 
-/// The header by which a client tells its version.
+/// The header with the client's API version.
 const CLIENT_API_VERSION: &str = "client-api-version";
 /// The header that holds the text of an error.
 const GRPC_MESSAGE: &str = "grpc-message";
 /// The compression of a message, and those that the other side understands.
 const GRPC_ENCODING: &str = "grpc-encoding";
 const GRPC_ACCEPT_ENCODING: &str = "grpc-accept-encoding";
-/// Streams a client may cancel before the server has looked at them. Go clients drop thousands of
-/// calls at once when a context ends, which is no attack.
+/// Streams that a client may reset before the server has accepted them. Go clients legitimately cancel thousands of
+/// calls at once when a context ends.
 const RESET_STREAMS_MAX: usize = 4096;
 /// The largest header list of a request; Go's HTTP server has the same limit. JWTs and tracing baggage can be long.
 const HEADER_BYTES_MAX: u32 = 1024 * 1024;
-/// What is buffered to be sent on one stream.
+/// The send buffer of a stream.
 const SEND_BUFFER_BYTES: usize = 1024 * 1024;
 
-/// Streams that end when their client wants it.
+/// Long-lived streams, which only the client ends.
 const LASTING: [&str; 4] = [
     "/etcdserverpb.Watch/Watch",
     "/etcdserverpb.Lease/LeaseKeepAlive",
@@ -74,15 +74,15 @@ const STREAMING_REQUESTS: [&str; 4] = [
 
 type RequestBody = http_body_util::Either<Incoming, Buffered>;
 
-/// What every connection shares.
+/// State shared by all connections.
 pub(super) struct Front {
     grpc: axum::Router,
     services: Services,
     options: Options,
     stop: watch::Receiver<bool>,
-    /// Whether the header of each request is told.
+    /// Whether each request's headers are logged.
     tells_headers: bool,
-    /// Requests that are not answered; of streams those that have not begun.
+    /// Requests without a response yet; a stream counts until its response starts.
     in_flight: Arc<AtomicUsize>,
     arriving: ReceiveBudget,
 }
@@ -109,7 +109,7 @@ impl Front {
         self.options.checks_address
     }
 
-    /// Who a client's certificate says that it is, where that tells which user it is.
+    /// Returns the client certificate's Common Name, if certificates authenticate users.
     fn shown(&self, socket: &Socket) -> Option<CommonName> {
         match socket {
             Either::Right(stream) if self.options.names_users => {
@@ -143,7 +143,7 @@ impl Front {
                 plain(reject::no_grpc(request.headers()))
             }
             Traffic::Both | Traffic::Http => {
-                // A stream of the gateway lasts for as long as its client likes.
+                // A gateway stream may be long-lived.
                 let response = call(&self.services.http, request.map(Body::new)).await;
                 plain(response).map(|body| body.until(Some(self.stop.clone())))
             }
@@ -151,7 +151,7 @@ impl Front {
                 plain(call(&self.services.metrics_http, request.map(Body::new)).await)
             }
             Traffic::Peer if reject::is_grpc(&request) => {
-                // Streams of other members last until somebody ends them.
+                // Peer streams are long-lived.
                 let response = call(&self.grpc, request.map(Body::new)).await;
                 plain(response).map(|body| body.until(Some(self.stop.clone())))
             }
@@ -238,8 +238,7 @@ fn of_kind(mut response: Response<Body>, kind: Option<HeaderValue>) -> Response<
     response
 }
 
-/// Go's server answers with the compression of the request, whatever the client would take; tonic
-/// answers with what the client would take.
+/// Makes the response use the request's compression, as grpc-go does; tonic would use any that the client accepts.
 fn compress_alike(headers: &mut HeaderMap) {
     match headers.get(GRPC_ENCODING).cloned() {
         Some(encoding) => headers.insert(GRPC_ACCEPT_ENCODING, encoding),
@@ -247,7 +246,7 @@ fn compress_alike(headers: &mut HeaderMap) {
     };
 }
 
-/// The text Go's server has for a service or method nobody offers.
+/// Returns grpc-go's message for an unknown service or method.
 fn unknown_method(path: &str) -> Option<HeaderValue> {
     let (service, method) = path.trim_start_matches('/').split_once('/')?;
     let text = if Grpc::is_service(service) {
@@ -321,7 +320,7 @@ pub(super) async fn serve(
         }
     });
     match protocol {
-        // Bytes that are no gRPC on a port for gRPC alone end the connection, as in Go.
+        // As in Go, a gRPC-only port closes HTTP/1 connections.
         Protocol::Http1 if traffic == Traffic::Grpc => {}
         Protocol::Http1 => {
             let io = TokioIo::new(Lenient::untouched(socket, start));
@@ -344,7 +343,7 @@ pub(super) async fn serve(
             let socket = IdleTimeout::new(socket, read_timeout, write_timeout);
             let socket = Lenient::untouched(socket, start);
             let io = TokioIo::new(Coalesce::new(socket, in_flight));
-            // Here is little to be sent: another member sends on a connection of its own.
+            // Little is sent here, since each direction has its own connection.
             let executor = InlineExecutor::default();
             let mut builder = http2::Builder::new(executor.clone());
             peer::server::configure(&mut builder, read_timeout);
@@ -364,7 +363,7 @@ pub(super) async fn serve(
     }
 }
 
-/// Runs a connection, and tells it when it has to end.
+/// Runs a connection, shutting it down gracefully on stop.
 async fn attend<C: Future<Output = hyper::Result<()>>>(
     connection: C,
     shut_down: impl FnOnce(Pin<&mut C>),

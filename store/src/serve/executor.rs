@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::inline_executor::InlineExecutor;
 
-/// So many requests of a connection are parts of its task; more have tasks of their own, and so more than one thread.
+/// This many requests run inside the connection's task; further ones are spawned, and so can use more threads.
 const PARTS_MAX: usize = 16;
 
 /// An executor for the requests of one connection. Clones share it.

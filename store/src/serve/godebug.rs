@@ -36,7 +36,7 @@ pub(super) fn log_headers<B>(request: &Request<B>) {
     for (name, value) in request.headers() {
         text += &line(name.as_str(), value.as_bytes());
     }
-    // A log that nobody takes stops nothing.
+    // A closed stderr is ignored.
     let _ = std::io::stderr().lock().write_all(text.as_bytes());
 }
 

@@ -21,7 +21,7 @@ const PEER_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) struct Guard {
     security: Security,
     traffic: Traffic,
-    /// Whether a client's certificate must name the address that it calls from.
+    /// Whether a client certificate's SANs must match the remote address.
     checks_address: bool,
     /// When a peer's rejection was last logged, by its address and the error.
     warned: Mutex<HashMap<(Option<IpAddr>, String), Instant>>,
@@ -37,7 +37,7 @@ impl Guard {
         }
     }
 
-    /// The connection, ready to be read; nothing if it was refused, which is logged.
+    /// Performs the handshake. Returns `None` for a rejected connection, which is logged.
     pub(super) async fn pass(&self, socket: Plain) -> Option<Socket> {
         let server = match &self.security {
             Security::Plain => return Some(Either::Left(socket)),
@@ -67,7 +67,7 @@ impl Guard {
         Ok(stream)
     }
 
-    /// Whoever only looks whether the port is open is not worth a line.
+    /// Logs a rejected connection, unless it was only a port probe.
     fn log_rejection(&self, remote: Option<SocketAddr>, error: &Rejected) {
         let is_peer = self.traffic == Traffic::Peer;
         let message = match is_peer {

@@ -19,14 +19,14 @@ use crate::threads::Threads;
 /// With more requests in flight than this, writing connections move to the writers' runtime.
 const BUSY_IN_FLIGHT: usize = 64;
 
-/// What becomes durable together for all who ask for it.
+/// The write RPCs, which benefit from group commit.
 const WRITES: [&str; 3] = [
     "/etcdserverpb.KV/Put",
     "/etcdserverpb.KV/DeleteRange",
     "/etcdserverpb.KV/Txn",
 ];
 
-/// Runs a connection to its end, where `lane` says.
+/// Runs a connection to completion, on the runtime that `lane` selects.
 pub(super) async fn run(
     connection: impl Future<Output = ()> + Send + 'static,
     lane: Arc<Lane>,
@@ -45,34 +45,34 @@ pub(super) async fn run(
         return connection.await;
     };
     lane.set(Lane::MOVES);
-    // Ends with this task if that is cut off.
+    // Aborts the moved connection if this task is aborted.
     let mut there = JoinSet::new();
     there.spawn_on(connection, threads);
     there.join_next().await;
 }
 
-/// Where one connection runs.
+/// Which runtime a connection runs on.
 #[derive(Debug, Default)]
 pub(super) struct Lane(AtomicU8);
 
 impl Lane {
-    /// It runs on the first threads.
+    /// On the main runtime.
     const FIRST: u8 = 0;
-    /// It is to move.
+    /// A move has been requested.
     const LEAVES: u8 = 1;
-    /// It has moved; its socket still wakes the threads where it was.
+    /// The task has moved, but its socket is still registered with the main runtime.
     const MOVES: u8 = 2;
-    /// It has moved with all it has.
+    /// Both task and socket have moved.
     const MOVED: u8 = 3;
 
-    /// A request has begun, among so many that are under way.
+    /// Called when a request starts, with the number in flight.
     pub(super) fn began(&self, path: &str, in_flight: usize) {
         if in_flight > BUSY_IN_FLIGHT && WRITES.contains(&path) {
             self.leave();
         }
     }
 
-    /// The connection is to move, unless it has.
+    /// Requests a move, unless the connection has moved.
     pub(super) fn leave(&self) {
         if self.is(Self::FIRST) {
             self.set(Self::LEAVES);

@@ -12,10 +12,10 @@ use tokio_util::either::Either;
 
 /// Connections that may wait to be accepted; the kernel caps it at `somaxconn`.
 const BACKLOG: i32 = 4096;
-/// How often the kernel probes a silent connection; Go does it as often.
+/// The TCP keepalive interval, as in Go.
 const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
 
-/// Why there is no listener.
+/// An error in opening a listener.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The address cannot be listened on.
@@ -38,25 +38,25 @@ pub enum Error {
         /// The underlying I/O error.
         why: io::Error,
     },
-    /// Clients cannot be spoken to with TLS.
+    /// TLS cannot be set up.
     #[error("{0}")]
     Tls(#[from] tls::Error),
-    /// There is no certificate for other members to see.
+    /// A TLS peer listener has no certificate.
     #[error("cannot listen on TLS for {0}: KeyFile and CertFile are not presented")]
     NoPeerCertificate(String),
-    /// There is no certificate for those who ask for metrics.
+    /// A TLS metrics listener has no certificate.
     #[error(
         "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url"
     )]
     NoMetricsCertificate,
-    /// One URL stands in two lists.
+    /// The same URL is in both lists.
     #[error(
         "cannot bind both --listen-client-urls and --listen-client-http-urls on the same url {0}"
     )]
     Both(String),
 }
 
-/// The words Go has for an error of the operating system.
+/// Formats an OS error as Go does.
 fn words(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::AddrInUse => "address already in use".into(),
@@ -66,12 +66,12 @@ fn words(error: &io::Error) -> String {
     }
 }
 
-/// What a listener lets in.
+/// The traffic that a listener accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Traffic {
     /// gRPC and HTTP.
     Both,
-    /// gRPC, as HTTP has URLs of its own.
+    /// gRPC only, since HTTP has separate URLs.
     Grpc,
     /// HTTP only.
     Http,
@@ -105,7 +105,7 @@ pub struct Bound {
 /// What it takes to open a listener again after it was closed.
 #[derive(Debug)]
 pub(crate) struct Address {
-    /// As it was given.
+    /// The address as configured.
     given: String,
     /// With the port that the kernel chose, and whether it is shared. `None` for a Unix socket.
     tcp: Option<(SocketAddr, bool)>,
@@ -133,7 +133,7 @@ enum Listener {
     Tcp(TcpListener),
     Unix {
         listener: UnixListener,
-        /// Removes the path in the end.
+        /// Removes the socket file on drop.
         _path: Removed,
     },
 }
@@ -144,7 +144,7 @@ struct Removed(PathBuf);
 
 impl Drop for Removed {
     fn drop(&mut self) {
-        // Somebody may have removed it already.
+        // The file may have been removed already.
         let _ = std::fs::remove_file(&self.0);
     }
 }
@@ -156,7 +156,7 @@ pub(super) enum Security {
     Plain,
     /// Every connection uses TLS.
     Tls(tls::Server),
-    /// Those are whose client wants it: the same address stands with both schemes.
+    /// Both plaintext and TLS: the address is listed with both schemes.
     Either(tls::Server),
 }
 
@@ -167,13 +167,13 @@ impl Bound {
         &self.address
     }
 
-    /// What is served, in etcd's words: `grpc+http`, `grpc`, `http`, `metrics` or `peer`.
+    /// etcd's name for the traffic: `grpc+http`, `grpc`, `http`, `metrics` or `peer`.
     #[must_use]
     pub fn traffic_name(&self) -> &'static str {
         self.traffic.name()
     }
 
-    /// Whether there are clients that are spoken to without TLS, and ones with it.
+    /// Whether it serves plaintext, and whether it serves TLS.
     #[must_use]
     pub fn serves(&self) -> (bool, bool) {
         match self.security {
@@ -183,7 +183,7 @@ impl Bound {
         }
     }
 
-    /// The address the kernel gave; for a Unix socket its path.
+    /// The bound address, or a Unix socket's path.
     #[must_use]
     pub fn local_address(&self) -> String {
         match self.local_addr() {
@@ -192,7 +192,7 @@ impl Bound {
         }
     }
 
-    /// The address the kernel gave; nothing for a Unix socket.
+    /// The bound address; `None` for a Unix socket.
     #[must_use]
     pub fn local_addr(&self) -> Option<SocketAddr> {
         match &self.listener {
@@ -235,10 +235,10 @@ impl Bound {
             }
         };
         let (socket, _) = listener.accept().await?;
-        // A peer that is gone already is found out when it is read.
+        // A closed connection is detected at the first read.
         let _ = socket.set_nodelay(true);
         if self.traffic == Traffic::Peer {
-            // Answers lost in a cut between members are repeated at a steady pace.
+            // Retransmits without exponential backoff, to recover quickly from a partition.
             let _ = socket2::SockRef::from(&socket).set_tcp_thin_linear_timeouts(true);
         }
         Ok(Plain::new(Either::Left(socket)))
@@ -301,7 +301,7 @@ pub fn bind_peers(config: &Config) -> Result<Vec<Bound>, Error> {
     open_all(urls, Traffic::Peer, tls.as_ref(), config)
 }
 
-/// What speaks TLS, if one of the URLs asks for it.
+/// Builds the TLS acceptor, if one of the URLs needs it.
 fn server<'a>(
     urls: impl IntoIterator<Item = &'a Url>,
     settings: &tls::Settings,
@@ -311,7 +311,7 @@ fn server<'a>(
     Ok(server.transpose()?)
 }
 
-/// Says what of the flags counts for nothing, since the URL does not ask for it.
+/// Warns of TLS flags that are ignored for a plaintext URL.
 fn warn_of_ignored(url: &Url, settings: &tls::Settings) {
     if url.is_tls() {
         return;
@@ -340,7 +340,7 @@ fn open_all(
     let mut opened: Vec<&Url> = Vec::new();
     let mut bound = Vec::new();
     for url in urls {
-        // Port 0 is another one each time.
+        // Port 0 binds a different port each time.
         let is_same = |other: &&Url| other.address() == url.address() && !url.has_any_port();
         if opened.iter().any(is_same) {
             continue;
@@ -397,7 +397,7 @@ fn open(url: &Url, traffic: Traffic, security: Security, config: &Config) -> Res
     })
 }
 
-/// As in etcd a socket that lies there already gives way.
+/// As in etcd, an existing socket file is replaced.
 fn open_unix(path: &Path) -> Result<Listener, Error> {
     let fail = |step| {
         let path = path.to_owned();
@@ -431,7 +431,7 @@ fn open_tcp(authority: &str, reuses_port: bool) -> Result<Listener, Error> {
     Ok(Listener::Tcp(listener))
 }
 
-/// The address of `host:port`; of several the first of IPv4, as Go chooses.
+/// Resolves `host:port`, preferring the first IPv4 address, as Go does.
 fn resolve(authority: &str) -> io::Result<SocketAddr> {
     if let Ok(address) = authority.parse() {
         return Ok(address);

@@ -24,8 +24,8 @@ use tonic::Status;
 /// The header and trailer that holds the outcome of a call.
 pub(super) const GRPC_STATUS: &str = "grpc-status";
 
-/// A connection takes so much of a body at once, and more when the client has read it: what a body holds, it holds
-/// until then.
+/// The maximum size of a data frame. The connection takes more only as the client reads, so the body keeps its memory
+/// permit until then.
 const PIECE: usize = 1 << 20;
 
 /// The outcome in headers or trailers.
@@ -35,7 +35,7 @@ pub(super) fn outcome(headers: &HeaderMap) -> Option<Code> {
         .map(|status| Code::parse(status.as_bytes()))
 }
 
-/// Counts one call; gone once its outcome is noted.
+/// Measures one call, until its status is recorded.
 pub(super) struct Meter {
     call: Arc<Call>,
     bytes: IntCounter,
@@ -46,7 +46,7 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    /// Counts a call; one that is `slow` is told of in the log, the end of its span to a collector.
+    /// Starts measuring a call, with optional slow-request logging and tracing.
     pub(super) fn new(
         call: Arc<Call>,
         bytes: IntCounter,
@@ -81,7 +81,7 @@ impl Meter {
         if let Some(slow) = &mut self.slow {
             slow.sent += data.len();
         }
-        // Our own messages are never too large for a bound that is not there.
+        // Cannot fail, since responses are scanned without a size limit.
         if let Ok(messages) = self.scan.feed(data) {
             (0..messages).for_each(|_| self.call.sent());
         }
@@ -99,13 +99,13 @@ pub(super) struct Measured {
     body: AxumBody,
     meter: Option<Meter>,
     end: End,
-    /// What was cut off a large piece.
+    /// The remainder of a large frame.
     rest: Bytes,
-    /// The room of a long answer, until this is sent.
+    /// A large response's share of the memory budget, held until it is sent.
     held: Option<MemoryPermit>,
 }
 
-/// Whether and when a body is ended before its time.
+/// Whether and when a body is ended early.
 enum End {
     Never,
     /// Once this is ready and there is nothing left to send.
@@ -124,7 +124,7 @@ impl Measured {
         }
     }
 
-    /// Has this room for as long as it lives.
+    /// Holds the permit until the body is dropped.
     pub(super) fn holding(mut self, held: Option<MemoryPermit>) -> Self {
         self.held = held;
         self
@@ -139,7 +139,7 @@ impl Measured {
         self
     }
 
-    /// The next frame, or the end of a stream that is not to last.
+    /// Polls for the next frame, or ends the stream at shutdown.
     fn next(
         &mut self,
         context: &mut Context<'_>,
@@ -158,8 +158,7 @@ impl Measured {
             ready!(gate.poll(context, |context| stop.as_mut().poll(context)));
             self.end = End::Ended;
             let mut trailers = HeaderMap::new();
-            // Not etcd's words for it: its client takes those for an answer, and does not try the
-            // next member.
+            // Deliberately not etcd's message, on which its client would not try the next member.
             let stopped = Status::unavailable("the server is stopping");
             if stopped.add_header(&mut trailers).is_ok() {
                 return Poll::Ready(Some(Ok(Frame::trailers(trailers))));

@@ -99,10 +99,10 @@ where
 /// Finds where messages begin.
 pub(super) struct Scan {
     max: usize,
-    /// The part of a prefix that was seen.
+    /// The prefix bytes received so far.
     prefix: [u8; PREFIX_BYTES],
     seen: usize,
-    /// Bytes of the message, and what is left of them.
+    /// The message's length, and its remaining bytes.
     length: usize,
     left: usize,
 }
@@ -123,7 +123,7 @@ impl Scan {
         self.seen == 0 && self.left == 0
     }
 
-    /// Bytes that are there of a message that is not whole.
+    /// The bytes received of an incomplete message.
     fn unfinished(&self) -> usize {
         match self.left {
             0 => 0,
@@ -131,7 +131,7 @@ impl Scan {
         }
     }
 
-    /// The error of a body that ends here, once.
+    /// Returns, once, the error for a body that is truncated here.
     fn cut_off(&mut self) -> Option<Status> {
         if self.is_between() {
             return None;
@@ -140,7 +140,7 @@ impl Scan {
         Some(Status::unknown("unexpected EOF"))
     }
 
-    /// Takes the next bytes; gives the number of messages that begin in them.
+    /// Scans the next bytes. Returns the number of messages that start in them.
     pub(super) fn feed(&mut self, mut data: &[u8]) -> Result<usize, Box<Status>> {
         let mut messages = 0;
         while !data.is_empty() {

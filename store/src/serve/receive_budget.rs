@@ -7,14 +7,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// So many bytes of each message do not count: reads, renewals and ordinary writes always get in.
+/// This many bytes of each message are exempt, so reads, renewals and ordinary writes are always admitted.
 pub(super) const FREE_BYTES: usize = 32 << 10;
 
 /// The bytes that are left. Clones share them.
 #[derive(Debug, Clone)]
 pub(super) struct ReceiveBudget(Arc<AtomicUsize>);
 
-/// What the messages of one request hold; given back when dropped.
+/// One request's share of the budget, released when dropped.
 #[derive(Debug)]
 pub(super) struct Share {
     left: Arc<AtomicUsize>,
@@ -26,7 +26,7 @@ impl ReceiveBudget {
         Self(Arc::new(AtomicUsize::new(bytes)))
     }
 
-    /// For a request of which nothing has come yet.
+    /// Returns an empty share for a new request.
     pub(super) fn share(&self) -> Share {
         Share {
             left: self.0.clone(),
@@ -36,7 +36,7 @@ impl ReceiveBudget {
 }
 
 impl Share {
-    /// So many bytes of a message that is not whole are there now; false if there is no room for them.
+    /// Resizes the share to the bytes received of an incomplete message; false if the budget is exhausted.
     pub(super) fn hold(&mut self, bytes: usize) -> bool {
         let wanted = bytes.saturating_sub(FREE_BYTES);
         let exchange = |left: usize| (left + self.held).checked_sub(wanted);

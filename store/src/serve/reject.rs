@@ -7,9 +7,9 @@ use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Versio
 use std::time::Duration;
 use tonic::{Code, Status};
 
-/// What each call's content type begins with.
+/// The prefix of gRPC's content types.
 const GRPC: &str = "application/grpc";
-/// The header in which a client says how long it waits: at most eight digits and a unit.
+/// The header with a call's timeout: at most eight digits and a unit.
 const GRPC_TIMEOUT: &str = "grpc-timeout";
 const GRPC_TIMEOUT_LEN_MAX: usize = 9;
 
@@ -19,7 +19,7 @@ pub(super) fn is_grpc<B>(request: &Request<B>) -> bool {
         && kind(request.headers()).is_some_and(|kind| subtype(kind).is_some())
 }
 
-/// Whether the request can only have been meant as a call: a path of ours over HTTP/2.
+/// Whether the request is evidently meant as gRPC: a known service's path over HTTP/2.
 pub(super) fn looks_like_grpc<B>(request: &Request<B>) -> bool {
     let path = request.uri().path().trim_start_matches('/');
     let service = path.split_once('/').map(|(service, _)| service);
@@ -81,7 +81,7 @@ fn kind(headers: &HeaderMap) -> Option<&str> {
     headers.get(CONTENT_TYPE)?.to_str().ok()
 }
 
-/// The part behind `application/grpc`; `None` for any other type.
+/// Returns the suffix after `application/grpc`; `None` for any other type.
 fn subtype(kind: &str) -> Option<&str> {
     let rest = kind.strip_prefix(GRPC)?;
     if rest.is_empty() {

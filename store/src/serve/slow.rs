@@ -12,9 +12,9 @@ pub(super) struct Slow {
     warn_after: Duration,
     uri: Uri,
     remote: Option<SocketAddr>,
-    /// Bytes of the request, if it told how many.
+    /// The request's size, if it was declared.
     received: Option<u64>,
-    /// Bytes of the answer.
+    /// The response's size.
     pub(super) sent: usize,
 }
 
@@ -35,7 +35,7 @@ impl Slow {
         }
     }
 
-    /// Tells of it, if it was.
+    /// Logs the call if it was slow.
     pub(super) fn log_if_slow(self) {
         let took = self.began.elapsed();
         if took <= self.warn_after {

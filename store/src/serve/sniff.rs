@@ -7,17 +7,17 @@ use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-/// How long a client may take to say what it speaks; etcd gives HTTP/1 as long for its headers.
+/// The timeout for a client's first bytes, equal to etcd's for HTTP/1 headers.
 pub(super) const SNIFF_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// What a client speaks.
+/// A connection's protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Protocol {
     Http1,
     Http2,
 }
 
-/// Reads until the protocol is clear; gives it and what was read.
+/// Reads until the protocol is known. Returns it with the bytes read.
 pub(super) async fn protocol<S>(socket: &mut S) -> io::Result<(Protocol, BytesMut)>
 where
     S: AsyncRead + Unpin,

@@ -14,14 +14,14 @@ use tokio_util::either::Either;
 
 use super::lanes::Lane;
 
-/// A connection as the kernel gives it. It wakes the threads on which its connection runs, also after that has moved.
+/// An unencrypted socket, which re-registers with the new runtime when its connection moves.
 #[derive(Debug)]
 pub(super) struct Plain {
     stream: Either<TcpStream, UnixStream>,
     lane: Arc<Lane>,
 }
 
-/// A connection that can be read.
+/// A socket after the optional TLS handshake.
 pub(super) type Socket = Either<Plain, Box<ServerStream<Plain>>>;
 
 /// The first byte of a client that speaks TLS (RFC 8446 §5.1).
@@ -33,12 +33,12 @@ impl Plain {
         Self { stream, lane }
     }
 
-    /// Where its connection runs.
+    /// Which runtime its connection runs on.
     pub(super) fn lane(&self) -> &Arc<Lane> {
         &self.lane
     }
 
-    /// Where the other end is; nothing for a Unix socket.
+    /// The remote address; `None` for a Unix socket.
     pub(super) fn remote(&self) -> Option<SocketAddr> {
         match &self.stream {
             Either::Left(socket) => socket.peer_addr().ok(),
@@ -46,7 +46,7 @@ impl Plain {
         }
     }
 
-    /// Whether the next byte, which is waited for, begins a handshake of TLS.
+    /// Peeks at the next byte, and returns whether it starts a TLS handshake.
     pub(super) async fn begins_tls(&self) -> io::Result<bool> {
         let mut first = [0];
         match &self.stream {
@@ -54,17 +54,17 @@ impl Plain {
                 let count = socket.peek(&mut first).await?;
                 Ok(count == 1 && first == [HANDSHAKE])
             }
-            // Such a listener is either one or the other.
+            // A Unix listener never mixes TLS and plaintext.
             Either::Right(_) => Ok(false),
         }
     }
 
-    /// The stream, for the threads that ask for it.
+    /// Returns the stream, registered with the current runtime.
     fn here(&mut self) -> Pin<&mut Either<TcpStream, UnixStream>> {
         if self.lane.takes_socket() {
             match again(&self.stream) {
                 Ok(stream) => self.stream = stream,
-                // It goes on as it is, only that other threads are woken first.
+                // The socket still works, with wakeups through the old runtime.
                 Err(error) => tracing::debug!(%error, "failed to move socket to another runtime"),
             }
         }

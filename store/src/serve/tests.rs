@@ -1,4 +1,4 @@
-//! A served port, asked over real sockets.
+//! Tests of a listener over real sockets.
 
 use super::*;
 use axum::routing::get;
@@ -14,7 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-/// Answers checks with the length of the name asked for, and watches that never end.
+/// A health service whose Check returns the length of the requested name, and whose Watch never ends.
 struct Echo;
 
 #[tonic::async_trait]
@@ -279,7 +279,7 @@ async fn a_stop_does_not_wait_for_a_handshake() {
     config.client_security.tls = made.unwrap();
     let served = Served::start(&config, Duration::from_secs(3600));
     let _silent = TcpStream::connect(served.addresses[0]).await.unwrap();
-    // Connections are taken in turn: when this one is refused, the other is being waited for.
+    // Connections are accepted in order, so once this one is rejected, the other is in its handshake.
     let mut plain = TcpStream::connect(served.addresses[0]).await.unwrap();
     plain.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
     let mut alert = Vec::new();
@@ -296,7 +296,7 @@ async fn a_stop_lets_a_request_finish() {
     let mut client = served.client().await;
     client.check(asking("a".into())).await.unwrap();
     served.stop.send(true).unwrap();
-    // Nothing is open, so the stop does not use up its time.
+    // No request is open, so shutdown does not wait for its grace period.
     let ended = tokio::time::timeout(Duration::from_secs(3), served.task).await;
     ended.expect("an idle server stops at once").unwrap();
 }
@@ -349,7 +349,7 @@ async fn localhost_and_every_address_can_be_listened_on() {
         config(&["--listen-metrics-urls=http://localhost:0,http://0.0.0.0:0,http://[::1]:0"]);
     let bound = match bind_metrics(&local) {
         Ok(bound) => bound,
-        // A machine without IPv6 says so for the last one.
+        // The last address fails on a machine without IPv6.
         Err(error) => {
             assert!(error.to_string().contains("[::1]"), "{error}");
             return;
@@ -366,7 +366,7 @@ async fn localhost_and_every_address_can_be_listened_on() {
     }
 }
 
-/// A call by hand, as clientv3 3.5 makes it, with an authority that is none.
+/// A hand-written call with an invalid `:authority`, as clientv3 3.5 sends it.
 #[tokio::test]
 async fn an_old_client_with_an_odd_authority_is_answered() {
     let served = Served::small();
@@ -403,7 +403,7 @@ fn frame(out: &mut BytesMut, kind: u8, flags: u8, stream: u32, payload: &[u8]) {
     out.extend_from_slice(payload);
 }
 
-/// Reads frames until the stream ends; gives its data.
+/// Reads frames until the stream ends; returns its data.
 async fn answer(socket: &mut TcpStream, wanted: u32) -> Vec<u8> {
     let mut data = Vec::new();
     loop {

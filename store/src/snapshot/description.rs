@@ -9,7 +9,7 @@ use crate::v2::Kept;
 
 /// Everything a backup holds besides the records of keys.
 ///
-/// The order of the lists does not matter; [`super::export()`] sorts. What is `None` was never set.
+/// The order of the lists does not matter; [`super::export()`] sorts. `None` means never set.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Description {
     /// The log index that this state is the result of; 0 if unknown.
@@ -30,13 +30,13 @@ pub struct Description {
     pub downgrade: Option<Downgrade>,
     /// The members.
     pub members: Vec<Member>,
-    /// The ids of members that were removed and may not return.
+    /// The IDs of members that were removed and may not return.
     pub removed_members: Vec<u64>,
     /// The leases; attachments are recorded in the keys.
     pub leases: Vec<Lease>,
     /// The alarms that are raised.
     pub alarms: Vec<AlarmMember>,
-    /// Users, roles, and whether they count.
+    /// Users, roles, and whether authentication is enabled.
     pub auth: Auth,
     /// The v2 keyspace, if it was ever written.
     pub v2: Option<Kept>,
@@ -46,13 +46,13 @@ pub struct Description {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ConfState {
-    /// Members with a vote.
+    /// The voters.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub voters: Vec<u64>,
     /// IDs of the learners, which do not vote.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub learners: Vec<u64>,
-    /// Members with a vote in the outgoing half of a joint configuration.
+    /// The outgoing voters of a joint configuration.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub voters_outgoing: Vec<u64>,
     /// Members that become learners when the joint configuration is left.
@@ -65,7 +65,7 @@ pub struct ConfState {
 /// A downgrade of the cluster. Its JSON is what etcd keeps under `downgrade`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Downgrade {
-    /// The version to go down to, e.g. "3.6.0".
+    /// The target version, e.g. "3.6.0".
     #[serde(rename = "target-version")]
     pub target_version: String,
     /// Whether the downgrade is in progress.
@@ -75,15 +75,15 @@ pub struct Downgrade {
 /// A lease.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Lease {
-    /// The lease's id; may be negative.
+    /// The lease's ID; may be negative.
     pub id: i64,
     /// The granted time to live in seconds.
     pub ttl: i64,
-    /// What was left of it at the last checkpoint, in seconds; 0 means all of it.
+    /// The remaining TTL at the last lease checkpoint, in seconds; 0 means the full TTL.
     pub remaining: i64,
 }
 
-/// Users, roles, and whether they count.
+/// Users, roles, and whether authentication is enabled.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Auth {
     /// Whether requests must be authenticated.

@@ -14,14 +14,14 @@ use super::Error;
 
 /// Bytes of a SHA-256.
 pub const DIGEST_BYTES: usize = 32;
-/// A database is a multiple of this; what is left over tells whether a checksum follows it.
+/// A database's size is a multiple of this, so the remainder shows whether a checksum follows.
 const SECTOR_BYTES: u64 = 512;
 const READ_BYTES: usize = 256 << 10;
 
 /// Whether a backup's checksum is required.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Digest {
-    /// It must be there and be right.
+    /// The checksum must be present and valid.
     Required,
     /// It is not checked, as for a file copied from a data directory.
     Ignored,
@@ -47,7 +47,7 @@ pub(super) fn verify(path: &Path) -> Result<(), Error> {
     }
 }
 
-/// The checksum that stands at the end, and that of the bytes before.
+/// Returns the trailing checksum, and the one computed over the bytes before it.
 fn both(file: &mut File, bytes: u64) -> io::Result<(Vec<u8>, Vec<u8>)> {
     let mut hash = Sha256::new();
     let mut database = Read::take(&mut *file, bytes - DIGEST_BYTES as u64);

@@ -9,20 +9,20 @@ use crate::{bolt, mvcc, wal};
 /// A failed export, import or check of a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The file is not what bbolt would have written, or cannot be read or written.
+    /// The file is not a valid bbolt database, or cannot be read or written.
     #[error(transparent)]
     Bolt(#[from] bolt::Error),
-    /// The operating system refused.
+    /// An I/O error.
     #[error("{action} {path}: {source}", path = path.display())]
     Io {
         /// The operation that failed.
         action: &'static str,
         /// The file or directory concerned.
         path: PathBuf,
-        /// What the operating system said.
+        /// The OS error.
         source: io::Error,
     },
-    /// The database is sound but holds something etcd would not have put there.
+    /// The database is valid bbolt, but violates etcd's schema.
     #[error("{path}: bucket {bucket}, key {key:02x?}: {what}", path = path.display())]
     Content {
         /// Path of the backup file.
@@ -31,7 +31,7 @@ pub enum Error {
         bucket: String,
         /// The key.
         key: Vec<u8>,
-        /// What is wrong with the key or its value.
+        /// A description of the violation.
         what: String,
     },
     /// The file has no checksum, but one is required.
@@ -42,13 +42,13 @@ pub enum Error {
     WrongDigest {
         /// The checksum at the end of the file.
         expected: Vec<u8>,
-        /// The checksum of what comes before.
+        /// The computed checksum.
         actual: Vec<u8>,
     },
     /// The store of keys could not be read or written.
     #[error(transparent)]
     Store(#[from] mvcc::Error),
-    /// The log of a restored member could not be written.
+    /// The WAL of a restored member could not be written.
     #[error(transparent)]
     Log(#[from] wal::Error),
     /// A checkpoint or another backup took too long.
@@ -56,16 +56,16 @@ pub enum Error {
         "no consistent view of the store within {0:?}: a checkpoint or another snapshot is in progress"
     )]
     Busy(Duration),
-    /// The data directory to be made is there and holds something.
+    /// The target data directory exists and is not empty.
     #[error("data-dir {0:?} not empty or could not be read")]
     NotEmpty(PathBuf),
-    /// The archive does not lead to the moment that is meant.
+    /// The archive does not contain the requested restore point.
     #[error("{0}")]
     Moment(String),
-    /// A backup does not make a state.
+    /// The state cannot be rebuilt from the backup.
     #[error("{0}")]
     State(String),
-    /// The leap leads beyond the greatest revision.
+    /// The revision bump overflows.
     #[error("--bump-revision {0} overflows the maximum revision")]
     BumpTooLarge(u64),
 }

@@ -33,7 +33,7 @@ where
     E: From<Error> + From<bolt::Error>,
 {
     let mut writer = Writer::new(out)?;
-    // Buckets in the order of their names, which the format asks for.
+    // bbolt requires buckets in name order.
     put_all(&mut writer, names::ALARM, alarms(description))?;
     put_all(&mut writer, names::AUTH, auth(description))?;
     put_all(&mut writer, names::AUTH_ROLES, roles(description))?;

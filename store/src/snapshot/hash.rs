@@ -9,7 +9,7 @@ use crate::mvcc::HashKv;
 /// only read, entirely into memory.
 ///
 /// # Errors
-/// The file is damaged, or the revision is compacted or yet to come.
+/// The file is corrupt, or the revision is compacted or in the future.
 pub fn hash_kv(path: &Path, revision: i64) -> Result<HashKv, Error> {
     let import = Import::open(path, Digest::Ignored)?;
     let mut store = load::store(&import, path)?;

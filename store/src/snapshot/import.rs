@@ -22,8 +22,8 @@ impl Import {
     /// Opens and validates the file: its checksum according to `digest`, the database structure, and everything but the
     /// records. The file is only read.
     ///
-    /// A database of etcd 3.0 or later will do; what it lacks is left out of the description, and
-    /// buckets and keys that etcd 3.7 does not know are passed over.
+    /// Accepts a database of etcd 3.0 or later. Missing data is left unset, and buckets and keys unknown to etcd 3.7
+    /// are ignored.
     pub fn open(path: &Path, digest: Digest) -> Result<Self, Error> {
         fs::metadata(path).map_err(Error::io("stat", path))?;
         if digest == Digest::Required {
@@ -62,7 +62,7 @@ impl Import {
     }
 }
 
-/// Where a description is read from.
+/// The database that a description is read from.
 struct Source<'a> {
     reader: &'a Reader,
     buckets: &'a BTreeMap<Bytes, BucketHandle>,
@@ -81,7 +81,7 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// What `read` makes of each pair of a bucket.
+    /// Decodes each pair of a bucket with `read`.
     fn collect<T>(
         &self,
         bucket: &'static [u8],
@@ -164,7 +164,7 @@ fn describe(source: &Source<'_>) -> Result<Description, Error> {
     Ok(description)
 }
 
-/// Takes over one of the single values; their keys are distinct across buckets.
+/// Decodes one of the scalar values, whose keys are distinct across buckets.
 fn describe_one(description: &mut Description, key: &[u8], value: &[u8]) -> Result<(), String> {
     match key {
         names::CONSISTENT_INDEX => description.consistent_index = values::decode_u64(value)?,

@@ -11,8 +11,7 @@ use crate::apply::{AlarmMeta, AuthMeta, LeaseMeta, Meta};
 use crate::backend::MemoryBackend;
 use crate::mvcc::{self, Revision, Store};
 
-/// Puts all records into `target` and gives the last revision, which may be of a record that is not
-/// taken over.
+/// Imports all records into `target`. Returns the last revision, which may be that of a skipped record.
 pub(super) fn records(
     import: &Import,
     file: &Path,
@@ -33,8 +32,7 @@ pub(super) fn records(
     Ok(last)
 }
 
-/// The pair of a record that may follow `last`; nothing for the mark that etcd puts at the end
-/// of a leap of the revision, which has no key.
+/// Validates a record that follows `last`, and returns its pair; `None` for the keyless marker of a revision bump.
 fn checked(file: &Path, record: &Record, last: Revision) -> Result<Option<KeyValue>, Error> {
     let wrong = |what: &str| content(file, "key", record.bucket_key(), what);
     let pair = record.decode().map_err(|error| wrong(&error.to_string()))?;
@@ -85,18 +83,18 @@ pub(super) fn store(import: &Import, file: &Path) -> Result<Store, Error> {
 
 /// Converts the backup's leases, alarms, users, roles and v2 keys to checkpoint metadata.
 pub(super) fn meta(description: &Description) -> Meta {
-    // One that stands twice is one.
+    // Deduplicates by ID.
     let leases: BTreeMap<i64, _> = description.leases.iter().map(|l| (l.id, l)).collect();
     let leases = leases.into_values().map(|lease| LeaseMeta {
         id: lease.id,
         ttl: lease.ttl,
         remaining: lease.remaining,
-        // Which entry granted it, a backup does not tell.
+        // A backup does not record the index of the grant.
         granted: 0,
     });
     let alarms = description.alarms.iter().map(|alarm| AlarmMeta {
         alarm: *alarm,
-        // Of whom it was is unknown, so nothing but a person clears it.
+        // Its origin is unknown, so only an operator can clear it.
         automatic: false,
     });
     Meta {
@@ -113,7 +111,7 @@ pub(super) fn meta(description: &Description) -> Meta {
     }
 }
 
-/// Something that etcd would not have put into a database.
+/// Builds the error for a violation of etcd's schema.
 pub(super) fn content(file: &Path, bucket: &str, key: Vec<u8>, what: &str) -> Error {
     Error::Content {
         path: file.to_owned(),

@@ -26,10 +26,10 @@ use crate::command::Command;
 use crate::mvcc::{self, Store};
 use crate::raft::Committed;
 
-/// Which moment is meant.
+/// The point in time to restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Moment {
-    /// The last one of the archive.
+    /// The end of the archive.
     Last,
     /// When the store reached this revision.
     Revision(i64),
@@ -37,7 +37,7 @@ pub enum Moment {
     Time(i64),
 }
 
-/// What was made again.
+/// A summary of the rebuilt state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rebuilt {
     /// The revision of the store.
@@ -46,13 +46,13 @@ pub struct Rebuilt {
     pub index: u64,
 }
 
-/// Makes the state of a moment again, and writes it as a backup into `target`.
+/// Rebuilds the state at a point in time, and writes it as a backup to `target`.
 ///
-/// `base` is a backup that was taken before the moment; without one the archive has to begin with the
-/// cluster. All of the data is held in memory.
+/// `base` is a backup from before that point; without one, the archive must start at the cluster's creation. All data
+/// is held in memory.
 ///
 /// # Errors
-/// The archive or the backup cannot be read, entries are missing, or the moment is not in it.
+/// The archive or the backup cannot be read, entries are missing, or the point is outside the archive.
 pub fn rebuild(
     base: Option<&Path>,
     directories: &[PathBuf],
@@ -83,7 +83,7 @@ pub fn rebuild(
     Ok(rebuilt)
 }
 
-/// Carries out commands until the moment has come.
+/// Applies commands up to the restore point.
 fn advance(state: &mut State, reader: &mut Reader, moment: Moment) -> Result<(), Error> {
     let base = state.applied.0;
     let mut effects = Effects::new();
@@ -120,8 +120,8 @@ fn advance(state: &mut State, reader: &mut Reader, moment: Moment) -> Result<(),
     }
 }
 
-/// A backup does not tell which entry granted a lease. The leader's word that it ran out does, and means
-/// the lease of the backup if that entry came before it.
+/// Recovers a lease's grant index, which a backup lacks, from its expiry command. That refers to the backup's lease if
+/// the grant precedes the backup.
 fn know_lease(state: &mut State, committed: &Committed, base: u64) {
     if let Ok((_, Command::LeaseExpire(expiry))) = Command::decode(&committed.data)
         && expiry.granted <= base

@@ -48,7 +48,7 @@ impl Record {
         key
     }
 
-    /// A record from its key in the bucket and its value, or what is wrong with the key.
+    /// Parses a record from its bucket key and value.
     pub(super) fn from_bucket(key: &[u8], value: Bytes) -> Result<Self, String> {
         let (main, sub) = parse_revision(key)?;
         Ok(Self {

@@ -8,7 +8,7 @@
 //! <data-dir>/member/wal/    a WAL that begins after the checkpoint and names the new member
 //! ```
 //!
-//! The restored member belongs to a new cluster: its IDs come from the flags, and the log restarts at term 1 with index
+//! The restored member belongs to a new cluster: its IDs come from the flags, and the WAL restarts at term 1 with index
 //! = number of members, as if they had just been configured. Revisions, leases, alarms, users and roles are preserved.
 
 use std::fs;
@@ -34,21 +34,20 @@ use crate::wal::{self, Wal};
 /// The term in which a restored log begins.
 const FIRST_TERM: u64 = 1;
 
-/// What is restored, and to where.
+/// The source and destination of a restore.
 #[derive(Debug)]
 pub struct Restore<'a> {
     /// Path of the backup file.
     pub file: &'a Path,
     /// Whether its checksum must be right.
     pub digest: Digest,
-    /// The data directory to make; may exist if it is empty.
+    /// The data directory to create; may exist if it is empty.
     pub data_dir: &'a Path,
-    /// Where the log is to lie, if apart; must not exist.
+    /// A separate WAL directory, if any; must not exist.
     pub wal_dir: Option<&'a Path>,
-    /// The new cluster and this member's place in it.
+    /// The new cluster and this member's identity in it.
     pub initial: &'a Initial,
-    /// How far the revision leaps beyond the last one in the backup; everything up to there counts
-    /// as compacted then. 0 for no leap.
+    /// How far to bump the revision beyond the backup's, marking everything before as compacted. 0 for no bump.
     pub bump_revision: u64,
 }
 
@@ -57,7 +56,7 @@ pub struct Restore<'a> {
 pub struct Restored {
     /// The revision that the member starts at.
     pub revision: i64,
-    /// What it counts as compacted, -1 for nothing.
+    /// The compact revision, or -1.
     pub compact_revision: i64,
 }
 
@@ -67,7 +66,7 @@ impl Restore<'_> {
         Target::check(self.data_dir)
     }
 
-    /// Makes the data directory. The backup is only read.
+    /// Creates the data directory. The backup is only read.
     pub fn run(&self) -> Result<Restored, Error> {
         self.run_in(&Target::claim(self.data_dir)?)
     }
@@ -96,7 +95,7 @@ impl Restore<'_> {
             }
             return Err(Error::io("move the restored directory to", member)(error));
         }
-        // It is no longer where the guard would remove it.
+        // The directory has been renamed, so the guard must not remove it.
         let _ = staging.keep();
         sync_ancestors(&member).map_err(Error::io("sync", &member))?;
         Ok(Restored {

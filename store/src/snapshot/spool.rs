@@ -17,16 +17,16 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Description, Error, Records, export};
 
-/// How much of a backup goes into one message: what etcd sends.
+/// The bytes of a backup per message, as in etcd.
 const CHUNK_BYTES: u64 = 32 << 10;
 
-/// A backup on its way to a client.
+/// A backup that is being sent to a client.
 #[derive(Debug)]
 pub struct Spool {
     file: File,
     size: u64,
     sent: u64,
-    /// Of what was sent; taken when the checksum itself is sent.
+    /// The running hash of the bytes sent; taken when the checksum is sent.
     hash: Option<Sha256>,
 }
 
@@ -35,7 +35,7 @@ pub struct Spool {
 pub struct Chunk {
     /// Bytes of the database, or in the last chunk its SHA-256.
     pub blob: Bytes,
-    /// Bytes of the database that are still to come; the checksum does not count.
+    /// The remaining bytes of the database, excluding the checksum.
     pub remaining: u64,
 }
 

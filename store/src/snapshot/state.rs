@@ -9,7 +9,7 @@ use crate::apply::{Shared, State};
 use crate::mvcc::ExportJob;
 use crate::v2;
 
-/// How often a view is asked for again while a checkpoint is under way.
+/// The retry interval for a view while a checkpoint is running.
 const RETRY: Duration = Duration::from_millis(20);
 /// A checkpoint writes some megabytes, another backup all data once: both end well within this.
 const WAIT_MAX: Duration = Duration::from_secs(600);
@@ -66,7 +66,7 @@ fn describe(state: &State, job: &ExportJob) -> Description {
         }),
         storage_version: Some(state.versions.cluster.to_string()),
         scheduled_compaction: compacted,
-        // Who restores a compaction that is not finished goes on with it.
+        // An unfinished compaction resumes after a restore.
         finished_compaction: compacted.filter(|_| !job.is_compacting()),
         cluster_version: Some(state.versions.cluster.to_string()),
         downgrade: state.versions.target.map(|target| Downgrade {

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::{Error, Record, names};
 use crate::bolt::{Reader, Value};
 
-/// A summary of a backup; each figure equals what etcdutl 3.7 prints for the same file.
+/// A summary of a backup; each value equals what etcdutl 3.7 prints for the same file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
     /// CRC-32C of every bucket's name followed by its keys and values, buckets by name.

@@ -34,7 +34,7 @@ pub(super) fn decode_lease(bytes: &[u8]) -> Result<Lease, String> {
     })
 }
 
-/// A member's id as a key: hex without leading zeros.
+/// A member's ID as a key: hex without leading zeros.
 pub(super) fn encode_id(id: u64) -> Vec<u8> {
     format!("{id:x}").into_bytes()
 }

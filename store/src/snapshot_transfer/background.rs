@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 
 use super::Error;
 
-/// How nice it is; processes of users go from 0 to 19.
+/// The nice value; unprivileged processes may use 0 to 19.
 const NICENESS: i32 = 10;
 
 /// Runs `work` on its own thread, which ends when the result is no longer awaited. The work may block there for the
@@ -25,7 +25,7 @@ where
     std::thread::Builder::new()
         .name(name.to_owned())
         .spawn(move || {
-            // Of this thread alone. Without the right to it the work is done all the same.
+            // Affects only this thread. On failure the work runs at normal priority.
             let _ = rustix::process::setpriority_process(None, NICENESS);
             let done = runtime.block_on(async {
                 tokio::select! {
@@ -34,7 +34,7 @@ where
                 }
             });
             if let Some(done) = done {
-                // Nobody may be waiting any more.
+                // The caller may have been canceled.
                 let _ = outcome.send(done);
             }
         })

@@ -7,7 +7,7 @@ use crate::mvcc::{LiveRevisions, Piece};
 const PIECE: u8 = 1;
 const ROLL: u8 = 2;
 
-/// What has been sent, or has arrived; drawn in [`super`].
+/// The checksum of the records sent or received; see [`super`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct TransferChecksum {
     pub(super) records: u64,

@@ -27,10 +27,10 @@ const FIRST: &str = "sled";
 const RECEIVED: &str = "sled-";
 const INCOMING: &str = "incoming";
 const REMOVED: &str = "removed-";
-/// How long the engine may take to let go of a database that was dropped.
+/// The timeout for the engine to close a dropped database.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Keeps received state in a member's directory.
+/// Stages received snapshots in a member's directory.
 pub struct DiskStaging {
     member: PathBuf,
 }
@@ -89,8 +89,7 @@ fn name(index: u64) -> String {
     format!("{RECEIVED}{index:016x}")
 }
 
-/// The index as of which a checkpoint of this name was received, 0 for the first; `None` if it is
-/// no checkpoint's name.
+/// Parses the snapshot index in a checkpoint's name: 0 for the original one, `None` for other names.
 fn index_of(name: &str) -> Option<u64> {
     if name == FIRST {
         return Some(0);
@@ -100,7 +99,7 @@ fn index_of(name: &str) -> Option<u64> {
     (self::name(index) == name).then_some(index)
 }
 
-/// The checkpoints in a member's directory that a log with this mark allows for, newest first.
+/// Lists the checkpoints that are compatible with the WAL's snapshot mark, newest first.
 fn candidates(member: &Path, mark: u64) -> Result<Vec<PathBuf>, Error> {
     let mut found = Vec::new();
     for name in names(member)? {
@@ -130,8 +129,7 @@ pub fn current(
     let newest = candidates.first();
     let covering = match candidates.len() {
         0 | 1 => None,
-        // One that was received and never installed, because the log went past it, is older than
-        // the mark.
+        // A snapshot that the log overtook before it was installed is older than the mark.
         _ => candidates.iter().find(|path| {
             let index = applied(path);
             let closed = await_closed(path, CLOSE_TIMEOUT);
@@ -160,8 +158,8 @@ pub fn remove_others(member: &Path, current: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Removes a checkpoint, if it is there. A complete one loses its name first, so that what is left of it when the
-/// process dies is never taken for whole.
+/// Removes a checkpoint, if it exists. A complete one is renamed first, so that a crash cannot leave a partial one
+/// under a valid name.
 fn remove(member: &Path, path: &Path) -> Result<(), Error> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     if index_of(&name).is_none() || is_vacant(path) {

@@ -12,10 +12,10 @@ pub enum Error {
     /// The other end is gone.
     #[error("stream ended before the snapshot transfer completed")]
     Broken,
-    /// Nothing moved for too long.
+    /// The transfer made no progress for too long.
     #[error("snapshot transfer made no progress for {0:?}")]
     Stalled(Duration),
-    /// A frame is not what was sent, or was not to be sent.
+    /// A frame is corrupt or unexpected.
     #[error("frame {number}: {what}")]
     Frame {
         /// Its number in the stream.
@@ -26,13 +26,13 @@ pub enum Error {
     /// The receiver rejected the transfer, with this reason.
     #[error("receiver rejected the snapshot: {0}")]
     Refused(String),
-    /// The sender is of another cluster.
+    /// The sender belongs to another cluster.
     #[error("cluster ID mismatch")]
     OtherCluster,
-    /// The sender speaks a form of this protocol that is not known here.
+    /// The sender's protocol version is unknown.
     #[error("unknown snapshot transfer format {0}")]
     Format(u32),
-    /// What arrived is not what was sent, though each frame was; it is thrown away.
+    /// All frames were valid, but the overall checksum differs; the data is discarded.
     #[error("{what} mismatch: received {ours}, sender reported {theirs}")]
     Mismatch {
         /// The quantity that differs.
@@ -42,13 +42,13 @@ pub enum Error {
         /// The sender's value.
         theirs: String,
     },
-    /// A newer transfer takes the place of this one.
+    /// A newer transfer has replaced this one.
     #[error("superseded by another snapshot transfer")]
     Superseded,
-    /// An older transfer does not let go.
+    /// An older transfer did not end in time.
     #[error("previous snapshot transfer did not finish within {0:?}")]
     Busy(Duration),
-    /// A snapshot of this index lies there already.
+    /// A snapshot with this index already exists.
     #[error("checkpoint already exists in {path}", path = .0.display())]
     Exists(PathBuf),
     /// The sender's state cannot be read, or the receiver's not be written.
@@ -78,7 +78,7 @@ impl Error {
         move |source| Self::Io { step, path, source }
     }
 
-    /// Whether what was received before may still be relied on.
+    /// Whether the data received so far is still valid.
     pub(super) fn leaves_data_sound(&self) -> bool {
         match self {
             Self::Mismatch { .. } => false,

@@ -8,7 +8,7 @@ use prost::Message;
 
 use super::Error;
 
-/// The form of the protocol.
+/// The protocol version.
 pub(super) const FORMAT: u32 = 1;
 const CRC_BYTES: usize = 4;
 
@@ -51,10 +51,10 @@ pub(super) struct Hello {
     pub(super) message: Bytes,
 }
 
-/// What the receiver has.
+/// The receiver's resume position.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Position {
-    /// The place of the last record; zeros for none.
+    /// The revision of the last received record; zero before the first.
     #[prost(int64, tag = "1")]
     pub(super) main: i64,
     #[prost(int64, tag = "2")]
@@ -63,10 +63,10 @@ pub(super) struct Position {
     pub(super) records: u64,
     #[prost(bytes = "bytes", tag = "4")]
     pub(super) hash: Bytes,
-    /// The index of the newest view it has heard of.
+    /// The index of the newest view that it has seen.
     #[prost(uint64, tag = "5")]
     pub(super) index: u64,
-    /// The compact revision at which nothing it has is to be removed any more, if there is one.
+    /// The compact revision, if any, at which none of its records remains to be removed.
     #[prost(sint64, optional, tag = "6")]
     pub(super) settled: Option<i64>,
 }
@@ -82,16 +82,16 @@ pub(super) struct ViewHeader {
     pub(super) revision: i64,
     #[prost(sint64, tag = "4")]
     pub(super) compacted: i64,
-    /// Some of what is shown is to be removed by that compaction.
+    /// Whether that compaction has yet to remove some of the view's records.
     #[prost(bool, tag = "5")]
     pub(super) is_compacting: bool,
-    /// The roll is called first.
+    /// Whether lists of live revisions precede the records.
     #[prost(bool, tag = "6")]
     pub(super) calls_roll: bool,
 }
 
 impl ViewHeader {
-    /// As in [`Position::settled`], once everything has been heard.
+    /// The value of [`Position::settled`] once the whole view is received.
     pub(super) fn settled(&self) -> Option<i64> {
         (!self.is_compacting).then_some(self.compacted)
     }
@@ -129,16 +129,16 @@ pub(super) struct End {
     pub(super) hash: Bytes,
 }
 
-/// What the receiver says in the end.
+/// The receiver's final result.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Verdict {
-    /// Empty if all is well.
+    /// Empty on success.
     #[prost(string, tag = "1")]
     pub(super) error: String,
 }
 
 impl Frame {
-    /// The bytes of the frame with this number.
+    /// Encodes the frame with this sequence number.
     pub(super) fn seal(self, number: u64) -> Bytes {
         let envelope = Envelope {
             number,
@@ -152,7 +152,7 @@ impl Frame {
         out.freeze()
     }
 
-    /// Reads the frame that should have this number.
+    /// Decodes a frame and checks its sequence number.
     pub(super) fn open(mut bytes: Bytes, number: u64) -> Result<Self, Error> {
         let wrong = |what: String| Error::Frame { number, what };
         if bytes.len() < CRC_BYTES {
@@ -172,7 +172,7 @@ impl Frame {
             .ok_or_else(|| wrong("unknown frame kind".into()))
     }
 
-    /// What kind it is, for errors.
+    /// The frame's type, for error messages.
     pub(super) fn name(&self) -> &'static str {
         match self {
             Self::Hello(_) => "hello",

@@ -7,10 +7,10 @@ use tokio::sync::{Mutex, watch};
 use super::Staging;
 use super::incoming::Incoming;
 
-/// One for each member. What it holds ends with the process; a start begins anew.
+/// A member's partially received snapshot, which does not survive a restart.
 pub struct Inbox {
     pub(super) incoming: Arc<Mutex<Incoming>>,
-    /// Counts transfers: the newest goes on, those before it end.
+    /// The transfer generation; a new transfer ends all earlier ones.
     pub(super) turn: watch::Sender<u64>,
 }
 

@@ -13,22 +13,22 @@ use super::{Error, Staging, frame};
 use crate::apply::{META_KEY, Meta};
 use crate::mvcc::{LiveRevisions, Piece, PieceImportError, PieceImporter, Revision};
 
-/// A state that has been received: it is durable, and counts as soon as the log names its index.
+/// A received snapshot. It is durable, and takes effect once the WAL records its index.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Received {
-    /// What the sender's raft said along with it.
+    /// The sender's encoded `MsgSnapshot`, opaque here.
     pub message: Bytes,
     /// The last entry that the state contains.
     pub index: u64,
     /// Raft term of the snapshot.
     pub term: u64,
-    /// Everything but the records, as it stands in the backend, too.
+    /// The checkpoint metadata, which is also in the backend.
     pub meta: Meta,
     /// Where it lies; see [`Staging::publish`].
     pub path: PathBuf,
 }
 
-/// What comes of a frame.
+/// The result of handling a frame.
 #[derive(Debug, PartialEq)]
 pub enum Heard {
     /// No reply is needed.
@@ -39,7 +39,7 @@ pub enum Heard {
     Received(Box<Received>, Bytes),
 }
 
-/// Where a stream stands.
+/// The protocol state of a stream.
 enum Stage {
     Hello,
     View,
@@ -48,7 +48,7 @@ enum Stage {
     Over,
 }
 
-/// What has been received so far, over one stream after the other.
+/// The receiver's state, which persists across streams.
 pub struct Incoming {
     cluster_id: u64,
     site: Arc<dyn Staging>,
@@ -58,14 +58,14 @@ pub struct Incoming {
     index: u64,
     settled: Option<i64>,
     stage: Stage,
-    /// Frames heard, and sent, on this stream.
+    /// The number of frames received, and sent, on this stream.
     heard: u64,
     sent: u64,
     message: Bytes,
 }
 
 impl Incoming {
-    /// Nothing has been received yet.
+    /// Creates a receiver without data.
     pub fn new(cluster_id: u64, site: Arc<dyn Staging>) -> Self {
         Self {
             cluster_id,
@@ -81,20 +81,20 @@ impl Incoming {
         }
     }
 
-    /// A new stream begins; the one before has ended, if there was one.
+    /// Starts a new stream; any previous one must have ended.
     pub fn begin(&mut self) {
         self.stage = Stage::Hello;
         (self.heard, self.sent) = (0, 0);
     }
 
-    /// The place of the last record that has been received; zeros before the first.
+    /// The revision of the last received record; zero before the first.
     pub fn position(&self) -> Revision {
         self.intake
             .as_ref()
             .map_or(Revision::default(), PieceImporter::last)
     }
 
-    /// Throws away what has been received.
+    /// Discards the received data.
     pub fn abandon(&mut self) {
         self.intake = None;
         self.tally = TransferChecksum::default();
@@ -103,11 +103,11 @@ impl Incoming {
         self.site.abandon();
     }
 
-    /// Takes in a frame from the sender.
+    /// Handles a frame from the sender.
     ///
     /// # Errors
-    /// The stream has failed; [`Incoming::refusal`] tells the sender. What was received before is
-    /// kept if it can still be relied on.
+    /// The stream has failed; [`Incoming::refusal`] builds the frame for the sender. Received data is kept if it is
+    /// still valid.
     pub fn hear(&mut self, frame: Bytes) -> Result<Heard, Error> {
         let stage = std::mem::replace(&mut self.stage, Stage::Over);
         let heard = self.step(stage, frame);
@@ -219,7 +219,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Goes on with records when the roll has been called up to the last.
+    /// Switches to records once the lists of live revisions are complete.
     fn end_roll(&mut self) {
         let is_complete = self.intake().is_roll_complete();
         let stage = std::mem::replace(&mut self.stage, Stage::Over);
@@ -278,7 +278,7 @@ impl Incoming {
             meta,
             path,
         };
-        // What comes next is another state.
+        // The next transfer starts from scratch.
         self.tally = TransferChecksum::default();
         (self.index, self.settled) = (0, None);
         let verdict = self.frame(Frame::Verdict(Verdict::default()));

@@ -23,13 +23,13 @@ struct Inner {
 }
 
 impl MemoryStaging {
-    /// Nothing has been received.
+    /// Creates an empty staging area.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// What was published under this path.
+    /// Returns the backend published at this path.
     #[must_use]
     pub fn backend(&self, path: &Path) -> Option<Arc<MemoryBackend>> {
         self.inner.lock().published.get(path).cloned()

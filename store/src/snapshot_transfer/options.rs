@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-/// A mebibyte costs both ends together about ten milliseconds of processor time; so this takes less
-/// than a tenth of what there is.
+/// A MiB costs both ends about 10 ms of CPU time in total, so this uses less than 10 % of the CPUs.
 const BUSY_BYTES_PER_PROCESSOR: u64 = 8 << 20;
 
 fn busy_bytes_per_second() -> u64 {
@@ -11,28 +10,28 @@ fn busy_bytes_per_second() -> u64 {
     processors * BUSY_BYTES_PER_PROCESSOR
 }
 
-/// How a sender behaves. The defaults are meant to be used; tests need others.
+/// The sender's settings. Only tests need to change the defaults.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Bytes that may be written while a view keeps the state from being saved. As many again may
-    /// have been written before; so the log grows to about twice what it is otherwise.
+    /// Bytes that may be written while a view blocks checkpoints. As many may have been written before, so the WAL
+    /// grows to about twice its usual size.
     pub view_bytes_max: u64,
     /// How many times a view is deferred for a due checkpoint before one is taken anyway.
     pub patience: u32,
     /// Delay before retrying to get a view.
     pub retry: Duration,
-    /// Entries that the sender's log may be ahead of what was sent.
+    /// How many entries the sender may be ahead of the snapshot when the transfer ends.
     pub lag_entries_max: u64,
-    /// How often the difference is sent at most when it is further ahead.
+    /// The maximum number of incremental rounds while it is further ahead.
     pub rounds_max: u32,
-    /// Bytes of frames per second at most, as they are before they are packed.
+    /// The rate limit, in uncompressed bytes per second.
     pub bytes_per_second: u64,
     /// The rate limit while commands are applied at a rate of [`Options::busy_entries`]: a transfer
     /// competes with clients for CPU and disk at both ends.
     pub busy_bytes_per_second: u64,
-    /// Commands per second from which on the member counts as busy.
+    /// Commands per second at which the member counts as busy.
     pub busy_entries: u64,
-    /// How long nothing may move.
+    /// The idle timeout.
     pub stall: Duration,
 }
 

@@ -10,19 +10,19 @@ use super::frame::{FORMAT, Frame, Hello, Position, ViewHeader};
 use super::{Error, Options, View, ViewSource, frame};
 use crate::mvcc::{Pieces, Revision};
 
-/// With what a transfer begins.
+/// The opening message of a transfer.
 #[derive(Debug, Clone)]
 pub struct Greeting {
     /// The cluster whose state is sent.
     pub cluster_id: u64,
-    /// What raft wants to say along with it, opaque here.
+    /// The sender's encoded `MsgSnapshot`, opaque here.
     pub message: Bytes,
 }
 
-/// A transfer that arrived.
+/// The result of a completed transfer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sent {
-    /// The last entry that the state contains that was sent last.
+    /// The index of the last view that was sent.
     pub index: u64,
     /// Raft term of the snapshot.
     pub term: u64,
@@ -30,24 +30,24 @@ pub struct Sent {
     pub bytes: u64,
     /// Records that the receiver has now, and how many of them it had before.
     pub records: (u64, u64),
-    /// Views that were taken.
+    /// The number of views taken.
     pub views: u32,
 }
 
-/// What to do next.
+/// The sender's next step.
 #[derive(Debug, PartialEq)]
 pub enum Turn {
     /// Send this frame.
     Frame(Bytes),
-    /// Nothing before the receiver has said something.
+    /// Wait for a frame from the receiver.
     Listen,
     /// No view is available now; retry shortly.
     Busy,
-    /// The transfer has arrived.
+    /// The transfer is complete.
     Done(Sent),
 }
 
-/// A view while it is sent.
+/// The view that is being sent.
 struct Sending {
     pieces: Pieces,
     header: ViewHeader,
@@ -72,17 +72,17 @@ pub struct Outgoing {
     options: Options,
     greeting: Greeting,
     stage: Stage,
-    /// Frames sent, and heard.
+    /// The number of frames sent, and received.
     sent: u64,
     heard: u64,
     bytes: u64,
     /// See [`Outgoing::unpacked_len`].
     unpacked_len: usize,
     views: u32,
-    /// How often all of a view had been sent, and by how many entries the log was ahead last.
+    /// The number of completed views, and the lag in entries after the last one.
     rounds: u32,
     behind: u64,
-    /// What the receiver has when it has taken in all that was sent.
+    /// The receiver's position once it has processed all sent frames.
     reached: Revision,
     tally: TransferChecksum,
     records_before: u64,
@@ -114,7 +114,7 @@ impl Outgoing {
         }
     }
 
-    /// Takes in a frame from the receiver.
+    /// Handles a frame from the receiver.
     ///
     /// # Errors
     /// The transfer has failed.
@@ -159,7 +159,7 @@ impl Outgoing {
         Ok(())
     }
 
-    /// Says what to do next.
+    /// Returns the next step.
     ///
     /// # Errors
     /// The state cannot be read.
@@ -183,7 +183,7 @@ impl Outgoing {
                     };
                     let header = sending.header.clone();
                     if !header.calls_roll {
-                        // The receiver goes by it as soon as it hears of the view, even if that is given up next.
+                        // The receiver adopts this on the view's header, even if the view is abandoned next.
                         self.settled = header.settled();
                     }
                     self.stage = Stage::Roll(Box::new(sending));
@@ -246,13 +246,12 @@ impl Outgoing {
         }
     }
 
-    /// How many bytes the last frame would have if nothing in it were packed.
+    /// The uncompressed size of the last frame.
     pub fn unpacked_len(&self) -> usize {
         self.unpacked_len
     }
 
-    /// Gives the view up if it keeps the state from being saved for too long; to be called now and
-    /// then while a frame cannot be sent.
+    /// Releases the view if it has blocked checkpoints for too long. Call this periodically while sending is blocked.
     pub fn yield_view(&mut self) {
         if let Stage::Roll(sending) | Stage::Pieces(sending) = &self.stage
             && sending.pieces.view().written_since() >= self.options.view_bytes_max
@@ -261,10 +260,9 @@ impl Outgoing {
         }
     }
 
-    /// A view that is not older than any that the receiver has heard of.
+    /// Takes a view at least as new as any that the receiver has seen.
     fn view(&mut self, refused: u32) -> Option<Sending> {
-        // A new leader may not have applied yet what the old one had; and where nothing has been
-        // applied there is nothing to send.
+        // A new leader may have applied less than the old one, and at index 0 there is nothing to send.
         if self.source.applied() < self.index.max(1) {
             return None;
         }
@@ -295,7 +293,7 @@ impl Outgoing {
         })
     }
 
-    /// Whether it is worth while to send what has been written since this view.
+    /// Whether enough has been written since this view to justify another round.
     fn is_far_behind(&mut self, index: u64) -> bool {
         let before = self.behind;
         self.behind = self.source.applied().saturating_sub(index);

@@ -9,9 +9,9 @@ use tokio::time::timeout;
 use super::incoming::{Heard, Incoming};
 use super::{Error, Inbox, Received, background};
 
-/// How long an older transfer may take to end: no longer than one write and one flush.
+/// The timeout for an older transfer to end, which takes at most one write and one flush.
 const HAND_OVER: Duration = Duration::from_secs(30);
-/// How long nothing may come. A sender may wait for a checkpoint of its own.
+/// The idle timeout. A sender may have to wait for its own checkpoint.
 const STALL: Duration = Duration::from_secs(120);
 
 /// Receives a snapshot into the inbox, resuming where the last transfer stopped. Returns when it is durable; the caller
@@ -57,7 +57,7 @@ async fn pump(
         };
         match heard {
             Ok(Heard::Nothing) => {}
-            // A sender that is gone is noticed by the next frame that does not come.
+            // A disconnected sender is detected at the next receive.
             Ok(Heard::Reply(reply)) => drop(frames_out.send(reply).await),
             Ok(Heard::Received(received, verdict)) => {
                 let _ = frames_out.send(verdict).await;

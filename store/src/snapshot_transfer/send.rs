@@ -10,16 +10,16 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::outgoing::{Outgoing, Turn};
 use super::{Error, Greeting, Options, Sent, ViewSource, background};
 
-/// How often a view that cannot be sent, and how busy the member is, is looked at.
+/// The poll interval for a blocked view and for the member's load.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How far the pace may fall behind before what was missed is forgotten.
+/// The maximum burst that the rate limiter accumulates.
 const SLACK: Duration = Duration::from_millis(50);
 
 /// Sends the state of `source`, and waits until it has arrived. `frames_out` should hold few frames:
 /// a chunk or one record each.
 ///
 /// # Errors
-/// The transfer has failed. Another one goes on where it ended, if the receiver still runs.
+/// The transfer has failed. The next one resumes it, unless the receiver restarts.
 pub async fn send(
     source: Arc<dyn ViewSource>,
     greeting: Greeting,
@@ -72,11 +72,11 @@ impl Sender {
         }
     }
 
-    /// Sends a frame as soon as there is room and the pace allows it. Meanwhile the view is given
-    /// up if it is in the way, and the receiver is listened to: it may refuse.
+    /// Sends a frame once the channel and the rate limit allow. Meanwhile releases the view if it blocks a checkpoint,
+    /// and handles a rejection from the receiver.
     async fn frame(&mut self, frame: Bytes) -> Result<(), Error> {
         let deadline = Instant::now() + self.options.stall;
-        // What is done with it costs by the record, however well it is packed.
+        // The CPU cost depends on the uncompressed size.
         let bytes = self.outgoing.unpacked_len();
         // The channel is cheap to clone, and the permit must not borrow all of this.
         let frames_out = self.frames_out.clone();
@@ -100,7 +100,7 @@ impl Sender {
         Ok(())
     }
 
-    /// Why the receiver went away, if it said so.
+    /// Returns the receiver's error, if it sent one before disconnecting.
     fn last_words(&mut self) -> Error {
         while let Ok(frame) = self.frames_in.try_recv() {
             if let Err(error) = self.outgoing.hear(frame) {
@@ -111,13 +111,13 @@ impl Sender {
     }
 }
 
-/// Lets so many bytes per second through, fewer while the member has other things to do.
+/// Limits bytes per second, to a lower rate while the member is busy.
 struct RateLimiter {
     source: Arc<dyn ViewSource>,
     options: Options,
     /// When the next frame may go.
     next: Instant,
-    /// When the member was looked at last, and where it was.
+    /// When the member's load was last sampled, and its applied index then.
     looked: Instant,
     applied: u64,
     is_busy: bool,
@@ -132,12 +132,12 @@ impl RateLimiter {
             options: options.clone(),
             next: now,
             looked: now,
-            // Until it is known better.
+            // Assumed until the first sample.
             is_busy: true,
         }
     }
 
-    /// Waits as long as so many bytes should take.
+    /// Waits for the time that these bytes take at the current rate.
     async fn sent(&mut self, bytes: usize) {
         self.look();
         let now = Instant::now();

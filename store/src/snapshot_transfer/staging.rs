@@ -8,25 +8,23 @@ use crate::backend::Backend;
 
 /// Storage for received snapshots, of which one at a time may be in progress.
 ///
-/// What was published lasts, but counts only once the log names its index: until then the old
-/// checkpoint is the one to start from.
+/// A published snapshot is durable, but a restart uses the old checkpoint until the WAL records the snapshot's index.
 pub trait Staging: Send + Sync {
-    /// An empty backend to be filled; an earlier one that was not published is gone.
+    /// Creates an empty backend, discarding any unpublished one.
     ///
     /// # Errors
-    /// It cannot be made.
+    /// The backend cannot be created.
     fn begin(&self) -> Result<Arc<dyn Backend>, Error>;
 
-    /// Makes durable what was filled, under the name of `index`. Whoever filled it has let go of
-    /// the backend before.
+    /// Durably publishes the filled backend under `index`. The caller must have dropped the backend.
     ///
     /// # Errors
     /// It cannot be made durable, or there is one of that index already.
     fn publish(&self, index: u64) -> Result<PathBuf, Error>;
 
-    /// Removes what was begun and not published.
+    /// Removes the unpublished backend.
     fn abandon(&self);
 
-    /// Removes what was published under this path, because the member does not want it.
+    /// Removes a published snapshot that the member has rejected.
     fn discard(&self, path: &Path);
 }

@@ -1,4 +1,4 @@
-//! The whole way, from one member's state to another's.
+//! End-to-end tests of snapshot transfers between two members' states.
 
 mod ends;
 mod folder;
@@ -22,8 +22,7 @@ use crate::mvcc::{self, Store};
 const CLUSTER: u64 = 0xc1;
 const TERM: u64 = 5;
 
-/// A member that carries out the common history, as far as it has got. It is at the index of the
-/// last command it carried out.
+/// A member that has applied a prefix of the common history.
 #[derive(Clone)]
 struct Member {
     state: Arc<RwLock<State>>,
@@ -55,7 +54,7 @@ impl Member {
         self.state.clone()
     }
 
-    /// Carries out the first commands of the history.
+    /// Applies the commands of `history` that the member lacks.
     fn catch_up(&self, history: &[Command]) {
         let state = &mut *self.state.write();
         while let Some(command) = history.get(state.applied.0 as usize) {
@@ -67,7 +66,7 @@ impl Member {
                 position: None,
                 caller: &crate::auth::Caller::default(),
             };
-            // What is refused is refused by all.
+            // A command that fails does so on all members.
             let _ = apply::apply(state, place, command.clone(), &mut Vec::new());
             state.applied = (state.applied.0 + 1, TERM);
         }
@@ -173,13 +172,13 @@ fn alarm(is_raised: bool) -> Command {
     })
 }
 
-/// Two states are equal, now, after history was removed, and after a restart.
+/// Asserts that two states are equal: now, after physical compaction, and after a restart.
 fn assert_same(ours: State, theirs: State, what: &str) {
     let (mut ours, mut theirs) = (ours, theirs);
     let picture = |state: &State| {
         let store = &state.store;
         let (first, last) = (store.compact_revision().max(1), store.revision());
-        // Each costs a walk over all records, so of many only some are looked at.
+        // Each revision costs a full scan, so long histories are sampled.
         let step = 1 + (last - first) as usize / 400 * 4;
         let some = (first..last).step_by(step).chain([last]);
         let hashes: Vec<_> = some.map(|rev| store.hash_kv(rev).unwrap()).collect();

@@ -36,8 +36,7 @@ impl View {
 
 /// Provides views of a changing state.
 pub trait ViewSource: Send + Sync {
-    /// A view of the state as it is now. Nothing while a checkpoint is under way, nor, unless
-    /// `is_urgent`, when so much has been written since the last one began that the next is due.
+    /// Takes a view of the current state. Returns `None` while a checkpoint is running or, unless `is_urgent`, due.
     fn view(&self, due_bytes: u64, is_urgent: bool) -> Option<View>;
 
     /// The index of the last entry that has been applied.

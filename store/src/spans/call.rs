@@ -5,7 +5,7 @@ use opentelemetry::trace::{Span as _, Status};
 use opentelemetry_sdk::trace::Span;
 use tonic::Code;
 
-/// It ends when this is dropped.
+/// A call's span, which ends when dropped.
 pub struct Call(Span);
 
 impl Call {
@@ -13,8 +13,7 @@ impl Call {
         Self(span)
     }
 
-    /// The call ended with this code. What is the server's own fault makes it a failed one, by the rules
-    /// of OpenTelemetry for servers.
+    /// Records the status code. By OpenTelemetry's conventions, only server errors mark the span as failed.
     pub fn ended(&mut self, code: i32) {
         let attribute = KeyValue::new("rpc.grpc.status_code", i64::from(code));
         self.0.set_attribute(attribute);

@@ -7,19 +7,19 @@ use proto::etcdserverpb::{AlarmMember, AlarmRequest, AlarmResponse, AlarmType};
 
 use crate::command::Alarm;
 
-/// Which member has which alarm on, and whether the quota raised it.
+/// The active alarms by member, and whether the quota raised each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Alarms {
     raised: BTreeMap<(i32, u64), bool>,
 }
 
 impl Alarms {
-    /// Whether none is on.
+    /// Whether no alarm is active.
     pub fn is_empty(&self) -> bool {
         self.raised.is_empty()
     }
 
-    /// Whether any member has this one on.
+    /// Whether this alarm is active for any member.
     pub fn is_raised(&self, alarm: AlarmType) -> bool {
         self.raised.keys().any(|(kind, _)| *kind == alarm as i32)
     }
@@ -31,7 +31,7 @@ impl Alarms {
             .copied()
     }
 
-    /// All that are on, with whether the quota raised them.
+    /// Iterates over the active alarms, with whether the quota raised them.
     pub fn iter(&self) -> impl Iterator<Item = (AlarmMember, bool)> + '_ {
         self.raised.iter().map(|((alarm, member_id), automatic)| {
             (
@@ -44,7 +44,7 @@ impl Alarms {
         })
     }
 
-    /// Puts an alarm on as it was.
+    /// Restores a persisted alarm.
     pub fn restore(&mut self, alarm: AlarmMember, automatic: bool) {
         self.raised
             .insert((alarm.alarm, alarm.member_id), automatic);
@@ -62,7 +62,7 @@ impl Alarms {
         }
     }
 
-    /// Raises or clears one; the answer names it if it is (or was) on.
+    /// Raises or clears an alarm. The response lists it if it is, or was, active.
     pub(crate) fn apply(&mut self, command: &Alarm) -> AlarmResponse {
         let request = &command.request;
         let alarm = AlarmMember {
@@ -80,7 +80,7 @@ impl Alarms {
                     .or_insert(command.automatic);
                 vec![alarm]
             }
-            // The quota may have decided before the operator did.
+            // An automatic deactivation may race with an operator's alarm, and must not clear it.
             Ok(AlarmAction::Deactivate)
                 if command.automatic && self.raised.get(&key) == Some(&false) =>
             {

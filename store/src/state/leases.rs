@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use bytes::Bytes;
 
-/// Seconds a lease may live at most; etcd's limit.
+/// The maximum TTL in seconds, as in etcd.
 pub const TTL_MAX: i64 = 9_000_000_000;
 
 /// A granted lease.
@@ -15,7 +15,7 @@ pub struct Lease {
     pub granted: u64,
     /// Granted TTL in seconds.
     pub ttl: i64,
-    /// Seconds left when the leader last noted it; 0 when it has its whole time.
+    /// The remaining TTL at the last lease checkpoint, in seconds; 0 means the full TTL.
     pub remaining: i64,
     keys: BTreeSet<Bytes>,
 }
@@ -26,7 +26,7 @@ impl Lease {
         self.keys.iter()
     }
 
-    /// Seconds to live from now on when nothing else is known: after a start, or on a new leader.
+    /// The TTL to assume after a restart or on a new leader.
     pub fn seconds_left(&self) -> i64 {
         if self.remaining > 0 {
             self.remaining
@@ -39,10 +39,10 @@ impl Lease {
 /// Why a lease command has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// No lease of that id.
+    /// No lease of that ID.
     #[error("requested lease not found")]
     NotFound,
-    /// A lease of that id exists.
+    /// A lease of that ID exists.
     #[error("lease already exists")]
     Exists,
     /// More than [`TTL_MAX`].
@@ -58,7 +58,7 @@ pub struct Table {
 }
 
 impl Table {
-    /// Notes which entry granted a lease that came with a backup; one that is known stays as it is.
+    /// Sets the grant index of a lease from a backup, unless it is already known.
     pub fn know(&mut self, id: i64, granted: u64) {
         if let Some(lease) = self.leases.get_mut(&id)
             && lease.granted == 0
@@ -70,7 +70,7 @@ impl Table {
     /// Adds a lease of `ttl` seconds, granted by the log entry at index `granted`.
     ///
     /// # Errors
-    /// The id is taken (or 0, which means "no lease"), or the TTL is over [`TTL_MAX`].
+    /// The ID is taken (or 0, which means "no lease"), or the TTL is over [`TTL_MAX`].
     pub fn grant(&mut self, id: i64, granted: u64, ttl: i64) -> Result<(), Error> {
         if id == 0 {
             return Err(Error::NotFound);
@@ -104,8 +104,8 @@ impl Table {
         Ok(lease.keys.into_iter().collect())
     }
 
-    /// Notes how many seconds the lease has left that this entry granted; 0 gives it its whole time
-    /// back. Passed over if there is none: it was revoked meanwhile.
+    /// Records the remaining TTL of the lease granted at this index; 0 resets it to the full TTL. Ignored if the lease
+    /// has been revoked.
     pub fn checkpoint(&mut self, id: i64, granted: u64, remaining: i64) {
         let lease = self.leases.get_mut(&id);
         if let Some(lease) = lease.filter(|lease| lease.granted == granted) {
@@ -113,10 +113,10 @@ impl Table {
         }
     }
 
-    /// Hangs a key on a lease, taking it off the one it hung on. Lease 0 only takes it off.
+    /// Attaches a key to a lease, detaching it from its previous one. Lease 0 only detaches.
     ///
     /// # Panics
-    /// The lease does not exist: who calls has checked that it does.
+    /// If the lease does not exist, which the caller must check.
     pub fn attach(&mut self, key: &Bytes, id: i64) {
         let before = self.lease_of_key.get(key).copied().unwrap_or(0);
         if before == id {
@@ -137,7 +137,7 @@ impl Table {
         }
     }
 
-    /// Takes a key off its lease, if it hangs on one.
+    /// Detaches a key from its lease, if it has one.
     pub fn detach(&mut self, key: &Bytes) {
         if let Some(lease) = self
             .lease_of_key
@@ -148,7 +148,7 @@ impl Table {
         }
     }
 
-    /// The lease of that id.
+    /// The lease of that ID.
     pub fn get(&self, id: i64) -> Option<&Lease> {
         self.leases.get(&id)
     }

@@ -2,40 +2,40 @@
 
 use serde::Serialize;
 
-/// What went wrong, by etcd's numbers.
+/// etcd's v2 error codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Code {
     /// There is no such key.
     KeyNotFound,
-    /// The value or index is not the one that was named.
+    /// The value or index does not match the condition.
     TestFailed,
     /// It is a directory.
     NotFile,
-    /// It is no directory.
+    /// It is not a directory.
     NotDir,
     /// There is such a key already.
     NodeExist,
     /// The root cannot be changed.
     RootReadOnly,
-    /// A directory that holds something.
+    /// The directory is not empty.
     DirNotEmpty,
     /// The caller may not do this.
     Unauthorized,
     /// A previous value that is empty.
     PrevValueRequired,
-    /// A TTL that is no number.
+    /// The TTL is not a number.
     TtlNotANumber,
-    /// An index that is no number.
+    /// The index is not a number.
     IndexNotANumber,
-    /// A field with a value that it cannot have.
+    /// A field has an invalid value.
     InvalidField,
     /// A form that cannot be read.
     InvalidForm,
-    /// A refresh is not to change the value.
+    /// A refresh must not have a value.
     RefreshValue,
     /// A refresh without a TTL.
     RefreshTtlRequired,
-    /// The cluster did not carry it out.
+    /// The request failed in Raft.
     RaftInternal,
     /// The requested index is no longer in the event history.
     EventIndexCleared,
@@ -82,20 +82,20 @@ impl Code {
 pub struct Error {
     /// The v2 error code.
     pub code: Code,
-    /// With what: a path, or what was compared.
+    /// The path or comparison that failed.
     pub cause: String,
     /// The store's index at the time; 0 if the request did not reach the store.
     pub index: u64,
 }
 
 impl Error {
-    /// A refusal at an index of the store.
+    /// An error at the given store index.
     pub fn new(code: Code, cause: impl Into<String>, index: u64) -> Self {
         let cause = cause.into();
         Self { code, cause, index }
     }
 
-    /// A request that never reached the store.
+    /// An error for a request that never reached the store.
     pub fn of_request(code: Code, cause: impl Into<String>) -> Self {
         Self::new(code, cause, 0)
     }

@@ -8,19 +8,19 @@ use prost::Message;
 pub enum Action {
     /// A key was read.
     Get = 0,
-    /// Set, whatever was there.
+    /// Created or overwritten.
     Set = 1,
-    /// Made, where nothing was.
+    /// Created.
     Create = 2,
     /// A key was updated.
     Update = 3,
     /// A key was deleted.
     Delete = 4,
-    /// Changed, if it was as expected.
+    /// Updated conditionally.
     CompareAndSwap = 5,
-    /// Removed, if it was as expected.
+    /// Deleted conditionally.
     CompareAndDelete = 6,
-    /// Removed, since its time was over.
+    /// Deleted because its TTL expired.
     Expire = 7,
 }
 
@@ -41,7 +41,7 @@ impl Action {
     }
 }
 
-/// A key as clients see it.
+/// A node as returned to clients (etcd's `NodeExtern`).
 #[derive(Clone, PartialEq, Message)]
 pub struct Shown {
     /// Its path in the tree.
@@ -53,13 +53,13 @@ pub struct Shown {
     /// It is a directory.
     #[prost(bool, tag = "3")]
     pub dir: bool,
-    /// When it runs out, in nanoseconds of Unix time.
+    /// The expiration time, in Unix nanoseconds.
     #[prost(sfixed64, optional, tag = "4")]
     pub expires: Option<i64>,
     /// Seconds until then, rounded up.
     #[prost(int64, tag = "5")]
     pub ttl: i64,
-    /// What is in it, by name, without what is hidden.
+    /// A directory's children, sorted by name, without hidden ones.
     #[prost(message, repeated, tag = "6")]
     pub nodes: Vec<Shown>,
     /// The index of its last change.
@@ -76,10 +76,10 @@ pub struct Event {
     /// The [`Action`], as its number.
     #[prost(enumeration = "Action", tag = "1")]
     action: i32,
-    /// To what, as it is now.
+    /// The node after the change.
     #[prost(message, required, tag = "2")]
     pub node: Shown,
-    /// As it was before.
+    /// The node before the change.
     #[prost(message, optional, tag = "3")]
     pub previous: Option<Shown>,
     /// The store's index when the event was returned.
@@ -101,7 +101,7 @@ impl Event {
         }
     }
 
-    /// Whether there was nothing before.
+    /// Whether the event created the node.
     #[must_use]
     pub fn is_created(&self) -> bool {
         match self.action() {
@@ -116,7 +116,7 @@ impl Event {
         self.node.modified
     }
 
-    /// Whether a whole directory went.
+    /// Whether the event removed a directory.
     pub(super) fn removes_directory(&self) -> bool {
         matches!(self.action(), Action::Delete | Action::Expire)
             && self.previous.as_ref().is_some_and(|previous| previous.dir)

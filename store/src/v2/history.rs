@@ -31,10 +31,10 @@ impl History {
         self.events.iter().map(|event| &**event)
     }
 
-    /// The first event from an index on that somebody who watches there is told.
+    /// Returns the first event from an index on that matches a watch.
     ///
     /// # Errors
-    /// The index is older than all that is kept; `at` is the store's.
+    /// The index is older than the history; `at` is the store's index.
     pub(super) fn find(
         &self,
         key: &str,
@@ -45,7 +45,7 @@ impl History {
         let Some(first) = self.events.front().map(|event| event.index()) else {
             return Ok(None);
         };
-        // Before the first event of all nothing happened.
+        // Until the history is full, no event has been dropped.
         let from = match self.events.len() < EVENTS_MAX {
             true => from.max(first),
             false => from,

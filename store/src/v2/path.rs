@@ -1,6 +1,6 @@
 //! Key paths of the v2 store, normalized: absolute, with no empty or dot segments and no trailing slash.
 
-/// The path in its one form, as Go's `path.Clean` has it below a root.
+/// Normalizes a path, as Go's `path.Clean` does for an absolute one.
 #[must_use]
 pub fn clean(path: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
@@ -16,7 +16,7 @@ pub fn clean(path: &str) -> String {
     format!("/{}", parts.join("/"))
 }
 
-/// What it lies in, and its own name. The root lies in itself.
+/// Splits a path into parent and name. The root is its own parent.
 pub(super) fn split(path: &str) -> (&str, &str) {
     match path.rsplit_once('/') {
         Some(("", name)) => ("/", name),
@@ -25,14 +25,14 @@ pub(super) fn split(path: &str) -> (&str, &str) {
     }
 }
 
-/// The paths that lead to this one, from the first below the root on, itself included.
+/// Iterates over a path's ancestors below the root, and then the path itself.
 pub(super) fn steps(path: &str) -> impl Iterator<Item = &str> {
     let ends = path.match_indices('/').map(|(at, _)| at).skip(1);
     let ends = ends.chain(std::iter::once(path.len()));
     ends.map(|end| &path[..end]).filter(|step| *step != "/")
 }
 
-/// What all paths below this one begin with.
+/// Returns the prefix of all descendants' paths.
 pub(super) fn below(path: &str) -> String {
     match path {
         "/" => "/".to_owned(),
@@ -48,7 +48,7 @@ pub(super) fn is_hidden(path: &str) -> bool {
 /// Returns whether a watcher of `watched` must not see a change of `changed` below it, because a segment in between is
 /// hidden.
 pub(super) fn is_hidden_from(watched: &str, changed: &str) -> bool {
-    // A directory that goes is told to those who watch what was in it.
+    // Watchers of a directory's contents are notified when it is removed.
     let Some(rest) = changed.get(watched.len()..) else {
         return false;
     };

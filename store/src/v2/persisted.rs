@@ -7,7 +7,7 @@ use super::store::FIRST_INDEX;
 use super::tree::{Node, Tree};
 use super::{Event, Stats, Store};
 
-/// All of it. Watchers do not outlive a restart.
+/// The persisted v2 store. Watchers do not survive a restart.
 #[derive(Clone, PartialEq, Message)]
 pub struct Kept {
     /// The index of the last change.
@@ -28,7 +28,7 @@ pub struct Kept {
 struct KeptNode {
     #[prost(string, tag = "1")]
     path: String,
-    /// Nothing for a directory.
+    /// `None` for a directory.
     #[prost(string, optional, tag = "2")]
     value: Option<String>,
     #[prost(uint64, tag = "3")]
@@ -40,7 +40,7 @@ struct KeptNode {
 }
 
 impl Kept {
-    /// What has to be remembered of a store; nothing if it was never written.
+    /// Captures a store; `None` if it was never written.
     #[must_use]
     pub fn of(store: &Store) -> Option<Self> {
         if store.index == FIRST_INDEX {

@@ -2,24 +2,24 @@
 
 use prost::Message;
 
-/// What is to be done.
+/// The operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
 pub enum Method {
-    /// Make a key below a directory, named after the index.
+    /// Create a key in a directory, named after the index.
     Post = 0,
-    /// Set, make or change a key.
+    /// Set, create or update a key.
     Put = 1,
     /// Remove a key.
     Delete = 2,
-    /// Remove what ran out until the request's time.
+    /// Remove the keys that have expired by the request's time.
     Sync = 3,
 }
 
-/// A request; see the module. Keys are paths in the tree.
+/// A replicated v2 write. Keys are paths in the tree.
 #[derive(Clone, PartialEq, Message)]
 pub struct Request {
-    /// What is to be done.
+    /// The operation.
     #[prost(enumeration = "Method", tag = "1")]
     pub method: i32,
     /// The key's normalized path.
@@ -28,7 +28,7 @@ pub struct Request {
     /// The value.
     #[prost(string, tag = "3")]
     pub value: String,
-    /// It is to be a directory, or may be one.
+    /// Creates a directory, or allows deleting one.
     #[prost(bool, tag = "4")]
     pub dir: bool,
     /// The value that it must have; empty for any.
@@ -40,13 +40,13 @@ pub struct Request {
     /// Whether there must be such a key.
     #[prost(bool, optional, tag = "7")]
     pub prev_exist: Option<bool>,
-    /// When it runs out, in nanoseconds of Unix time; 0 for never.
+    /// The expiration time, in Unix nanoseconds; 0 for never.
     #[prost(sfixed64, tag = "8")]
     pub expires: i64,
     /// Whether the request covers the whole subtree.
     #[prost(bool, tag = "9")]
     pub recursive: bool,
-    /// Only its time is set anew.
+    /// Only the TTL is updated.
     #[prost(bool, tag = "10")]
     pub refresh: bool,
     /// When the request was made, in nanoseconds of Unix time.
@@ -55,7 +55,7 @@ pub struct Request {
 }
 
 impl Request {
-    /// A request for what lies at a path, made at a time.
+    /// Creates a request for a path, with its timestamp.
     #[must_use]
     pub fn new(method: Method, path: impl Into<String>, time: i64) -> Self {
         Self {

@@ -7,14 +7,14 @@ use serde::Serialize;
 
 use super::Action;
 
-/// The counts, in etcd's order. Reads are this member's own, everything else is what all members do.
+/// The counters, in etcd's order. Reads are local; all others are replicated operations.
 #[derive(Clone, PartialEq, Message, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Stats {
     /// Successful reads.
     #[prost(uint64, tag = "1")]
     pub gets_success: u64,
-    /// Reads of what is not there.
+    /// Failed reads.
     #[prost(uint64, tag = "2")]
     pub gets_fail: u64,
     /// Successful sets.
@@ -38,7 +38,7 @@ pub struct Stats {
     /// Successful creates.
     #[prost(uint64, tag = "9")]
     pub create_success: u64,
-    /// Keys that could not be made.
+    /// Failed creates.
     #[prost(uint64, tag = "10")]
     pub create_fail: u64,
     /// Successful compare-and-swaps.
@@ -47,13 +47,13 @@ pub struct Stats {
     /// Failed compare-and-swaps.
     #[prost(uint64, tag = "12")]
     pub compare_and_swap_fail: u64,
-    /// Removals of what was as expected.
+    /// Successful conditional deletes.
     #[prost(uint64, tag = "13")]
     pub compare_and_delete_success: u64,
     /// Failed compare-and-deletes.
     #[prost(uint64, tag = "14")]
     pub compare_and_delete_fail: u64,
-    /// Keys whose time was over.
+    /// Expired keys.
     #[prost(uint64, tag = "15")]
     pub expire_count: u64,
     /// Number of active watchers.
@@ -62,7 +62,7 @@ pub struct Stats {
 }
 
 impl Stats {
-    /// Counts what was tried.
+    /// Counts an operation.
     pub(super) fn count(&mut self, action: Action, success: bool) {
         let count = match (action, success) {
             (Action::Get, true) => &mut self.gets_success,
@@ -85,7 +85,7 @@ impl Stats {
     }
 }
 
-/// Reads, which are counted while others read.
+/// Read counters, which concurrent readers update.
 #[derive(Default)]
 pub(super) struct Reads {
     success: AtomicU64,

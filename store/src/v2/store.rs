@@ -10,8 +10,8 @@ use super::tree::{Node, Tree, sensible};
 use super::watchers::{WatchSpec, Watchers};
 use super::{Action, Code, Error, Event, Method, Request, Shown, Stats, Watching, path};
 
-/// The index before the first change: that of a new etcd of one member, which has kept this member and
-/// the version of the cluster in the same tree by then. Scripts count on it being more than 1.
+/// The initial index: that of a new one-member etcd, which has stored its member and cluster version in the same tree.
+/// Scripts rely on it being above 1.
 pub(super) const FIRST_INDEX: u64 = 3;
 
 /// The v2 store: node tree, event history and watchers.
@@ -38,10 +38,10 @@ impl Default for Store {
     }
 }
 
-/// What is to become of a key.
+/// The new state of a key.
 struct Change<'a> {
     path: &'a str,
-    /// Nothing for a directory.
+    /// `None` for a directory.
     value: Option<String>,
     expires: i64,
     time: i64,
@@ -63,13 +63,13 @@ impl Store {
         stats
     }
 
-    /// When the next key runs out, in nanoseconds of Unix time.
+    /// The next expiration time, in Unix nanoseconds.
     #[must_use]
     pub fn next_due(&self) -> Option<i64> {
         self.tree.next_due()
     }
 
-    /// A key, with what is in it if it is a directory; `now` decides how long it has left.
+    /// Reads a key, or a directory with its children. TTLs are computed from `now`.
     ///
     /// # Errors
     /// There is no such key.
@@ -85,7 +85,7 @@ impl Store {
     /// Begins to watch, from an index on or, if that is 0, from the next one.
     ///
     /// # Errors
-    /// The index is older than what is remembered.
+    /// The index is older than the event history.
     pub fn watch(
         &self,
         path: &str,
@@ -110,7 +110,7 @@ impl Store {
     /// Applies a request from the log. Only expiry returns no event.
     ///
     /// # Errors
-    /// It cannot be done; nothing was changed.
+    /// The request is rejected, and nothing has changed.
     pub fn execute(&mut self, request: &Request) -> Result<Option<Event>, Error> {
         match request.method() {
             Method::Post => self.create(request, true).map(Some),
@@ -208,7 +208,7 @@ impl Store {
         Ok(self.rewrite(Action::CompareAndSwap, request, node))
     }
 
-    /// Gives a node that is there the value and the time of a request.
+    /// Updates an existing node with a request's value and expiration.
     fn rewrite(&mut self, action: Action, request: &Request, mut node: Node) -> Event {
         let path = request.path.as_str();
         let previous = node.show(path, request.time);
@@ -221,7 +221,7 @@ impl Store {
         }
         node.expires = request.expires;
         let mut shown = node.show(path, request.time);
-        // A directory is not said to be changed, but the event is.
+        // A directory's modified index does not change, but the event reports the new one.
         shown.modified = self.index;
         self.tree.put(path.to_owned(), node);
         let mut event = Event::new(action, shown, Some(previous));
@@ -249,7 +249,7 @@ impl Store {
         Ok(self.take_away(Action::CompareAndDelete, &request.path, request.time))
     }
 
-    /// Removes all that ran out until a time.
+    /// Removes all nodes that have expired by `until`.
     fn expire(&mut self, until: i64) {
         while let Some(path) = self.tree.due(until) {
             self.take_away(Action::Expire, &path, until);
@@ -271,7 +271,7 @@ impl Store {
         self.happened(Event::new(action, shown, previous), &removed)
     }
 
-    /// Puts a new node into the tree, and gives what happened.
+    /// Inserts a new node, and returns the event.
     fn make(&mut self, action: Action, change: Change<'_>, previous: Option<Shown>) -> Event {
         self.index += 1;
         let node = Node {
@@ -285,7 +285,7 @@ impl Store {
         Event::new(action, shown, previous)
     }
 
-    /// Remembers what happened, and tells who watches.
+    /// Adds an event to the history and notifies watchers.
     fn happened(&mut self, event: Event, removed: &[String]) -> Event {
         let shared = Arc::new(event.clone());
         if !event.is_refresh {
@@ -297,11 +297,11 @@ impl Store {
 
     fn make_way(&mut self, to: &str) -> Result<(), Error> {
         let made = self.tree.make_way(to, self.index);
-        // etcd counts this besides, whatever was to be made.
+        // etcd also counts this as a failed set, whatever the operation.
         made.inspect_err(|_| self.stats.count(Action::Set, false))
     }
 
-    /// The file of a request, if it is as expected.
+    /// Returns the request's file, if it matches the conditions.
     fn compared(&self, request: &Request) -> Result<&Node, Error> {
         let node = self.tree.get(&request.path, self.index)?;
         let Some(value) = &node.value else {

@@ -4,7 +4,7 @@ use prost::Message;
 use super::*;
 
 const SECOND: i64 = 1_000_000_000;
-/// A time after all that is taken for none.
+/// A time after the minimum valid expiration.
 const NOW: i64 = 1_700_000_000 * SECOND;
 
 fn request(method: Method, path: &str, value: &str) -> Request {
@@ -91,7 +91,7 @@ fn what_runs_out_goes_when_it_is_told_to_and_not_before() {
         (gone.code, gone.cause.as_str()),
         (Code::KeyNotFound, "/1/d")
     );
-    // JavaScript's zero is no time at all.
+    // JavaScript's zero time means no expiration.
     let never = Request {
         expires: 5,
         ..request(Method::Put, "/k", "v")
@@ -137,7 +137,7 @@ async fn watchers_of_what_was_in_a_directory_are_told_that_it_went() {
             (Action::Delete, "/1/d")
         );
     }
-    // Who asks later learns it from what is remembered.
+    // A later watch gets the event from the history.
     let mut late = store.watch("/1/d/e/k", false, false, 5).unwrap();
     assert_eq!(late.next().await.unwrap().node.key, "/1/d");
 }
@@ -190,7 +190,7 @@ fn any_request() -> impl Strategy<Value = Request> {
 }
 
 proptest! {
-    /// What a checkpoint keeps is all there is, and each change has one index and one event.
+    /// A checkpoint preserves the whole store, and each change has one index and one event.
     #[test]
     fn a_store_comes_back_from_its_checkpoint(requests in prop::collection::vec(any_request(), 1..60)) {
         let mut store = Store::default();

@@ -5,21 +5,20 @@ use std::ops::Bound;
 
 use super::{Code, Error, KEYS, Shown, path};
 
-/// Directories that are always there, and that nobody changes. The first is what etcd keeps the
-/// members in.
+/// Read-only directories that always exist. etcd stores its members in the first.
 const FIXED: [&str; 3] = ["/", "/0", KEYS];
-/// A time before this is taken for none: 2000-01-01, in nanoseconds of Unix time.
+/// Earlier expiration times mean "never": 2000-01-01, in Unix nanoseconds.
 const EXPIRES_MIN: i64 = 946_684_800 * 1_000_000_000;
 const SECOND: i64 = 1_000_000_000;
 
 /// A file or a directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Node {
-    /// The value of a file; nothing for a directory.
+    /// The value of a file; `None` for a directory.
     pub(super) value: Option<String>,
     pub(super) created: u64,
     pub(super) modified: u64,
-    /// When it runs out, in nanoseconds of Unix time; 0 for never.
+    /// The expiration time, in Unix nanoseconds; 0 for never.
     pub(super) expires: i64,
 }
 
@@ -28,7 +27,7 @@ impl Node {
         self.value.is_none()
     }
 
-    /// How it is shown at a time, without what is in it.
+    /// Returns the node as clients see it at `now`, without children.
     pub(super) fn show(&self, path: &str, now: i64) -> Shown {
         let expires = (self.expires != 0).then_some(self.expires);
         Shown {
@@ -50,7 +49,7 @@ fn ttl(expires: i64, now: i64) -> i64 {
     left / SECOND + i64::from(left % SECOND > 0)
 }
 
-/// When something runs out that is to run out at `expires`: JavaScript's zero means never.
+/// Normalizes an expiration time: JavaScript's zero time means never.
 pub(super) fn sensible(expires: i64) -> i64 {
     if expires < EXPIRES_MIN { 0 } else { expires }
 }
@@ -58,7 +57,7 @@ pub(super) fn sensible(expires: i64) -> i64 {
 /// The nodes by path. Invariant: the parent of every node but the root is a directory in the tree.
 pub(super) struct Tree {
     nodes: BTreeMap<String, Node>,
-    /// Those that run out, by the time.
+    /// The nodes with a TTL, by expiration time.
     expiring: BTreeSet<(i64, String)>,
 }
 
@@ -89,7 +88,7 @@ impl Tree {
         self.nodes.iter().map(|(path, node)| (path.as_str(), node))
     }
 
-    /// Whether nobody may change this one.
+    /// Whether this path is read-only.
     pub(super) fn is_fixed(path: &str) -> bool {
         FIXED.contains(&path)
     }
@@ -97,7 +96,7 @@ impl Tree {
     /// The node at a path; `index` is the store's.
     ///
     /// # Errors
-    /// It or something on the way is not there, or something on the way is no directory.
+    /// The node or an ancestor is missing, or an ancestor is not a directory.
     pub(super) fn get(&self, wanted: &str, index: u64) -> Result<&Node, Error> {
         if let Some(node) = self.nodes.get(wanted) {
             return Ok(node);
@@ -116,7 +115,7 @@ impl Tree {
         self.nodes.get(path)
     }
 
-    /// Puts a node into its place.
+    /// Inserts or replaces a node.
     pub(super) fn put(&mut self, path: String, node: Node) {
         if node.expires != 0 {
             self.expiring.insert((node.expires, path.clone()));
@@ -129,10 +128,10 @@ impl Tree {
         }
     }
 
-    /// Makes the directories on the way to a path that are not there yet.
+    /// Creates a path's missing ancestors.
     ///
     /// # Errors
-    /// Something on the way is a file; `index` is the store's.
+    /// An ancestor is a file; `index` is the store's.
     pub(super) fn make_way(&mut self, to: &str, index: u64) -> Result<(), Error> {
         for step in path::steps(to).filter(|step| *step != to) {
             match self.nodes.get(step) {
@@ -152,16 +151,16 @@ impl Tree {
         Ok(())
     }
 
-    /// Whether there is anything in a directory.
+    /// Whether a directory has no children.
     pub(super) fn is_empty(&self, path: &str) -> bool {
         self.all_below(path).next().is_none()
     }
 
-    /// Removes a node and all that is in it; gives their paths, what is in a directory before it.
+    /// Removes a node and its descendants. Returns their paths, children first.
     pub(super) fn remove(&mut self, path: &str) -> Vec<String> {
         let mut paths: Vec<String> = vec![path.to_owned()];
         paths.extend(self.all_below(path).map(ToOwned::to_owned));
-        // A directory comes before what is in it.
+        // A directory sorts before its children.
         paths.reverse();
         for path in &paths {
             if let Some(node) = self.nodes.remove(path)
@@ -173,18 +172,18 @@ impl Tree {
         paths
     }
 
-    /// The next that runs out, if it does until then.
+    /// Returns the next node that expires by `until`.
     pub(super) fn due(&self, until: i64) -> Option<String> {
         let (at, path) = self.expiring.first()?;
         (*at <= until).then(|| path.clone())
     }
 
-    /// When the next runs out.
+    /// The next expiration time, in Unix nanoseconds.
     pub(super) fn next_due(&self) -> Option<i64> {
         self.expiring.first().map(|(at, _)| *at)
     }
 
-    /// A node with what is in it, and if `recursive` with all below that; without what is hidden.
+    /// Returns a node with its children, or all descendants if `recursive`, except hidden ones.
     pub(super) fn show(&self, path: &str, node: &Node, recursive: bool, now: i64) -> Shown {
         let mut shown = node.show(path, now);
         if node.is_dir() {
@@ -208,7 +207,7 @@ impl Tree {
             .take_while(move |key| key.starts_with(&begin))
     }
 
-    /// What is in a directory itself, by name. What is deeper is stepped over.
+    /// Iterates over a directory's direct children, by name.
     fn children<'a>(&'a self, path: &str) -> impl Iterator<Item = (&'a str, &'a Node)> {
         let begin = path::below(path);
         let mut from = Bound::Excluded(begin.clone());
@@ -218,7 +217,7 @@ impl Tree {
                 let (key, node) = self.nodes.range::<String, _>(bounds).next()?;
                 let name = key.strip_prefix(&begin)?;
                 match name.split_once('/') {
-                    // The first that can come behind all with a slash there.
+                    // Skips to the first path after this child's descendants.
                     Some((name, _)) => from = Bound::Included(format!("{begin}{name}0")),
                     None => {
                         from = Bound::Excluded(key.clone());

@@ -8,18 +8,18 @@ use tokio::sync::mpsc;
 
 use super::{Event, path};
 
-/// Events that may wait for one watcher; one that is further behind is given up, as in etcd.
+/// The queue capacity of a watcher. As in etcd, one that falls further behind is dropped.
 const WAITING_MAX: usize = 100;
 
 /// The parameters of a watch.
 #[derive(Debug, Clone)]
 pub(super) struct WatchSpec {
     pub(super) key: String,
-    /// Of all below it, too.
+    /// Whether descendants are watched too.
     pub(super) recursive: bool,
     /// Whether the watch continues after its first event.
     pub(super) stream: bool,
-    /// The first index that counts.
+    /// The first index to report.
     pub(super) since: u64,
 }
 
@@ -30,7 +30,7 @@ struct Watcher {
 }
 
 impl Watcher {
-    /// Whether it is told; one that does not read is given up.
+    /// Sends the event if it matches. A watcher with a full queue is dropped.
     fn notify(&self, event: &Arc<Event>, at_its_key: bool, is_removed: bool) -> Option<Fate> {
         let is_told = self.spec.recursive || at_its_key || is_removed;
         if !is_told || event.index() < self.spec.since {
@@ -49,7 +49,7 @@ enum Fate {
     Goes,
 }
 
-/// All of them, by the path they watch.
+/// All watchers, by path.
 #[derive(Default)]
 pub(super) struct Watchers {
     by_path: HashMap<String, Vec<Watcher>>,
@@ -66,7 +66,7 @@ pub struct Watching {
     seat: Seat,
 }
 
-/// Where a watcher is registered, or what keeps the way open of one that need not be.
+/// A watcher's registration, or the sender that keeps an unregistered one's stream open.
 enum Seat {
     Registered {
         watchers: Arc<Mutex<Watchers>>,
@@ -79,10 +79,10 @@ enum Seat {
 }
 
 impl Watching {
-    /// One who is told an event of the past, and as in etcd nothing else.
+    /// A watch that gets one event from the history and, as in etcd, no others.
     pub(super) fn of_past(event: Arc<Event>, began: u64, is_stream: bool) -> Self {
         let (sender, events) = mpsc::channel(1);
-        // There is room for one.
+        // The channel is new, so it has capacity.
         let _ = sender.try_send(event);
         Self {
             events,
@@ -92,7 +92,7 @@ impl Watching {
         }
     }
 
-    /// One who is told what is to come.
+    /// A watch for future events.
     pub(super) fn of_future(watchers: &Arc<Mutex<Watchers>>, spec: WatchSpec, began: u64) -> Self {
         let (sender, events) = mpsc::channel(WAITING_MAX);
         let (key, is_stream) = (spec.key.clone(), spec.stream);
@@ -106,7 +106,7 @@ impl Watching {
         }
     }
 
-    /// The next event; nothing when there will be none.
+    /// Returns the next event; `None` when the watch has ended.
     pub async fn next(&mut self) -> Option<Arc<Event>> {
         self.events.recv().await
     }
@@ -142,13 +142,12 @@ impl Watchers {
         }
     }
 
-    /// How many there are.
+    /// The number of watchers.
     pub(super) fn count(&self) -> usize {
         self.by_path.values().map(Vec::len).sum()
     }
 
-    /// Tells who watches the key of an event, or what it lies in; before them, in order, who watches
-    /// what went with it.
+    /// Notifies the watchers of the `removed` paths in order, then those of the event's key and its ancestors.
     pub(super) fn broadcast(&mut self, event: &Arc<Event>, removed: &[String]) {
         if self.by_path.is_empty() {
             return;

@@ -10,13 +10,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::disk::DiskFile;
 
-/// What is fetched at once.
+/// The unit of readahead.
 pub(super) const CHUNK_BYTES: u64 = 64 * 1024;
 
 /// A segment that is open to be read.
 pub(super) struct Ahead {
     pub(super) file: Arc<dyn DiskFile>,
-    /// Up to where the segment is written, as far as is known here.
+    /// The known end of the segment's written data.
     end: AtomicU64,
     /// A bit for each chunk that has been fetched.
     fetched: Vec<AtomicU64>,
@@ -38,7 +38,7 @@ impl Ahead {
         self.end.fetch_max(end, Ordering::Relaxed);
     }
 
-    /// Up to where the segment is written, as far as is known here.
+    /// The known end of the segment's written data.
     pub(super) fn end(&self) -> u64 {
         self.end.load(Ordering::Relaxed)
     }

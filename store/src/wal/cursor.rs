@@ -12,10 +12,9 @@ use super::error::Error;
 use super::reader::{EntryLocation, Reader};
 use crate::disk::{AlignedBuffer, SECTOR};
 
-/// What is read at once, in bytes: so much a disk gives in hardly more time than a page.
+/// The read size, which takes a disk hardly longer than one page.
 const WINDOW_BYTES: u64 = 64 * 1024;
-/// An entry that begins further behind the last one does not lie behind it: most of what is between would be read for
-/// nothing.
+/// The largest gap that still counts as sequential; beyond it, most of a window would be wasted.
 const NEAR_BYTES: u64 = 4 * 1024;
 
 /// A buffered WAL reader. It behaves like [`Reader::read`], but reads ahead once it is used sequentially.
@@ -30,13 +29,13 @@ pub struct Cursor {
 #[derive(Default)]
 struct Window {
     segment: u64,
-    /// Its place in the file, in bytes.
+    /// Its file offset.
     start: u64,
     buffer: AlignedBuffer,
 }
 
 impl Window {
-    /// The sectors of `place` and what follows them here.
+    /// Returns the buffered bytes from an entry's first sector on, if they contain it.
     fn sectors(&self, segment: u64, place: EntryLocation) -> Option<&[u8]> {
         let from = place.start().checked_sub(self.start)?;
         let held = self.buffer.as_slice();
@@ -44,7 +43,7 @@ impl Window {
         (self.segment == segment && held.len() >= place.sectors * SECTOR).then_some(held)
     }
 
-    /// Has `read` put the bytes from `place` on into the buffer; nothing is here after an error.
+    /// Fills the buffer with `read`, from an entry's first sector on. It is empty after an error.
     fn fill(
         &mut self,
         segment: u64,
@@ -122,7 +121,7 @@ impl Cursor {
         data.transpose()
     }
 
-    /// Reads what is written from `place` on, as much as the window takes.
+    /// Fills the window with written data, from an entry's first sector on.
     fn fill(&mut self, segment: u64, place: EntryLocation) -> Result<(), Error> {
         let open = self.reader.open(segment)?;
         let start = place.start();

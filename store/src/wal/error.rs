@@ -10,21 +10,20 @@ const REPLACE: &str =
 /// Why a WAL operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// What is on disk is not what was written. The member must not start: it may have promised
-    /// what it can no longer read.
+    /// The WAL is corrupt. The member must not start, since it may have acknowledged entries that it cannot read.
     #[error("WAL segment {file} is damaged at offset {offset}: {reason}; {}", remedy(*.offset), file = file.display())]
     Corrupt {
         /// The damaged segment.
         file: PathBuf,
-        /// Where in it, in bytes.
+        /// The byte offset in the segment.
         offset: u64,
-        /// What is wrong there.
+        /// A description of the corruption.
         reason: String,
     },
-    /// A segment in the middle of the log is not there.
+    /// A segment in the middle of the log is missing.
     #[error("WAL segment {file} is missing; {REPLACE}", file = file.display())]
     Missing {
-        /// The segment that should be there.
+        /// The missing segment.
         file: PathBuf,
     },
     /// The log was written by a later version.
@@ -48,24 +47,24 @@ pub enum Error {
     Io {
         /// The operation that failed.
         step: &'static str,
-        /// With which file or directory.
+        /// The file or directory.
         file: PathBuf,
         /// The underlying I/O error.
         source: io::Error,
     },
-    /// An earlier write or sync failed, so nothing more can be promised.
+    /// An earlier write or sync failed, so nothing more can be acknowledged.
     #[error("WAL stopped after an earlier error: {cause}")]
     Stopped {
         /// The earlier error.
         cause: String,
     },
-    /// A log is there already.
+    /// A WAL already exists.
     #[error("WAL already exists in {dir}", dir = dir.display())]
     Exists {
         /// The WAL directory.
         dir: PathBuf,
     },
-    /// No log is there: the directory holds no complete frame.
+    /// There is no WAL: the directory has no complete frame.
     #[error("no WAL in {dir}", dir = dir.display())]
     Empty {
         /// The WAL directory.
@@ -77,7 +76,7 @@ pub enum Error {
         /// Which rule it breaks.
         reason: String,
     },
-    /// A position names a segment that was cut.
+    /// A position refers to a removed segment.
     #[error("WAL segment {segment:016x} was removed by truncation")]
     Gone {
         /// The segment's number.

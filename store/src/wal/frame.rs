@@ -19,7 +19,7 @@ pub(super) const PAYLOAD_BYTES_MAX: usize = 1 << 30;
 
 /// Memory that an unusually large frame may leave allocated.
 const KEPT_BYTES_MAX: usize = 4 << 20;
-/// After so many smaller frames in a row a large one was unusual. Fresh memory costs more than filling it.
+/// A large buffer is released after this many consecutive small frames, since allocating costs more than filling it.
 const SMALL_FRAMES: u8 = 8;
 
 /// Builds frames, one at a time, in the same memory.
@@ -61,12 +61,12 @@ impl Builder {
         }
     }
 
-    /// Where the next payload byte will lie, counted from the frame's first byte on disk.
+    /// The on-disk offset of the next payload byte, relative to the frame.
     pub(super) fn position(&self) -> u64 {
         sector::physical(self.used) as u64
     }
 
-    /// Completes the frame for its place; the answer is what to write there.
+    /// Seals the frame for its location, and returns the bytes to write.
     pub(super) fn finish(&mut self, segment: u64, offset: u64, sequence: u64) -> &[u8] {
         let payload = self.used - HEADER;
         assert_eq!(

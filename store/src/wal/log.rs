@@ -36,11 +36,11 @@ pub struct Wal {
     /// Each segment with frames, and the highest index of an entry in it (0 for none).
     last_indexes: BTreeMap<u64, u64>,
     current: Writable,
-    /// The blank segment behind the current one.
+    /// The preallocated next segment.
     spare: Option<Writable>,
     /// Whether the current segment or the spare lacks disk space, as after a sparse copy.
     is_sparse: bool,
-    /// What a failed append may have written, to be blanked before anything else is.
+    /// The range that a failed append may have written, which must be zeroed before the next write.
     dirty: Option<Dirty>,
     /// The error after which nothing is acknowledged any more.
     stopped: Option<String>,
@@ -56,8 +56,8 @@ struct Dirty {
 impl Wal {
     /// Creates a log in `dir`, whose last component is created if need be.
     ///
-    /// `metadata` is for the caller; it is repeated in each segment. Fails with [`Error::Exists`]
-    /// if a log is there. What an interrupted creation left is replaced.
+    /// `metadata` is opaque, and repeated in each segment. Fails with [`Error::Exists`] if there is a WAL. Leftovers of
+    /// an interrupted creation are replaced.
     pub fn create(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -195,7 +195,7 @@ impl Wal {
         Ok((wal, summary))
     }
 
-    /// Makes `batch` durable and returns where the data of its entries lies.
+    /// Makes `batch` durable, and returns the positions of its entries.
     ///
     /// After [`Error::NoSpace`] and [`Error::Order`] the log is unchanged and usable. Any other error stops it, and
     /// every further append fails with [`Error::Stopped`]: after a failed fsync the disk's contents are unknown.
@@ -217,8 +217,7 @@ impl Wal {
                 self.remember(batch);
                 self.reserve_spare();
             }
-            // At best there is nothing left of it at once; at worst the disk is too full even to
-            // overwrite, and the next append sees to it.
+            // Zeroes the partial write now or, if the disk is too full even for that, at the next append.
             Err(Error::NoSpace { .. }) => {
                 if let Err(error @ Error::Io { .. }) = self.blank_dirty() {
                     self.stopped = Some(error.to_string());
@@ -229,10 +228,9 @@ impl Wal {
         result
     }
 
-    /// Removes the segments that hold nothing but entries below `before_index`, and returns how
-    /// many that were.
+    /// Removes the segments that have only entries below `before_index`, and returns their number.
     ///
-    /// Entries behind the last snapshot mark are always kept, and so is the segment being written.
+    /// Entries after the last snapshot mark are always kept, and so is the current segment.
     pub fn cut(&mut self, before_index: u64) -> Result<usize, Error> {
         let behind_mark = self.snapshot.as_ref().map_or(0, |mark| mark.index) + 1;
         let bound = before_index.min(behind_mark);
@@ -247,7 +245,7 @@ impl Wal {
                 .map_err(Error::io("remove", &path))?;
             self.last_indexes.remove(&number);
             self.files.write().remove(&number);
-            // One by one, so that a crash cannot bring back an older one than it leaves out.
+            // Synced one by one, so that a crash cannot leave a gap.
             self.sync_dir()?;
             removed += 1;
         }
@@ -275,7 +273,7 @@ impl Wal {
         }
     }
 
-    /// The index of the last entry, or of the snapshot mark if there is none behind it.
+    /// The index of the last entry, or of the snapshot mark if no entry follows it.
     pub fn last_index(&self) -> u64 {
         self.span.last()
     }
@@ -315,10 +313,10 @@ impl Wal {
         self.write(body, next)
     }
 
-    /// The blank segment behind the current one, large enough for `body`.
+    /// Returns a blank next segment that is large enough for `body`.
     fn next_segment(&mut self, body: &Body<'_>) -> Result<Writable, Error> {
         let number = self.current.number + 1;
-        // The head tells the size, and the longest size takes the most room.
+        // The head contains the size as a varint, so assume the longest.
         let needed = frame::disk_bytes(self.head(u64::MAX).len + body.len);
         if let Some(spare) = &self.spare
             && spare.size >= needed
@@ -359,7 +357,7 @@ impl Wal {
         Ok(positions)
     }
 
-    /// Builds the frame for the tail of `segment`; the answer is where its entries' data will lie.
+    /// Builds the frame for the tail of `segment`, and returns the positions of its entries.
     fn fill(&self, frame: &mut Builder, body: &Body<'_>, segment: &Writable) -> Vec<Position> {
         let head = match segment.tail {
             0 => self.head(segment.size),
@@ -380,7 +378,7 @@ impl Wal {
         positions
     }
 
-    /// Moves on behind a frame that is durable.
+    /// Advances the tail past a durable frame.
     fn written(&mut self, segment: Writable, end: u64) {
         if self.spare.as_ref().map(|spare| spare.number) == Some(segment.number) {
             self.spare = None;
@@ -424,7 +422,7 @@ impl Wal {
         ])
     }
 
-    /// Reserves the next segment if there is none and room for it. Not having one is no error.
+    /// Preallocates the next segment if needed. A full disk is not an error.
     fn reserve_spare(&mut self) {
         self.is_sparse = self.is_sparse && !self.fill_holes();
         let size = self.options.segment_bytes;
@@ -462,7 +460,7 @@ impl Wal {
         free.ok().is_none_or(|free| free >= bytes)
     }
 
-    /// After opening: makes what was read durable, and the spare one that can be used.
+    /// After opening, syncs the replayed data and prepares the spare segment.
     fn settle(&mut self) -> Result<(), Error> {
         // The last append may have been written and read back without ever having been synced:
         // the process may have died in between, and the log is about to be relied on.
@@ -492,8 +490,7 @@ impl Wal {
         Ok(())
     }
 
-    /// Blanks what a failed append wrote, durably: else its sectors and those of the next frame
-    /// in the same place could be mixed by a crash.
+    /// Durably zeroes a failed append, so that a crash cannot mix its sectors with those of the next frame.
     fn blank_dirty(&mut self) -> Result<(), Error> {
         if let Some(dirty) = &self.dirty {
             segment::blank(&*dirty.segment.file, dirty.from, dirty.until)
@@ -508,7 +505,7 @@ impl Wal {
         if self.options.unsafe_no_fsync {
             return Ok(());
         }
-        // Even a full disk is final here: what the sync left unwritten is not known.
+        // Even a full disk is fatal here, since it is unknown which data the sync lost.
         segment.file.sync().map_err(|source| Error::Io {
             step: "sync",
             file: segment.path.clone(),

@@ -40,7 +40,7 @@ impl Reader {
         self.take(&raw, position, place)
     }
 
-    /// For reading entries that lie one behind the other.
+    /// Returns a cursor for sequential reads.
     pub fn cursor(&self) -> Cursor {
         Cursor::new(self.clone())
     }
@@ -58,7 +58,7 @@ impl Reader {
         segment::path(&self.dir, segment)
     }
 
-    /// The sectors that a position lies in.
+    /// Returns the sectors that contain a position.
     pub(super) fn place(&self, position: Position) -> Result<EntryLocation, Error> {
         let Position {
             segment,
@@ -107,23 +107,23 @@ impl Reader {
 pub(super) struct EntryLocation {
     pub(super) first: u64,
     pub(super) sectors: usize,
-    /// Bytes of the first body that are not its.
+    /// Bytes to skip in the first sector's body.
     skip: usize,
 }
 
 impl EntryLocation {
-    /// The first sector's place in the file, in bytes.
+    /// The file offset of the first sector.
     pub(super) fn start(self) -> u64 {
         self.first * SECTOR as u64
     }
 
-    /// Behind the last sector, in bytes of the file.
+    /// The file offset after the last sector.
     pub(super) fn end(self) -> u64 {
         self.start() + (self.sectors * SECTOR) as u64
     }
 }
 
-/// How far into its sector's body a byte of the file lies.
+/// Converts a file offset to an offset in its sector's body.
 fn body_offset(offset: u64) -> Option<usize> {
     ((offset % SECTOR as u64) as usize).checked_sub(SECTOR - BODY)
 }

@@ -57,7 +57,7 @@ impl<'a> Record<'a> {
         1 + kind + numbers + bytes.map_or(0, |b| varint_len(b.len() as u64) + b.len())
     }
 
-    /// Adds the record to a frame; the answer is where its bytes lie in the frame, on disk.
+    /// Adds the record to a frame, and returns the on-disk offset of its bytes in the frame.
     pub(super) fn encode(&self, frame: &mut Builder) -> u64 {
         let (numbers, bytes) = self.fields();
         let mut prefix = [0; PREFIX_BYTES_MAX];
@@ -89,7 +89,7 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// The numbers, and the bytes behind them.
+    /// Returns the varint fields and the trailing bytes.
     fn fields(&self) -> ([Option<u64>; 3], Option<&'a [u8]>) {
         match *self {
             Record::Head {
@@ -141,7 +141,7 @@ impl<'a> Record<'a> {
     }
 }
 
-/// What a frame, or the head of one, consists of.
+/// The records of a frame or of a segment's head.
 #[derive(Default)]
 pub(super) struct Body<'a> {
     pub(super) records: Vec<Record<'a>>,
@@ -172,7 +172,7 @@ impl<'a> Body<'a> {
     }
 }
 
-/// A snapshot mark of its own from the fields of a record.
+/// Builds an owned snapshot mark from a record's fields.
 pub(super) fn mark(index: u64, term: u64, conf: &[u8]) -> SnapshotMark {
     SnapshotMark {
         index,

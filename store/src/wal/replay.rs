@@ -13,7 +13,7 @@ use super::span::{Effect, Span};
 use super::{EntryRef, HardState, Position, SnapshotMark, Step, sector, segment};
 use crate::disk::{Disk, DiskFile};
 
-/// Where the entries go.
+/// The callback that receives the replayed entries.
 pub(super) type Visit<'v> = dyn FnMut(Step<'_>) + 'v;
 
 /// A segment that was read.
@@ -35,7 +35,7 @@ impl Segment {
     }
 }
 
-/// What the log says, once it was read.
+/// The state that replay accumulates.
 pub(super) struct State {
     pub(super) metadata: Option<Bytes>,
     pub(super) hard_state: HardState,
@@ -56,7 +56,7 @@ pub(super) fn read(
         metadata: None,
         hard_state: HardState::default(),
         snapshot: None,
-        // Without the first segment ever written, the beginning was cut.
+        // If the first segment is gone, the log's prefix was truncated.
         span: Span::new(numbers.first().is_some_and(|&first| first > 0)),
         sequence: None,
     };
@@ -119,7 +119,7 @@ fn read_segment(
     })
 }
 
-/// Behind the end of the log there may be one blank segment, the spare.
+/// Only one blank segment, the spare, may follow the end of the log.
 fn check_behind_end(before: &Segment, found: &Segment) -> Result<(), Error> {
     let reason = match (&before.end.torn, before.is_empty()) {
         (Some(_), _) => "an incomplete frame is not the last one of the log",
@@ -138,7 +138,7 @@ fn check_behind_end(before: &Segment, found: &Segment) -> Result<(), Error> {
     }
 }
 
-/// What must hold once everything was read.
+/// Checks the invariants of the whole log.
 fn check_end(state: &mut State, segments: &[Segment]) -> Result<(), Error> {
     let (Some(first), Some(last)) = (
         segments.first(),

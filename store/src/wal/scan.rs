@@ -17,11 +17,11 @@ use super::frame::{self, HEADER};
 use super::sector::{self, Kind, Sector};
 use crate::disk::{AlignedBuffer, DiskFile, SECTOR};
 
-/// Bytes read at once: few from a log that may be short, many from one that is long.
+/// The read size starts small for short logs, and grows for long ones.
 const WINDOW_BYTES_MIN: usize = 64 << 10;
 const WINDOW_BYTES_MAX: usize = 4 << 20;
 
-/// A segment's file and what is known about it from outside.
+/// A segment's file and its metadata.
 #[derive(Clone, Copy)]
 pub(super) struct SegmentFile<'a> {
     pub(super) file: &'a dyn DiskFile,
@@ -43,14 +43,14 @@ pub(super) struct Frame<'a> {
 pub(super) struct End {
     /// Where the next frame would begin.
     pub(super) tail: u64,
-    /// The rest of an interrupted append behind `tail`, if there is any.
+    /// The torn append after `tail`, if any.
     pub(super) torn: Option<Torn>,
 }
 
-/// What an interrupted append left.
+/// The remains of an interrupted append.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Torn {
-    /// Its sequence number, if the sector that tells it was written.
+    /// Its sequence number, if its first sector was written.
     pub(super) sequence: Option<u64>,
     /// The end of its last sector in the file.
     pub(super) until: u64,
@@ -95,7 +95,7 @@ pub(super) fn frames(
     rest(place, &mut window, offset, None)
 }
 
-/// Judges what lies behind the last whole frame. `header` is that of an incomplete frame there.
+/// Classifies the data after the last complete frame. `header` is that of an incomplete frame there.
 fn rest(
     place: SegmentFile<'_>,
     window: &mut Window<'_>,
@@ -166,7 +166,7 @@ impl<'a> Window<'a> {
         }
     }
 
-    /// What the sector at `offset` is; past the end of the file there are blank ones.
+    /// Classifies the sector at `offset`; those past the end of the file are blank.
     fn inspect(&mut self, offset: u64) -> Result<Sector<'_>, Error> {
         self.load(offset)?;
         let within = (offset - self.start) as usize;
@@ -192,7 +192,7 @@ impl<'a> Window<'a> {
         let wanted = (left.min(self.wanted as u64) as usize)
             .next_multiple_of(SECTOR)
             .max(SECTOR);
-        // Zeros, and they stay where the file ends within a sector: the rest of it is blank.
+        // Zero-filled, so that a sector cut off by the end of the file is padded.
         self.bytes.reset(wanted);
         self.place
             .file

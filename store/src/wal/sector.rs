@@ -18,7 +18,7 @@ pub(super) const BODY: usize = SECTOR - PREFIX;
 /// Bytes of a sector in front of its body.
 const PREFIX: usize = 5;
 
-/// Which sector of a frame a sector is.
+/// A sector's role in its frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     /// The one with the frame's header.
@@ -27,7 +27,7 @@ pub(super) enum Kind {
     Next = 0x69,
 }
 
-/// What a sector turns out to be.
+/// The classification of a sector.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sector<'a> {
     Blank,
@@ -35,7 +35,7 @@ pub(super) enum Sector<'a> {
     Damaged,
 }
 
-/// Completes `sector`, whose body is filled in, for its place.
+/// Seals `sector`, whose body is filled in, for its location.
 pub(super) fn seal(sector: &mut [u8], kind: Kind, segment: u64, number: u64) {
     sector[4] = kind as u8;
     let crc = checksum(sector, segment, number);
@@ -63,7 +63,7 @@ fn checksum(sector: &[u8], segment: u64, number: u64) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&place), &sector[4..])
 }
 
-/// Where byte `at` of a frame lies, counted from the frame's first byte on disk.
+/// Converts byte `at` of a frame to its on-disk offset from the frame's start.
 pub(super) fn physical(at: usize) -> usize {
     at / BODY * SECTOR + PREFIX + at % BODY
 }

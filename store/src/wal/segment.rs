@@ -17,7 +17,7 @@ pub(super) fn path(dir: &Path, number: u64) -> PathBuf {
     dir.join(format!("{number:016x}.wal"))
 }
 
-/// The numbers of the segments in `dir`, in order and without gaps. Other files are passed over.
+/// The numbers of the segments in `dir`, in order and without gaps. Other files are skipped.
 pub(super) fn list(disk: &dyn Disk, dir: &Path) -> Result<Vec<u64>, Error> {
     let names = match disk.list(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
@@ -74,7 +74,7 @@ pub(super) struct Writable {
     pub(super) path: PathBuf,
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) size: u64,
-    /// Where the next frame goes.
+    /// The offset of the next frame.
     pub(super) tail: u64,
 }
 
@@ -108,7 +108,7 @@ pub(super) fn reserve(
         .map_err(Error::io("sync", &path))
         .and_then(|()| disk.sync_dir(dir).map_err(Error::io("sync", dir)));
     if let Err(error) = durable {
-        // Left behind it would be in the way of the next attempt.
+        // A leftover file would block the next attempt.
         disk.remove(&path).map_err(Error::io("remove", &path))?;
         return Err(error);
     }
@@ -121,7 +121,7 @@ pub(super) fn reserve(
     })
 }
 
-/// Blanks what an interrupted append left; returns how many bytes that were.
+/// Zeroes a torn append, and returns its size.
 pub(super) fn blank_torn(segments: &[Segment]) -> Result<u64, Error> {
     let mut bytes = 0;
     for segment in segments {

@@ -13,11 +13,11 @@
 
 use super::SnapshotMark;
 
-/// The entries of the log, without the entries.
+/// The log's index range and terms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Span {
     floating: bool,
-    /// While floating: the last mark; entries at or below it are behind a snapshot.
+    /// While the first index is unknown: the last mark, which covers the entries up to it.
     base: u64,
     /// The first index that may still be replaced, or that will be written next.
     first: u64,
@@ -27,7 +27,7 @@ pub(super) struct Span {
     runs: Vec<(u64, u64)>,
 }
 
-/// What an entry or a mark does to the entries before it.
+/// The effect of an entry or mark on earlier entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
     /// Existing entries are unaffected.
@@ -37,7 +37,7 @@ pub(super) enum Effect {
 }
 
 impl Span {
-    /// A log that begins with index 1, or, if it floats, with any.
+    /// A log that starts at index 1 or, if `floating`, at any index.
     pub(super) fn new(floating: bool) -> Span {
         Span {
             floating,
@@ -48,7 +48,7 @@ impl Span {
         }
     }
 
-    /// The last index, that of the last mark if there is no entry behind it.
+    /// The index of the last entry, or of the snapshot mark if no entry follows it.
     pub(super) fn last(&self) -> u64 {
         self.last
     }

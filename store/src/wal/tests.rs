@@ -1,4 +1,4 @@
-//! Tests of the whole log, and what they share.
+//! Helpers for the tests of the whole WAL.
 
 mod crash;
 mod cursor;

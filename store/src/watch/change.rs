@@ -16,7 +16,7 @@ use crate::state::Shared;
 pub(super) struct Change {
     /// It has the previous pair only where its transaction had to read that.
     event: Event,
-    /// Bytes that it holds, about.
+    /// Its approximate size in bytes.
     size: usize,
     plain: OnceLock<encoded::Event>,
     with_previous: OnceLock<encoded::Event>,
@@ -44,8 +44,7 @@ impl Change {
         self.size
     }
 
-    /// The event for a watcher, with the pair that was there before if that is wanted. One that has been compacted
-    /// meanwhile stays away, as in etcd.
+    /// Returns the encoded event, with the previous pair if requested. As in etcd, a compacted one is omitted.
     ///
     /// # Errors
     /// That pair could not be read.

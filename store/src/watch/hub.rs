@@ -20,7 +20,7 @@ pub(super) struct Member {
     pub(super) serial: u64,
     pub(super) watch_id: i64,
     pub(super) spec: Spec,
-    /// Events of earlier revisions are not for it.
+    /// The first revision that it receives.
     pub(super) from: i64,
     pub(super) mailbox: Arc<Mailbox>,
 }
@@ -44,16 +44,16 @@ pub struct Hub {
     metrics: Arc<Metrics>,
 }
 
-/// Where a new watcher stands.
+/// The state of a new watcher.
 pub(super) enum Joined {
     /// The hub delivers to it.
     Synced(Arc<Member>),
-    /// It has to read the history up to this revision first.
+    /// It is unsynced, and must first read the history up to this revision.
     Behind(i64),
 }
 
 impl Hub {
-    /// A hub for events after the state's present revision.
+    /// A hub for events after the state's current revision.
     pub fn new(state: Shared, metrics: Arc<Metrics>) -> Self {
         let published = state.read().store.revision();
         let inner = Inner {
@@ -108,7 +108,7 @@ impl Hub {
         (inner.exact, inner.ranges) = Default::default();
     }
 
-    /// Joins a watcher that wants events from `from` on, if it has missed none.
+    /// Registers a watcher that starts at `from` as synced, if it has missed no event.
     pub(super) fn join(
         &self,
         watch_id: i64,
@@ -138,7 +138,7 @@ impl Hub {
         self.inner.lock().members().count()
     }
 
-    /// Delivers nothing more to it.
+    /// Unregisters a watcher.
     pub(super) fn leave(&self, member: &Arc<Member>) {
         self.inner.lock().remove(member);
     }
@@ -170,7 +170,7 @@ impl Inner {
         }
     }
 
-    /// Watchers whose mailbox had no room are returned: they lag now.
+    /// Delivers one revision. Returns the watchers whose mailbox was full, which are now unsynced.
     fn deliver(&self, revision: i64, events: Vec<Event>) -> Vec<Arc<Member>> {
         let mut late = Vec::new();
         let mut post = |member: &Arc<Member>, changes: Changes| {

@@ -9,10 +9,10 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::change::Change;
 
-/// Deliveries that wait for a stream at most. When it is full, the watcher concerned is marked as
-/// lagging and reads the history instead.
+/// The capacity of a stream's mailbox. When it is full, the affected watcher becomes unsynced and reads the history
+/// instead.
 pub(super) const DELIVERIES_MAX: usize = 1_024;
-/// Bytes of events that wait for a stream at most, unless a single delivery is larger.
+/// The capacity of a mailbox in bytes, unless a single delivery is larger.
 pub(super) const BYTES_MAX: usize = 1024 * 1024;
 
 /// Events in order. Watchers that get the same events share the list.
@@ -26,7 +26,7 @@ pub(super) struct Delivery {
     pub(super) changes: Changes,
 }
 
-/// What a stream finds in its mailbox.
+/// An item in a stream's mailbox.
 pub(super) enum Mail {
     Delivery(Delivery),
     /// From this revision on, the watch has to read the history.
@@ -51,7 +51,7 @@ struct Queue {
     deliveries: VecDeque<(usize, Delivery)>,
     bytes: usize,
     lagging: VecDeque<(i64, i64)>,
-    /// Who waits for the next mail.
+    /// The task that waits for the next item.
     reader: Option<Waker>,
 }
 
@@ -68,7 +68,7 @@ pub(super) struct Mailbox {
 }
 
 impl Mailbox {
-    /// False when it did not fit: the watch lags from this revision on.
+    /// Queues a delivery. Returns false if the mailbox is full, which makes the watch unsynced from this revision.
     pub(super) fn deliver(&self, delivery: Delivery) -> bool {
         let size: usize = delivery.changes.iter().map(|change| change.size()).sum();
         let mut queue = self.queue.lock();
@@ -86,14 +86,14 @@ impl Mailbox {
         !full
     }
 
-    /// The watch lags from this revision on.
+    /// Marks the watch as unsynced from this revision.
     pub(super) fn lag(&self, watch_id: i64, from: i64) {
         let mut queue = self.queue.lock();
         queue.lagging.push_back((watch_id, from));
         wake_reader(queue);
     }
 
-    /// The next thing, if any. Deliveries come before the marks that follow them.
+    /// Returns the next item. Deliveries precede the unsynced marks that follow them.
     pub(super) fn take(&self) -> Option<Mail> {
         let mut queue = self.queue.lock();
         if let Some((size, delivery)) = queue.deliveries.pop_front() {
@@ -104,7 +104,7 @@ impl Mailbox {
         Some(Mail::Lagging { watch_id, from })
     }
 
-    /// Throws away what waits for a watch that has ended: another may get its id.
+    /// Drops the queued items of a canceled watch, whose ID may be reused.
     pub(super) fn forget(&self, watch_id: i64) {
         let mut queue = self.queue.lock();
         queue.lagging.retain(|(id, _)| *id != watch_id);

@@ -23,7 +23,7 @@ enum End {
 }
 
 impl Range {
-    /// As in a request, where `\0` is behind all keys. Nothing if there is no end, and so a single key.
+    /// Converts a request's range, where `\0` is an open end. `None` for a single key.
     pub(super) fn of(key: &Bytes, range_end: &Bytes) -> Option<Self> {
         let end = match range_end.as_ref() {
             [] => return None,
@@ -57,7 +57,7 @@ struct Node<T> {
     range: Range,
     item: T,
     rank: u64,
-    /// The last end of this node and of those below it.
+    /// The maximum range end in this subtree.
     reach: End,
     left: Tree<T>,
     right: Tree<T>,
@@ -122,7 +122,7 @@ impl<T> Node<T> {
         self.left.iter().chain(&self.right).map(Box::as_ref)
     }
 
-    /// The node as a tree, after its children have changed.
+    /// Recomputes the node's maximum end after its children have changed.
     fn renewed(mut self: Box<Self>) -> Tree<T> {
         let reaches = self.children().map(|child| &child.reach);
         self.reach = reaches.fold(&self.range.end, Ord::max).clone();
@@ -143,7 +143,7 @@ fn search<T>(tree: &Tree<T>, key: &[u8], visit: &mut impl FnMut(&T)) {
     }
 }
 
-/// What is before `range`, and what is behind it; the range itself is dropped.
+/// Splits a tree into the ranges before and after `range`, which is dropped.
 fn split<T>(tree: Tree<T>, range: &Range) -> (Tree<T>, Tree<T>) {
     let Some(mut node) = tree else {
         return (None, None);
@@ -163,7 +163,7 @@ fn split<T>(tree: Tree<T>, range: &Range) -> (Tree<T>, Tree<T>) {
     }
 }
 
-/// One tree of two, of which all of the first comes before the second.
+/// Joins two trees, where all of the first precedes the second.
 fn join<T>(before: Tree<T>, after: Tree<T>) -> Tree<T> {
     match (before, after) {
         (Some(mut first), Some(second)) if first.rank >= second.rank => {

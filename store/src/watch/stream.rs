@@ -13,7 +13,7 @@ use crate::mvcc;
 
 /// Bytes of history read for a lagging watch at a time: bounds what a slow client holds.
 const HISTORY_BYTES: usize = 512 * 1024;
-/// Bytes up to which deliveries to the same watch are put together.
+/// The size up to which deliveries to one watch are merged.
 const JOINED_BYTES: usize = 256 * 1024;
 
 /// The parameters of a watch.
@@ -23,23 +23,23 @@ pub struct Spec {
     pub key: Bytes,
     /// Empty for one key, `\0` for all from `key` on, else the excluded end.
     pub range_end: Bytes,
-    /// The revision to begin with; 0 for what comes next.
+    /// The first revision; 0 starts from now.
     pub start_revision: i64,
     /// Leave out puts.
     pub no_put: bool,
     /// Leave out deletions.
     pub no_delete: bool,
-    /// Send along what was there before.
+    /// Include the previous pair.
     pub prev_kv: bool,
 }
 
 /// Why a watch was not created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CreateError {
-    /// The stream has a watch of that id.
+    /// The stream has a watch of that ID.
     #[error("mvcc: duplicate watch ID provided on the WatchStream")]
     DuplicateId,
-    /// The range's end does not lie behind its start.
+    /// The range's end is not after its start.
     #[error("mvcc: watcher range is empty")]
     EmptyRange,
 }
@@ -70,7 +70,7 @@ enum Phase {
     Lagging {
         from: i64,
     },
-    /// It has ended, but keeps its id until the client cancels it, as in etcd.
+    /// It has ended, but keeps its ID until the client cancels it, as in etcd.
     Compacted,
 }
 
@@ -85,9 +85,9 @@ pub struct Stream {
     mailbox: Arc<Mailbox>,
     watches: HashMap<i64, Watch>,
     next_id: i64,
-    /// Watches that lag, in the order in which they read on.
+    /// Unsynced watches, in the order in which they catch up.
     lagging: VecDeque<i64>,
-    /// Picked up while deliveries were put together.
+    /// An item that was dequeued while merging deliveries.
     pending: Option<Mail>,
 }
 
@@ -112,7 +112,7 @@ impl Stream {
         }
     }
 
-    /// Starts a watch under `id`, or, if that is 0, under the next free one. Returns the id and
+    /// Starts a watch under `id`, or, if that is 0, under the next free one. Returns the ID and
     /// the store's revision.
     ///
     /// # Errors
@@ -144,13 +144,13 @@ impl Stream {
         Ok((watch_id, revision))
     }
 
-    /// Ends a watch; false if there is none of that id.
+    /// Ends a watch; false if there is none of that ID.
     pub fn cancel(&mut self, id: i64) -> bool {
         let Some(watch) = self.watches.remove(&id) else {
             return false;
         };
         self.forget(&watch);
-        // The client may give the id to another watch.
+        // The client may give the ID to another watch.
         self.lagging.retain(|lagging| *lagging != id);
         self.mailbox.forget(id);
         self.pending.take_if(|mail| mail.watch_id() == id);
@@ -169,7 +169,7 @@ impl Stream {
 
     /// Returns the revision that the given watches have all reached.
     pub fn progress_of(&self, ids: &[i64]) -> Option<i64> {
-        // Read before the mailbox is looked at: what is published later may be missing there.
+        // Read before checking the mailbox, which may lack later revisions.
         let published = self.hub.published();
         if self.pending.is_some() || !self.mailbox.is_empty() {
             return None;
@@ -193,7 +193,7 @@ impl Stream {
         loop {
             match self.step()? {
                 Step::Update(update) => return Ok(update),
-                // A long history without a match must not keep the thread from others.
+                // A long history without a match must not starve other tasks.
                 Step::Again => tokio::task::yield_now().await,
                 Step::Idle => self.mailbox.arrived().await,
             }
@@ -234,7 +234,7 @@ impl Stream {
         self.catch_up()
     }
 
-    /// Puts together what waits for the same watch.
+    /// Merges the queued deliveries of one watch.
     fn delivered(&mut self, mut delivery: Delivery) -> Result<Option<Update>, mvcc::Error> {
         let watch_id = delivery.watch_id;
         let Some(watch) = self.watches.get(&watch_id) else {
@@ -265,7 +265,7 @@ impl Stream {
         }))
     }
 
-    /// Lets one lagging watch read on; they take turns.
+    /// Reads one batch of history for the next unsynced watch, round-robin.
     fn catch_up(&mut self) -> Result<Step, mvcc::Error> {
         let Some(id) = self.lagging.pop_front() else {
             return Ok(Step::Idle);

@@ -21,7 +21,7 @@ use crate::command::Command;
 use crate::metrics::Metrics;
 use crate::mvcc::{Options, Store};
 
-/// How long a test waits for what has to come.
+/// The timeout for an expected event.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Fixture {
@@ -96,7 +96,7 @@ impl Fixture {
         }
     }
 
-    /// Changes the state; what watchers are to be told comes back.
+    /// Applies commands, and returns their events.
     fn apply(&self, commands: Vec<Command>) -> Batch {
         let mut effects = Vec::new();
         let mut state = self.state.write();
@@ -123,7 +123,7 @@ impl Fixture {
         self.hub.publish(batch);
     }
 
-    /// Waits until another thread has written so much.
+    /// Waits until another thread has written this revision.
     fn await_revision(&self, revision: i64) {
         let deadline = Instant::now() + TIMEOUT;
         while self.state.read().store.revision() < revision {
@@ -141,7 +141,7 @@ impl Fixture {
     }
 }
 
-/// Everything that can be told now.
+/// Returns all updates that are ready.
 async fn drain(stream: &mut Stream) -> Vec<Update> {
     let mut updates = Vec::new();
     while let Some(update) = stream.try_next().await.unwrap() {
@@ -285,7 +285,7 @@ async fn the_previous_pair_comes_where_it_is_asked_for_and_known() {
     live.create(0, wants(range("a", ""))).unwrap();
     let mut plain = fixture.stream();
     plain.create(0, range("a", "")).unwrap();
-    // A transaction that reads the pair itself must not show it to who did not ask.
+    // A pair that the transaction read must not reach watchers that did not request `prev_kv`.
     let mut reading = put_request("a", b"2");
     reading.prev_kv = true;
     fixture.run(vec![
@@ -328,7 +328,7 @@ async fn the_previous_pair_is_looked_up_once_for_all() {
         };
         assert_eq!(events[0].decode().prev_kv.unwrap().value, "1");
         if number == 0 {
-            // The store has it no more.
+            // The pair is compacted.
             fixture.run(vec![compact(3)]);
         }
     }
@@ -416,8 +416,8 @@ async fn what_does_not_fit_is_read_later_once() {
     }
 }
 
-/// One thread writes, others watch at their own pace; by falling behind as far as a seed says, the
-/// watchers overflow, catch up and join again at moments of all kinds.
+/// One thread writes while watchers lag by seeded amounts, so that they overflow, catch up and resync at arbitrary
+/// points.
 #[test]
 fn every_event_comes_once_and_in_order_while_others_write() {
     const REVISIONS: i64 = 6_000;
@@ -488,7 +488,7 @@ async fn a_cancelled_watch_is_told_nothing_more_and_its_id_is_free() {
         stream.create(7, range("b", "")),
         Err(CreateError::DuplicateId)
     );
-    // Both a delivery and the mark of one that lags are on their way when the watch ends.
+    // Both a delivery and an unsynced mark are queued when the watch is canceled.
     for _ in 0..DELIVERIES_MAX + 10 {
         fixture.run(vec![put("a", b"")]);
     }

@@ -12,7 +12,7 @@ use crate::flag::{Flag, Parsed};
 use crate::session::{Context, Session};
 use crate::tree::{Action, Command, Group};
 
-/// Keys, and clients, of each load.
+/// The number of keys and of clients in each workload.
 const LOADS: [(u64, usize); 4] = [
     (10_000, 50),
     (100_000, 200),
@@ -88,7 +88,7 @@ fn run(session: &mut Session<'_>, mut parsed: Parsed) -> Done {
     Ok(())
 }
 
-/// The bytes that the first endpoint holds in memory.
+/// Returns the resident memory of the first endpoint, in bytes.
 fn memory(context: &mut Context<'_>, when: &str) -> Result<f64, Failure> {
     let endpoint = context.globals.endpoints.first();
     let target = Target::parse(endpoint.map_or("", String::as_str));

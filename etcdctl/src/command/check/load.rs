@@ -15,15 +15,15 @@ use super::statistics::Statistics;
 use crate::client::{Client, method, status};
 use crate::session::Context;
 
-/// The longest pause between two looks at what is due.
+/// The maximum interval between refills of the rate limiter.
 const TICK: Duration = Duration::from_millis(1);
 
-/// How much, and how fast.
+/// The number and rate of requests.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Workload {
-    /// So many a second, for so long.
+    /// Requests per second, and the duration.
     Rate(u64, Duration),
-    /// So many, as fast as they go.
+    /// A fixed number of requests, without a rate limit.
     Count(u64),
 }
 
@@ -31,7 +31,7 @@ pub(super) enum Workload {
 #[derive(Debug, Clone)]
 pub(super) struct Shape {
     pub(super) prefix: Bytes,
-    /// Bytes of a key behind the prefix, and of a value.
+    /// The sizes of a key (without the prefix) and of a value.
     pub(super) key_bytes: usize,
     pub(super) value_bytes: usize,
 }
@@ -68,14 +68,14 @@ pub(super) fn run(
         due.close();
         let mut outcomes = Vec::new();
         while let Some(ended) = tasks.join_next().await {
-            // A client that ended badly has nothing to add.
+            // A failed client task has no results.
             outcomes.extend(ended.unwrap_or_default());
         }
         Statistics::of(&outcomes, began.elapsed())
     })
 }
 
-/// Lets requests go as the pace says, never more at once than there are clients.
+/// Releases requests at the workload's rate, at most one per client at a time.
 async fn fill(due: &Semaphore, clients: usize, workload: Workload) {
     let began = Instant::now();
     let mut ticks = interval(TICK);
@@ -131,10 +131,10 @@ impl Puts {
         outcomes
     }
 
-    /// A key that no other is like, spread over the range.
+    /// Returns a unique key, uniformly distributed over the range.
     fn key(&self) -> Bytes {
         let number = self.seed.fetch_add(1, Ordering::Relaxed);
-        // SplitMix64: one to one, so that no two are the same.
+        // SplitMix64 is a bijection, so keys never collide.
         let mut mixed = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -146,7 +146,7 @@ impl Puts {
     }
 }
 
-/// Where the keys begin: another place for each run.
+/// Returns a seed for the keys that differs between runs.
 fn seed() -> u64 {
     use std::hash::{BuildHasher as _, Hasher as _};
     std::hash::RandomState::new().build_hasher().finish()

@@ -12,13 +12,13 @@ use crate::flag::{Flag, Parsed};
 use crate::session::Session;
 use crate::tree::{Action, Command, Group};
 
-/// Writes a second, and clients, of each load.
+/// Writes per second and number of clients in each workload.
 const LOADS: [(u64, usize); 4] = [(150, 50), (1_000, 200), (8_000, 500), (15_000, 1_000)];
-/// How long each lasts.
+/// The duration of a workload.
 const TIME: Duration = Duration::from_secs(60);
-/// What the rate must be at least, of the one that is tried.
+/// The minimum throughput, as a fraction of the target rate.
 const RATE_MIN: f64 = 0.9;
-/// What the slowest write may take, and how far they may be from their mean.
+/// Limits on the maximum latency and on its standard deviation.
 const SLOWEST_MAX: f64 = 0.5;
 const DEVIATION_MAX: f64 = 0.1;
 

@@ -9,18 +9,18 @@ use std::time::Duration;
 /// The results of a load test. Times are in seconds.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Statistics {
-    /// Requests that succeeded, per second of the whole.
+    /// Successful requests per second.
     pub(super) rate: f64,
-    /// The longest of them.
+    /// The maximum latency.
     pub(super) slowest: f64,
-    /// How far they are from their mean.
+    /// The standard deviation of the latency.
     pub(super) deviation: f64,
-    /// How often which error came.
+    /// The count of each error.
     pub(super) errors: BTreeMap<String, usize>,
 }
 
 impl Statistics {
-    /// Sums up requests that took `total` together, side by side.
+    /// Summarizes concurrent requests that took `total` of wall time.
     pub(super) fn of(outcomes: &[Result<Duration, String>], total: Duration) -> Self {
         let mut errors = BTreeMap::new();
         let mut seconds = Vec::with_capacity(outcomes.len());

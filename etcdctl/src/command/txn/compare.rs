@@ -18,7 +18,7 @@ struct Parts {
     value: Vec<u8>,
 }
 
-/// Reads a condition; the sentences are etcdctl's.
+/// Parses a comparison, with etcdctl's error messages.
 pub(super) fn parse(line: &[u8]) -> Result<pb::Compare, Failure> {
     let shown = lossy(line);
     let Some(paren) = line.iter().position(|b| *b == b'(') else {
@@ -74,8 +74,7 @@ pub(super) fn parse(line: &[u8]) -> Result<pb::Compare, Failure> {
     })
 }
 
-/// `"key") op "value"`: the parenthesis stands right after the key, white space around the
-/// operator.
+/// Scans `"key") op "value"`: the parenthesis directly follows the key, and white space surrounds the operator.
 fn scan(text: &[u8], parts: &mut Parts) -> Option<()> {
     let (key, rest) = literal(text.trim_ascii_start())?;
     parts.key = key;
@@ -91,7 +90,7 @@ fn scan(text: &[u8], parts: &mut Parts) -> Option<()> {
     Some(())
 }
 
-/// What follows one space or more.
+/// Skips one or more spaces.
 fn spaces(text: &[u8]) -> Option<&[u8]> {
     let rest = text.trim_ascii_start();
     (rest.len() < text.len()).then_some(rest)

@@ -1,5 +1,4 @@
-//! Conditions and requests as they are typed; the cases that the real etcdctl has no answer for
-//! stand here.
+//! Tests of parsing comparisons and requests, for cases that cannot be compared with the real etcdctl.
 
 use proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 

@@ -41,8 +41,7 @@ impl Arguments {
     }
 }
 
-/// From the command line. `argv` is all of it: whether anything follows `watch` counts, flags
-/// included.
+/// Parses the command line. `argv` is the whole line, because it matters whether anything follows `watch`, even a flag.
 pub(super) fn of_line(
     flags: &Parsed,
     argv: &[Vec<u8>],
@@ -60,7 +59,7 @@ pub(super) fn of_line(
     Ok(arguments.or(of_env))
 }
 
-/// From the words after `watch` on an interactive line.
+/// Parses the words after `watch` on an interactive line.
 pub(super) fn of_words(
     flags: &mut Parsed,
     words: &[Vec<u8>],
@@ -95,7 +94,7 @@ fn split(flags: &Parsed) -> Result<Arguments, Failure> {
 }
 
 impl Arguments {
-    /// Variables stand before what was typed.
+    /// Puts the values of the environment variables before the typed arguments.
     fn or(mut self, of_env: Vec<Vec<u8>>) -> Self {
         self.range.splice(0..0, of_env);
         self

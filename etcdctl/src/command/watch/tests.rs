@@ -1,11 +1,11 @@
-//! Arguments, typed and from variables.
+//! Tests of `watch` arguments from the command line and the environment.
 
 use super::*;
 use crate::env::Env;
 
 type Words = Vec<Vec<u8>>;
 
-/// Range and command.
+/// Returns the parsed range and command.
 fn of_line(line: &[&str], env: &[(&str, &str)]) -> Result<(Words, Words), String> {
     let env: Env = env.iter().copied().collect();
     let of_env = Arguments::from_env(&env).map_err(|why| why.to_string())?;

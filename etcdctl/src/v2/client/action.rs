@@ -11,14 +11,14 @@ use serde::de::DeserializeOwned;
 use super::url::{canonical, clean, query_escape};
 use super::{Error, Login, Url, json};
 
-/// What is asked for.
+/// The target of a request.
 #[derive(Clone, Debug)]
 enum Route {
-    /// Nothing but what the URL names.
+    /// The endpoint's URL itself.
     Here,
-    /// A key: a slash at its end is kept.
+    /// A key; a trailing slash is kept.
     Key(Vec<u8>),
-    /// Anything else below an endpoint.
+    /// Any other path under the endpoint.
     Below(Vec<u8>),
 }
 
@@ -31,9 +31,9 @@ pub(crate) struct Action {
     parameters: Vec<(&'static str, Vec<u8>)>,
     content_type: Option<&'static str>,
     pub(super) body: Option<Vec<u8>>,
-    /// It must not be sent to a second endpoint.
+    /// The request must not be retried on another endpoint.
     pub(super) is_once: bool,
-    /// The answer may take as long as it wants.
+    /// A long poll, whose response has no timeout.
     pub(super) is_wait: bool,
 }
 
@@ -55,56 +55,56 @@ impl Action {
         Self::new(Method::GET, Route::Here)
     }
 
-    /// A request about a key.
+    /// A request of the keys API.
     pub(super) fn key(method: Method, key: &[u8]) -> Self {
         Self::new(method, Route::Key(key.to_vec()))
     }
 
-    /// A request about what `parts` name below an endpoint.
+    /// A request for the given path segments under the endpoint.
     pub(super) fn below(method: Method, parts: &[&[u8]]) -> Self {
         Self::new(method, Route::Below(parts.join(&b'/')))
     }
 
-    /// With a parameter in the query.
+    /// Adds a query parameter.
     pub(super) fn with(mut self, name: &'static str, value: impl Into<Vec<u8>>) -> Self {
         self.parameters.push((name, value.into()));
         self.parameters.sort_unstable();
         self
     }
 
-    /// With a form as its body.
+    /// Sets a form as the body.
     pub(super) fn form(mut self, fields: &[(&'static str, Vec<u8>)]) -> Self {
         self.content_type = Some("application/x-www-form-urlencoded");
         self.body = Some(encode(fields).into_bytes());
         self
     }
 
-    /// With the type of a form, but no body.
+    /// Sets the form content type, without a body.
     pub(super) fn formless(mut self) -> Self {
         self.content_type = Some("application/x-www-form-urlencoded");
         self
     }
 
-    /// With the type of JSON, and a body if there is one.
+    /// Sets the JSON content type and an optional body.
     pub(super) fn json(mut self, body: Option<Vec<u8>>) -> Self {
         self.content_type = Some("application/json");
         self.body = body;
         self
     }
 
-    /// Never sent to a second endpoint.
+    /// Disables retries on other endpoints.
     pub(super) fn once(mut self) -> Self {
         self.is_once = true;
         self
     }
 
-    /// Answered when something happens.
+    /// Marks the request as a long poll.
     pub(super) fn wait(mut self) -> Self {
         self.is_wait = true;
         self
     }
 
-    /// Where it goes at an endpoint.
+    /// Returns the request's URL at an endpoint.
     pub(super) fn url(&self, endpoint: &Url) -> Url {
         let mut url = endpoint.clone();
         match &self.route {
@@ -160,7 +160,7 @@ fn encode(fields: &[(&'static str, Vec<u8>)]) -> String {
     pairs.join("&")
 }
 
-/// What a server answers.
+/// A server's response.
 #[derive(Debug)]
 pub(crate) struct HttpResponse {
     pub(super) status: StatusCode,
@@ -169,7 +169,7 @@ pub(crate) struct HttpResponse {
 }
 
 impl HttpResponse {
-    /// What its body says.
+    /// Decodes the body as JSON.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
         json::read(&self.body)
     }
@@ -179,7 +179,7 @@ impl HttpResponse {
         self.status == StatusCode::NOT_FOUND && self.body.starts_with(b"404 page not found")
     }
 
-    /// Nothing to say against it if its status is one of these.
+    /// Fails unless the status is one of these.
     pub(super) fn expect(&self, wanted: &[StatusCode]) -> Result<(), Error> {
         match wanted.contains(&self.status) {
             true => Ok(()),

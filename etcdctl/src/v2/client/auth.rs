@@ -13,14 +13,14 @@ use crate::print::json_text::{Object, string};
 
 const AUTH: &[u8] = b"v2/auth";
 
-/// What is changed of a user.
+/// An update of a user.
 #[derive(Debug, Default)]
 pub(crate) struct UserChange<'a> {
     /// A new password; none if empty.
     pub(crate) password: &'a [u8],
-    /// Roles that it gets.
+    /// Roles to grant.
     pub(crate) grant: &'a [Vec<u8>],
-    /// Roles that it loses.
+    /// Roles to revoke.
     pub(crate) revoke: &'a [Vec<u8>],
 }
 
@@ -63,14 +63,14 @@ impl Role {
     }
 }
 
-/// Whether a change of a role gives or takes.
+/// Whether a role update grants or revokes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
     Grant,
     Revoke,
 }
 
-/// What a role may do, or not any more.
+/// Permissions to grant to or revoke from a role.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RoleChange<'a> {
     pub(crate) change: Change,
@@ -79,7 +79,7 @@ pub(crate) struct RoleChange<'a> {
     pub(crate) write: bool,
 }
 
-/// Makes users and roles count, or not any more.
+/// Enables or disables authentication.
 pub(crate) fn switch(on: bool) -> Action {
     let method = if on { Method::PUT } else { Method::DELETE };
     Action::below(method, &[AUTH, b"enable"])
@@ -95,12 +95,12 @@ pub(crate) fn roles() -> Action {
     Action::below(Method::GET, &[AUTH, b"roles"]).json(None)
 }
 
-/// One user or role, read or removed. `kind` is `users` or `roles`.
+/// Gets or deletes one user or role. `kind` is `users` or `roles`.
 pub(crate) fn one(method: Method, kind: &str, name: &[u8]) -> Action {
     Action::below(method, &[AUTH, kind.as_bytes(), name])
 }
 
-/// Makes or changes a user.
+/// Creates or updates a user.
 pub(crate) fn put_user(name: &[u8], change: &UserChange<'_>) -> Result<Action, Error> {
     let mut body = Vec::new();
     let written = user_json(&mut body, name, change);
@@ -119,7 +119,7 @@ fn user_json(out: Out<'_>, name: &[u8], change: &UserChange<'_>) -> io::Result<(
     object.end()
 }
 
-/// Makes a role, or changes one.
+/// Creates or updates a role.
 pub(crate) fn put_role(name: &[u8], change: Option<RoleChange<'_>>) -> Result<Action, Error> {
     let mut body = Vec::new();
     let written = role_json(&mut body, name, change);
@@ -153,7 +153,7 @@ fn permissions_json(out: Out<'_>, read: &[&[u8]], write: &[&[u8]]) -> io::Result
     object.end()
 }
 
-/// An answer that only says whether something was done.
+/// Checks a response that reports only success or failure.
 pub(crate) fn done(answer: &HttpResponse) -> Result<(), Error> {
     check(answer, &[StatusCode::OK, StatusCode::CREATED])
 }
@@ -195,7 +195,7 @@ pub(crate) fn role_names(answer: &HttpResponse) -> Result<Vec<String>, Error> {
     Ok(roles.roles.into_iter().map(|role| role.name).collect())
 }
 
-/// A user: its roles come by name, or as they are.
+/// Decodes a user, whose roles are either names or objects.
 pub(crate) fn user(answer: &HttpResponse) -> Result<User, Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
@@ -219,7 +219,7 @@ pub(crate) fn user(answer: &HttpResponse) -> Result<User, Error> {
         match role {
             Either::Name(name) => roles.push(name),
             Either::Whole(role) => {
-                // etcdctl first takes it for a name, and keeps what it made of that.
+                // etcdctl first decodes the object as a name, and keeps the resulting empty string.
                 roles.push(String::new());
                 wholes.push(role.name);
             }

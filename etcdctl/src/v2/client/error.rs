@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::json::or_default;
 
-/// What the server says of a request about keys that it refuses.
+/// The error body of the keys API.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct ApiError {
@@ -23,17 +23,17 @@ pub(crate) struct ApiError {
 /// Why a v2 request failed.
 #[derive(Debug)]
 pub(crate) enum Error {
-    /// The server refuses a request about keys.
+    /// The server rejected a request of the keys API.
     Refused(ApiError),
-    /// None of the endpoints answered.
+    /// All endpoints failed.
     Cluster(Vec<Error>),
-    /// No connection, or one that was cut.
+    /// The connection failed or was lost.
     Connection(String),
     /// `--total-timeout` has expired.
     Deadline,
     /// No member advertises a client URL.
     NoEndpoints,
-    /// There is no answer yet: a watch that the server gave up.
+    /// An empty body: the server timed out a watch.
     Empty,
     /// This endpoint has no routes of the v2 API.
     NotServed(String),
@@ -42,19 +42,19 @@ pub(crate) enum Error {
 }
 
 impl Error {
-    /// One that is only a text.
+    /// An error with only a message.
     pub(crate) fn other(text: &str) -> Self {
         Self::Other(text.to_owned())
     }
 
-    /// An answer that cannot be read.
+    /// The error for an undecodable response.
     pub(crate) fn invalid_json() -> Self {
         Self::other(
             "client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint",
         )
     }
 
-    /// Whether nothing but connections failed.
+    /// Whether all causes are connection errors.
     pub(crate) fn is_of_connection(&self) -> bool {
         match self {
             Self::Cluster(errors) => errors.iter().all(Self::is_of_connection),

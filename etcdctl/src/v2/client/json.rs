@@ -6,7 +6,7 @@ use serde_json::error::Category;
 
 use super::Error;
 
-/// For serde: a value, its default for `null`.
+/// Deserializes `null` as the default value.
 pub(super) fn or_default<'de, D, T>(from: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,
@@ -17,7 +17,7 @@ where
 
 /// Decodes a JSON response. Error messages match Go's.
 pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
-    // As in Go, all of it has to be JSON before anything is made of it.
+    // As in Go, the whole input is validated before any of it is decoded.
     let checked = serde_json::from_slice::<IgnoredAny>(body);
     let read = checked.and_then(|_| serde_json::from_slice(body));
     read.map_err(|why| Error::Other(words(body, &why)))

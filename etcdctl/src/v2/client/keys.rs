@@ -6,31 +6,31 @@ use serde::Deserialize;
 use super::json::or_default;
 use super::{Action, Error, HttpResponse};
 
-/// What `set` and its kin say of a key.
+/// The options of `set` and related commands.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Set {
-    /// The value; none makes a directory.
+    /// The value; `None` creates a directory.
     pub(crate) value: Option<Vec<u8>>,
-    /// Seconds to live; less than one is no limit.
+    /// The TTL in seconds; below 1 means none.
     pub(crate) ttl: i64,
-    /// The value it has to have; any if empty.
+    /// The required current value; empty matches any.
     pub(crate) prev_value: Vec<u8>,
-    /// The index of its last change; any if 0.
+    /// The required modified index; 0 matches any.
     pub(crate) prev_index: u64,
-    /// Whether it has to be there.
+    /// Whether the key must exist, or must not.
     pub(crate) prev_exist: Option<bool>,
 }
 
-/// What a deleted key has to be.
+/// The options of a deletion.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Delete {
-    /// The value it has to have; any if empty.
+    /// The required current value; empty matches any.
     pub(crate) prev_value: Vec<u8>,
-    /// The index of its last change; any if 0.
+    /// The required modified index; 0 matches any.
     pub(crate) prev_index: u64,
-    /// It may be an empty directory.
+    /// Allows deleting an empty directory.
     pub(crate) dir: bool,
-    /// It may be a directory with all that is in it.
+    /// Allows deleting a directory with its contents.
     pub(crate) recursive: bool,
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn set(key: &[u8], set: &Set) -> Action {
     }
 }
 
-/// Makes a key below a directory, named by the order in which they were made.
+/// Creates an in-order key in a directory.
 pub(crate) fn create_in_order(dir: &[u8], value: &[u8], ttl: i64) -> Action {
     let mut form = life(ttl);
     form.push(("value", value.to_vec()));
@@ -101,7 +101,7 @@ pub(crate) fn wait(key: &[u8], recursive: bool, index: u64) -> Action {
         .wait()
 }
 
-/// How long a key lives, as a field of a form. The number is Go's: of nanoseconds in 64 bits.
+/// Encodes a TTL as a form field. As in Go, it passes through 64-bit nanoseconds.
 fn life(ttl: i64) -> Vec<(&'static str, Vec<u8>)> {
     const SECOND: i64 = 1_000_000_000;
     let nanos = ttl.wrapping_mul(SECOND);
@@ -121,36 +121,36 @@ pub(crate) struct Node {
     pub(crate) dir: bool,
     #[serde(deserialize_with = "or_default")]
     pub(crate) value: String,
-    /// What is in a directory, if that was asked for.
+    /// A directory's children, if requested.
     pub(crate) nodes: Option<Vec<Node>>,
     #[serde(deserialize_with = "or_default")]
     pub(crate) created_index: u64,
     #[serde(deserialize_with = "or_default")]
     pub(crate) modified_index: u64,
-    /// When it goes, in RFC 3339.
+    /// The expiration time, in RFC 3339.
     pub(crate) expiration: Option<String>,
     /// The remaining time to live, in seconds.
     #[serde(deserialize_with = "or_default")]
     pub(crate) ttl: i64,
 }
 
-/// An answer about keys.
+/// A response of the keys API.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Response {
-    /// What was done: `get`, `set`, `expire`, …
+    /// The operation: `get`, `set`, `expire`, …
     #[serde(default, deserialize_with = "or_default")]
     pub(crate) action: String,
     pub(crate) node: Node,
-    /// What it was before.
+    /// The node before the change.
     #[serde(default)]
     pub(crate) prev_node: Option<Node>,
-    /// How many changes the store has seen.
+    /// The store's current index.
     #[serde(skip)]
     pub(crate) index: u64,
 }
 
-/// Reads an answer about keys.
+/// Decodes a response of the keys API.
 pub(crate) fn response(answer: &HttpResponse) -> Result<Response, Error> {
     if !matches!(answer.status, StatusCode::OK | StatusCode::CREATED) {
         let refusal = serde_json::from_slice(&answer.body);

@@ -31,7 +31,7 @@ struct Members {
     members: Vec<Member>,
 }
 
-/// What the server says of a request that it refuses.
+/// The error body of the members API.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct ApiError {
@@ -44,31 +44,31 @@ pub(crate) fn list() -> Action {
     Action::below(Method::GET, &[MEMBERS])
 }
 
-/// The answer to [`list`].
+/// Decodes the response to [`list`].
 pub(crate) fn listed(answer: &HttpResponse) -> Result<Vec<Member>, Error> {
     answer.expect(&[StatusCode::OK])?;
     let members: Members = answer.json()?;
     Ok(members.members)
 }
 
-/// The member that leads.
+/// Gets the leader.
 pub(crate) fn leader() -> Action {
     Action::below(Method::GET, &[MEMBERS, b"leader"])
 }
 
-/// The answer to [`leader`].
+/// Decodes the response to [`leader`].
 pub(crate) fn led(answer: &HttpResponse) -> Result<Member, Error> {
     answer.expect(&[StatusCode::OK])?;
     answer.json()
 }
 
-/// A new member that others reach at this URL.
+/// Adds a member with this peer URL.
 pub(crate) fn add(url: &str) -> Result<Action, Error> {
     let body = body(&[url])?;
     Ok(Action::below(Method::POST, &[MEMBERS]).json(Some(body)))
 }
 
-/// The answer to [`add`].
+/// Decodes the response to [`add`].
 pub(crate) fn added(answer: &HttpResponse) -> Result<Member, Error> {
     answer.expect(&[StatusCode::CREATED, StatusCode::CONFLICT])?;
     match answer.status {
@@ -77,13 +77,13 @@ pub(crate) fn added(answer: &HttpResponse) -> Result<Member, Error> {
     }
 }
 
-/// Other URLs of a member.
+/// Updates a member's peer URLs.
 pub(crate) fn update(id: &[u8], urls: &[&str]) -> Result<Action, Error> {
     let body = body(urls)?;
     Ok(Action::below(Method::PUT, &[MEMBERS, id]).json(Some(body)))
 }
 
-/// The answer to [`update`].
+/// Checks the response to [`update`].
 pub(crate) fn updated(answer: &HttpResponse) -> Result<(), Error> {
     let (done, missing) = (StatusCode::NO_CONTENT, StatusCode::NOT_FOUND);
     answer.expect(&[done, missing, StatusCode::CONFLICT])?;
@@ -93,12 +93,12 @@ pub(crate) fn updated(answer: &HttpResponse) -> Result<(), Error> {
     }
 }
 
-/// Takes a member out.
+/// Removes a member.
 pub(crate) fn remove(id: &[u8]) -> Action {
     Action::below(Method::DELETE, &[MEMBERS, id])
 }
 
-/// The answer to [`remove`].
+/// Checks the response to [`remove`].
 pub(crate) fn removed(answer: &HttpResponse) -> Result<(), Error> {
     answer.expect(&[StatusCode::NO_CONTENT, StatusCode::GONE])
 }
@@ -110,7 +110,7 @@ pub(super) fn refused(answer: &HttpResponse) -> Error {
     }
 }
 
-/// `{"peerURLs":[…]}`, once the URLs are known to be good.
+/// Validates the URLs and encodes `{"peerURLs":[…]}`.
 fn body(urls: &[&str]) -> Result<Vec<u8>, Error> {
     let checked: Result<Vec<String>, String> = urls.iter().map(|url| peer_url(url)).collect();
     let mut checked = checked.map_err(Error::Other)?;
@@ -126,7 +126,7 @@ fn body(urls: &[&str]) -> Result<Vec<u8>, Error> {
     Ok(body)
 }
 
-/// A URL that members are reached at: a scheme of four, host and port, no path.
+/// Validates a peer URL: one of four schemes, a host and port, and no path.
 fn peer_url(text: &str) -> Result<String, String> {
     let text = text.trim();
     let url = Url::parse(text)?;

@@ -5,25 +5,25 @@ use std::fmt;
 use gocompat::quote::quote;
 use store::config::url::{check_authority, split_scheme};
 
-/// A URL, taken apart.
+/// A parsed URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Url {
     /// The scheme, in lower case.
     pub(crate) scheme: String,
-    /// What stands behind the scheme if that is no path: `mailto:opaque`.
+    /// The text after the scheme, if it is not a path: `mailto:opaque`.
     opaque: String,
-    /// What stands before the `@`.
+    /// The user info before the `@`.
     user: Option<String>,
     /// The host, including the port.
     pub(crate) host: String,
     /// The unescaped path.
     pub(crate) path: Vec<u8>,
-    /// As it stands there.
+    /// The raw query.
     pub(crate) query: Option<String>,
 }
 
 impl Url {
-    /// Reads any URL, or what stands for one.
+    /// Parses an absolute or relative URL.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         parse(text).map_err(|why| format!("parse {}: {why}", quote(text.as_bytes())))
     }
@@ -36,7 +36,7 @@ impl Url {
         }
     }
 
-    /// Where to connect to: a host without a port is asked at this one.
+    /// Returns the address to dial, with `port` as the default port.
     pub(crate) fn address(&self, port: &str) -> String {
         match split_port(&self.host) {
             (host, None | Some("")) => format!("{host}:{port}"),
@@ -179,19 +179,19 @@ fn is_unreserved(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte)
 }
 
-/// A path as it is written in a URL.
+/// Percent-encodes a path.
 fn path_escape(path: &[u8]) -> String {
     escape(path, |byte| {
         is_unreserved(byte) || b"$&+,/:;=@".contains(&byte)
     })
 }
 
-/// A text as it is written in a query or a form.
+/// Percent-encodes a query or form value.
 pub(super) fn query_escape(text: &[u8]) -> String {
     escape(text, |byte| is_unreserved(byte) || byte == b' ').replace(' ', "+")
 }
 
-/// The shortest path that means the same: no empty parts, no `.`, no `..`, no slash at the end.
+/// Returns the shortest equivalent path: no empty segments, `.`, `..` or trailing slash.
 pub(crate) fn clean(path: &[u8]) -> Vec<u8> {
     let is_rooted = path.starts_with(b"/");
     let mut parts: Vec<&[u8]> = Vec::new();
@@ -216,7 +216,7 @@ pub(crate) fn clean(path: &[u8]) -> Vec<u8> {
     }
 }
 
-/// The path of a key: rooted and clean, but for a slash at its end, which is kept.
+/// Returns a key's absolute, clean path. A trailing slash is kept.
 pub(crate) fn canonical(path: &[u8]) -> Vec<u8> {
     if path.is_empty() {
         return b"/".to_vec();

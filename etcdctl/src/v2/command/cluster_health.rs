@@ -26,7 +26,7 @@ pub(super) const COMMAND: Command = Command::new(
     run,
 );
 
-/// Between one round and the next.
+/// The interval between health checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 fn run(session: &mut Session<'_>) -> Done {
@@ -66,7 +66,7 @@ fn run(session: &mut Session<'_>) -> Done {
     })
 }
 
-/// Asks all members once; whether all are well.
+/// Checks every member once. Returns whether all are healthy.
 async fn round(io: &mut Io, client: &mut Client, members: &[Member]) -> Result<bool, Failure> {
     let mut healthy = 0;
     for member in members {

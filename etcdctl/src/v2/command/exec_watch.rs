@@ -21,7 +21,7 @@ use crate::v2::fault::{self, BAD_ARGS, SERVER};
 use crate::v2::session::Session;
 
 pub(super) const COMMAND: Command = Command {
-    // Debian's etcdctl forgets where it stood, and watches the program's last word.
+    // Debian's etcdctl loses the position of `--`, and watches the program's last argument.
     keeps_dashes: true,
     ..Command::new(
         "exec-watch",
@@ -72,7 +72,7 @@ fn run(session: &mut Session<'_>) -> Done {
     }
 }
 
-/// Key and program. Behind `--` stands the program; without it the key stands last.
+/// Splits the arguments into key and program. The program follows `--`; without it, the key is last.
 fn split(args: &[Vec<u8>]) -> Option<(Vec<u8>, Vec<Vec<u8>>)> {
     let (first, after) = args.split_first()?;
     let (last, before) = args.split_last()?;
@@ -114,7 +114,7 @@ fn start(
     }
 }
 
-/// What a program has said, where that was read.
+/// Copies a child's captured output.
 fn copy(io: &mut Io, output: Option<Output>) -> Done {
     let Some(output) = output else {
         return Ok(());

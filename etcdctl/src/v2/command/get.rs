@@ -10,7 +10,7 @@ use crate::v2::flag::Flag;
 use crate::v2::print;
 use crate::v2::session::Session;
 
-/// Of every command that reads.
+/// Flags shared by the read commands.
 pub(super) const SORT: Flag = Flag::switch(&["sort"], "sort the results by key");
 pub(super) const QUORUM: Flag = Flag::switch(
     &["quorum", "q"],

@@ -48,7 +48,7 @@ fn run(session: &mut Session<'_>) -> Done {
     Ok(list(out, node, has_slash)?)
 }
 
-/// What is in a directory, each one followed by what is in it.
+/// Prints a directory's contents depth-first.
 fn list(out: &mut dyn Write, node: &Node, has_slash: bool) -> io::Result<()> {
     for below in node.nodes.iter().flatten() {
         let slash = if below.dir && has_slash { "/" } else { "" };

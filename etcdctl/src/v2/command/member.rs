@@ -36,7 +36,7 @@ pub(super) const COMMAND: Command = Command::group(
     ],
 );
 
-/// As many arguments, or the text.
+/// Returns exactly `N` arguments, or fails with the given message.
 fn arguments<const N: usize>(
     session: &mut Session<'_>,
     text: &str,

@@ -48,7 +48,7 @@ pub(super) const COMMAND: Command = Command::group(
     ],
 );
 
-/// A client and the only argument.
+/// Connects, and returns the client and the only argument.
 fn client_and_name(session: &mut Session<'_>) -> Result<(Client, Vec<u8>), Failure> {
     let [name] = session.flags.args.as_slice() else {
         return fault::plain(session.io, "Please provide a role name");

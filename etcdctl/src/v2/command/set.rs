@@ -6,7 +6,7 @@ use crate::v2::client::keys::{self, Set};
 use crate::v2::flag::Flag;
 use crate::v2::session::Session;
 
-/// Of every command that writes.
+/// Flags shared by the write commands.
 pub(super) const TTL: Flag = Flag::int(&["ttl"], "time to live in seconds");
 
 pub(super) const COMMAND: Command = Command::new(

@@ -59,7 +59,7 @@ pub(super) const COMMAND: Command = Command::group(
     ],
 );
 
-/// A client and the only argument.
+/// Connects, and returns the client and the only argument.
 fn client_and_name(session: &mut Session<'_>) -> Result<(Client, Vec<u8>), Failure> {
     let [name] = session.flags.args.as_slice() else {
         return fault::plain(session.io, "Please provide a username");
@@ -68,7 +68,7 @@ fn client_and_name(session: &mut Session<'_>) -> Result<(Client, Vec<u8>), Failu
     Ok((session.connect_for_auth()?, name))
 }
 
-/// Sends what could be made, and reads what comes back.
+/// Sends the request, if it could be built, and decodes the response.
 fn send<T>(
     session: &mut Session<'_>,
     client: &mut Client,
@@ -80,7 +80,7 @@ fn send<T>(
     session.accept(outcome)
 }
 
-/// A name between two texts, on a line of its own.
+/// Prints a line with `name` between two strings.
 fn say(session: &mut Session<'_>, before: &str, name: &[u8], after: &str) -> Done {
     let line = [before.as_bytes(), name, after.as_bytes(), b"\n"].concat();
     Ok(session.io.stdout.write_all(&line)?)

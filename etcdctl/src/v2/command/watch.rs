@@ -32,17 +32,17 @@ pub(super) const COMMAND: Command = Command::new(
     run,
 );
 
-/// Changes of a key, one after the other.
+/// A sequence of long polls for a key's changes.
 pub(super) struct Watch {
     client: Client,
     key: Vec<u8>,
     is_recursive: bool,
-    /// The index of the next change, 0 for whichever comes.
+    /// The index of the next change; 0 starts from now.
     index: u64,
 }
 
 impl Watch {
-    /// By the flags of a command.
+    /// Creates a watch from the command's flags.
     pub(super) fn new(session: &Session<'_>, client: Client, key: Vec<u8>) -> Self {
         let after = session.flags.int("after-index").cast_unsigned();
         Self {

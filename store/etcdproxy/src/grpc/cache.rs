@@ -26,7 +26,7 @@ pub(super) struct Cache {
 struct Entry {
     key: Bytes,
     end: Bytes,
-    /// What happened before an old revision does not change.
+    /// Responses for a fixed revision never change.
     is_latest: bool,
     reply: pb::RangeResponse,
 }
@@ -73,7 +73,7 @@ impl Cache {
         self.entries.put(name(request), entry);
     }
 
-    /// Drops what a write to the range may have changed.
+    /// Evicts the responses that a write to the range may have changed.
     pub(super) fn invalidate(&mut self, key: &[u8], end: &[u8]) {
         let changed = self
             .entries
@@ -85,7 +85,7 @@ impl Cache {
         }
     }
 
-    /// Keeps what a transaction read and drops what it wrote.
+    /// Caches a transaction's reads and invalidates the ranges that it wrote.
     pub(super) fn note(&mut self, requests: &[pb::RequestOp], replies: &[pb::ResponseOp]) {
         use pb::{request_op::Request, response_op::Response};
         for (request, reply) in requests.iter().zip(replies) {
@@ -126,7 +126,7 @@ fn name(request: &pb::RangeRequest) -> Vec<u8> {
     request.encode_to_vec()
 }
 
-/// Whether two ranges have a key in common; no end is that key alone, a zero byte all from it on.
+/// Whether two ranges intersect. An empty end means a single key, a zero byte an open end.
 fn overlap(one: (&[u8], &[u8]), other: (&[u8], &[u8])) -> bool {
     let begins_before_end_of = |key: &[u8], range: (&[u8], &[u8])| match range {
         (only, []) => key <= only,

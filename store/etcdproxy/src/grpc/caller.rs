@@ -3,7 +3,7 @@
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Status};
 
-/// What is passed on of a call's metadata.
+/// The metadata keys that are forwarded.
 const PASSED_ON: [&str; 5] = [
     "authorization",
     "client-api-version",
@@ -30,7 +30,7 @@ impl Caller {
         Self { metadata }
     }
 
-    /// The same for what outlives the call.
+    /// Returns the metadata for an upstream stream that outlives the call.
     pub(super) fn lasting(&self) -> Self {
         let mut metadata = self.metadata.clone();
         metadata.remove("grpc-timeout");
@@ -45,7 +45,7 @@ impl Caller {
         self
     }
 
-    /// Whether a leader has to be there.
+    /// Whether the call requires a leader.
     pub(super) fn requires_leader(&self) -> bool {
         let value = self.metadata.get("hasleader");
         value.is_some_and(|value| value == "true")
@@ -66,7 +66,7 @@ impl Caller {
     }
 }
 
-/// A cluster that has lost its leader, in etcd's words.
+/// etcd's "no leader" error.
 pub(super) fn no_leader() -> Status {
     Status::unavailable("etcdserver: no leader")
 }

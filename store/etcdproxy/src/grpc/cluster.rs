@@ -9,12 +9,12 @@ use super::caller::Caller;
 use super::register::{Proxies, hostname};
 use super::upstream::{Repeat, Upstream};
 
-/// Cluster as a service.
+/// The Cluster service.
 pub(super) struct Service {
     pub(super) upstream: Arc<Upstream>,
     /// `--advertise-client-url`; without it the real members are returned.
     pub(super) advertised: String,
-    /// Those that share `--resolver-prefix`.
+    /// The proxies registered under `--resolver-prefix`.
     pub(super) proxies: Arc<Proxies>,
 }
 
@@ -88,7 +88,7 @@ impl pb::cluster_server::Cluster for Service {
             .await
     }
 
-    /// etcd's proxy does not carry this one.
+    /// etcd's proxy does not forward this RPC.
     async fn member_promote(
         &self,
         request: Request<pb::MemberPromoteRequest>,

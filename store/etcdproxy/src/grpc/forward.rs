@@ -23,12 +23,12 @@ const SERVICES: [&str; 5] = [
     "v3electionpb.Election",
     "v3lockpb.Lock",
 ];
-/// The frame around a message: whether it is packed, and its length.
+/// The size of a gRPC message prefix: compression flag and length.
 const FRAME_BYTES: usize = 5;
-/// Attempts to send one.
+/// The maximum number of attempts per call.
 const ATTEMPTS_MAX: usize = 10;
 
-/// The routes of these calls.
+/// Returns the routes of the pass-through RPCs.
 pub(super) fn routes(upstream: Arc<Upstream>) -> axum::Router {
     let mut router = axum::Router::new();
     for service in SERVICES {

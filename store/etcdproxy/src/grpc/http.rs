@@ -29,7 +29,7 @@ use super::upstream::{Repeat, Upstream};
 
 /// Timeout of the read in a health check.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a watch may take to be created.
+/// The timeout for creating a watch.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for fetching a member's metrics.
 const METRICS_TIMEOUT: Duration = Duration::from_secs(10);
@@ -133,7 +133,7 @@ async fn watch(upstream: &Upstream) -> Result<(), String> {
     };
     let opened = upstream.watch(&Caller::default(), create).await;
     let mut watching = opened.map_err(|why| why.message().to_owned())?;
-    // Any answer shows that the stream works.
+    // Any response shows that the stream works.
     watching.responses.next().await;
     Ok(())
 }

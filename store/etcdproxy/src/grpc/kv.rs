@@ -42,7 +42,7 @@ impl Kv {
         }
     }
 
-    /// A read, past the cache.
+    /// Reads from a member, bypassing the cache.
     pub(super) async fn read(
         &self,
         caller: &Caller,
@@ -59,7 +59,7 @@ impl Kv {
             let mut reply: pb::RangeResponse = asked.await?.into_inner();
             let revision = reply.header.as_ref().map_or(0, |header| header.revision);
             if request.revision == 0 && seen.is_some_and(|seen| revision < seen) {
-                // The next member may be further.
+                // The next member may have a newer revision.
                 continue;
             }
             self.see(revision);
@@ -87,7 +87,7 @@ impl Kv {
     }
 }
 
-/// KV as a service.
+/// The KV service.
 pub(super) struct Service(pub(super) Arc<Kv>);
 
 #[tonic::async_trait]
@@ -128,7 +128,7 @@ impl pb::kv_server::Kv for Service {
         let path = "/etcdserverpb.KV/Put";
         let asked = self.0.upstream.unary(&caller, path, request, Repeat::Never);
         let outcome = asked.await;
-        // A failure may have taken effect all the same.
+        // A failed request may still have taken effect.
         self.0.cache(|cache| cache.invalidate(&key, &[]));
         let mut reply: pb::PutResponse = outcome?.into_inner();
         self.0.see(reply.header.as_ref().map_or(0, |h| h.revision));
@@ -183,7 +183,7 @@ impl pb::kv_server::Kv for Service {
         self.0.see(reply.header.as_ref().map_or(0, |h| h.revision));
         self.0.namespace.txn_reply(&mut reply);
         self.0.cache(|cache| {
-            // What was compared may be known by an old answer.
+            // The cached responses for compared keys may be stale.
             for compare in &asked.compare {
                 cache.invalidate(&compare.key, &compare.range_end);
             }

@@ -13,16 +13,16 @@ use tokio_stream::StreamExt as _;
 use super::caller::{Caller, no_leader};
 use super::upstream::{Upstream, settle};
 
-/// The key that is watched; the same as etcd's proxy takes.
+/// The watched key, the same as in etcd's proxy.
 const KEY: &[u8] = b"__lostleader";
-/// A revision that never comes.
+/// A revision that is never reached.
 const NEVER: i64 = i64::MAX - 2;
 /// Delay between attempts; etcd makes ten a second.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// How long members may know of no leader before it counts: an election is no loss. A member itself
-/// waits for three election time-outs before it ends a watch that is open.
+/// How long members may be leaderless before the leader counts as lost, so that an election does not. A member itself
+/// waits three election timeouts before it ends an open watch.
 const GRACE: Duration = Duration::from_secs(3);
-/// How long the other members are asked after one has reported that it has no leader.
+/// How long the other members are tried after one has reported that it has no leader.
 const CONFIRMATION: Duration = Duration::from_secs(1);
 
 /// Tracks whether the cluster has a leader. A leader counts as lost until a member reports one.
@@ -34,14 +34,14 @@ pub(super) struct Leader {
 pub(super) struct Lost(watch::Receiver<bool>);
 
 impl Lost {
-    /// Whether it is now.
+    /// Whether the leader is currently lost.
     pub(super) fn is_now(&self) -> bool {
         !*self.0.borrow()
     }
 
-    /// Waits until it is.
+    /// Waits until the leader is lost.
     pub(super) async fn wait(mut self) {
-        // Whoever could tell being gone is no loss of the leader.
+        // A dropped sender does not mean that the leader is lost.
         if self.0.wait_for(|has_one| !has_one).await.is_err() {
             std::future::pending::<()>().await;
         }
@@ -79,15 +79,15 @@ impl Leader {
 /// Why a watch ended.
 #[derive(Debug, PartialEq, Eq)]
 enum End {
-    /// A member has known of no leader for long.
+    /// A member has been leaderless for too long.
     NoLeader,
-    /// No member took it: there is no leader just now, or no member, which comes to the same.
+    /// No member accepted the watch: there is no leader or no reachable member.
     NotOpened,
     /// The connection to the member was lost.
     Lost,
 }
 
-/// Watches at one member until that ends.
+/// Watches on one member until the watch ends.
 async fn follow(upstream: &Upstream, has_one: &watch::Sender<bool>) -> End {
     let create = pb::WatchCreateRequest {
         key: KEY.into(),

@@ -17,7 +17,7 @@ use super::upstream::Repeat;
 /// Renewals of one client stream that are unanswered, or whose responses are unread.
 const WAITING_MAX: usize = 4096;
 
-/// Lease as a service.
+/// The Lease service.
 pub(super) struct Service {
     kv: Arc<Kv>,
     renewals: Arc<Renewals>,
@@ -91,7 +91,7 @@ impl pb::lease_server::Lease for Service {
                 () = no_leader_left => true,
             };
             if is_lost {
-                // A client that has gone has no use for it.
+                // The client may have disconnected.
                 let _ = sender.send(Err(no_leader())).await;
             }
         });

@@ -8,7 +8,7 @@ use proto::etcdserverpb as pb;
 use proto::mvccpb::KeyValue;
 use tonic::Status;
 
-/// A range's end that means all keys from its begin on.
+/// The range end that means "no end".
 const ALL: &[u8] = b"\0";
 
 /// The key prefix; empty where there is none.
@@ -31,7 +31,7 @@ impl Namespace {
         full.freeze()
     }
 
-    /// Key and end of a range, as they are at the members.
+    /// Adds the prefix to a key and range end.
     pub(super) fn range(&self, key: &mut Bytes, end: &mut Bytes) {
         if self.is_none() {
             return;
@@ -92,7 +92,7 @@ impl Namespace {
         Ok(())
     }
 
-    /// A key as the client knows it; nothing if it is not in its namespace.
+    /// Strips the prefix; `None` if the key is outside the namespace.
     pub(super) fn strip(&self, key: &Bytes) -> Option<Bytes> {
         key.starts_with(&self.0).then(|| key.slice(self.0.len()..))
     }
@@ -151,7 +151,7 @@ impl Namespace {
     }
 }
 
-/// The first key behind all that begin with `prefix`.
+/// Returns the first key after all keys that start with `prefix`.
 fn prefix_end(prefix: &[u8]) -> Bytes {
     let Some(last) = prefix.iter().rposition(|byte| *byte < 0xff) else {
         return Bytes::from_static(ALL);

@@ -20,15 +20,15 @@ use super::upstream::{Repeat, Upstream};
 /// Delay between attempts; etcd makes one a second.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What stands under a proxy's key.
+/// The value of a proxy's registration key.
 #[derive(Debug, Serialize, Deserialize)]
 struct Entry {
-    /// Always 0: that it is there.
+    /// Always 0, the "add" operation.
     #[serde(rename = "Op", default)]
     op: u8,
     #[serde(rename = "Addr")]
     address: String,
-    /// JSON, as a text.
+    /// A string that contains JSON.
     #[serde(rename = "Metadata", default)]
     metadata: serde_json::Value,
 }
@@ -38,7 +38,7 @@ struct Metadata {
     name: String,
 }
 
-/// The proxies that are there, by their keys: name and address.
+/// The registered proxies by key: name and address.
 #[derive(Debug, Default)]
 pub(super) struct Proxies(RwLock<BTreeMap<Bytes, (String, String)>>);
 
@@ -127,7 +127,7 @@ async fn hold(upstream: &Upstream, prefix: &str, address: &str, ttl: i64) -> Res
     }
 }
 
-/// Keeps `proxies` true for as long as the process lives.
+/// Keeps `proxies` up to date until the process exits.
 pub(super) async fn follow(upstream: Arc<Upstream>, prefix: String, proxies: Arc<Proxies>) {
     loop {
         if let Err(error) = list_and_watch(&upstream, &prefix, &proxies).await {

@@ -22,7 +22,7 @@ use super::upstream::{MemberConnection, Upstream, settle};
 const WAITING_MAX: usize = 1024;
 /// Unanswered renewals on a stream. h2 closes a connection on which about 9,000 small frames are unread.
 const IN_FLIGHT_MAX: usize = 4096;
-/// How long a member may leave all renewals unanswered. The timeout doubles up to its maximum until one is answered.
+/// The timeout for a member to respond to any pending renewal. It doubles up to its maximum until a response arrives.
 const STALL_TIMEOUT: Duration = Duration::from_millis(750);
 const STALL_TIMEOUT_MAX: Duration = Duration::from_secs(6);
 /// How long an unused stream stays open.
@@ -32,14 +32,14 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 type Outcome = Result<pb::LeaseKeepAliveResponse, Status>;
 
-/// Room for one response on a client's stream, so that none is dropped.
+/// A reserved slot for one response on a client's stream, so that none is dropped.
 pub(super) struct Reply {
     client: mpsc::Sender<Outcome>,
     permit: mpsc::OwnedPermit<Outcome>,
 }
 
 impl Reply {
-    /// Waits for room; `None` if the client has gone.
+    /// Waits for a slot; `None` if the client has disconnected.
     pub(super) async fn reserve(client: &mpsc::Sender<Outcome>) -> Option<Self> {
         Some(Self {
             client: client.clone(),
@@ -48,7 +48,7 @@ impl Reply {
     }
 }
 
-/// A lease to be renewed, and for whom.
+/// A lease ID and the slot for the response.
 type Renewal = (i64, Reply);
 
 /// The keep-alive streams to the members, shared between clients.
@@ -72,7 +72,7 @@ impl Renewals {
             let stream = self.stream(caller);
             match stream.send(renewal).await {
                 Ok(()) => return,
-                // It has just ended for want of use.
+                // The session has just ended because it was idle.
                 Err(mpsc::error::SendError(back)) => renewal = back,
             }
         }
@@ -111,7 +111,7 @@ impl Renewals {
 struct Session {
     upstream: Arc<Upstream>,
     caller: Caller,
-    /// Who waits for which lease.
+    /// The waiting clients by lease ID.
     asked: HashMap<i64, Vec<Reply>>,
     stall_timeout: Duration,
 }
@@ -162,7 +162,7 @@ impl Session {
             while self.asked.len() < unsent.len() + IN_FLIGHT_MAX
                 && let Some(id) = unsent.pop_front()
             {
-                // There is room, so this fails only if the stream has ended, which `responses` shows.
+                // The channel has capacity, so this fails only if the stream has ended, which `responses` shows.
                 let _ = requests.try_send(pb::LeaseKeepAliveRequest { id });
             }
             let is_idle = self.asked.is_empty();
@@ -207,7 +207,7 @@ impl Session {
     }
 }
 
-/// Whether it is worth trying again.
+/// Whether the error is transient.
 fn is_passing(why: &Status) -> bool {
     matches!(
         why.code(),

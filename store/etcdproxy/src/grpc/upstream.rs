@@ -27,7 +27,7 @@ use super::caller::Caller;
 
 /// How long a request waits for a connected member.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Attempts of one call.
+/// The maximum number of attempts per call.
 const ATTEMPTS_MAX: usize = 10;
 /// Delay between attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(25);
@@ -52,7 +52,7 @@ pub(super) struct Upstream {
 }
 
 impl Upstream {
-    /// Connects to all endpoints; the limits are those of messages to members, and from them.
+    /// Connects to all endpoints. `limits` are the maximum send and receive message sizes.
     pub(super) fn new(endpoints: &[String], options: DialOptions, limits: (usize, usize)) -> Self {
         let upstream = Self {
             options,
@@ -93,10 +93,10 @@ impl Upstream {
             .collect()
     }
 
-    /// A connection to the next member in turn that has one.
+    /// Returns the connection of the next connected member, round-robin.
     ///
     /// # Errors
-    /// Unavailable, if there is none for long.
+    /// `Unavailable` if no member connects in time.
     pub(super) async fn connection(&self) -> Result<MemberConnection, Status> {
         let deadline = Instant::now() + CONNECT_TIMEOUT;
         let mut changed = self.changed.subscribe();
@@ -127,7 +127,7 @@ impl Upstream {
         Status::unavailable(format!("connection error: desc = \"{why}\""))
     }
 
-    /// The largest message that a member is sent.
+    /// The maximum size of a message to a member.
     pub(super) fn send_max(&self) -> usize {
         self.send_max
     }
@@ -135,7 +135,7 @@ impl Upstream {
     /// Rejects a request that exceeds the send limit.
     ///
     /// # Errors
-    /// `ResourceExhausted`, in the words of Go's library.
+    /// `ResourceExhausted`, with grpc-go's message.
     pub(super) fn check_size(&self, bytes: usize) -> Result<(), Status> {
         match bytes <= self.send_max {
             true => Ok(()),
@@ -193,7 +193,7 @@ impl Upstream {
         }
     }
 
-    /// Opens a stream in both directions at a member. What the member says ends it, and so does its loss.
+    /// Opens a bidirectional stream to a member. It ends on the member's error or when the connection is lost.
     ///
     /// # Errors
     /// As [`Self::unary`].
@@ -224,7 +224,7 @@ impl Upstream {
         }
     }
 
-    /// Opens one watch, which lasts as long as what is returned does.
+    /// Opens one watch, which ends when the returned value is dropped.
     ///
     /// # Errors
     /// As [`Self::unary`].
@@ -237,7 +237,7 @@ impl Upstream {
             request_union: Some(pb::watch_request::RequestUnion::CreateRequest(create)),
         };
         let (requests, receiver) = mpsc::channel(1);
-        // There is room for one, and it is the first.
+        // The channel is new, so it has capacity.
         let _ = requests.try_send(request);
         let path = "/etcdserverpb.Watch/Watch";
         let connection = self.connection().await?;
@@ -255,15 +255,15 @@ impl Upstream {
     }
 }
 
-/// A watch that is open.
+/// An open watch.
 pub(super) struct Watching {
     pub(super) connection: MemberConnection,
     pub(super) responses: Streaming<pb::WatchResponse>,
-    /// The stream ends when this does.
+    /// Dropping this ends the stream.
     _requests: mpsc::Sender<pb::WatchRequest>,
 }
 
-/// A failure as the caller shall see it; one that tonic made up itself means that the connection is lost.
+/// Converts an error for the caller. A client-side error from tonic means that the connection is lost.
 pub(super) fn settle(connection: &MemberConnection, why: Status) -> Status {
     use std::error::Error as _;
     let Some(mut cause) = why.source() else {

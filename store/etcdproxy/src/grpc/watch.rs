@@ -5,8 +5,8 @@
 //!               ◀─────────  deliver: each watcher by its own revision and filters
 //! ```
 //!
-//! [`group`] decides, purely, which watch a watcher shares: one that is not ahead of it. [`feed`] keeps
-//! a watch open, over the loss of members. [`stream`] is one client's stream.
+//! [`group`] decides, without I/O, which upstream watch a watcher shares: one that is not ahead of it. [`feed`] keeps
+//! an upstream watch open across member failures. [`stream`] is one client's stream.
 
 mod feed;
 mod group;
@@ -24,7 +24,7 @@ use super::caller::{Caller, no_leader};
 use super::kv::Kv;
 use super::leader::Leader;
 
-/// Watch as a service.
+/// The Watch service.
 pub(super) struct Service {
     kv: Arc<Kv>,
     ranges: Arc<Ranges>,

@@ -62,20 +62,20 @@ impl Remotes {
         self.all.iter().map(|remote| remote.address()).collect()
     }
 
-    /// Those that are left out.
+    /// Returns the deactivated members.
     pub(super) fn inactive(&self) -> Vec<Arc<Remote>> {
         let left_out = self.all.iter().filter(|remote| !remote.is_active());
         left_out.cloned().collect()
     }
 
-    /// The member for the next connection; none if all are left out.
+    /// Picks the member for the next connection; `None` if all are inactive.
     pub(super) fn pick(&self) -> Option<Arc<Remote>> {
         let active: Vec<&Arc<Remote>> = self.all.iter().filter(|r| r.is_active()).collect();
         let best = active.iter().map(|remote| remote.priority).min()?;
         let of_best = active.into_iter().filter(|r| r.priority == best);
         let (weighted, equal): (Vec<_>, Vec<_>) = of_best.partition(|r| r.weight > 0);
         let total: u32 = weighted.iter().map(|r| u32::from(r.weight)).sum();
-        // Those without a weight get little where others have one.
+        // Members of weight 0 are rarely picked if others have a weight.
         let is_weighted = equal.is_empty() || total > 0 && rand::rng().random_range(0..100) > 0;
         if !is_weighted {
             let turn = self.turn.fetch_add(1, Ordering::Relaxed);

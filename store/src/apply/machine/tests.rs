@@ -123,7 +123,7 @@ fn a_checkpoint_that_cannot_be_carried_out_has_failed() {
     assert!(machine.retry_checkpoint().is_some());
 }
 
-/// root is in charge and has shown its password.
+/// Commands that enable authentication and log in root.
 fn logged_in() -> Vec<Command> {
     let changes = [
         AuthChange::UserAdd(pb::AuthUserAddRequest {
@@ -210,6 +210,6 @@ fn a_command_is_refused_to_who_may_not_ask_for_it() {
     assert!(tell(&root, add("r")).is_ok());
     let old = "revision of auth store is old".to_owned();
     assert_eq!(tell(&root, put("3")), Err(old));
-    // What members tell each other asks nobody.
+    // Internal commands need no authorization.
     assert!(tell(&nobody, Command::Publish(pb::Member::default())).is_ok());
 }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// Gaps never touch each other, nor the end.
+/// The free gaps, which are never adjacent to each other or to the end.
 #[derive(Debug, Default)]
 pub(super) struct Space {
-    /// All is free from here on.
+    /// The offset from which all space is free.
     end: u64,
     /// Where each gap begins and ends.
     gaps: BTreeMap<u64, u64>,
@@ -15,7 +15,7 @@ pub(super) struct Space {
 }
 
 impl Space {
-    /// All but `taken` is free; `None` if two of them overlap.
+    /// Creates an allocator with these ranges in use; `None` if two overlap.
     pub(super) fn around(mut taken: Vec<Range<u64>>) -> Option<Self> {
         taken.sort_unstable_by_key(|part| part.start);
         let mut space = Self::default();
@@ -29,7 +29,7 @@ impl Space {
         Some(space)
     }
 
-    /// Where `len` bytes go: into the smallest gap that has room, or to the end.
+    /// Allocates `len` bytes in the smallest gap that fits, or at the end.
     pub(super) fn take(&mut self, len: u64) -> u64 {
         let Some(&(room, start)) = self.by_len.range((len, 0)..).next() else {
             self.end += len;
@@ -40,7 +40,7 @@ impl Space {
         start
     }
 
-    /// Frees what was taken. Returns it together with the gaps beside it.
+    /// Frees a range. Returns it merged with the adjacent gaps.
     pub(super) fn give(&mut self, mut part: Range<u64>) -> Range<u64> {
         if let Some((&start, &end)) = self.gaps.range(..part.start).next_back()
             && end == part.start
@@ -59,7 +59,7 @@ impl Space {
         part
     }
 
-    /// All is free from here on.
+    /// The offset from which all space is free.
     pub(super) fn end(&self) -> u64 {
         self.end
     }

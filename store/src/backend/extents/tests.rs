@@ -9,7 +9,7 @@ use crate::disk::memory::{Loss, MemoryDisk};
 
 const DIR: &str = "/checkpoint";
 
-/// What the engine has durably: for each slot its place, and what should lie there.
+/// The engine's durable state: each slot's location and expected contents.
 type Kept = BTreeMap<u32, (Extent, Bytes)>;
 
 fn open(disk: &MemoryDisk, kept: &Kept) -> io::Result<Extents> {
@@ -21,7 +21,7 @@ fn open(disk: &MemoryDisk, kept: &Kept) -> io::Result<Extents> {
     Extents::open(disk, Path::new(DIR), &places)
 }
 
-/// Cuts the power of a copy of the disk, and finds there all that the engine names.
+/// Simulates a power loss on a copy of the disk, and checks every blob that the engine references.
 fn survives(disk: &MemoryDisk, kept: &Kept, seed: u64) {
     let disk = disk.fork();
     disk.crash(Loss::Torn, seed);

@@ -44,7 +44,7 @@ fn scratch(bytes: &[u8]) -> Scratch {
     }
 }
 
-/// Reads everything there is; what it returns is of no interest, only that it returns.
+/// Reads the whole file, to check that this terminates without a panic.
 fn read_all(path: &Path) -> Result<(), Error> {
     let reader = Reader::open(path)?;
     let checked = reader.check();
@@ -65,7 +65,7 @@ fn damage_is_an_error_and_never_a_panic_or_a_loop() {
     for round in 0..4000 {
         let mut bytes = sound.clone();
         for _ in 0..1 + round % 5 {
-            // Most damage goes where it hurts: into headers and elements at the head of a page.
+            // Mostly corrupts the headers and elements at the start of a page.
             let page = random.random_range(0..bytes.len() / PAGE_SIZE) * PAGE_SIZE;
             let reach = if random.random_bool(0.8) {
                 80

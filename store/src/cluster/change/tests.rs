@@ -1,5 +1,4 @@
-//! The rules, one by one. The texts that clients see for each refusal are tested where they are
-//! made, in `rpc`; that raft agrees with [`Conf`] is tested in `raft/change`.
+//! Tests of each membership rule. The error messages are tested in `rpc`, and agreement with raft-rs in `reconfigure`.
 
 use super::*;
 
@@ -19,7 +18,7 @@ fn learner(id: u64) -> Member {
     }
 }
 
-/// Members 1 and 2 vote, 3 learns, 9 was removed.
+/// Members 1 and 2 are voters, 3 is a learner, and 9 was removed.
 fn cluster() -> (Members, Conf) {
     let members = Members::new([member(1), member(2), learner(3)], [9]);
     let conf = Conf::of(&members);
@@ -67,7 +66,7 @@ fn who_comes_must_be_new() {
     for (change, error) in table {
         assert_eq!(try_one(change.clone(), 1), Err(error), "{change:?}");
     }
-    // The limit is on learners: a member with a vote may come.
+    // The limit applies only to learners, so a voter can be added.
     assert!(try_one(MemberChange::Add(member(4)), 0).is_ok());
 }
 
@@ -88,7 +87,7 @@ fn who_goes_leaves_its_id_behind() {
         assert_eq!(refused, Err(Error::NotFound));
     }
     assert_eq!(try_one(MemberChange::Remove(7), 1), Err(Error::NotFound));
-    // One goes after the other, but somebody has to stay.
+    // The last voter cannot be removed.
     let last = super::change(&gone.members, &gone.conf, &[MemberChange::Remove(1)], 1);
     assert_eq!(last, Err(Error::NotEnoughStarted));
 }
@@ -114,7 +113,7 @@ fn other_urls_are_no_matter_of_raft() {
     };
     assert_eq!(moved.members.get(3), Some(&expected));
     assert_eq!(moved.conf, cluster().1);
-    // Its own may stay, and no URL at all is taken, as in etcd.
+    // A member may keep its own URL, and an empty list is accepted, as in etcd.
     assert!(try_one(update(3, &["http://10.0.0.3:2380"]), 0).is_ok());
     assert!(try_one(update(3, &[]), 0).is_ok());
     let taken = update(3, &["http://10.0.0.7:1", "http://10.0.0.1:2380"]);
@@ -131,7 +130,7 @@ fn several_changes_are_carried_out_together_or_not_at_all() {
     assert_eq!(ids, [1, 3, 4]);
     assert!(changed.conf.is_joint() && changed.conf.auto_leave);
     assert_eq!(changed.conf.leave().unwrap(), Conf::of(&changed.members));
-    // The next has to wait; what raft has no part in does not.
+    // The next configuration change must wait; a change that does not involve Raft need not.
     let next = |change| super::change(&changed.members, &changed.conf, &[change], 1);
     assert_eq!(next(MemberChange::Promote(3)), Err(Error::Pending));
     assert!(next(update(1, &[])).is_ok());
@@ -139,7 +138,7 @@ fn several_changes_are_carried_out_together_or_not_at_all() {
     let refused = [MemberChange::Add(member(4)), MemberChange::Remove(7)];
     let refused = super::change(&members, &conf, &refused, 1);
     assert_eq!(refused, Err(Error::NotFound));
-    // Each is looked at after the ones before it.
+    // Each change is validated against the result of the previous ones.
     let twice = [MemberChange::Add(member(4)), MemberChange::Add(member(4))];
     let twice = super::change(&members, &conf, &twice, 1);
     assert_eq!(twice, Err(Error::Exists));

@@ -10,7 +10,7 @@ fn ids_of_a_default_cluster_are_those_of_etcd() {
 
 #[test]
 fn an_added_member_has_the_id_that_etcd_gives_it() {
-    // `etcdctl member add` against etcd 3.7.1 with a token of its own, and the second it was done.
+    // Recorded from `etcdctl member add` against etcd 3.7.1 with a custom cluster token, with its Unix time.
     let urls = ["http://127.0.0.1:9", "http://127.0.0.1:8"];
     let member = added_member_id(&urls, 1_795_646_906);
     assert_eq!(member, 0x84c2_6ff2_d78e_fc59);

@@ -1,4 +1,4 @@
-//! The texts are those with which etcd 3.7.1 ended.
+//! Tests of the join checks, with error messages recorded from etcd 3.7.1.
 
 use super::*;
 
@@ -83,7 +83,7 @@ fn the_cluster_must_be_the_one_that_is_described() {
     let text = refusal(elsewhere, &remote(), 1);
     let cluster = "error validating peerURLs {ClusterID:eecd110a0c558241 Members:[&{ID:1e RaftAttributes:{PeerURLs:[http://127.0.0.1:20] IsLearner:false} Attributes:{Name:b ClientURLs:[http://127.0.0.1:21]}} &{ID:98 ";
     assert!(text.starts_with(cluster), "{text}");
-    // Which member was looked at last depends on the ids that the flags give.
+    // Which member is compared last depends on the IDs derived from the flags.
     let last = flags("c", elsewhere)
         .members
         .pop()

@@ -1,4 +1,4 @@
-//! raft's own code and ours have to come to the same configuration from the same changes.
+//! Tests that raft-rs and this module derive the same configuration from the same changes.
 
 use raft::eraftpb::{ConfChangeSingle, ConfChangeType};
 use raft::{Changer, ProgressTracker};
@@ -7,10 +7,10 @@ use rand::{Rng as _, SeedableRng};
 
 use super::*;
 
-/// Changes that are tried on one configuration after another.
+/// The number of successive changes.
 const STEPS: usize = 200;
 const SEEDS: u64 = 200;
-/// Ids are drawn from `1..=IDS`: few, so that changes meet.
+/// IDs are drawn from `1..=IDS`: few, so that changes collide.
 const IDS: u64 = 6;
 
 fn singles(changes: &[Change]) -> Vec<ConfChangeSingle> {

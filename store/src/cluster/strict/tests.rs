@@ -1,5 +1,5 @@
-//! The answers are those that etcd 3.7.1 gave in clusters of one to five members, but for those
-//! about promotion, which follow its rule.
+//! Tests of the strict checks. The results were recorded from etcd 3.7.1 with one to five members, except those for
+//! promotion, which follow its rule.
 
 use super::*;
 use crate::cluster::Member;
@@ -7,7 +7,7 @@ use crate::cluster::Member;
 const LONG: Duration = Duration::from_secs(6);
 const SHORT: Duration = Duration::from_secs(5);
 
-/// `started` voters, of which the first is asked, then `unstarted` ones; `down` are not connected.
+/// `started` voters, of which the first gets the request, then `unstarted` ones; `down` are not connected.
 struct Case {
     members: Members,
     down: Vec<u64>,
@@ -108,7 +108,7 @@ fn with_a_member_down_only_that_member_goes() {
     assert_eq!(down.remove(2), UNHEALTHY);
     assert_eq!(down.remove(1), UNHEALTHY);
     assert_eq!(down.remove(3), Ok(()));
-    // Whether there is such a member is asked later.
+    // The member's existence is checked later.
     assert_eq!(down.remove(0x77), Ok(()));
 }
 

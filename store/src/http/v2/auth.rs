@@ -102,7 +102,7 @@ impl AuthRequest<'_> {
 
     /// The object in the body.
     fn read<T: DeserializeOwned>(&self) -> Result<T, Refusal> {
-        // Go's decoder does not look at what follows.
+        // Go's decoder ignores trailing data.
         let mut values = serde_json::Deserializer::from_slice(&self.body).into_iter();
         let text = "Invalid JSON in request body.";
         let bad = || Refusal::new(StatusCode::BAD_REQUEST, text);
@@ -110,7 +110,7 @@ impl AuthRequest<'_> {
     }
 }
 
-/// An answer that is nothing but that it was done.
+/// An empty success response.
 fn done() -> Response {
     super::typed(StatusCode::OK, super::JSON, String::new())
 }
@@ -119,12 +119,12 @@ fn refused_path() -> Refusal {
     Refusal::new(StatusCode::BAD_REQUEST, "Invalid path")
 }
 
-/// A refusal by the rules of users and roles.
+/// An error of the v2 auth API.
 fn refused(status: StatusCode, text: impl std::fmt::Display) -> Refusal {
     Refusal::new(status, format!("auth: {text}"))
 }
 
-/// Reads a user and a role from the same bytes, and does with them what is done with those of requests.
+/// Decodes arbitrary bytes as a user and as a role, and processes them as a request would.
 #[cfg(test)]
 pub(super) fn read_any(bytes: &[u8]) {
     if let Ok(user) = serde_json::from_slice::<tables::User>(bytes)

@@ -7,15 +7,15 @@ use axum::http::{Method, Uri};
 
 use crate::http::percent::decode;
 
-/// Names and values; of a name that is there twice the first counts.
+/// Form fields; the first of duplicate names wins.
 #[derive(Debug, Default)]
 pub(super) struct Form(Vec<(String, String)>);
 
 impl Form {
-    /// Reads the query, and the body where the method has one of this kind.
+    /// Parses the query, and a form body if the method allows one.
     ///
     /// # Errors
-    /// Gives Go's text.
+    /// The input is malformed; the message is Go's.
     pub(super) fn read(
         method: &Method,
         uri: &Uri,
@@ -50,13 +50,13 @@ impl Form {
         Ok(())
     }
 
-    /// The value of a name; nothing if it is not there.
+    /// Returns a field's value, if present.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         let found = self.0.iter().find(|(known, _)| known == name);
         found.map(|(_, value)| value.as_str())
     }
 
-    /// A number; zero if it is not there.
+    /// Parses a number; zero if absent.
     pub(super) fn number(&self, name: &str) -> Result<u64, ()> {
         let Some(text) = self.get(name) else {
             return Ok(0);
@@ -67,7 +67,7 @@ impl Form {
         text.parse().map_err(|_| ())
     }
 
-    /// Yes or no, in Go's words; no if it is not there.
+    /// Parses a boolean as Go does; false if absent.
     pub(super) fn flag(&self, name: &str) -> Result<bool, ()> {
         match self.get(name) {
             None => Ok(false),

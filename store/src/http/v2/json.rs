@@ -5,9 +5,9 @@ use serde::{Serialize, Serializer};
 
 use crate::v2::{Event, Shown};
 
-/// The text of an object. Go escapes what browsers could take for markup.
+/// Encodes JSON with Go's HTML escaping.
 pub(super) fn text(value: &impl Serialize) -> String {
-    // Only maps whose keys are no texts cannot be written, and there are none here.
+    // Only maps with non-string keys fail to encode, and there are none here.
     let text = serde_json::to_string(value).unwrap_or_default();
     let escaped = |letter: char| match letter {
         '<' => Some("\\u003c"),
@@ -30,12 +30,12 @@ pub(super) fn text(value: &impl Serialize) -> String {
     out
 }
 
-/// A moment as Go writes it.
+/// Formats a timestamp as Go does.
 pub(super) fn moment(nanos: i64) -> String {
     Timestamp::from_nanosecond(nanos.into()).map_or_else(|_| String::new(), |at| at.to_string())
 }
 
-/// An event as clients see it: the first part of the paths is not theirs.
+/// An event as clients see it, without the internal path prefix.
 #[derive(Serialize)]
 pub(super) struct EventText<'a> {
     action: &'static str,
@@ -67,7 +67,7 @@ struct NodeText<'a> {
 }
 
 impl<'a> EventText<'a> {
-    /// `without_nodes` tells only what was done.
+    /// With `without_nodes`, only the action is included.
     pub(super) fn of(event: &'a Event, without_nodes: bool) -> Self {
         let shown = |node: &'a Shown| (!without_nodes).then(|| NodeText::of(node));
         Self {

@@ -14,8 +14,7 @@ use super::{Failure, V2Api, allowed, body, content_type, object, watch};
 use crate::clock;
 use crate::v2::{self, Action, Code, Error, Event, KEYS, path};
 
-/// The most parts of a key. etcd knows no bound; what is nested deeper than this no client of it
-/// could take apart.
+/// The maximum number of segments in a key. etcd has no limit, but its clients could not decode deeper nesting.
 const PARTS_MAX: usize = 512;
 
 /// The operation requested on a key.
@@ -34,7 +33,7 @@ pub(super) struct KeyRequest {
     no_value: bool,
 }
 
-/// The path of a key as clients know it.
+/// Strips the internal prefix from a key's path.
 pub(super) fn outside(path: &str) -> &str {
     path.strip_prefix(KEYS).unwrap_or(path)
 }
@@ -86,7 +85,7 @@ async fn execute(
     Ok(told(api, &event, parsed.no_value))
 }
 
-/// What came of it.
+/// Builds the response for an event.
 fn told(api: &V2Api, event: &Event, no_value: bool) -> Response {
     let code = match event.is_created() {
         true => StatusCode::CREATED,
@@ -139,7 +138,7 @@ pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<KeyRequest
     };
     let (prev_index, since) = (index("prevIndex")?, index("waitIndex")?);
     let recursive = flag("recursive")?;
-    // What is listed is always in order here.
+    // Listings are always sorted here.
     flag("sorted")?;
     let (wait, dir) = (flag("wait")?, flag("dir")?);
     let (quorum, stream) = (flag("quorum")?, flag("stream")?);
@@ -208,7 +207,7 @@ pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<KeyRequest
     })
 }
 
-/// When something of that many seconds runs out. As in Go, what is too much turns into the past.
+/// Returns the expiration time for a TTL in seconds. As in Go, an overflow wraps into the past.
 fn runs_out(time: i64, seconds: u64) -> i64 {
     let api = Duration::from_secs(1).as_nanos() as i64;
     time.wrapping_add((seconds as i64).wrapping_mul(api))

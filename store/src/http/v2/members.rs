@@ -42,14 +42,14 @@ struct All {
     members: Vec<MemberJson>,
 }
 
-/// Where a member is reached.
+/// A member's peer URLs.
 #[derive(Deserialize)]
 struct Urls {
     #[serde(rename = "peerURLs", default)]
     peer_urls: Option<Vec<String>>,
 }
 
-/// Where clients reach all members.
+/// Lists the client URLs of all members.
 pub(super) fn machines(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET,HEAD") {
         return *response;

@@ -13,7 +13,7 @@ use crate::clock;
 use crate::config::duration;
 use crate::metrics::Latency;
 
-/// How often what was done to the keys.
+/// Serves the store's operation counts.
 pub(super) fn of_keys(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;
@@ -41,7 +41,7 @@ struct Led {
     start_time: String,
 }
 
-/// What this member has to do with raft.
+/// Serves this member's Raft statistics.
 pub(super) fn of_member(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;
@@ -123,7 +123,7 @@ fn told(value: &impl Serialize) -> Response {
     typed(StatusCode::OK, JSON, json::text(value))
 }
 
-/// When that was, by the clock of the day.
+/// Formats an instant as wall-clock time.
 fn moment(at: Instant) -> String {
     let ago = i64::try_from(at.elapsed().as_nanos()).unwrap_or(i64::MAX);
     json::moment(clock::unix_nanos().saturating_sub(ago))

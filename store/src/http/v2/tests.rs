@@ -32,7 +32,7 @@ fn forms_that_are_nearly_right_are_refused_or_carried_out() {
         let Ok(key) = decode_path(uri.path()) else {
             return;
         };
-        // A path that was read is written so that it is read again.
+        // A decoded path round-trips.
         assert_eq!(decode_path(&encode_path(&key)).as_deref(), Ok(key.as_str()));
         let Ok(form) = Form::read(&method, &uri, FORM, body.as_bytes()) else {
             return;

@@ -11,7 +11,7 @@ use super::json::{EventText, text};
 use super::{JSON, V2Api};
 use crate::v2::{Event, Watching};
 
-/// The headers at once, and one event, or all there are.
+/// Sends the headers immediately, then one event or a stream of them.
 pub(super) fn answer(api: &V2Api, watching: Watching) -> Response {
     let began = watching.began;
     let events = stream::unfold(Some(watching), |watching| async {

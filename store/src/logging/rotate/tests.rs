@@ -18,7 +18,7 @@ fn names(directory: &Path) -> Vec<String> {
     names
 }
 
-/// Waits until the files are as they are to be.
+/// Waits until the directory has the expected files.
 fn settled(directory: &Path, is_right: impl Fn(&[String]) -> bool) -> Vec<String> {
     let began = Instant::now();
     loop {
@@ -45,7 +45,7 @@ fn a_full_file_is_put_away_and_only_some_are_kept() {
     assert!(names[0].starts_with("etcd-20") && names[0].ends_with(".log"));
     assert_eq!(names[2], "etcd.log");
     assert_eq!(fs::metadata(&path).unwrap().len(), line.len() as u64);
-    // Who comes later goes on with the file.
+    // Reopening appends to the file.
     let mut file = Rotating::open(&path, kept).unwrap();
     file.write(b"short\n").unwrap();
     assert_eq!(fs::metadata(&path).unwrap().len(), line.len() as u64 + 6);

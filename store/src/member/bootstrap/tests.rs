@@ -1,5 +1,4 @@
-//! Identities, and logs that are forced into clusters of one. What was forced is carried out by the
-//! state machine to see what comes of it.
+//! Tests of member identity and of `--force-new-cluster`, whose output is checked by applying it.
 
 use std::sync::Arc;
 
@@ -20,7 +19,7 @@ fn member(id: u64) -> Member {
     }
 }
 
-/// Three members that were the first of their cluster.
+/// A cluster of three initial members.
 fn founded() -> Meta {
     Meta::first(&Identity {
         cluster_id: 7,
@@ -56,7 +55,7 @@ fn state(commit: u64) -> wal::HardState {
     }
 }
 
-/// Forces the log and carries it out; gives the state, and what raft was told at the end.
+/// Forces a new cluster and applies its log. Returns the state and the last configuration reported to Raft.
 fn carried_out(
     own: u64,
     log: &[wal::Entry],
@@ -84,7 +83,7 @@ fn ids(state: &State) -> Vec<u64> {
     state.members.iter().map(|member| member.id).collect()
 }
 
-/// What others say, in turn; how many were asked for is counted.
+/// Bootstraps with these peer responses, and counts the requests.
 fn asked(config: &[&str], answers: &[Remote]) -> (Result<Identity, Error>, usize) {
     let args: Vec<String> = config.iter().map(|arg| (*arg).to_owned()).collect();
     let config = crate::config::parse(&args, &[]).result.unwrap();
@@ -110,7 +109,7 @@ const NEW: [&str; 3] = [
 ];
 const EXISTING: [&str; 3] = ["--name=a", CLUSTER, "--initial-cluster-state=existing"];
 
-/// A cluster of members at these ports, begun by the one at 20.
+/// A cluster with members at these ports, whose initial member is at port 20.
 fn remote(ports: &[u64]) -> Remote {
     Remote {
         cluster_id: 0xc1,
@@ -169,7 +168,7 @@ fn the_others_are_removed_and_the_whole_log_is_kept() {
     assert_eq!(told, [[Change::Remove(1)], [Change::Remove(3)]]);
     assert_eq!(all[..3], log);
     assert!(state.store.get(b"key 3").unwrap().is_some());
-    // Forced again it is as it was.
+    // Forcing is idempotent.
     let again = force(2, &founded(), &all, self::state(all.len() as u64)).unwrap();
     assert_eq!((again.kept, again.entries), (all.len() as u64, vec![]));
 }
@@ -192,7 +191,7 @@ fn members_that_came_by_the_log_go_too() {
     let (state, told, _) = carried_out(1, &log, 3);
     assert_eq!(ids(&state), [1]);
     assert_eq!(told[2..], [[Change::Remove(2)], [Change::Remove(5)]]);
-    // The learner itself may be what is left.
+    // The surviving member may be the learner.
     let (state, told, _) = carried_out(5, &log, 3);
     assert_eq!(state.conf, Conf::of_voters([5]));
     assert_eq!(told[2], [Change::AddVoter(5)]);
@@ -232,7 +231,7 @@ fn who_was_removed_cannot_go_on() {
     let log = [change(1, &[MemberChange::Remove(1)])];
     let refused = force(1, &founded(), &log, state(1)).unwrap_err();
     assert!(matches!(refused, Error::Removed(1)), "{refused}");
-    // A removal that may never have been agreed on does not count, nor does what comes after it.
+    // An uncommitted removal is dropped, with all later entries.
     let log = [put(1), change(2, &[MemberChange::Remove(1)]), put(3)];
     let (state, _, all) = carried_out(1, &log, 1);
     assert_eq!((ids(&state), all.len()), (vec![1], 3));

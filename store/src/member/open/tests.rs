@@ -1,5 +1,5 @@
-//! A member that dies at any moment while it receives another's state starts from the one or from
-//! the other, never from a part.
+//! Tests that a member which crashes while it receives a snapshot restarts with the old or the new state, never a
+//! partial one.
 
 use std::fs;
 
@@ -17,10 +17,10 @@ use crate::snapshot_transfer::{DiskStaging, Greeting, Options as Transfer, Recei
 use crate::wal::{Batch, Entry, HardState, SnapshotMark};
 
 const TERM: u64 = 3;
-/// Entries of the log, of which the checkpoint has the first ones.
+/// Entries of the WAL, of which the checkpoint has the first ones.
 const ENTRIES: u64 = 6;
 const SAVED: u64 = 4;
-/// Where the other member is.
+/// The sender's applied index.
 const AHEAD: u64 = 300;
 
 fn command(number: u64) -> Command {
@@ -61,14 +61,14 @@ fn save(state: &mut State) {
     state.store.finish_checkpoint(done);
 }
 
-/// A data directory: its checkpoints on the file system, its log on a disk that can be copied as of
+/// A data directory: its checkpoints on the file system, its WAL on a disk that can be copied as of
 /// a crash.
 struct Host {
     root: tempfile::TempDir,
     disk: MemoryDisk,
 }
 
-/// What a host's disks held at some moment.
+/// A crash image of a host's disks.
 struct Image {
     what: String,
     files: tempfile::TempDir,
@@ -172,7 +172,7 @@ fn ahead() -> Arc<parking_lot::RwLock<State>> {
     Arc::new(parking_lot::RwLock::new(state))
 }
 
-/// Receives that state; `watch` is called after each frame.
+/// Receives that state as a snapshot, calling `watch` after each frame.
 fn receive(host: &Host, source: Arc<dyn ViewSource>, mut watch: impl FnMut(usize)) -> Received {
     let folder = DiskStaging::new(host.member());
     let mut incoming = Incoming::new(7, Arc::new(folder));
@@ -212,7 +212,7 @@ fn a_member_that_dies_while_it_receives_starts_from_one_state_or_the_other() {
     assert!(images.len() > 3, "{} images", images.len());
     let published = host.image("published", &[SAVED]);
 
-    // The log gets its mark: every crash within that.
+    // Crashes at every step of writing the snapshot mark to the WAL.
     let seed: u64 = 1;
     for changes in 0.. {
         let disk = host.disk.fork();
@@ -252,7 +252,7 @@ fn a_member_that_dies_while_it_receives_starts_from_one_state_or_the_other() {
     images.push(published);
     images.push(host.image("named by the log", &[AHEAD]));
 
-    // The old checkpoint goes: it has lost its name, or half of it.
+    // Crashes while the old checkpoint is removed: it is renamed, or half deleted.
     for gone in [0, 1] {
         let image = host.image(format!("{gone} files of the old one gone"), &[AHEAD]);
         let (old, removed) = (
@@ -291,7 +291,7 @@ fn a_member_that_dies_while_it_receives_starts_from_one_state_or_the_other() {
             _ => "sled",
         };
         assert_eq!(host.directories(), [expected], "{}", image.what);
-        // And it can be written on.
+        // The WAL is still writable.
         let tail: Vec<u64> = opened
             .boot
             .tail
@@ -310,7 +310,7 @@ fn a_member_that_dies_while_it_receives_starts_from_one_state_or_the_other() {
     assert!(new > 4, "{new} started from what was received");
 }
 
-/// A state that came too late, and was not removed, is not taken for the member's own.
+/// A stale snapshot that was not removed is not mistaken for the member's state.
 #[test]
 fn a_state_that_the_log_went_past_does_not_count() {
     let (host, mut opened) = behind();

@@ -16,7 +16,7 @@ fn who_is_gone_or_behind_or_has_no_vote_does_not_lead_next() {
         (5, other(9, false, false)),
         (6, other(9, false, true)),
     ]);
-    // The sixth is gone, but was heard of a moment ago.
+    // Member 6 is down, but Raft still considers it active.
     assert_eq!(successor(1, &progress, |id| id != 6), Some(2));
     assert_eq!(successor(1, &progress, |id| id == 3), Some(3));
     assert_eq!(successor(1, &progress, |_| false), None);

@@ -17,7 +17,7 @@ use crate::mvcc::varint::Cursor;
 
 const PACKED: u64 = 1 << 32;
 const BLOCKS: u64 = 1 << 33;
-/// A block ended with the value that brought it to so many bytes.
+/// A block ended with the value that brought it to this size.
 const BLOCK_BYTES: usize = 4 << 10;
 
 /// Converts a legacy entry to the current format.

@@ -23,7 +23,7 @@ fn tombstone(main: i64, sub: i64, key: &str) -> Header {
     }
 }
 
-/// Values that pack well, and ones that do not.
+/// Compressible and incompressible values.
 const KINDS: [fn(&Header) -> Vec<u8>; 2] = [alike, unlike];
 
 fn alike(header: &Header) -> Vec<u8> {
@@ -80,7 +80,7 @@ fn many() -> Vec<Header> {
         .collect()
 }
 
-/// Values that are all different: ones that pack, and ones that do not.
+/// Distinct values, compressible and incompressible.
 const DISTINCT: [fn(&Header) -> Vec<u8>; 2] = [
     |header| format!("{:0>1$}", header.rev.main, header.value_len).into_bytes(),
     |header| {
@@ -99,7 +99,7 @@ fn entry_of(headers: &[Header], value: fn(&Header) -> Vec<u8>) -> Bytes {
     builder.finish().values.into()
 }
 
-/// Reads one value without the checksum of the whole entry; tells how many bytes that took beside the head.
+/// Reads one value without verifying the whole entry. Also returns the bytes read besides the head.
 fn read_one(entry: &Bytes, header: &Header) -> Result<((Bytes, i64), usize), Damage> {
     let mut read = 0;
     let head = Head::of_beginning(entry).ok_or("no head")?;
@@ -187,7 +187,7 @@ fn values_are_packed_if_that_saves_something() {
     let lengths = KINDS.map(|value| sample(value).1.values.len());
     assert!(lengths[0] < 150, "{lengths:?}");
     assert!(lengths[1] > 300, "{lengths:?}");
-    // What they cost does not depend on it.
+    // The uncompressed size does not depend on compressibility.
     let costs = KINDS.map(|value| unpacked_len(&sample(value).1.values));
     assert!(costs[0] > 300 && costs[1] == lengths[1], "{costs:?}");
     assert_eq!(unpacked_len(b"abc"), 3);

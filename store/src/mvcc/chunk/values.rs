@@ -17,10 +17,10 @@ use crate::mvcc::varint::{Cursor, put, put_signed};
 const TABLE: u64 = 1 << 34;
 /// The bits of the count that select the format.
 pub(super) const MARKS: u64 = 7 << 32;
-/// A block that is half full takes no record that would bring it beyond so many bytes, or records.
+/// The byte and record limits of a block, enforced once it is half full.
 const BLOCK_BYTES: usize = if cfg!(test) { 200 } else { 2 << 10 };
 const BLOCK_RECORDS: usize = 32;
-/// An LZ4 block never unpacks to more times its length.
+/// LZ4's maximum compression ratio.
 const LZ4_RATIO_MAX: usize = 255;
 
 const MALFORMED: Damage = "malformed block table";
@@ -57,7 +57,7 @@ impl Packer {
         (self.records, self.last) = (self.records + 1, rev);
     }
 
-    /// The entry of all of them. A block is packed if that saves an eighth.
+    /// Encodes the entry. A block is compressed if that saves an eighth.
     pub(super) fn seal(&self, count: u64, first: Revision) -> Vec<u8> {
         let (mut table, mut stored, mut last) = (Vec::new(), Vec::new(), first);
         for (at, (rev, block)) in self.blocks.iter().enumerate() {
@@ -89,30 +89,30 @@ fn block_checksum(first: Revision, stored: &[u8]) -> [u8; CRC_BYTES] {
     crc32c::crc32c_append(crc32c::crc32c(rev.as_flattened()), stored).to_le_bytes()
 }
 
-/// How many bytes an entry would have if it were not packed; of one that is none, its own.
+/// Returns an entry's uncompressed size; for a malformed entry, its length.
 pub(in crate::mvcc) fn unpacked_len(entry: &[u8]) -> usize {
     let mut len = entry.len();
     let table = read_table(entry, |row| len = len.saturating_add(row.saved()));
     table.map_or(entry.len(), |()| len)
 }
 
-/// What the table says of a block.
+/// A row of the block table.
 #[derive(Debug, Clone)]
 struct Row {
     first: Revision,
     /// Uncompressed length in bytes.
     len: usize,
-    /// Where it lies in the entry, with its checksum.
+    /// The block's byte range in the entry, including its checksum.
     stored: Range<usize>,
 }
 
 impl Row {
-    /// Bytes that packing has saved: none of a block that is not packed.
+    /// Bytes saved by compression.
     fn saved(&self) -> usize {
         self.len.saturating_sub(self.stored.len() - CRC_BYTES)
     }
 
-    /// Verifies and unpacks the block.
+    /// Verifies and decompresses the block.
     fn open(&self, stored: &Bytes, dictionary: &[u8]) -> Result<Bytes, Damage> {
         let (crc, body) = stored.split_first_chunk().ok_or(MALFORMED)?;
         if *crc != block_checksum(self.first, body) {
@@ -125,7 +125,7 @@ impl Row {
     }
 }
 
-/// Visits the rows of the table, which the beginning of an entry has.
+/// Visits the rows of the block table at the start of an entry.
 fn read_table(beginning: &[u8], mut visit: impl FnMut(Row)) -> Option<()> {
     let (marked, mut first, mut cursor) = start(beginning).ok()?;
     let table_len = cursor.size().filter(|_| marked & MARKS == TABLE)?;
@@ -151,7 +151,7 @@ fn read_table(beginning: &[u8], mut visit: impl FnMut(Row)) -> Option<()> {
 pub(in crate::mvcc) struct Head(Bytes);
 
 impl Head {
-    /// Of a whole entry, in any format; it is verified.
+    /// Verifies a whole entry, in any format, and returns its head.
     pub(in crate::mvcc) fn of_entry(entry: Bytes) -> Result<Self, Damage> {
         verify(&entry)?;
         match start(&entry)?.0 & MARKS {
@@ -160,7 +160,7 @@ impl Head {
         }
     }
 
-    /// As much of the `beginning` of an entry as is a head; `None` if that is too short, or of an earlier format.
+    /// Parses the head from an entry's `beginning`; `None` if that is too short or in an earlier format.
     pub(in crate::mvcc) fn of_beginning(beginning: &[u8]) -> Option<Self> {
         let (mut dictionary, mut is_needed) = (None, false);
         read_table(beginning, |row| match dictionary {
@@ -197,23 +197,23 @@ impl Head {
     }
 }
 
-/// Blocks of an entry that follow one another, open for reading.
+/// Consecutive blocks of an entry, open for reading.
 #[derive(Debug)]
 pub(in crate::mvcc) struct Values {
     /// The entry's first block.
     dictionary: Block,
     blocks: Vec<Block>,
     head: Bytes,
-    /// Another part of the entry, and before it where it begins.
+    /// The offset and bytes of another range of the entry.
     rest: (usize, Bytes),
 }
 
 #[derive(Debug)]
 struct Block {
     row: Row,
-    /// Filled when one of them is wanted.
+    /// Decoded on first use.
     records: OnceCell<Result<Bytes, Damage>>,
-    /// The record that was read last, and where it ends: many are read in their order.
+    /// The last record read and its end offset, since reads are often sequential.
     read: Cell<(Revision, usize)>,
 }
 
@@ -237,7 +237,7 @@ impl Values {
         Head::of_entry(entry)?.select(Revision::default()..=last)
     }
 
-    /// Has `read` bring the part of the entry that the blocks need beside the head, if they need any.
+    /// Calls `read` for the byte range that the blocks need beyond the head, if any.
     pub(in crate::mvcc) fn fetch<E>(
         mut self,
         read: impl FnOnce(Range<usize>) -> Result<Bytes, E>,
@@ -288,7 +288,7 @@ impl Values {
         records.as_ref().map_err(|damage| *damage)
     }
 
-    /// A part of the entry, if it is at hand.
+    /// Returns a byte range of the entry, if it is loaded.
     fn stored(&self, part: &Range<usize>) -> Option<Bytes> {
         let (from, bytes) = match part.end <= self.head.len() {
             true => (0, &self.head),
@@ -307,7 +307,7 @@ pub(super) struct ValueHeader {
 }
 
 impl ValueHeader {
-    /// That of the record which follows the one at `last`.
+    /// Decodes it for the record after the one at `last`.
     pub(super) fn take(cursor: &mut Cursor<'_>, last: Revision) -> Option<Self> {
         let rev = take_rev(cursor, last)?;
         let flags = cursor.byte()?;
@@ -320,7 +320,7 @@ impl ValueHeader {
     }
 }
 
-/// An LZ4 block of `len` bytes.
+/// Decompresses an LZ4 block to `len` bytes.
 pub(super) fn unpack(packed: &[u8], len: usize, dictionary: &[u8]) -> Result<Vec<u8>, Damage> {
     if len > packed.len().saturating_mul(LZ4_RATIO_MAX) {
         return Err("values have the wrong length");

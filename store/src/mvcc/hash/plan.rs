@@ -27,12 +27,12 @@ pub(super) enum Deletions {
     Stay,
 }
 
-/// What decides whether a version counts.
+/// Decides which versions are hashed.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Rule {
     /// The revision that is hashed.
     pub(super) revision: i64,
-    /// The compaction that the hash is reckoned with.
+    /// The compact revision of the hash.
     pub(super) compacted: i64,
     pub(super) deletions: Deletions,
 }
@@ -40,7 +40,7 @@ pub(super) struct Rule {
 /// The records selected by the index scan so far.
 pub(super) struct Counted<T> {
     chosen: Vec<T>,
-    /// What counts only if nothing is kept.
+    /// Versions that are hashed only if none is kept.
     hidden: Vec<T>,
     is_something_kept: bool,
 }
@@ -56,7 +56,7 @@ impl<T> Default for Counted<T> {
 }
 
 impl<T> Counted<T> {
-    /// Adds what counts of a key's versions, each as `note` has it.
+    /// Adds a key's hashed versions, each mapped by `note`.
     pub(super) fn add<'a>(
         &mut self,
         entry: Entry<'a>,
@@ -81,7 +81,7 @@ impl<T> Counted<T> {
         }
     }
 
-    /// All that counts, in no order.
+    /// Returns all hashed versions, unordered.
     pub(super) fn all(mut self) -> Vec<T> {
         if !self.is_something_kept {
             self.chosen.append(&mut self.hidden);
@@ -94,21 +94,21 @@ impl<T> Counted<T> {
 pub struct HashPlan {
     rule: Rule,
     counted: Counted<Revision>,
-    /// The key to go on from; `None` when all were looked at.
+    /// The key to resume from; `None` when the scan is complete.
     next: Option<Box<[u8]>>,
-    /// Tells the store that was looked at from one that has taken its place.
+    /// Identifies the scanned store, which a snapshot may replace.
     backend: Arc<dyn Backend>,
-    /// What [`Store::removed`] said at the start.
+    /// The value of [`Store::removed`] at the start.
     removed: u64,
 }
 
 /// Result of [`HashPlan::begin`].
 pub enum Begun {
-    /// The hash is to be computed by this.
+    /// The job that computes the hash.
     Job(HashJob),
     /// A checkpoint is in progress; retry later.
     Busy(HashPlan),
-    /// The store has let go of versions since the plan was made: another one is needed.
+    /// The store has removed versions since the plan began, so a new plan is needed.
     Stale,
 }
 
@@ -144,7 +144,7 @@ impl HashPlan {
     /// Turns the plan into a job once [`HashPlan::step`] has finished.
     ///
     /// # Panics
-    /// When something is left.
+    /// If the scan is not complete.
     pub fn begin(self, store: &mut Store) -> Begun {
         assert!(self.next.is_none(), "a hash is begun before it is planned");
         if !Arc::ptr_eq(&self.backend, &store.backend) || self.removed != store.removed {

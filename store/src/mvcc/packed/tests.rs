@@ -1,4 +1,4 @@
-//! Every form a record can have goes in and comes out again, and packing pays.
+//! Tests that every form of record round-trips, and that packing saves memory.
 
 use bytes::Bytes;
 use rand::rngs::StdRng;
@@ -8,7 +8,7 @@ use super::{Packed, RUN_RECORDS, SMALL_VALUE_BYTES};
 use crate::mvcc::recent::{LogRef, Record, Value};
 use crate::mvcc::revision::Revision;
 
-/// What is to be read of a record, without the place of values that stay in memory.
+/// Returns a record's observable content, without the WAL position of in-memory values.
 fn content(record: &Record) -> impl PartialEq + std::fmt::Debug + use<> {
     let value = match &record.value {
         Value::Inline(value, Some(place)) if value.len() > SMALL_VALUE_BYTES => Err(Some(*place)),
@@ -118,7 +118,7 @@ fn check(packed: &Packed, expected: &[Record]) {
     for expected in expected {
         assert_same(&packed.find(expected.rev).unwrap().record(), expected);
     }
-    // From any record on, the next one is reached, and never one for another.
+    // Seeking from any record finds the next one, and never a wrong one.
     for (from, first) in expected.iter().enumerate() {
         for (to, second) in expected.iter().enumerate() {
             let mut iter = packed.find(first.rev).unwrap();
@@ -136,7 +136,7 @@ fn every_form_of_record_comes_back() {
     let all = every_form();
     assert!(all.len() > RUN_RECORDS, "a second run is needed");
     check(&Packed::new(&all), &all);
-    // Any of them may stand at the begin of a run or of a block.
+    // Any record may start a run or a block.
     for from in 1..all.len() {
         check(&Packed::new(&all[from..]), &all[from..]);
         check(&Packed::new(&all[from - 1..from]), &all[from - 1..from]);
@@ -188,7 +188,7 @@ fn records_die_one_by_one() {
     check(&Packed::new(&all), &all);
 }
 
-/// Packs a block of puts of 256 B with a log behind them; bytes per record.
+/// Packs a block of 256-byte puts whose values are in a WAL, and returns the bytes per record.
 fn bytes_per_record(key: impl Fn(&mut StdRng) -> String) -> usize {
     let mut rng = StdRng::seed_from_u64(2);
     let records: Vec<Record> = (0..256)

@@ -19,7 +19,7 @@ proptest! {
     }
 }
 
-/// The most looks that it takes to find one of 4,096 stretches, beside those at both ends.
+/// Returns the maximum number of probes to find one of 4,096 ranges, excluding those of both ends.
 fn looks(first: impl Fn(i64) -> i64) -> usize {
     let first = |at| Revision::first_of(first(at as i64));
     let each = (1..4096).map(|wanted| {

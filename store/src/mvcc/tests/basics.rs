@@ -1,4 +1,4 @@
-//! Single facts of the contract, each by an example.
+//! Example-based tests of the store's contract.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A damaged checkpoint is refused with a text that says what and where.
+//! Tests that a corrupt checkpoint is rejected with its cause and location.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
-//! The hash against figures of etcd 3.7.1.
+//! Tests of HashKV against values recorded from etcd 3.7.1.
 //!
-//! `hash.ops` is what a real etcd was given by its own etcdctl, and what `endpoint hashkv` said in
-//! between. One operation a line:
+//! `hash.ops` has the operations that etcdctl sent to a real etcd, and the results of `endpoint hashkv` in between, one
+//! per line:
 //!
 //! ```text
 //! new N                          a fresh store
@@ -64,8 +64,8 @@ fn hashed(store: &mut Store, mut plan: HashPlan) -> HashKv {
     }
 }
 
-/// Replays everything; `compacting` decides how soon removal follows a compaction, and
-/// `checkpoint_every` after how many operations the store is written down and opened again.
+/// Replays all operations. `compacting` sets how soon physical compaction follows, and `checkpoint_every` how often the
+/// store is checkpointed and reopened.
 fn replay(compacting: bool, checkpoint_every: usize) {
     let (mut backend, mut store) = fresh();
     let mut compared = 0;

@@ -66,7 +66,7 @@ impl Model {
             let more = false;
             return Ok(RangeResult { kvs, count, more });
         }
-        // The steps of etcd, one after the other, with none of our short cuts.
+        // etcd's steps in order, without the store's optimizations.
         let ordered = query.sort_order == SortOrder::None
             || (query.sort_order, query.sort_target) == (SortOrder::Ascend, SortTarget::Key);
         let filters = [
@@ -129,7 +129,7 @@ fn sort(kvs: &mut [KeyValue], query: &RangeQuery) {
     }
 }
 
-/// A log that holds what was put into it.
+/// An in-memory value log.
 #[derive(Default)]
 struct Log(parking_lot::Mutex<Vec<Bytes>>);
 
@@ -167,7 +167,7 @@ struct World {
     backend: Arc<MemoryBackend>,
     log: Arc<Log>,
     options: Options,
-    /// Model and running job of the checkpoint under way, and the model of the last durable one.
+    /// The model and job of the running checkpoint, and the model of the last durable one.
     underway: Option<(Model, CheckpointJob)>,
     durable: Model,
     hash: Option<HashKv>,
@@ -470,7 +470,7 @@ impl World {
                 let job = self.store.begin_checkpoint(vec![(name, Some(value))]);
                 self.underway = Some((self.model.clone(), job));
             }
-            // A job may also come to nothing.
+            // A job may also be abandoned.
             Some((_, job)) if self.rng.random_bool(0.1) => drop(job),
             Some((model, job)) if self.rng.random_bool(0.3) => {
                 let spent = self.rng.random_range(0..20);
@@ -479,7 +479,7 @@ impl World {
                 self.backend.fail_after(None);
                 match result {
                     Ok(done) => {
-                        // Durable, but the store never hears of it.
+                        // The checkpoint is durable, but the store is never notified.
                         drop(done);
                         self.durable = model;
                     }
@@ -498,8 +498,8 @@ impl World {
 
     fn reopen(&mut self) {
         self.underway = None;
-        // Chunks that no manifest names may survive or not. A manifest that was not flushed is
-        // not kept, as the model could not tell.
+        // Chunks that no manifest references may or may not survive. An unflushed manifest is dropped, since the model
+        // cannot predict it.
         let kept = self.rng.random_range(0..10);
         self.backend.crash_before(kept, b"mvcc");
         self.store = Store::open(self.backend.clone(), self.options.clone()).unwrap();

@@ -1,5 +1,4 @@
-//! Records that come in pieces from several views, of members that compact at different times, make
-//! the same store.
+//! Tests that pieces from several views, of members that compact at different times, yield the same store.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use crate::mvcc::{
     Store,
 };
 
-/// A member: it carries out the common history up to some point, and cleans up when it likes.
+/// A member that applies a prefix of the common history, and compacts on its own schedule.
 struct Member {
     store: Store,
     done: usize,
@@ -57,7 +56,7 @@ impl Member {
                     txn.delete_range(&name(*from), &name(*to), false).unwrap();
                     txn.commit();
                 }
-                // Too far back: all members find so.
+                // An already compacted revision fails on all members alike.
                 Command::Compact(revision) => drop(self.store.compact(*revision)),
             }
         }
@@ -105,7 +104,7 @@ fn random_command(rng: &mut StdRng, revision: i64) -> Command {
     }
 }
 
-/// What a view says of itself.
+/// A view's metadata.
 #[derive(Clone, Copy)]
 struct Said {
     compacted: i64,
@@ -182,8 +181,8 @@ fn assert_same(ours: &mut Store, theirs: &mut Store, what: &str) {
     assert_eq!(hashes(&ours), hashes(&theirs), "{what}, reopened");
 }
 
-/// Random histories, carried out by three members that compact and save as they like; the transfer
-/// breaks at random places, while history goes on, and resumes from any member.
+/// Three members apply random histories, compacting and checkpointing independently. The transfer is interrupted at
+/// random while writes continue, and resumes from any member.
 #[test]
 fn interrupted_transfers_end_with_the_same_store() {
     let rounds: u64 = 200;
@@ -210,7 +209,7 @@ fn interrupted_transfers_end_with_the_same_store() {
                     }
                 }
             }
-            // A leader has applied what any member has.
+            // The leader is at least as far as every member.
             let leader = rng.random_range(0..members.len());
             members[leader].catch_up(&history);
             members[leader].clean(&mut rng);

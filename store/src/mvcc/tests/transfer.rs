@@ -98,7 +98,7 @@ fn execute(store: &mut Store, step: &Step) {
         }
         Step::Checkpoint => checkpoint(store),
         Step::Compact(back) => {
-            // Too far back, or done before: nothing to do.
+            // Fails harmlessly if the revision is already compacted.
             let _ = store.compact(store.revision() - i64::from(*back));
             store.compact_step(5);
         }

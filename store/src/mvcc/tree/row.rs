@@ -10,19 +10,19 @@
 
 use std::cmp::Ordering;
 
-/// A row grows by so many places, so that its slack stays small.
+/// A row's capacity grows in steps of this size, to keep its slack small.
 const STEP: usize = 8;
 const HINT_BYTES: usize = 3;
-/// The bits of a mark that tell where its key ends. No request has 4 GiB, and no row 256 keys.
+/// The bits of a mark that hold its key's end offset. No request has 4 GiB, and no row 256 keys.
 const END: u64 = u64::MAX >> (8 * HINT_BYTES);
-/// So many marks fill a line of the cache.
+/// Marks per cache line.
 const LINE_MARKS: usize = 8;
 
 /// The keys and items of one node, in key order.
 #[derive(Debug)]
 pub(super) struct Row<T> {
     keys: Vec<u8>,
-    /// So many first bytes are the same in all keys.
+    /// The length of the keys' common prefix.
     shared: usize,
     marks: Vec<u64>,
     items: Vec<T>,
@@ -54,15 +54,15 @@ impl<T> Row<T> {
         &mut self.items[at]
     }
 
-    /// Where `key` is, or where it would have to go, among the keys from `low` on.
+    /// Returns the index or insertion point of `key`, among the keys from `low` on.
     pub(super) fn search(&self, low: usize, key: &[u8]) -> Result<usize, usize> {
         let hint = hint(key, self.shared);
-        // The lines do not depend on one another, so the processor fetches them all at once.
+        // The cache lines are independent, so the CPU fetches them in parallel.
         let lines = self.marks[low..].chunks_exact(LINE_MARKS);
         let passed = lines.filter(|line| line[LINE_MARKS - 1] < hint).count();
         let from = self.skip(low + passed * LINE_MARKS, |mark| mark < hint);
         let to = self.skip(from, |mark| mark <= hint | END);
-        // Who has not found the key does not know yet whether its hint says anything.
+        // On a miss the key may lack the common prefix, which makes its hint meaningless.
         self.bisect(from, to, key).map_err(|at| {
             match key[..self.shared.min(key.len())].cmp(&self.keys[..self.shared]) {
                 Ordering::Less => low,
@@ -72,7 +72,7 @@ impl<T> Row<T> {
         })
     }
 
-    /// The first place from `at` on whose mark is not passed.
+    /// Returns the first index from `at` on whose mark fails the predicate.
     fn skip(&self, at: usize, is_passed: impl Fn(u64) -> bool) -> usize {
         let marks = self.marks[at..].iter();
         at + marks.take_while(|mark| is_passed(**mark)).count()
@@ -129,7 +129,7 @@ impl<T> Row<T> {
         self.items.remove(at)
     }
 
-    /// Takes all from `at` on; what stays keeps no slack.
+    /// Splits off the items from `at` on, and shrinks the rest to fit.
     pub(super) fn split_off(&mut self, at: usize) -> Self {
         let start = self.start(at);
         let mut right = Self {
@@ -163,8 +163,8 @@ impl<T> Row<T> {
         self.renew_hints();
     }
 
-    /// Finds what all keys begin with, and takes the hints from behind it. It looks at all: the first key of a branch may be
-    /// out of order.
+    /// Recomputes the common prefix and the hints after it. Scans all keys, since a branch's first key may be out of
+    /// order.
     fn renew_hints(&mut self) {
         let keys = (0..self.len()).map(|at| self.key(at));
         self.shared = keys.reduce(common_prefix).map_or(0, <[u8]>::len);
@@ -179,7 +179,7 @@ impl<T> Row<T> {
     }
 }
 
-/// The bytes of `key` behind the `shared` ones as the highest bits of a mark; zeros where it has none.
+/// Returns the bytes of `key` after the common prefix as the high bits of a mark, zero-padded.
 fn hint(key: &[u8], shared: usize) -> u64 {
     let byte = |at| u64::from(key.get(shared + at).copied().unwrap_or(0));
     (0..HINT_BYTES).fold(0, |hint, at| hint << 8 | byte(at)) << END.count_ones()

@@ -1,4 +1,4 @@
-//! Who is let in.
+//! Tests of handshake validation.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ fn settings() -> Settings {
     }
 }
 
-/// What member 1 says to member 2.
+/// The handshake of member 1 to member 2.
 fn greeting() -> Greeting {
     let caller = Settings {
         member_id: 1,

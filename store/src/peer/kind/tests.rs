@@ -1,4 +1,4 @@
-//! The types against raft's own encoding.
+//! Tests of the message types against raft-rs's encoding.
 
 use super::*;
 use protobuf::{Message as _, ProtobufEnum as _};

@@ -1,4 +1,4 @@
-//! Order, batches, bounds.
+//! Tests of the queue's order, batching and limits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -25,7 +25,7 @@ fn number(message: &Bytes) -> usize {
     usize::from_be_bytes(message[..8].try_into().unwrap())
 }
 
-/// What a reader finds right now.
+/// Polls the queue once.
 fn take(queue: &Queue, stream: u64) -> Option<Batch> {
     match queue.poll_take(stream, &Context::from_waker(Waker::noop())) {
         Poll::Ready(batch) => batch,
@@ -77,7 +77,7 @@ fn what_finds_no_room_is_dropped_and_so_is_what_follows() {
     let batch = take(&queue, stream).unwrap();
     let numbers: Vec<usize> = batch.messages.iter().map(number).collect();
     assert_eq!(numbers, [1, 2]);
-    // One that is over the bound alone passes, or it never would.
+    // An oversized message is accepted, or it could never be sent.
     assert_eq!(queue.push(vec![message(5, 200), message(6, 8)]), 1);
     assert_eq!(take(&queue, stream).unwrap().messages.len(), 1);
 }

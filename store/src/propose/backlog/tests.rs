@@ -8,7 +8,7 @@ fn too_many_puts_leave_room_for_other_commands() {
     let fill = |command, bytes| -> Vec<_> {
         std::iter::from_fn(|| backlog.admit(command, bytes)).collect()
     };
-    // Each round finds given back what the one before was given, or refused.
+    // Each round relies on the previous one's admitted and rejected shares being released.
     for (bytes, expected) in [
         (1, (61_440, 4_096)),
         (1 << 20, (240, 16)),

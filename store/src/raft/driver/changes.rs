@@ -8,9 +8,9 @@ use crate::cluster::Conf;
 use crate::raft::convert;
 
 impl Driver {
-    /// The state machine has decided on a change; raft follows.
+    /// Applies the state machine's result of a configuration change to Raft.
     pub(super) fn changed(&mut self, index: u64, conf: Option<Conf>, actions: &mut Actions) {
-        // A snapshot received since then knows better.
+        // A later snapshot supersedes the change.
         if index <= self.installed {
             return;
         }
@@ -42,12 +42,12 @@ impl Driver {
         }
     }
 
-    /// Whoever a change removes ends once the others know of it, so these may not forget that the
-    /// change is committed: with the old configuration they would wait for a vote that is gone.
+    /// Persists the commit index of a change. A removed member exits once the others know of it; if they forgot that,
+    /// they would wait for its vote under the old configuration.
     fn keep_commit(&mut self, index: u64, actions: &mut Actions) {
         self.hard_state.commit = self.hard_state.commit.max(index);
         actions.persist.push(PersistJob {
-            // The log holds all that was given before this by the time it holds this.
+            // Jobs are persisted in order, so this also covers all earlier ones.
             number: self.given,
             snapshot: None,
             entries: Vec::new(),
@@ -55,9 +55,9 @@ impl Driver {
         });
     }
 
-    /// A leader that was removed or demoted hands over to whoever is furthest, and leads no longer:
-    /// raft would go on, and fail at the next acknowledgement. Nor does such a member stand for
-    /// election any more: raft would fail once it won.
+    /// A removed or demoted leader transfers leadership to the most advanced voter and steps down; raft-rs would
+    /// continue and fail at the next acknowledgement. Such a member also stops campaigning, since raft-rs would fail if
+    /// it won.
     fn lead_no_longer_without_a_vote(&mut self) {
         let raft = &self.raw.raft;
         let (id, term) = (raft.id, raft.term);
@@ -72,8 +72,8 @@ impl Driver {
         self.raw.raft.become_follower(term, raft::INVALID_ID);
     }
 
-    /// A joint configuration is left by an entry of its own. raft's leader adds it when it has
-    /// applied the change; a leader elected since then has to do so itself.
+    /// Proposes leaving a joint configuration. raft-rs does so only on the leader that applied the change, not on one
+    /// elected later.
     pub(super) fn leave_joint(&mut self) {
         let raft = &self.raw.raft;
         if self.conf.is_joint()
@@ -81,7 +81,7 @@ impl Driver {
             && raft.state == StateRole::Leader
             && !raft.has_pending_conf()
         {
-            // Refused only while leadership is handed over; the next tick tries again.
+            // Rejected only during a leadership transfer; the next tick retries.
             let _ = self
                 .raw
                 .propose_conf_change(Vec::new(), ConfChangeV2::default());

@@ -10,7 +10,7 @@ impl Driver {
     pub(super) fn campaign(&mut self) {
         let raft = &self.raw.raft;
         if self.may_campaign() && raft.promotable() && raft.state != StateRole::Leader {
-            // Refused only by a member that leads.
+            // Fails only on a leader.
             let _ = self.raw.campaign();
         }
     }
@@ -60,7 +60,7 @@ impl Driver {
         }
     }
 
-    /// The process of this member is gone, or is silent. If it led, another has to.
+    /// Handles a peer that is down or silent. If it was the leader, an election follows.
     pub(super) fn vanished(&mut self, id: u64) {
         let raft = &mut self.raw.raft;
         if raft.leader_id != id || raft.state != StateRole::Follower {

@@ -10,20 +10,20 @@ use crate::outcome::{ProposalWaiter, ReadWaiter};
 use crate::raft::Change;
 use crate::wal::{self, Position, SnapshotMark};
 
-/// How this member takes part in elections.
+/// The Raft settings of this member.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
-    /// This member's id.
+    /// This member's ID.
     pub id: u64,
-    /// Ticks without a leader after which a follower stands for election.
+    /// Ticks without a leader after which a follower campaigns.
     pub election_ticks: usize,
     /// Whether Raft's pre-vote phase is enabled.
     pub pre_vote: bool,
     /// Ticks after which an unconfirmed ReadIndex request is retried.
     pub read_retry_ticks: usize,
-    /// Entries kept behind the applied ones for members that lag (`--snapshot-catchup-entries`).
+    /// Applied entries retained for slow followers (`--snapshot-catchup-entries`).
     pub catchup_entries: usize,
-    /// A random number, another one at each start.
+    /// A random number that differs for each start.
     pub nonce: u64,
 }
 
@@ -41,16 +41,16 @@ pub enum Event {
     Propose {
         /// The encoded command.
         data: Bytes,
-        /// Who waits for the outcome.
+        /// Receives the outcome.
         waiter: ProposalWaiter,
     },
-    /// Order this change of the configuration.
+    /// Propose a configuration change.
     Change {
-        /// What changes; several make a joint change.
+        /// The changes; several use joint consensus.
         changes: Vec<Change>,
-        /// The encoded command that says the same to the state machine, which has the last word.
+        /// The equivalent encoded command, which the state machine may still reject.
         data: Bytes,
-        /// Who waits for the outcome.
+        /// Receives the outcome.
         waiter: ProposalWaiter,
     },
     /// Notify the waiter when everything committed by now is applied.
@@ -59,7 +59,7 @@ pub enum Event {
     Message(Bytes),
     /// A message to this member was lost.
     Unreachable(u64),
-    /// The process of this member is gone: its system refuses connections.
+    /// This member's process is down: connections to it are refused.
     Vanished(u64),
     /// The transfer of a snapshot ended.
     SnapshotSent {
@@ -68,7 +68,7 @@ pub enum Event {
         /// Whether the transfer succeeded.
         ok: bool,
     },
-    /// Let another member lead.
+    /// Transfer leadership to this member.
     Transfer(u64),
     /// A snapshot has been received.
     Install(Received),
@@ -76,7 +76,7 @@ pub enum Event {
     Persisted {
         /// The job's number.
         number: u64,
-        /// Where it keeps the entries.
+        /// The WAL positions of the entries.
         positions: Vec<(u64, Position)>,
     },
     /// The state machine applied or rejected the configuration change at `index`. Sent before the [`Event::Applied`] of
@@ -84,21 +84,21 @@ pub enum Event {
     Changed {
         /// Index of the entry.
         index: u64,
-        /// The configuration from then on; `None` when the change was refused.
+        /// The configuration from then on; `None` when the change was rejected.
         conf: Option<Conf>,
     },
     /// The state machine has applied up to this index.
     Applied(u64),
-    /// A checkpoint is durable: what lies before it is not needed any more.
+    /// A checkpoint is durable, so the log before it can be compacted.
     Checkpointed(SnapshotMark),
     /// Report the members' replication progress.
     Progress(oneshot::Sender<BTreeMap<u64, Progress>>),
 }
 
-/// A received snapshot: the state of the cluster at `index`, on its way to replace this member's.
+/// A received Raft snapshot: the cluster's state at `index`, which will replace this member's.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Received {
-    /// What the leader's raft said along with it (a `MsgSnapshot`).
+    /// The leader's encoded `MsgSnapshot`.
     pub message: Bytes,
     /// The last entry that the received state contains.
     pub index: u64,
@@ -106,24 +106,24 @@ pub struct Received {
     pub term: u64,
     /// The configuration at that entry.
     pub conf: Conf,
-    /// Where the state lies.
+    /// The directory of the snapshot.
     pub path: std::path::PathBuf,
 }
 
-/// How far a member is with the log, as its leader knows.
+/// A member's replication progress, as tracked by the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
     /// The last entry that the member is known to hold.
     pub matched: u64,
     /// The next entry that it will be sent.
     pub next: u64,
-    /// It has no vote.
+    /// Whether it is a learner.
     pub is_learner: bool,
     /// Whether the member responded within the last election timeout.
     pub is_active: bool,
 }
 
-/// What a committed entry is.
+/// The type of a committed entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// An encoded command, or nothing: a new leader begins with an empty entry.
@@ -134,9 +134,9 @@ pub enum Kind {
     Leave,
 }
 
-/// A committed entry on its way to the state machine.
+/// A committed entry for the state machine.
 pub struct Committed {
-    /// Its place in the log.
+    /// The Raft index.
     pub index: u64,
     /// The term it was proposed in.
     pub term: u64,
@@ -144,16 +144,16 @@ pub struct Committed {
     pub kind: Kind,
     /// The encoded command; empty for the entry a new leader begins with.
     pub data: Bytes,
-    /// Where the WAL keeps it, where known.
+    /// Its WAL position, if known.
     pub position: Option<Position>,
     /// The local proposer that waits for the result, if any.
     pub waiter: Option<ProposalWaiter>,
 }
 
-/// Entries and hard state to be made durable; the mark first.
+/// Entries and hard state to persist, after the snapshot mark.
 #[derive(Debug)]
 pub struct PersistJob {
-    /// To be named in [`Event::Persisted`].
+    /// Reported back in [`Event::Persisted`].
     pub number: u64,
     /// A received snapshot replaces the log.
     pub snapshot: Option<SnapshotMark>,
@@ -171,20 +171,20 @@ pub struct ReadReady {
     pub waiters: Vec<ReadWaiter>,
 }
 
-/// What has to be done now, in the order of the fields.
+/// The driver's output, to be executed in field order.
 #[derive(Default)]
 pub struct Actions {
-    /// To other members, encoded.
+    /// Encoded messages to peers.
     pub messages: Vec<(u64, Bytes)>,
-    /// Snapshots to be brought to other members, with the message that goes along.
+    /// Snapshots to send to peers, each with its `MsgSnapshot`.
     pub snapshots: Vec<(u64, Bytes)>,
     /// To be made durable, in order.
     pub persist: Vec<PersistJob>,
-    /// Segments of the log with nothing from this index on are not needed any more.
+    /// WAL segments that end before this index can be removed.
     pub cut: Option<(SnapshotMark, u64)>,
-    /// A received state that replaces the present one.
+    /// A snapshot to install.
     pub install: Option<Received>,
-    /// Received states that came too late.
+    /// Stale snapshots to discard.
     pub refused: Vec<Received>,
     /// Committed entries to apply.
     pub apply: Vec<Committed>,
@@ -197,11 +197,11 @@ pub struct Actions {
     pub is_gathering_reads: bool,
     /// Set when this member's view of the leader changed.
     pub standing: Option<LeaderStatus>,
-    /// How many messages with entries, or with what is committed, came in and go out.
+    /// The number of append messages received and sent.
     pub appends: Appends,
 }
 
-/// A number of such messages in each direction.
+/// Counts of append messages in each direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Appends {
     /// Appends sent to followers.
@@ -215,10 +215,10 @@ pub struct Appends {
 pub struct LeaderStatus {
     /// The current term.
     pub term: u64,
-    /// The leader's id, 0 for none.
+    /// The leader's ID, 0 for none.
     pub leader: u64,
-    /// This member leads.
+    /// Whether this member is the leader.
     pub is_leader: bool,
-    /// This member is the only one whose vote counts.
+    /// Whether this member is the only voter.
     pub is_sole_voter: bool,
 }

@@ -18,7 +18,7 @@ impl Driver {
         };
         let raft = &self.raw.raft;
         match message.get_msg_type() {
-            // A snapshot comes with its state, by `Event::Install`.
+            // A snapshot arrives with its data, as `Event::Install`.
             MessageType::MsgSnapshot => {}
             MessageType::MsgTimeoutNow
             | MessageType::MsgRequestPreVoteResponse

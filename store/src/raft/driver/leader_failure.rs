@@ -5,17 +5,17 @@
 //! several missed heartbeats in a row. Raft's rules are unchanged: if the leader is alive after all, its next heartbeat
 //! restores it, and a candidate that lacks entries gets no votes.
 
-/// Ticks between the attempts of two members.
+/// Ticks between the campaigns of two members.
 const STEP_TICKS: usize = 3;
 
-/// Heartbeats that may fail to come in any case.
+/// The minimum number of missed heartbeats that is tolerated.
 const TIMEOUT_TICKS_MIN: usize = 4;
 
 /// Schedules this member's early campaign after a leader failure.
 pub(super) struct LeaderFailure {
     timeout_ticks: usize,
-    /// Ticks until this member stands. It does so once: without pre-votes one that lacks entries
-    /// would keep the others from ever standing.
+    /// Ticks until this member campaigns. It does so once: without pre-vote, one that lacks entries would keep the
+    /// others from campaigning.
     next: Option<usize>,
 }
 
@@ -32,14 +32,14 @@ impl LeaderFailure {
         self.timeout_ticks
     }
 
-    /// The leader is gone; `voters` are those of the configuration.
+    /// Schedules a campaign after the leader's failure; `voters` are those of the configuration.
     pub(super) fn noticed(&mut self, own: u64, leader: u64, voters: &[u64]) {
         let others = voters.iter().filter(|id| **id != leader);
         let before = others.filter(|id| **id < own).count();
         self.next = Some(1 + before * STEP_TICKS);
     }
 
-    /// There is a leader, or this member is about to get votes the usual way.
+    /// Cancels the campaign: there is a leader, or a regular election is starting.
     pub(super) fn settled(&mut self) {
         self.next = None;
     }
@@ -49,7 +49,7 @@ impl LeaderFailure {
         self.next.take().is_some()
     }
 
-    /// A tick passed; whether to stand now.
+    /// Advances one tick. Returns whether to campaign now.
     pub(super) fn tick(&mut self) -> bool {
         let left = self.next.take();
         self.next = left.filter(|left| *left > 1).map(|left| left - 1);

@@ -15,7 +15,7 @@ impl Driver {
             && self.conf.voters.len() + self.conf.learners.len() > 1
     }
 
-    /// Nothing else is on its way to the followers that would tell them what is committed.
+    /// Broadcasts the commit index when no append is pending that would carry it.
     pub(super) fn quiet(&mut self) {
         let raft = &mut self.raw.raft;
         if raft.state == StateRole::Leader {
@@ -39,7 +39,7 @@ impl Driver {
         }
     }
 
-    /// The other voter that holds most of the log, among those heard of lately.
+    /// Returns the recently active voter with the longest log, other than this member.
     pub(super) fn most_advanced_voter(&self) -> Option<u64> {
         let raft = &self.raw.raft;
         raft.prs()

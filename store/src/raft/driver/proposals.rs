@@ -21,7 +21,7 @@ use super::super::{BULK_PROPOSAL_BYTES, Change, convert};
 use crate::command;
 use crate::outcome::ProposalWaiter;
 
-/// Bytes of entries passed on to the leader in one message, about.
+/// The approximate bytes of entries per forwarded message.
 const FORWARD_BYTES: usize = BULK_PROPOSAL_BYTES / 4;
 /// The term of a proposal that is never proposed again.
 const FINAL: u64 = u64::MAX;
@@ -30,21 +30,21 @@ const FINAL: u64 = u64::MAX;
 pub(super) struct Proposals {
     id: u64,
     nonce: u64,
-    /// Own proposals whose outcome is not known.
+    /// Local proposals without an outcome yet.
     pending: HashMap<u64, Pending>,
-    /// Request ids of commands to be proposed.
+    /// Request IDs of commands to be proposed.
     commands: VecDeque<u64>,
     /// Changes of the configuration to be proposed.
     changes: VecDeque<Waiting>,
-    /// Commands that others passed on in the present term.
+    /// Commands that followers forwarded in the current term.
     foreign: Vec<Entry>,
-    /// The last message passed on.
+    /// The sequence number of the last forwarded message.
     forwarded: u64,
     /// Messages to the leader were lost. Nothing is forwarded until they are resent, since the leader would then ignore them.
     is_resend_due: bool,
-    /// Of each start of another member, the last message that was taken in the present term.
+    /// The last sequence number accepted in the current term, per member and nonce.
     taken: HashMap<(u64, u64), u64>,
-    /// The present term.
+    /// The current term.
     term: u64,
 }
 
@@ -77,7 +77,7 @@ enum Waiting {
 }
 
 impl Proposals {
-    /// Own proposals whose outcome is not known.
+    /// Local proposals without an outcome yet.
     pub(super) fn in_flight(&self) -> usize {
         self.pending.len()
     }
@@ -128,8 +128,7 @@ impl Proposals {
         self.pending.insert(id, pending);
     }
 
-    /// Takes what another member passed on, if this one leads in the term that was meant and has not
-    /// taken it before.
+    /// Accepts forwarded proposals, if this member leads the term that they were meant for and they are not duplicates.
     pub(super) fn take_foreign(&mut self, mut message: Message, leads: bool, term: u64) {
         self.enter(term);
         let mut context = std::mem::take(&mut message.context);
@@ -151,7 +150,7 @@ impl Proposals {
         }
     }
 
-    /// What others passed on counts in its term only.
+    /// Enters a term, dropping the proposals forwarded in an earlier one.
     pub(super) fn enter(&mut self, term: u64) {
         if self.term == term {
             return;
@@ -169,12 +168,12 @@ impl Proposals {
         self.commands.is_empty() && self.foreign.is_empty() && self.changes.is_empty()
     }
 
-    /// Whether others have passed commands on.
+    /// Whether forwarded commands are queued.
     pub(super) fn has_foreign(&self) -> bool {
         !self.foreign.is_empty()
     }
 
-    /// Own and foreign commands for a leader's log, all at once.
+    /// Drains the local and forwarded commands for the leader's log.
     pub(super) fn append(&mut self) -> Vec<Entry> {
         let mut entries = std::mem::take(&mut self.foreign);
         while let Some(id) = self.commands.pop_front() {
@@ -183,8 +182,8 @@ impl Proposals {
         entries
     }
 
-    /// The next change of the configuration. They go one by one: raft would replace all but the
-    /// first by nothing.
+    /// Returns the next configuration change. One at a time, since Raft would replace all but the first with empty
+    /// entries.
     pub(super) fn append_change(&mut self) -> Option<Entry> {
         loop {
             match self.changes.pop_front()? {
@@ -198,7 +197,7 @@ impl Proposals {
         }
     }
 
-    /// Messages that pass everything on to `leader`, in handy portions.
+    /// Returns size-limited messages that forward all proposals to `leader`.
     pub(super) fn forward(&mut self, leader: u64) -> Vec<Message> {
         if self.is_resend_due {
             return Vec::new();
@@ -288,7 +287,7 @@ impl Proposals {
         message
     }
 
-    /// The entry of a proposal, which counts as proposed in the present term.
+    /// The entry of a proposal, which counts as proposed in the current term.
     fn propose(&mut self, id: u64) -> Option<Entry> {
         let pending = self.pending.get_mut(&id)?;
         pending.term = self.term;
@@ -296,17 +295,17 @@ impl Proposals {
         Some(pending.to_entry())
     }
 
-    /// raft did not take these requests.
+    /// Fails the requests that Raft rejected.
     pub(super) fn refused(&mut self, requests: &[u64], error: super::super::ProposeError) {
         for request in requests {
             if let Some(pending) = self.pending.remove(request) {
-                // Who no longer waits needs no answer.
+                // The waiter may have timed out.
                 let _ = pending.waiter.send(Err(error));
             }
         }
     }
 
-    /// Who waits for the request that has come by.
+    /// Removes a committed request and returns its waiter.
     pub(super) fn settle(&mut self, id: u64) -> Option<ProposalWaiter> {
         match self.pending.is_empty() {
             true => None,
@@ -314,8 +313,8 @@ impl Proposals {
         }
     }
 
-    /// An entry of this term is handed out: what was proposed in an earlier one and has not come by
-    /// is lost, and proposed again.
+    /// Called for a committed entry of this term. Pending proposals of earlier terms are then lost, and are proposed
+    /// again.
     pub(super) fn passed(&mut self, term: u64) {
         let is_lost = |pending: &Pending| pending.term != 0 && pending.term < term;
         let mut lost: Vec<u64> = self
@@ -324,7 +323,7 @@ impl Proposals {
             .filter(|(_, pending)| is_lost(pending))
             .map(|(id, _)| *id)
             .collect();
-        // In the order in which they came.
+        // In their original order.
         lost.sort_unstable();
         for id in lost {
             let Some(pending) = self.pending.get_mut(&id) else {
@@ -338,14 +337,14 @@ impl Proposals {
         }
     }
 
-    /// Entries were skipped by a received snapshot: nobody knows what of the proposals they held.
+    /// Called when a snapshot skips entries, which may have contained any of the pending proposals.
     pub(super) fn skipped(&mut self) {
         for pending in self.pending.values_mut().filter(|p| p.term != 0) {
             pending.term = FINAL;
         }
     }
 
-    /// Drops those for whose outcome nobody waits any more.
+    /// Drops the proposals whose waiters have given up.
     pub(super) fn forget_the_gone(&mut self) {
         self.pending
             .retain(|_, pending| !pending.waiter.is_closed());
@@ -353,7 +352,7 @@ impl Proposals {
     }
 }
 
-/// The request id in an entry to be proposed.
+/// The request ID in an entry to be proposed.
 pub(super) fn request_of(entry: &Entry) -> u64 {
     match entry.get_entry_type() {
         EntryType::EntryNormal => command::request_id(&entry.data),

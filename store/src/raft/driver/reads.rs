@@ -7,23 +7,23 @@
 
 use crate::outcome::ReadWaiter;
 
-/// From this many reads to a question on, the next one waits for more.
+/// After a batch of this many reads, the next request waits to collect more.
 const MANY: usize = 16;
 
 /// Reads that wait for a ReadIndex round, and the round in flight.
 pub(super) struct Reads {
-    /// What no question of another member, or of this one before a restart, begins with.
+    /// A request context prefix that is unique to this member and this start.
     origin: [u8; 16],
-    /// Reads that came since the last question.
+    /// Reads that arrived since the last request.
     waiting: Vec<ReadWaiter>,
     /// The rounds that reads wait for, oldest first.
     asked: Vec<ReadIndexRequest>,
     /// Ticks since the last round started.
     ticks: usize,
     questions: u64,
-    /// The last question was many reads'.
+    /// Whether the last request served many reads.
     is_busy: bool,
-    /// Ticks after which a question without an answer is asked again.
+    /// Ticks after which an unconfirmed request is retried.
     retry_ticks: usize,
 }
 
@@ -33,8 +33,7 @@ struct ReadIndexRequest {
 }
 
 impl Reads {
-    /// `nonce` is drawn anew at each start: an answer that was under way during a restart must not
-    /// be taken for one to a later question.
+    /// `nonce` differs for each start, so that a response from before a restart cannot confirm a later request.
     pub(super) fn new(id: u64, nonce: u64, retry_ticks: usize) -> Self {
         let mut origin = [0; 16];
         origin[..8].copy_from_slice(&id.to_le_bytes());
@@ -54,7 +53,7 @@ impl Reads {
         self.waiting.push(waiter);
     }
 
-    /// The next question, if there is one to ask now.
+    /// Returns the context of the next ReadIndex request, if one is due.
     pub(super) fn question(&mut self) -> Option<Vec<u8>> {
         let is_due = match self.asked.is_empty() {
             true => !self.waiting.is_empty() && !self.is_busy,
@@ -88,23 +87,23 @@ impl Reads {
         Some(waiters)
     }
 
-    /// Reads that have not been answered.
+    /// The number of unconfirmed reads.
     pub(super) fn in_flight(&self) -> usize {
         let asked = self.asked.iter().map(|round| round.waiters.len());
         self.waiting.len() + asked.sum::<usize>()
     }
 
-    /// Whether reads are waiting for more of them.
+    /// Whether reads are being held for batching.
     pub(super) fn is_gathering(&self) -> bool {
         self.is_busy && self.asked.is_empty() && !self.waiting.is_empty()
     }
 
-    /// The moment is over.
+    /// Ends the batching delay.
     pub(super) fn gathered(&mut self) {
         self.is_busy = false;
     }
 
-    /// Time passes; those who stopped waiting are let go.
+    /// Advances one tick, and drops the reads whose waiters have given up.
     pub(super) fn tick(&mut self) {
         self.gathered();
         self.waiting.retain(|waiter| !waiter.is_closed());
@@ -115,7 +114,7 @@ impl Reads {
         });
     }
 
-    /// The question may be lost, or the one who was asked leads no more.
+    /// Retries the request, which may be lost or addressed to a former leader.
     pub(super) fn ask_again(&mut self) {
         let asked = self.asked.drain(..).flat_map(|round| round.waiters);
         self.waiting.splice(..0, asked);

@@ -8,7 +8,7 @@ use crate::raft::ProposeError;
 use crate::raft::log::Log;
 
 impl Driver {
-    /// Proposes what waits, or passes it on, as soon as there is a leader who takes it.
+    /// Proposes or forwards the queued proposals, once there is a leader to accept them.
     pub(super) fn propose(&mut self, actions: &mut Actions) {
         let raft = &self.raw.raft;
         self.proposals.enter(raft.term);
@@ -23,7 +23,7 @@ impl Driver {
             self.send(messages, actions);
             return;
         }
-        // One message carries all commands of a round, so raft appends them at once.
+        // One message carries all commands of a round, so Raft appends them at once.
         let has_foreign = self.proposals.has_foreign();
         let commands = self.proposals.append();
         if !commands.is_empty() {
@@ -68,7 +68,7 @@ impl Driver {
     /// Submits the followers' ReadIndex requests, and one for all local reads.
     pub(super) fn ask_for_reads(&mut self) {
         let raft = &self.raw.raft;
-        // A leader knows what is committed only after an entry of its own term is (raft §8).
+        // A leader knows the commit index only after committing an entry of its own term (Raft §8).
         if raft.state == StateRole::Leader && !raft.commit_to_current_term() {
             return;
         }

@@ -9,9 +9,9 @@ use crate::raft::convert;
 use crate::wal::SnapshotMark;
 
 impl Driver {
-    /// Offers a received snapshot to raft, which decides whether it is still of use.
+    /// Offers a received snapshot to Raft, which decides whether it is still of use.
     pub(super) fn install(&mut self, received: Received, actions: &mut Actions) {
-        // One at a time; a leader that still means it sends another.
+        // One at a time; the leader sends another if it is still needed.
         if self.installing.is_some() {
             actions.refused.push(received);
             return;
@@ -24,14 +24,14 @@ impl Driver {
         if let Err(error) = self.raw.step(message) {
             tracing::debug!(%error, "failed to step Raft snapshot message");
         }
-        // What raft accepts comes with the next ready, before anything else is taken in.
+        // An accepted snapshot appears in the next `Ready`, which must be handled before any other event.
         while self.raw.has_ready() {
             self.ready(actions);
         }
         actions.refused.extend(self.offered.take());
     }
 
-    /// A snapshot that raft has just accepted takes the place of the log.
+    /// Replaces the log with a snapshot that Raft has just accepted.
     pub(super) fn take_snapshot(
         &mut self,
         snapshot: &raft::eraftpb::Snapshot,
@@ -64,8 +64,8 @@ impl Driver {
         Some(mark)
     }
 
-    /// Whether some member that lives is sent a snapshot, or is further behind than the log is kept
-    /// for, but can be served from it yet.
+    /// Whether an active follower is receiving a snapshot, or lags beyond the normal retention but can still be served
+    /// from the log.
     pub(super) fn is_bringing_up(&self) -> bool {
         let raft = &self.raw.raft;
         if raft.state != StateRole::Leader {

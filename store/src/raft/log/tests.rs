@@ -1,4 +1,4 @@
-//! Which entries can be had.
+//! Tests of log retention.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Three drivers that talk to each other at once and whose disks are fast.
+//! Tests of three drivers with an instant network and instant disks.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ type Outcome = oneshot::Receiver<Result<crate::apply::Outcome, ProposeError>>;
 struct Cluster {
     nodes: BTreeMap<u64, Driver>,
     applied: BTreeMap<u64, Vec<(u64, Bytes)>>,
-    /// Waiters that came out with a committed entry, by request.
+    /// The request IDs whose waiters were returned with a committed entry.
     settled: Vec<u64>,
     leader: u64,
 }
@@ -39,7 +39,7 @@ impl Cluster {
         cluster
     }
 
-    /// Lets it happen, and everything that comes of it.
+    /// Delivers an event, and runs the cluster until it is idle.
     fn tell(&mut self, to: u64, event: Event) {
         let mut queue = std::collections::VecDeque::from([(to, event)]);
         while let Some((to, event)) = queue.pop_front() {
@@ -108,13 +108,13 @@ fn a_follower_passes_proposals_on() {
 fn what_died_with_the_leader_is_proposed_again_once() {
     let mut cluster = Cluster::of_three();
     cluster.nodes.remove(&1);
-    // Followers do not know yet, so these go to the dead.
+    // The followers have not noticed yet, so these are forwarded to the dead leader.
     let _lost = [cluster.propose(2, 20), cluster.propose(3, 30)];
     assert!(cluster.settled.is_empty());
     for member in [2, 3] {
         cluster.tell(member, Event::Vanished(1));
     }
-    // Three ticks are far less than an election time-out.
+    // Three ticks are far less than an election timeout.
     for _ in 0..3 {
         cluster.tick_all();
     }

@@ -1,4 +1,4 @@
-//! The driver on its thread and on those of its callers: nothing that is told gets lost between them.
+//! Tests that no event is lost between the Raft thread and callers that run the driver inline.
 
 use std::path::Path;
 use std::sync::{Arc, mpsc};
@@ -26,9 +26,9 @@ use crate::responder::Responder;
 use crate::threads::Threads;
 use crate::wal::Wal;
 
-/// No tick comes to anybody's help.
+/// So long that no tick can mask a lost wakeup.
 const TICK: Duration = Duration::from_secs(3600);
-/// An answer that takes so long does not come.
+/// The timeout for any response.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 /// A sole voter.
@@ -71,7 +71,7 @@ fn member(
     (started, desk)
 }
 
-/// A state machine that agrees to everything.
+/// A state machine that accepts every command.
 struct Agrees {
     inbox: Inbox<Task>,
     raft: Handle,
@@ -116,7 +116,7 @@ fn what_many_callers_tell_at_once_is_all_heard() {
         driver,
         persister,
     } = started;
-    // As few callers as take rounds upon themselves, and as many as leave them to the thread.
+    // Few callers run rounds inline; many leave them to the Raft thread.
     for callers in [1, 3, 40] {
         let callers = (0..callers).map(|caller| {
             let raft = handle.clone();
@@ -143,7 +143,7 @@ fn what_many_callers_tell_at_once_is_all_heard() {
     driver.join().unwrap();
     persister.join().unwrap().unwrap();
     desk.push_and_wake(Task::Stop);
-    // Who asks now is told that there will be no answer.
+    // A request after the stop fails instead of hanging.
     let (waiter, ready) = oneshot::channel();
     handle.read(waiter);
     assert!(runtime.block_on(ready).is_err());
@@ -180,7 +180,7 @@ fn a_full_disk_is_tried_again_after_a_rest() {
     desk.push_and_wake(Task::Stop);
 }
 
-/// Tells which entries a follower says that it holds, and on which thread.
+/// Reports each index that a follower acknowledges, with the sending thread.
 struct Acknowledged(mpsc::Sender<(u64, ThreadId)>);
 
 impl Outbox for Acknowledged {
@@ -229,7 +229,7 @@ fn a_follower_writes_where_it_may_stay_and_promises_only_what_is_written() {
         started.handle.step_and_stay(vec![message]);
         last
     };
-    // Not each time: another thread may be at it just then.
+    // Not every time, since another thread may hold the lock.
     let is_written_here = harness::eventually(ANSWER_WITHIN, || {
         let sent = append();
         let (index, thread) = acknowledged.recv_timeout(ANSWER_WITHIN).unwrap();

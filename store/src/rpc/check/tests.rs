@@ -1,4 +1,4 @@
-//! The rules of transactions, by table and against a model that takes each way through one.
+//! Tests of transaction validation, by table and against a model that enumerates all execution paths.
 
 use proptest::prelude::*;
 
@@ -239,7 +239,7 @@ fn a_key_is_changed_once_on_every_way_through() {
             vec![nested(vec![], vec![a()]), del("a")],
             false,
         ),
-        // etcd looks only back: a later sibling may delete what an earlier one put.
+        // etcd checks only earlier operations: a later sibling may delete what an earlier one put.
         (
             "put, then deleted",
             vec![nested(vec![a()], vec![]), nested(vec![del("a")], vec![])],
@@ -277,8 +277,7 @@ fn a_key_is_changed_once_on_every_way_through() {
     assert_eq!(message(txn(&branches(vec![a()], vec![a(), b()]), 128)), "");
 }
 
-/// One operation on a way through a transaction: where it stands (a position per level), and what
-/// it changes.
+/// One operation on an execution path: its index at each nesting level, and the keys that it changes.
 #[derive(Clone, Debug)]
 struct Change {
     place: Vec<usize>,
@@ -287,7 +286,7 @@ struct Change {
     deleted_to: Option<Bytes>,
 }
 
-/// All ways through a list of operations, each nested transaction taking either branch.
+/// Enumerates the execution paths of a list of operations, each nested transaction taking either branch.
 fn ways(ops: &[pb::RequestOp], place: &[usize]) -> Vec<Vec<Change>> {
     let mut all = vec![Vec::new()];
     for (n, op) in ops.iter().enumerate() {

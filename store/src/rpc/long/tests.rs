@@ -51,7 +51,7 @@ async fn a_long_answer_is_the_message_that_it_is_without() {
         assert!(data[5..] == message, "{pairs} of {value_bytes} bytes");
         assert_eq!(trailers["grpc-status"], "0");
         assert!(body.frame().await.is_none());
-        // The header, the rest, and what lies between.
+        // The header, the last partial piece, and the full pieces between.
         let full = pairs * value_bytes / PIECE_BYTES;
         assert!(frames >= 2 + full.min(pairs), "{frames} pieces");
     }

@@ -18,7 +18,7 @@ async fn long_answers_wait_for_each_other_and_are_refused_in_the_end() {
     drop(again);
     let third = budget.take(2 * MIB).await.unwrap();
     drop((second, third));
-    // What is larger than all there is comes alone.
+    // A response above the whole budget runs alone.
     let whole = budget.take(100 * MIB).await.unwrap();
     assert!(budget.take(2 * MIB).await.is_err());
     drop(whole);

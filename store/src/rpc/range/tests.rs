@@ -188,7 +188,7 @@ async fn a_compaction_that_overtakes_a_long_range_ends_it() {
     }
 }
 
-/// The answer is one state, although another writes all the while.
+/// The response is consistent despite concurrent writes.
 #[test]
 fn writers_get_in_between_the_steps() {
     let shared = filled(40_000);
@@ -212,7 +212,7 @@ fn writers_get_in_between_the_steps() {
         } = answer.unwrap();
         let meanwhile = writes.load(Ordering::Relaxed) - before;
         is_done.store(true, Ordering::Relaxed);
-        // Who holds the lock throughout lets two in: before it begins, and when it ends.
+        // A read that held the lock throughout would admit two writes: one before and one after.
         assert!(meanwhile > 10, "{meanwhile} writes meanwhile");
         let at_begin = RangeQuery { revision, ..all() };
         assert!(result == shared.read().store.range(&at_begin).unwrap());
@@ -220,14 +220,14 @@ fn writers_get_in_between_the_steps() {
     });
 }
 
-/// A log whose values are told by their places. It says that it has let go of the first ones that are asked for.
+/// A fake WAL whose values derive from their positions. Its first reads fail as if the segment were removed.
 #[derive(Clone, Default)]
 struct Log(Arc<RangeCase>);
 
 #[derive(Default)]
 struct RangeCase {
     refusals: AtomicU64,
-    /// Reads while nobody held the state, and while somebody did.
+    /// Reads without the state lock, and with it.
     reads: [AtomicU64; 2],
     state: OnceLock<Shared>,
 }
@@ -249,7 +249,7 @@ impl ValueCursor for Log {
         Ok(told(place))
     }
 
-    /// Every other value is there without a disk.
+    /// Every other value is in the page cache.
     fn read_ready(&mut self, place: LogRef, _: LogRef) -> std::io::Result<Option<Bytes>> {
         let is_held = self.0.state.get().is_some_and(|state| state.is_locked());
         assert!(!is_held, "the log is asked while somebody holds the state");
@@ -312,7 +312,7 @@ async fn the_log_is_read_while_nobody_holds_the_state() {
             assert!(answer.unwrap().result == expected, "{keys} keys");
             let [free, held] = [0, 1].map(|held| log.0.reads[held].load(Ordering::Relaxed));
             assert!(free > 0, "the log was not read");
-            // What the log has let go of is read again, with the store that knows where it is.
+            // Values that left the WAL are read again under the state lock.
             assert_eq!(held > 0, refusals > 0, "{keys} keys: {held} reads");
         }
     }

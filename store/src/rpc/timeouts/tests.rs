@@ -42,7 +42,7 @@ fn an_election_meanwhile_is_the_cause() {
         active: [Some(-9), Some(-9)],
     };
     assert_eq!(cause(&case), Cause::LeaderFailure);
-    // The leader before was lost only after the write began to wait: two time-outs before.
+    // The previous leader was lost two timeouts before the election, which is after the write began.
     case.elected = Some(3);
     assert_eq!(cause(&case), Cause::Unknown);
     case.elected = Some(-1);

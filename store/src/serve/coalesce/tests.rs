@@ -4,7 +4,7 @@ use super::*;
 
 #[tokio::test]
 async fn everything_arrives_in_order_through_a_narrow_pipe() {
-    // The pipe takes fewer bytes at once than a held piece has.
+    // The pipe's capacity is smaller than a buffered write.
     let (near, mut far) = tokio::io::duplex(1000);
     let reading = tokio::spawn(async move {
         let mut all = Vec::new();
@@ -29,7 +29,7 @@ async fn everything_arrives_in_order_through_a_narrow_pipe() {
     assert_eq!(reading.await.unwrap(), expected);
 }
 
-/// Takes everything, and remembers what came together.
+/// A socket that records each write.
 #[derive(Default)]
 struct Recorder {
     writes: Vec<Vec<u8>>,
@@ -77,7 +77,7 @@ async fn what_becomes_ready_before_the_next_turn_leaves_together() {
     assert_eq!(gather.socket.writes, [&b"onetwo"[..], b"three"]);
 }
 
-/// Writes and flushes; whether the flush let others go first. `meanwhile` comes in that turn.
+/// Writes and flushes, and returns whether the flush yielded. `meanwhile` is written during the yield.
 async fn flush_waits(gather: &mut Coalesce<Recorder>, meanwhile: &[u8]) -> bool {
     gather.write_all(b"first").await.unwrap();
     let waits = futures::poll!(std::pin::pin!(gather.flush())).is_pending();
@@ -99,7 +99,7 @@ async fn turns_for_nothing_are_saved_until_one_gathers_again() {
     }
     let expected: Vec<u32> = (0..MISSES).chain([31, 47, 63]).collect();
     assert_eq!(turns, expected);
-    // Under load there is something to gather.
+    // Under load, flushes always yield.
     gather
         .in_flight
         .store(QUIET_IN_FLIGHT_MAX + 1, Ordering::Relaxed);
@@ -109,7 +109,7 @@ async fn turns_for_nothing_are_saved_until_one_gathers_again() {
         .store(QUIET_IN_FLIGHT_MAX, Ordering::Relaxed);
     assert!(!flush_waits(&mut gather, b"").await);
     while !flush_waits(&mut gather, b"more").await {}
-    // One that gathers is followed by as many as at first.
+    // A successful yield resets the count of misses.
     for _ in 0..MISSES {
         assert!(flush_waits(&mut gather, b"").await);
     }

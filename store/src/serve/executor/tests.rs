@@ -14,12 +14,12 @@ async fn few_requests_run_with_their_connection_and_more_without() {
             answered.fetch_add(1, Ordering::Relaxed);
         });
     }
-    // The connection has no turn yet; others that are ready have.
+    // The connection is not polled yet, but the spawned tasks are.
     tokio::task::yield_now().await;
     assert_eq!(answered.load(Ordering::Relaxed), MORE);
     connection.await;
     assert_eq!(answered.load(Ordering::Relaxed), PARTS_MAX + MORE);
 
-    // Whoever has been answered leaves room for the next.
+    // A finished request frees its inline slot.
     assert_eq!(requests.parts.load(Ordering::Relaxed), 0);
 }

@@ -8,7 +8,7 @@ use tokio_util::either::Either;
 use super::super::socket::Plain;
 use super::*;
 
-/// Says of each request, which is the number of those under way, whether it was answered by the writers' threads.
+/// Serves requests that each hold an in-flight count, and responds with whether it runs on the writers' runtime.
 async fn connection(mut socket: Plain) {
     let lane = socket.lane().clone();
     while let Ok(in_flight) = socket.read_u8().await {
@@ -30,13 +30,13 @@ async fn who_writes_in_a_crowd_moves_with_the_socket() {
         let lane = socket.lane().clone();
         run(connection(socket), lane, &Threads::for_writers()).await;
     });
-    // The last of them is answered before it has moved.
+    // The last of these is served before the move.
     for in_flight in [1, CROWDED - 1, CROWDED] {
         client.write_u8(in_flight).await.unwrap();
         assert_eq!(client.read_u8().await.unwrap(), 0, "{in_flight} under way");
     }
 
-    // These threads, of which there is one, are blocked from here on: they can neither run the connection nor wake it.
+    // The main runtime's only thread is blocked from here on, so it can neither run nor wake the connection.
     let mut client = client.into_std().unwrap();
     client.set_nonblocking(false).unwrap();
     client

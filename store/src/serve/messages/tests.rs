@@ -1,4 +1,4 @@
-//! Messages split over pieces in every way.
+//! Tests of messages that are split across frames at every offset.
 
 use http_body_util::{BodyExt as _, StreamBody};
 
@@ -55,7 +55,7 @@ fn a_body_that_ends_inside_a_message_is_cut_off() {
     }
 }
 
-/// Reads a request that comes in these pieces, and leaves it open.
+/// Reads a request from these frames, and leaves it open.
 async fn receive(room: &ReceiveBudget, pieces: &[&[u8]]) -> Result<impl Sized + use<>, Status> {
     let frame = |piece: &&[u8]| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(piece)));
     let body = StreamBody::new(futures::stream::iter(
@@ -74,7 +74,7 @@ async fn large_messages_hold_room_while_they_are_there_in_part() {
     let room = ReceiveBudget::new(1_000);
     let large = message(FREE_BYTES + 2_000);
     let (most, rest) = large.split_at(PREFIX_BYTES + FREE_BYTES + 1_000);
-    // Neither what is only announced nor what is whole holds any.
+    // Neither a bare prefix nor a complete message uses the budget.
     let _announced = receive(&room, &[&large[..PREFIX_BYTES]]).await.unwrap();
     let _whole = receive(&room, &[most, rest]).await.unwrap();
     let stalled = receive(&room, &[most]).await.unwrap();

@@ -1,4 +1,4 @@
-//! Headers as clients send them, and as they do not.
+//! Tests of valid and invalid gRPC headers.
 
 use super::*;
 

@@ -1,9 +1,9 @@
-//! First bytes of all kinds, in pieces.
+//! Tests of protocol detection with fragmented input.
 
 use super::*;
 use tokio::io::AsyncWriteExt as _;
 
-/// What is found out from bytes that arrive in pieces of `size` before the client is gone.
+/// Detects the protocol of bytes that arrive in pieces of `size`, followed by EOF.
 async fn sniff(bytes: &[u8], size: usize) -> io::Result<(Protocol, BytesMut)> {
     let (mut client, mut server) = tokio::io::duplex(size);
     let bytes = bytes.to_vec();

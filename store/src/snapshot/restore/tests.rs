@@ -29,7 +29,7 @@ fn restore(file: &Path, data_dir: &Path, bump_revision: u64) -> Result<Restored,
     .run()
 }
 
-/// Waits for sled's lock: its threads let go of it a little after the database was dropped.
+/// Waits for sled's lock, which its threads release shortly after the database is dropped.
 fn backend(data_dir: &Path) -> Arc<SledBackend> {
     let path = data_dir.join("member/sled");
     let deadline = Instant::now() + Duration::from_secs(10);
@@ -256,7 +256,7 @@ fn any_history() -> impl Strategy<Value = Vec<Record>> {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(80))]
-    /// Whatever the records of a file say, restoring it is refused or gives a store that opens.
+    /// Restoring arbitrary records either fails or yields a store that opens.
     #[test]
     fn strange_records_never_panic(mut records in any_history(), bump in 0u64..3) {
         records.sort_by_key(|record| record.bucket_key());

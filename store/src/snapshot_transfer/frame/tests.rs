@@ -19,7 +19,7 @@ fn frames_that_are_nearly_right_are_refused() {
     ];
     harness::nearly(&seeds, |bytes| {
         let opened = Frame::open(Bytes::copy_from_slice(bytes), 1);
-        // The checksum lets nothing through but what was sealed.
+        // Only unmodified frames pass the checksum.
         assert_eq!(opened.is_ok(), seeds.iter().any(|seed| seed == bytes));
     });
 }

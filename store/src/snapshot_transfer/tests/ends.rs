@@ -1,4 +1,4 @@
-//! The two ends over channels.
+//! Tests of the sender and receiver connected by channels.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -79,7 +79,7 @@ async fn a_state_arrives_while_writes_go_on() {
     assert_same(ours, open(&site, &received), &format!("seed {seed}"));
 }
 
-/// Carries so many frames and then drops the stream, at both ends.
+/// Forwards this many frames, then closes the stream at both ends.
 async fn carry(mut from: mpsc::Receiver<Bytes>, to: mpsc::Sender<Bytes>, frames: usize) {
     for _ in 0..frames {
         let Some(frame) = from.recv().await else {
@@ -138,7 +138,7 @@ async fn a_newer_transfer_takes_the_place_of_one_that_hangs() {
         tokio::spawn(async move { receive(&inbox, frames_in, back).await })
     };
     let sending = tokio::spawn(send(leader.source(), greeting(), fast(), out, frames_back));
-    // The other ends stay open, and nothing more comes.
+    // The channels stay open, but no more frames are forwarded.
     let (carrier, mut carried) = (carrier, carried);
     for _ in 0..10 {
         carrier.send(carried.recv().await.unwrap()).await.unwrap();
@@ -158,8 +158,7 @@ async fn a_newer_transfer_takes_the_place_of_one_that_hangs() {
     );
 }
 
-/// A receiver that takes nothing holds up neither writes nor, for long, checkpoints; and a sender
-/// that nobody waits for any more lets go of its view.
+/// A stalled receiver never blocks writes, and blocks checkpoints only briefly; a canceled sender releases its view.
 #[tokio::test]
 async fn a_receiver_that_stands_still_does_not_hold_a_checkpoint_up() {
     let leader = Member::new(2_000);
@@ -185,7 +184,7 @@ async fn a_receiver_that_stands_still_does_not_hold_a_checkpoint_up() {
         leader.catch_up(&history);
         until("the view is given up", || !is_exporting()).await;
         assert!(leader.checkpoint());
-        // The rest is taken at last.
+        // Finally forwards the remaining frames.
         carry(carried, carrier, usize::MAX).await;
     };
     let (received, ()) = tokio::join!(receive(&inbox, frames_in, back), receiving);
@@ -208,7 +207,7 @@ async fn a_receiver_that_stands_still_does_not_hold_a_checkpoint_up() {
     drop((carried, back));
 }
 
-/// The state, once threads that have ended let go of it.
+/// Takes the state once the finished threads have released it.
 async fn owned_after(leader: Member) -> State {
     until("nobody else has the state", || {
         Arc::strong_count(&leader.state) == 1
@@ -217,7 +216,7 @@ async fn owned_after(leader: Member) -> State {
     owned(leader)
 }
 
-/// Many keys, and never more than a few frames of them under way.
+/// Many keys, and never more than a few frames of them in flight.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_under_way_is_bounded() {
     const KEYS: u32 = 200_000;
@@ -256,7 +255,7 @@ async fn what_is_under_way_is_bounded() {
     let (sent, received, ()) = tokio::join!(sending, receive(&inbox, frames_in, back), carrying);
     let (sent, received) = (sent.unwrap(), received.unwrap());
     let (largest, total) = (largest.into_inner(), total.into_inner());
-    // Both channels full, one frame at each end, one carried, and the chunk it is made of.
+    // Both channels full, one frame at each end, one being forwarded, and its source chunk.
     let held = largest * (2 * FRAMES + 4);
     println!(
         "{} records, {total} bytes, at most {held} of them under way, in {:?}",

@@ -1,4 +1,4 @@
-//! Which checkpoint counts, by name alone. What a start makes of it is in `member/open/tests.rs`.
+//! Tests of selecting the current checkpoint. Startup from it is tested in `member/open/tests.rs`.
 
 use std::fs;
 use std::path::Path;
@@ -21,7 +21,7 @@ fn left(member: &Path) -> Vec<String> {
     names
 }
 
-/// The checkpoint that counts of those with these last entries; `None` cannot be read.
+/// Returns the selected one of checkpoints with these applied indexes; `None` is unreadable.
 fn chosen(found: &[(&str, Option<u64>)], mark: u64) -> String {
     let dir = tempfile::tempdir().unwrap();
     let member = dir.path();
@@ -52,19 +52,19 @@ fn the_mark_of_the_log_decides_which_checkpoint_counts() {
     let (ten, twenty) = ("sled-000000000000000a", "sled-0000000000000014");
     assert_eq!(chosen(&[], 0), "sled");
     assert_eq!(chosen(&[("sled", Some(5))], 0), "sled");
-    // Received, and not named by the log yet.
+    // Received, but not yet recorded in the WAL.
     assert_eq!(chosen(&[(ten, Some(10))], 0), "sled");
     assert_eq!(chosen(&[("sled", Some(5)), (ten, Some(10))], 5), "sled");
-    // Named.
+    // Recorded in the WAL.
     assert_eq!(chosen(&[("sled", Some(5)), (ten, Some(10))], 10), ten);
     assert_eq!(chosen(&[(ten, Some(17))], 17), ten);
-    // Another one after it, named and not.
+    // A second snapshot, recorded or not.
     assert_eq!(chosen(&[(ten, Some(17)), (twenty, Some(20))], 17), ten);
     assert_eq!(chosen(&[(ten, Some(17)), (twenty, Some(20))], 20), twenty);
     // Received and never installed: the log went past it.
     assert_eq!(chosen(&[("sled", Some(15)), (ten, Some(10))], 15), "sled");
     assert_eq!(chosen(&[("sled", Some(15)), (ten, None)], 15), "sled");
-    // Nothing reaches the mark: the start is to say so, about the newest.
+    // None reaches the mark, so startup must report the newest.
     assert_eq!(chosen(&[("sled", Some(5)), (ten, Some(10))], 15), ten);
 }
 

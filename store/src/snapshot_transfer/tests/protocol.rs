@@ -1,4 +1,4 @@
-//! The two ends without threads: random histories, breaks, damage.
+//! Tests of both state machines without threads: random histories, interruptions and corruption.
 
 use std::collections::VecDeque;
 
@@ -50,7 +50,7 @@ impl Stream {
         Ok(())
     }
 
-    /// Lets the sender take a turn.
+    /// Runs one step of the sender.
     fn turn(&mut self) -> Result<Moved, Error> {
         while let Some(frame) = self.to_sender.pop_front() {
             self.outgoing.hear(frame)?;
@@ -66,7 +66,7 @@ impl Stream {
         })
     }
 
-    /// To the end.
+    /// Runs the transfer to completion.
     fn run(mut self, incoming: &mut Incoming) -> Result<(Sent, Received), Error> {
         loop {
             let moved = self.turn()?;
@@ -142,9 +142,8 @@ fn an_empty_store_is_transferred_too() {
     assert_same(owned(leader), open(&site, &received), "empty");
 }
 
-/// The transfer breaks at random frames, with frames under way that are lost, and goes on from any
-/// member as the leader; history goes on all the time, members compact and save when they like, and
-/// views are given up because so much is written.
+/// The transfer is interrupted at random, losing in-flight frames, and resumes from any member as leader. Meanwhile
+/// writes continue, members compact and checkpoint independently, and views are abandoned under write load.
 #[test]
 fn interrupted_transfers_bring_the_same_state() {
     let seed: u64 = 1;
@@ -169,7 +168,7 @@ fn interrupted_transfers_bring_the_same_state() {
         let mut done = rng.random_range(0..length);
         let received = loop {
             streams += 1;
-            // A leader has applied what any member has, or will soon.
+            // The leader is at least as far as every member, or will be soon.
             let leader = members.choose(&mut rng).unwrap();
             let mut stream = Stream::new(leader.source(), options.clone(), &mut incoming);
             let mut budget = *[1, 3, 10, 40, 1000].choose(&mut rng).unwrap();
@@ -221,8 +220,8 @@ fn interrupted_transfers_bring_the_same_state() {
     assert!(views > 160 && rounds > 5, "{views} views, {rounds} rounds");
 }
 
-/// Who sends now is still removing history that the one before had removed, and gives its first view up at once: the
-/// receiver has heard by then that not all it has is to stay, which the sender has to remember.
+/// The new sender is still compacting history that the previous one had removed, and abandons its first view at once.
+/// The receiver's position is unsettled by then, which the sender must remember.
 #[test]
 fn a_view_that_is_given_up_at_once_leaves_both_ends_agreed() {
     let mut history: Vec<Command> = (0..60)
@@ -263,7 +262,7 @@ fn a_view_that_is_given_up_at_once_leaves_both_ends_agreed() {
     assert_same(owned(late), open(&site, &received), "late");
 }
 
-/// Frames from the sender up to the end, for a receiver that is not there yet.
+/// Collects all of the sender's frames, for later delivery.
 fn frames(leader: &Member, incoming: &mut Incoming) -> Vec<Bytes> {
     let mut stream = Stream::new(leader.source(), Options::default(), incoming);
     let mut frames = Vec::new();
@@ -323,14 +322,14 @@ fn damaged_missing_repeated_and_swapped_frames_are_refused() {
                     }
                 }
             }
-            // The end repeated after the end is the one thing that comes too late to matter.
+            // Only a duplicate of the final frame is harmless.
             let Some(error) = failed else {
                 assert!((kind, wrong + 1) == (2, frames.len()), "{kind} {wrong}");
                 continue;
             };
             assert!(matches!(error, Error::Frame { .. }), "{error}");
             assert_eq!(incoming.position(), position, "nothing more was taken in");
-            // And after that nothing but a new stream helps.
+            // After an error, only a new stream can continue.
             assert!(incoming.hear(frames[wrong].clone()).is_err());
             if position != crate::mvcc::Revision::default() {
                 incoming.begin();
@@ -366,7 +365,7 @@ fn another_cluster_and_an_older_view_are_refused() {
     stream.run(&mut incoming).unwrap();
 }
 
-/// What is not what was sent, though every frame is sound, is thrown away as a whole.
+/// If the overall checksum differs despite valid frames, all data is discarded.
 #[test]
 fn a_wrong_count_or_hash_ends_it() {
     let leader = leader(3, 60);

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use super::{Ahead, CHUNK_BYTES};
 use crate::disk::DiskFile;
 
-/// Notes what is fetched.
+/// A file that records prefetches.
 #[derive(Default)]
 struct Noted(Mutex<Vec<(u64, u64)>>);
 

@@ -1,4 +1,4 @@
-//! Random work, random crashes at any change of the disk, over seeds.
+//! Seeded tests with random operations and a crash at any disk mutation.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use rand::{Rng, SeedableRng};
 use super::*;
 use crate::disk::memory::Loss;
 
-/// What a correct log holds.
+/// The expected contents of the log.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Model {
     entries: BTreeMap<u64, Entry>,

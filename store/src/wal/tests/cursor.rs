@@ -1,4 +1,4 @@
-//! Reading entries one behind the other.
+//! Tests of sequential reads.
 
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
@@ -43,7 +43,7 @@ fn a_cursor_reads_what_is_there_in_any_order() {
         for (index, len, position) in &places {
             let read = cursor.read(*position).expect("read");
             assert_eq!(read, data(*index, *len), "entry {index} in order {order}");
-            // A disk in memory need not be waited for.
+            // An in-memory disk never blocks.
             assert_eq!(
                 hasty.read_ready(*position, *position).expect("read"),
                 Some(read)

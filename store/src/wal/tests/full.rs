@@ -92,7 +92,7 @@ fn low_space_shows_before_appends_fail() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     assert!(!wal.space_is_low());
-    // Room for the two segments there are, and half of one more.
+    // Space for the two existing segments and half of another.
     disk.set_capacity(Some(20 * SECTOR as u64));
     let mut index = 0;
     while !wal.space_is_low() {
@@ -112,7 +112,7 @@ fn low_space_shows_before_appends_fail() {
         "noticed at {noticed}, full at {index}"
     );
 
-    // Space returns, by a cut as well as by other means.
+    // Space is freed, by truncation or externally.
     disk.set_capacity(None);
     wal.append(&entries(index + 1..=index + 1, 1, 300))
         .expect("append");
@@ -134,7 +134,7 @@ fn a_cut_frees_the_space_for_the_next_segment() {
         }
     };
     assert!(matches!(full, Error::NoSpace { .. }), "{full}");
-    // The mark needs a sector too, and there is none: make room for it as an operator would.
+    // The mark needs a sector too, so free some space, as an operator would.
     disk.set_capacity(Some(33 * SECTOR as u64));
     wal.append(&checkpoint(index, 1)).expect("mark");
     assert!(wal.space_is_low());

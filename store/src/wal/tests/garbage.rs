@@ -1,4 +1,4 @@
-//! Frames that are valid and say nonsense, and files of anything: refused without a panic.
+//! Tests that checksummed but inconsistent frames, and arbitrary files, are rejected without a panic.
 
 use proptest::prelude::*;
 

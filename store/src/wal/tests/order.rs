@@ -1,4 +1,4 @@
-//! Batches that break the order of the log are refused, and leave no trace.
+//! Batches that break the order of the log are rejected, and leave no trace.
 
 use super::*;
 

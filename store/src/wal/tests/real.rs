@@ -1,4 +1,4 @@
-//! The same log on the file system, past the page cache and through it.
+//! Tests of the WAL on a real file system, with direct and buffered I/O.
 
 use std::fs;
 use std::os::unix::fs::FileExt;

@@ -1,4 +1,4 @@
-//! Damage to what was acknowledged: found, or without effect, never believed.
+//! Tests that corruption of acknowledged data is detected or harmless, never accepted.
 
 use super::*;
 
@@ -94,7 +94,7 @@ fn a_blanked_sector_is_only_excused_at_the_end() {
                 .expect("write");
             match open(&image) {
                 Ok((_, replay)) if replay == complete => {}
-                // The last append, exactly, is missing: that is how a torn one looks.
+                // Exactly the last append is missing, which is indistinguishable from a torn write.
                 Ok((_, replay)) => {
                     let shortened = &complete.entries[..complete.entries.len() - 2];
                     assert_eq!(replay.entries, shortened, "sector {sector} of {path:?}");

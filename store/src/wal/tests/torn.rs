@@ -20,7 +20,7 @@ fn lose_each_subset(before: u64, last: Batch) -> bool {
 
     let start = at.offset / SECTOR as u64 * SECTOR as u64;
     if start == 0 {
-        // A spare behind it would prove that the append was acknowledged.
+        // A later spare segment would prove that the append was acknowledged.
         let spare = segment_path(at.segment + 1);
         after.remove(&spare).expect("there is a spare");
     }
@@ -39,7 +39,7 @@ fn lose_each_subset(before: u64, last: Batch) -> bool {
             continue;
         }
         assert_eq!(replay, acknowledged, "sectors {kept:b} of {sectors}");
-        // What is written over the torn place is as good as anything.
+        // Appends over the torn region work normally.
         let next = before + 1;
         wal.append(&entries(next..=next, 2, 5)).expect("append");
         let (_, replay) = open(&image).expect("open");

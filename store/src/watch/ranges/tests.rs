@@ -8,7 +8,7 @@ fn key() -> impl Strategy<Value = Bytes> {
     proptest::collection::vec(0_u8..4, 1..3).prop_map(Bytes::from)
 }
 
-/// How deep a tree is; each reach has to be exactly the last end, or searches would look where nothing is.
+/// Returns a tree's depth, and asserts that each node's maximum end is exact, which keeps searches efficient.
 fn depth(node: &Node<usize>) -> usize {
     let ends = node.children().map(|child| &child.reach);
     assert_eq!(Some(&node.reach), ends.chain([&node.range.end]).max());

@@ -13,7 +13,7 @@ use tonic::transport::Channel;
 const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
 const MAX_BACKOFF: Duration = Duration::from_secs(3);
 
-/// How members are connected to.
+/// Options for dialling members.
 #[derive(Debug, Clone)]
 pub(crate) struct DialOptions {
     /// The TLS client, if any endpoint may need one.
@@ -38,7 +38,7 @@ impl DialOptions {
     }
 }
 
-/// What an endpoint's scheme says about TLS, if anything.
+/// Whether an endpoint's scheme requires TLS; `None` if it does not decide.
 pub(crate) fn scheme_uses_tls(endpoint: &str) -> Option<bool> {
     match endpoint.split_once(':')? {
         ("https" | "unixs", _) => Some(true),
@@ -56,9 +56,9 @@ pub(super) struct Member {
 
 #[derive(Default)]
 struct State {
-    /// The connection, and how many there were before it.
+    /// The connection and its generation.
     live: Mutex<(u64, Option<Channel>)>,
-    /// Why there is none.
+    /// The last dial error.
     why: Mutex<Option<String>>,
     lost: Notify,
 }
@@ -71,7 +71,7 @@ pub(crate) struct MemberConnection {
 }
 
 impl MemberConnection {
-    /// The connection turned out to be lost.
+    /// Reports the connection as lost.
     pub(crate) fn lost(&self) {
         let mut live = self.state.live.lock();
         if live.0 == self.number && live.1.take().is_some() {
@@ -102,7 +102,7 @@ impl Member {
         })
     }
 
-    /// Why it is not connected, if that was tried.
+    /// Returns the last dial error, if any.
     pub(super) fn why(&self) -> Option<String> {
         self.state.why.lock().clone()
     }

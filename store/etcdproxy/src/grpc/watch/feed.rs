@@ -15,7 +15,7 @@ use super::ranges::{Range, Ranges};
 /// Delay before a lost watch is reopened.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Feeds watchers for as long as there are any.
+/// Runs an upstream watch as long as it has watchers.
 pub(super) async fn run(ranges: Arc<Ranges>, range: Range, feed: Feed, caller: Caller) {
     while let Some(next) = ranges.next(&range, feed) {
         let why = match open(&ranges, &range, next, &caller).await {
@@ -28,7 +28,7 @@ pub(super) async fn run(ranges: Arc<Ranges>, range: Range, feed: Feed, caller: C
             Err(why) => why,
         };
         tracing::debug!(feed, next, error = %why, "reopening watch");
-        // As for etcd's client only what is the member's own affair passes by itself.
+        // As in etcd's client, only errors specific to the member are retried.
         if !matches!(why.code(), Code::Unavailable | Code::Internal) {
             let canceled = pb::WatchResponse {
                 header: Some(pb::ResponseHeader::default()),

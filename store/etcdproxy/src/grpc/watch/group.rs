@@ -6,33 +6,33 @@ use proto::etcdserverpb as pb;
 use proto::mvccpb::Event;
 use proto::mvccpb::event::EventType;
 
-/// A watch that has as many watchers is not ended for the sake of another one.
+/// An upstream watch with this many watchers is not merged into another.
 const MERGED_BELOW: usize = 5;
 
-/// Names a watcher among all.
+/// Identifies a watcher within the proxy.
 pub(super) type Id = u64;
-/// Names a watch among those of one range.
+/// Identifies an upstream watch within its range.
 pub(super) type Feed = u64;
 
-/// What a client wants of a range.
+/// A client's watch on a range.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Watcher {
-    /// Its number on the client's stream.
+    /// The watch ID on the client's stream.
     pub(super) watch_id: i64,
-    /// The first revision that has not been sent to it; zero for whatever comes next.
+    /// The first revision not yet sent to it; zero starts from now.
     pub(super) next: i64,
     /// Whether it wants progress notifications.
     pub(super) wants_progress: bool,
-    /// Whether it wants what was there before.
+    /// Whether it requested `prev_kv`.
     pub(super) wants_previous: bool,
-    /// Events that it does not want.
+    /// The event types that it filters out.
     pub(super) leaves_out: Vec<EventType>,
     /// The header that was last sent to it.
     pub(super) header: Option<pb::ResponseHeader>,
 }
 
 impl Watcher {
-    /// Its part of a response; nothing if there is nothing for it.
+    /// Filters a response for this watcher; `None` if there is nothing to send.
     fn take(&mut self, response: &pb::WatchResponse) -> Option<pb::WatchResponse> {
         let revision = response.header.as_ref().map_or(0, |h| h.revision);
         let is_progress = is_progress(response);
@@ -72,10 +72,10 @@ impl Watcher {
     }
 }
 
-/// A watch of the members, and whom it is for.
+/// An upstream watch and its watchers.
 struct Shared {
     feed: Feed,
-    /// The first revision that has not come; zero before anything has.
+    /// The first revision not yet received; zero before the first response.
     next: i64,
     has_begun: bool,
     header: Option<pb::ResponseHeader>,
@@ -85,7 +85,7 @@ struct Shared {
 /// The responses to send, each with its watcher.
 pub(super) type Deliveries = Vec<(Id, pb::WatchResponse)>;
 
-/// What has become of a watch.
+/// The state of an upstream watch after a response.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     /// The upstream watch stays open.
@@ -102,8 +102,8 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Adds a watcher. Either it shares a watch, and gets its created response if that has begun; or
-    /// a new one has to be opened from its revision on.
+    /// Adds a watcher. It either shares an upstream watch, and gets its created response if that is established, or
+    /// needs a new one from its start revision.
     pub(super) fn add(
         &mut self,
         id: Id,
@@ -139,7 +139,7 @@ impl Group {
         shared.map(|shared| shared.next)
     }
 
-    /// Shares out a response.
+    /// Fans out an upstream response to its watchers.
     pub(super) fn deliver(
         &mut self,
         feed: Feed,
@@ -150,7 +150,7 @@ impl Group {
         };
         let shared = &mut self.shared[at];
         if response.created && shared.has_begun {
-            // Opened again at another member, of which nobody has to know.
+            // The watch resumed on another member, which clients need not notice.
             return (Vec::new(), Outcome::On);
         }
         let last = response.events.last().and_then(|event| event.kv.as_ref());
@@ -160,7 +160,7 @@ impl Group {
             None if shared.has_begun || shared.next == 0 => {
                 shared.next = shared.next.max(revision + 1);
             }
-            // A watch of what is past begins there, whatever revision there is now.
+            // A watch with a start revision begins there, regardless of the current revision.
             None => {}
         }
         shared.has_begun = true;
@@ -210,7 +210,7 @@ impl Group {
         self.shared.is_empty()
     }
 
-    /// How many watchers share a watch with others, the first of each aside.
+    /// The number of coalesced watchers: all but the first of each upstream watch.
     pub(super) fn sharing(&self) -> usize {
         let sharing = |shared: &Shared| shared.watchers.len().saturating_sub(1);
         self.shared.iter().map(sharing).sum()

@@ -15,7 +15,7 @@ use super::super::kv::Kv;
 use super::feed;
 use super::group::{Feed, Group, Id, Outcome, Watcher};
 
-/// A range of keys, as clients name it.
+/// A key range, as clients specify it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Range {
     pub(super) key: Bytes,
@@ -23,13 +23,13 @@ pub(super) struct Range {
 }
 
 impl Range {
-    /// Whether a key can be in it.
+    /// Whether the range is non-empty.
     pub(super) fn is_valid(&self) -> bool {
         self.end.is_empty() || self.end > self.key || self.end == b"\0"[..]
     }
 }
 
-/// Where a watcher's responses go.
+/// Sends a watcher's responses to its client.
 #[derive(Clone)]
 pub(super) struct ClientSender {
     /// The client's stream.
@@ -118,7 +118,7 @@ impl Ranges {
         state.groups.get(range)?.next(feed)
     }
 
-    /// Shares out a response of a watch.
+    /// Fans out an upstream response to its watchers.
     pub(super) fn deliver(
         &self,
         range: &Range,
@@ -166,7 +166,7 @@ impl State {
         self.forget(range, feed);
     }
 
-    /// Forgets a watch that has ended, and its range if it was the last.
+    /// Removes an ended upstream watch, and its range if it was the last.
     fn forget(&mut self, range: &Range, feed: Feed) {
         self.feeds.remove(&(range.clone(), feed));
         if self.groups.get(range).is_some_and(Group::is_empty) {

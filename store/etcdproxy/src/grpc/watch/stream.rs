@@ -18,9 +18,9 @@ use super::super::leader::Lost;
 use super::group::{Id, Watcher};
 use super::ranges::{ClientSender, Range, Ranges};
 
-/// Responses that may wait for a client to read them.
+/// The maximum number of responses queued for a client.
 const WAITING_MAX: usize = 1024;
-/// The number of a watch that was not created.
+/// The watch ID reported when creation fails.
 const NO_WATCH: i64 = -1;
 
 /// Serves the requests of a stream until the client ends it, or stops reading responses.
@@ -57,13 +57,13 @@ pub(super) fn serve(
         let why = tokio::select! {
             why = watches.serve(requests) => why,
             () = gone.closed() => None,
-            // A client that comes back watches on from where it was.
+            // A client that reconnects resumes from its last revision.
             () = full.notified() => Some(Status::unavailable("etcdserver: the client does not read its watch responses")),
             () = no_leader_left => Some(no_leader()),
         };
         drop(watches);
         if let Some(why) = why {
-            // A client that has gone has no use for it.
+            // The client may have disconnected.
             let _ = end.send(why);
         }
     });
@@ -73,7 +73,7 @@ pub(super) fn serve(
     }
 }
 
-/// The responses of a stream; a reason to end it overtakes them.
+/// The responses of a stream. A terminating error overtakes queued ones.
 pub(crate) struct Responses {
     receiver: mpsc::Receiver<pb::WatchResponse>,
     ended: Option<oneshot::Receiver<Status>>,
@@ -107,8 +107,8 @@ struct Watches {
 }
 
 impl Watches {
-    /// Serves until the client ends it, or no member can say whether it may have what it wants: then it
-    /// has to come back.
+    /// Serves until the client ends the stream, or no member is available to authorize a watch, in which case the
+    /// client must reconnect.
     async fn serve(&mut self, mut requests: Streaming<pb::WatchRequest>) -> Option<Status> {
         use pb::watch_request::RequestUnion;
         while let Some(Ok(request)) = requests.next().await {
@@ -140,7 +140,7 @@ impl Watches {
             return Ok(());
         }
         if let Err(why) = self.check(&range).await {
-            // That a member is lost, or the leader, is no answer.
+            // The loss of a member or of the leader is not a denial.
             if why.code() == Code::Unavailable {
                 return Err(why);
             }
@@ -173,7 +173,7 @@ impl Watches {
         Ok(())
     }
 
-    /// Whether the caller may read what it wants to watch: the watch may be another one's.
+    /// Checks that the caller may read the range, since the upstream watch may use another client's credentials.
     async fn check(&self, range: &Range) -> Result<(), Status> {
         let (key, range_end) = match range.key.is_empty() {
             true => (Bytes::from_static(b"\0"), Bytes::from_static(b"\0")),

@@ -1,4 +1,4 @@
-//! Who is picked, and how often.
+//! Tests of member selection by priority and weight.
 
 use std::collections::BTreeMap;
 

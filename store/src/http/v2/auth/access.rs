@@ -13,20 +13,20 @@ use crate::rpc::CommonName;
 /// The access that a request needs.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::http::v2) enum Wanted<'a> {
-    /// What only root may do.
+    /// An operation that requires root.
     Root,
     /// Readable by all, writable only by root.
     RootToWrite,
-    /// A key, or all below it.
+    /// Access to a key or its subtree.
     Key {
-        /// What follows `/v2/keys` in the path.
+        /// The path after `/v2/keys`.
         key: &'a str,
         /// Whether the request covers the whole subtree.
         recursive: bool,
     },
 }
 
-/// Whether a request may have it.
+/// Whether a request is authorized.
 pub(in crate::http::v2) async fn may(api: &V2Api, parts: &Parts, wanted: Wanted<'_>) -> bool {
     let only_reads = only_reads(&parts.method);
     if matches!(wanted, Wanted::RootToWrite) && only_reads {
@@ -64,7 +64,7 @@ async fn is_permitted(
     write: bool,
 ) -> bool {
     for role in user.role_names() {
-        // A role may be gone that somebody still has.
+        // A user may still reference a deleted role.
         let role = store.role(role, false).await;
         if role.is_ok_and(|role| role.permits(key, recursive, write)) {
             return true;
@@ -92,7 +92,7 @@ async fn by_certificate(store: &Store<'_>, parts: &Parts) -> Option<User> {
     store.user(name, false).await.ok()
 }
 
-/// Name and password of the header.
+/// Parses the basic auth header.
 pub(in crate::http::v2) fn credentials(headers: &HeaderMap) -> Option<(String, String)> {
     let given = headers.get(AUTHORIZATION)?.to_str().ok()?;
     let (scheme, encoded) = given.split_at_checked(6)?;

@@ -36,18 +36,18 @@ fn place(rest: &str) -> String {
 }
 
 impl Store<'_> {
-    /// Whether requests must say who they come from.
+    /// Whether authentication is enabled.
     pub(super) async fn is_enabled(&self) -> bool {
         self.read("enabled", false).await.unwrap_or(false)
     }
 
-    /// A user; with the agreement of the cluster if `quorum`.
+    /// Reads a user, linearizably if `quorum`.
     pub(super) async fn user(&self, name: &str, quorum: bool) -> Result<User, Refusal> {
         let found = self.read::<User>(&format!("users/{name}"), quorum).await;
         Ok(found.map_err(missing("User", name))?.with_root())
     }
 
-    /// A role; with the agreement of the cluster if `quorum`.
+    /// Reads a role, linearizably if `quorum`.
     pub(super) async fn role(&self, name: &str, quorum: bool) -> Result<Role, Refusal> {
         if name == ROOT {
             return Ok(Role::of_everything(ROOT));
@@ -69,7 +69,7 @@ impl Store<'_> {
         Ok(names)
     }
 
-    /// Makes a user.
+    /// Creates a user.
     pub(super) async fn create_user(&self, user: User) -> Result<User, Refusal> {
         let mut user = user.with_root();
         if user.password.is_empty() {
@@ -85,7 +85,7 @@ impl Store<'_> {
         Ok(user)
     }
 
-    /// Makes a user, or changes the one there is; tells whether it was made.
+    /// Creates or updates a user. The flag is true if it was created.
     pub(super) async fn create_or_update_user(&self, user: User) -> Result<(User, bool), Refusal> {
         match self.user(&user.user, true).await {
             Ok(_) => Ok((self.update_user(user).await?, false)),
@@ -123,7 +123,7 @@ impl Store<'_> {
         })
     }
 
-    /// Makes a role.
+    /// Creates a role.
     pub(super) async fn create_role(&self, role: &Role) -> Result<(), Refusal> {
         not_root(&role.role)?;
         let made = self
@@ -155,7 +155,7 @@ impl Store<'_> {
         gone.map_err(or_told(Code::KeyNotFound, StatusCode::NOT_FOUND, text))
     }
 
-    /// From now on requests must say who they come from.
+    /// Enables authentication.
     pub(super) async fn enable(&self) -> Result<(), Refusal> {
         let conflict = |text| Err(refused(StatusCode::CONFLICT, text));
         if self.is_enabled().await {
@@ -172,7 +172,7 @@ impl Store<'_> {
         Ok(())
     }
 
-    /// From now on they need not.
+    /// Disables authentication.
     pub(super) async fn disable(&self) -> Result<(), Refusal> {
         if !self.is_enabled().await {
             return Err(refused(StatusCode::CONFLICT, "already disabled"));
@@ -182,7 +182,7 @@ impl Store<'_> {
         Ok(())
     }
 
-    /// Whether a password is a user's.
+    /// Verifies a user's password.
     pub(super) async fn is_right(&self, user: &User, password: String) -> bool {
         let hashed = user.password.clone().into_bytes();
         let member = &self.0.member;
@@ -213,7 +213,7 @@ impl Store<'_> {
     async fn read<T: DeserializeOwned>(&self, what: &str, quorum: bool) -> Result<T, Failure> {
         let place = place(what);
         let event = self.0.get(&place, false, quorum).await?;
-        // Nobody is called after the directory; etcd's handler does not survive being asked.
+        // A name that resolves to the directory itself is not found; etcd's handler panics on it.
         let none = || Error::new(Code::KeyNotFound, place.as_str(), event.at);
         let text = event.node.value.ok_or_else(none)?;
         let read = serde_json::from_str(&text);
@@ -241,7 +241,7 @@ impl Store<'_> {
         self.0.write(request).await.map(drop)
     }
 
-    /// Makes what users and roles are kept in, if it is not there.
+    /// Creates the directories for users and roles, if they are missing.
     async fn ensure_directories(&self) -> Result<(), Failure> {
         for (what, dir) in [
             ("", true),
@@ -277,13 +277,13 @@ fn not_root(role: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// What is told of somebody who is not there.
+/// Maps "key not found" to the error for a missing user or role.
 fn missing(kind: &str, name: &str) -> impl FnOnce(Failure) -> Refusal {
     let text = format!("{kind} {name} does not exist.");
     or_told(Code::KeyNotFound, StatusCode::NOT_FOUND, text)
 }
 
-/// What is told of a refusal by the key space that means this.
+/// Maps the store error `code` to an HTTP error with this status and message.
 fn or_told(code: Code, status: StatusCode, text: String) -> impl FnOnce(Failure) -> Refusal {
     move |failure| match is(&failure, code) {
         true => refused(status, text),

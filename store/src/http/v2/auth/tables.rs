@@ -13,12 +13,12 @@ pub(super) const ROOT: &str = "root";
 /// The role of unauthenticated requests.
 pub(super) const GUEST: &str = "guest";
 
-/// A user, or what is to become of one.
+/// A user, or an update to one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct User {
     #[serde(default)]
     pub(super) user: String,
-    /// What bcrypt made of it, where it is kept.
+    /// The password; its bcrypt hash once stored.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) password: String,
     #[serde(default)]
@@ -29,7 +29,7 @@ pub(super) struct User {
     pub(super) revoke: Option<Vec<String>>,
 }
 
-/// A role, or what is to become of one.
+/// A role, or an update to one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Role {
     #[serde(default)]
@@ -42,14 +42,14 @@ pub(super) struct Role {
     pub(super) revoke: Option<Permissions>,
 }
 
-/// What a role may do.
+/// A role's permissions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Permissions {
     #[serde(default)]
     pub(super) kv: Paths,
 }
 
-/// Paths that may be read or written; one that ends in `*` stands for all that begin so.
+/// Readable and writable paths; a trailing `*` matches a prefix.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Paths {
     #[serde(default)]
@@ -67,7 +67,7 @@ fn is_empty(permissions: &Option<Permissions>) -> bool {
 }
 
 impl User {
-    /// Whether it is to be granted or revoked something.
+    /// Whether the update grants or revokes roles.
     pub(super) fn changes_roles(&self) -> bool {
         !(is_none_or_empty(&self.grant) && is_none_or_empty(&self.revoke))
     }
@@ -89,7 +89,7 @@ impl User {
         self
     }
 
-    /// This user with another password, if there is one, and other roles.
+    /// Returns this user with the update's password and roles applied.
     pub(super) fn merged(&self, change: &User, hashed: Option<String>) -> Result<User, Refusal> {
         let conflict = |what: &str, role: &str| {
             let text = format!("{what} role {role} for user {}", change.user);
@@ -118,7 +118,7 @@ impl User {
 }
 
 impl Role {
-    /// One that may read and write everything.
+    /// Returns a role that may read and write everything.
     pub(super) fn of_everything(name: &str) -> Self {
         let all = || Some(vec!["/*".to_owned()]);
         let kv = Paths {
@@ -132,12 +132,12 @@ impl Role {
         }
     }
 
-    /// Whether it is to be granted or revoked something.
+    /// Whether the update grants or revokes permissions.
     pub(super) fn changes(&self) -> bool {
         !(is_empty(&self.grant) && is_empty(&self.revoke))
     }
 
-    /// This role with other permissions.
+    /// Returns this role with the update applied.
     pub(super) fn merged(&self, change: &Role) -> Result<Role, Refusal> {
         let mut kv = self.permissions.kv.clone();
         if let Some(grant) = &change.grant {
@@ -153,7 +153,7 @@ impl Role {
         })
     }
 
-    /// Whether it may read or write a key, or all below it.
+    /// Whether the role may read or write a key, or its subtree.
     pub(super) fn permits(&self, key: &str, recursive: bool, write: bool) -> bool {
         self.role == ROOT || self.permissions.kv.permit(key, recursive, write)
     }
@@ -207,7 +207,7 @@ impl Paths {
     }
 }
 
-/// As a set of Go's, in order.
+/// Sorts and deduplicates, like etcd's string sets.
 fn sorted(mut list: Vec<String>) -> Vec<String> {
     list.sort_unstable();
     list.dedup();

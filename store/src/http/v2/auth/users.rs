@@ -8,7 +8,7 @@ use super::super::{Refusal, object};
 use super::tables::{Role, User};
 use super::{AuthRequest, done};
 
-/// A user, and what its roles may do.
+/// A user with its roles expanded.
 #[derive(Serialize)]
 struct WithRoles {
     user: String,
@@ -29,7 +29,7 @@ pub(super) async fn list(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
         let user = store.user(&name, false).await?;
         let mut roles = Vec::new();
         for role in user.role_names() {
-            // A role may be gone that somebody still has.
+            // A user may still reference a deleted role.
             roles.extend(store.role(role, false).await);
         }
         users.push(WithRoles {
@@ -69,7 +69,7 @@ async fn put(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
         (true, true) => return bad("User JSON contains both roles and grant/revoke"),
         (true, false) => (store.update_user(user).await?, false),
         (false, true) => (store.create_user(user).await?, false),
-        // With a password alone it may be either.
+        // A request with only a password may create or update the user.
         (false, false) => store.create_or_update_user(user).await?,
     };
     let code = match created {

@@ -4,7 +4,7 @@ use proptest::sample::{Index, select};
 
 use super::*;
 
-/// Keys that begin alike, end within their hints, and have the bytes that hints are filled up with.
+/// Keys that share a prefix, end within their hints, and contain the padding byte.
 fn key() -> impl Strategy<Value = Vec<u8>> {
     let beginning = prop_oneof![30 => Just("/pods/"), 1 => select(&["", "/p", "/pod0", "/q"])];
     let rest = vec(select(&[0, b'a', 0xff]), 0..6);
@@ -47,7 +47,7 @@ proptest! {
         row.append(right);
         check(&row, 0, &model, &others);
 
-        // As in a branch, whose first key is any.
+        // As in a branch, whose first key is arbitrary.
         row.insert(0, &first, ());
         check(&row, 1, &model, &others);
 

@@ -1,4 +1,4 @@
-//! Sharing loses nothing, repeats nothing, and ends watches that nobody needs.
+//! Tests that coalescing neither loses nor repeats events, and ends unused upstream watches.
 
 use proto::mvccpb::KeyValue;
 
@@ -43,7 +43,7 @@ fn from(next: i64) -> Watcher {
     }
 }
 
-/// What the watchers were told: who, and the revisions of events.
+/// Returns each notified watcher with the revisions of its events.
 fn deliveries((deliveries, _): &(Deliveries, Outcome)) -> Vec<(Id, Vec<i64>)> {
     let revision = |event: &Event| event.kv.as_ref().map_or(0, |kv| kv.mod_revision);
     let mut all: Vec<(Id, Vec<i64>)> = deliveries
@@ -105,7 +105,7 @@ fn a_watch_that_is_ahead_is_joined_only_by_being_caught_up_with() {
     assert_eq!(group.next(1), Some(10));
     let (_, outcome) = group.deliver(2, &events(&[11]));
     assert_eq!(outcome, Outcome::Over);
-    // What the second was told already is not told again.
+    // Events that the second watcher already has are not sent again.
     assert_eq!(
         deliveries(&group.deliver(1, &events(&[11, 12]))),
         [(1, vec![11, 12]), (2, vec![12])]
