@@ -35,7 +35,7 @@ fn arguments_that_are_not_utf8_are_read() {
 }
 
 #[test]
-fn without_a_server_the_command_timeout_counts() {
+fn the_command_timeout_applies_without_a_server() {
     let mut child = etcdctl()
         .args([
             "put",

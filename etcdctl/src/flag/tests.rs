@@ -76,7 +76,7 @@ fn values_may_be_any_bytes() {
 }
 
 #[test]
-fn wrong_lines_are_told_in_one_sentence() {
+fn invalid_command_lines_get_a_one_line_error() {
     let cases = [
         (&["--x"][..], "unknown flag: --x"),
         (&["--x=1"], "unknown flag: --x"),

@@ -3,7 +3,7 @@
 use super::bytes::human;
 
 #[test]
-fn sizes_have_at_most_two_digits_and_a_half() {
+fn sizes_have_a_decimal_only_below_ten() {
     for (size, text) in [
         (0, "0 B"),
         (9, "9 B"),

@@ -90,7 +90,7 @@ fn a_status_without_a_size_is_all_in_use() {
 }
 
 #[test]
-fn formats_refuse_what_they_have_no_form_for() {
+fn formats_reject_unsupported_responses() {
     let mut out = Vec::new();
     let table = select("table", false).unwrap();
     let refused = table

@@ -33,7 +33,7 @@ fn arguments(line: &str) -> Result<String, String> {
 }
 
 #[test]
-fn flags_stand_anywhere_among_the_arguments() {
+fn flags_may_appear_among_the_arguments() {
     for (line, left) in [
         ("k v", "k v"),
         ("--ttl 5 k v", "k v"),
@@ -109,7 +109,7 @@ fn run(line: &str) -> (u8, String, String) {
 }
 
 #[test]
-fn what_is_wrong_with_a_line_is_told_before_the_help_and_on_stderr() {
+fn a_usage_error_precedes_the_help_and_goes_to_stderr() {
     let doubled = "Cannot use two forms of the same flag: q quorum\n";
     let shown = format!("Incorrect Usage: {doubled}\n");
     for (line, shown, why) in [
@@ -131,7 +131,7 @@ fn what_is_wrong_with_a_line_is_told_before_the_help_and_on_stderr() {
 }
 
 #[test]
-fn what_is_no_data_directory_is_not_copied() {
+fn backup_rejects_an_invalid_data_directory() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().display();
     let line = format!("backup --data-dir {path}/a --backup-dir {path}/b");
@@ -143,7 +143,7 @@ fn what_is_no_data_directory_is_not_copied() {
 }
 
 #[test]
-fn urls_are_written_as_they_were_read() {
+fn urls_round_trip() {
     for text in [
         "http://127.0.0.1:1",
         "http://u:p@h/a%20b?x=y",

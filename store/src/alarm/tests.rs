@@ -22,7 +22,7 @@ fn is_told(space: &Space) -> bool {
 }
 
 #[test]
-fn what_is_under_way_counts_until_its_outcome_is_known() {
+fn in_flight_writes_count_until_their_outcome_is_known() {
     let space = Space::new(Some(1000), 100);
     let first = space.reserve(500).unwrap();
     assert_eq!(space.reserve(400).unwrap_err(), NoSpace, "900 + 100");
@@ -37,7 +37,7 @@ fn what_is_under_way_counts_until_its_outcome_is_known() {
 }
 
 #[test]
-fn what_adds_nothing_always_fits() {
+fn a_zero_cost_write_always_fits() {
     let space = Space::new(Some(1000), 5000);
     assert!(space.reserve(0).is_ok());
     assert!(!is_told(&space));
@@ -62,7 +62,7 @@ fn an_oversized_request_fails_alone() {
 }
 
 #[test]
-fn the_alarm_follows_the_space_between_two_bounds() {
+fn the_alarm_has_hysteresis() {
     let space = Space::new(Some(1000 * K), 990 * K);
     let none = Alarms::default();
     assert_eq!(space.due(&none, MEMBER), Some(AlarmAction::Activate));
@@ -78,7 +78,7 @@ fn the_alarm_follows_the_space_between_two_bounds() {
 }
 
 #[test]
-fn a_tiny_quota_is_full_with_its_first_refusal() {
+fn a_tiny_quota_is_full_with_its_first_rejection() {
     let space = Space::new(Some(5 * 1024), 4 * 1024);
     assert!(space.reserve(2 * 1024).is_err());
     assert!(is_told(&space));
@@ -96,7 +96,7 @@ fn an_operators_alarm_is_left_alone() {
 }
 
 #[test]
-fn the_quota_alarm_of_a_former_member_is_cleared_once_there_is_room() {
+fn the_quota_alarm_of_a_former_member_is_cleared_once_space_is_free() {
     let (space, mut members) = (Space::new(Some(1000 * K), 990 * K), Members::default());
     assert_eq!(space.abandoned(&raised(true), &members), None, "still full");
     space.set_live(0);

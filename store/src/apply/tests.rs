@@ -278,7 +278,7 @@ fn puts_and_deletions_make_one_revision_each_if_they_change_something() {
 }
 
 #[test]
-fn a_put_that_cannot_be_carried_out_changes_nothing() {
+fn a_failed_put_changes_nothing() {
     let mut fixture = Fixture::new();
     fixture.ok(Command::Put(put("a", "1")));
     let ignoring = |key, ignore_value, ignore_lease| pb::PutRequest {
@@ -304,7 +304,7 @@ fn a_put_that_cannot_be_carried_out_changes_nothing() {
 }
 
 #[test]
-fn all_compares_are_answered_before_the_first_write() {
+fn all_compares_are_evaluated_before_the_first_write() {
     let mut fixture = Fixture::new();
     fixture.ok(Command::Put(put("a", "old")));
     let inner = txn(
@@ -511,7 +511,7 @@ fn compares_hold_as_in_etcd() {
 }
 
 #[test]
-fn keys_hang_on_the_lease_that_was_written_last() {
+fn a_key_is_attached_to_the_lease_of_its_last_put() {
     let mut fixture = Fixture::new();
     fixture.ok(grant(7));
     fixture.ok(grant(8));
@@ -547,7 +547,7 @@ fn keys_hang_on_the_lease_that_was_written_last() {
 }
 
 #[test]
-fn a_lease_ends_only_in_the_term_that_said_so() {
+fn a_lease_expiry_is_fenced_by_its_term() {
     let mut fixture = Fixture::new();
     fixture.ok(grant(7));
     fixture.ok(Command::Put(leased("a", 7)));
@@ -568,7 +568,7 @@ fn a_lease_ends_only_in_the_term_that_said_so() {
 }
 
 #[test]
-fn what_a_lease_has_left_is_noted_only_in_the_term_that_said_so() {
+fn a_lease_checkpoint_is_fenced_by_its_term() {
     let mut fixture = Fixture::new();
     fixture.ok(grant(7));
     for (term, seconds) in [(TERM - 1, 10), (TERM + 1, 10), (0, 0)] {
@@ -581,7 +581,7 @@ fn what_a_lease_has_left_is_noted_only_in_the_term_that_said_so() {
 }
 
 #[test]
-fn a_lease_granted_anew_does_not_end_with_the_one_before() {
+fn an_expiry_does_not_affect_a_regranted_lease() {
     let mut fixture = Fixture::new();
     fixture.ok(grant(7));
     fixture.ok(revoke(7));
@@ -606,7 +606,7 @@ fn a_lease_granted_anew_does_not_end_with_the_one_before() {
 }
 
 #[test]
-fn alarms_stop_just_what_they_are_about() {
+fn each_alarm_blocks_only_its_commands() {
     let writing = || txn(vec![], vec![], vec![op_put(put("a", ""))]);
     let nested = txn(vec![], vec![op(Request::RequestTxn(writing()))], vec![]);
     let deleting = vec![op(Request::RequestDeleteRange(delete("k", "")))];
@@ -652,7 +652,7 @@ fn alarms_stop_just_what_they_are_about() {
 }
 
 #[test]
-fn an_operators_alarm_is_not_the_quotas() {
+fn the_quota_does_not_clear_an_operators_alarm() {
     use AlarmAction::{Activate, Deactivate, Get};
     let nospace = pb::AlarmType::Nospace;
     let mut fixture = Fixture::new();
@@ -675,7 +675,7 @@ fn an_operators_alarm_is_not_the_quotas() {
 }
 
 #[test]
-fn compactions_say_what_may_be_removed() {
+fn compactions_report_the_removable_history() {
     let mut fixture = Fixture::new();
     for _ in 0..4 {
         fixture.ok(Command::Put(put("a", "")));
@@ -695,7 +695,7 @@ fn compactions_say_what_may_be_removed() {
 }
 
 #[test]
-fn a_member_tells_its_name_and_strangers_are_passed_over() {
+fn publish_updates_a_member_and_ignores_unknown_ids() {
     let mut fixture = Fixture::new();
     let member = |id| pb::Member {
         id,
@@ -773,7 +773,7 @@ fn a_joint_configuration_is_left_by_an_entry_of_its_own() {
 }
 
 #[test]
-fn the_state_comes_back_from_a_checkpoint() {
+fn the_state_is_restored_from_a_checkpoint() {
     let mut fixture = Fixture::new();
     fixture.ok(grant(7));
     fixture.ok(grant(-8));
@@ -806,7 +806,7 @@ fn the_state_comes_back_from_a_checkpoint() {
 }
 
 #[test]
-fn a_checkpoint_with_a_lease_that_cannot_be_is_refused() {
+fn a_checkpoint_with_an_invalid_lease_is_rejected() {
     let lease = |id, ttl| LeaseMeta {
         id,
         ttl,
@@ -884,13 +884,13 @@ fn a_range_that_cannot_be_read_ends_the_member() {
 }
 
 #[test]
-fn damage_that_a_command_does_not_touch_is_no_hindrance() {
+fn corruption_does_not_affect_unrelated_commands() {
     let step = op_put(put("b", "1"));
     apply_on_damage(txn(Vec::new(), vec![step], Vec::new()));
 }
 
 #[test]
-fn what_every_member_refuses_is_no_damage() {
+fn a_deterministic_error_is_not_corruption() {
     let step = op(Request::RequestRange(get("b", 1000)));
     apply_on_damage(txn(Vec::new(), vec![step], Vec::new()));
 }

@@ -55,7 +55,7 @@ fn read(directories: &[PathBuf], after: u64) -> (Vec<u64>, Option<String>) {
 }
 
 #[test]
-fn a_start_goes_on_where_the_last_one_ended() {
+fn a_restart_resumes_the_archive() {
     let dir = tempfile::tempdir().unwrap();
     write(dir.path(), 1, &[1, 5], 9);
     write(dir.path(), 1, &[3], 12);
@@ -91,7 +91,7 @@ fn list_of(directory: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn a_gap_is_told_and_filled_by_another_member() {
+fn a_gap_is_reported_or_filled_from_another_member() {
     let (one, two) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     write(one.path(), 1, &[1], 4);
     write(one.path(), 1, &[8], 10);
@@ -107,7 +107,7 @@ fn a_gap_is_told_and_filled_by_another_member() {
 }
 
 #[test]
-fn files_of_another_cluster_and_other_files_are_refused() {
+fn files_of_another_cluster_and_other_files_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     assert!(read(&[dir.path().to_owned()], 0).1.is_some());
     write(dir.path(), 1, &[1], 4);

@@ -61,7 +61,7 @@ fn caller(tables: &Tables, name: &str) -> Caller {
 }
 
 #[test]
-fn every_change_counts() {
+fn every_change_increases_the_auth_revision() {
     let mut tables = tables();
     assert_eq!(tables.revision(), 8);
     // A no-op does not increase the revision.
@@ -95,7 +95,7 @@ fn a_role_permits_its_ranges_alone() {
 }
 
 #[test]
-fn who_is_unknown_or_was_found_out_before_a_change_may_nothing() {
+fn unknown_callers_and_stale_revisions_are_denied() {
     let mut tables = tables();
     let (nobody, u) = (Caller::default(), caller(&tables, "u"));
     assert_eq!(tables.may_read(&nobody, b"b", b""), Err(Error::UserEmpty));
@@ -110,7 +110,7 @@ fn who_is_unknown_or_was_found_out_before_a_change_may_nothing() {
 }
 
 #[test]
-fn what_is_taken_away_is_gone_at_once() {
+fn revocation_takes_effect_immediately() {
     let mut tables = tables();
     tables
         .revoke_permission(&pb::AuthRoleRevokePermissionRequest {
@@ -129,7 +129,7 @@ fn what_is_taken_away_is_gone_at_once() {
 }
 
 #[test]
-fn nobody_can_leave_nobody_in_charge() {
+fn root_cannot_be_removed_while_auth_is_enabled() {
     let mut tables = tables();
     let refused = Err(Error::InvalidManagement);
     assert_eq!(tables.delete_user("root"), refused);
@@ -143,7 +143,7 @@ fn nobody_can_leave_nobody_in_charge() {
 }
 
 #[test]
-fn tables_come_back_as_they_were_kept() {
+fn tables_round_trip() {
     let tables = tables();
     let kept = Tables::new(
         tables.is_enabled(),
@@ -182,7 +182,7 @@ fn a_simple_token_lives_while_it_is_used() {
 }
 
 #[test]
-fn tokens_end_when_nobody_needs_them() {
+fn disabling_auth_invalidates_tokens() {
     let tokens = Tokens::new(Scheme::Simple, TTL, true);
     let now = Instant::now();
     let (user, token) = ("u".to_owned(), "one.1".to_owned());
@@ -205,7 +205,7 @@ fn letters_are_drawn_from_the_whole_alphabet() {
 }
 
 #[test]
-fn a_password_found_right_is_remembered_with_what_it_was_hashed_to() {
+fn a_verified_password_is_cached_with_its_hash() {
     use base64::Engine as _;
     let passwords = Passwords::new(4).unwrap();
     let decode = |text: String| {
@@ -278,7 +278,7 @@ proptest! {
 }
 
 #[test]
-fn tokens_that_are_nearly_right_name_nobody_else() {
+fn mutated_tokens_never_authenticate_another_user() {
     let dir = tempfile::tempdir().unwrap();
     let key = dir.path().join("key");
     std::fs::write(&key, "a secret that nobody knows").unwrap();

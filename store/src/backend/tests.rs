@@ -84,7 +84,7 @@ fn sled_keeps_the_contract() {
 }
 
 #[test]
-fn the_room_of_large_values_goes_back_to_the_file_system() {
+fn the_space_of_large_values_is_returned_to_the_file_system() {
     use std::os::unix::fs::MetadataExt as _;
     let dir = tempfile::tempdir().unwrap();
     let file = || std::fs::metadata(dir.path().join("extents")).unwrap();
@@ -164,7 +164,7 @@ impl Backend for Shared {
 }
 
 #[test]
-fn a_directory_that_cannot_be_used_is_named() {
+fn the_error_names_an_unusable_directory() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("file");
     std::fs::write(&file, "not a database").unwrap();

@@ -65,7 +65,7 @@ fn queue() -> (
 }
 
 #[test]
-fn few_commands_are_carried_out_by_whoever_leaves_them_and_more_by_the_thread() {
+fn small_batches_run_inline_and_large_ones_on_the_thread() {
     let (queue, reports, thread) = queue();
     let own = std::thread::current().id();
     // The thread may still hold the lock.

@@ -74,7 +74,7 @@ fn every_kind_survives_the_round_trip() {
 }
 
 #[test]
-fn a_caller_survives_it_too() {
+fn the_caller_survives_the_round_trip() {
     let caller = Caller {
         user: "u".into(),
         revision: 7,
@@ -109,7 +109,7 @@ fn decoded_values_share_the_entry() {
 }
 
 #[test]
-fn what_this_release_does_not_know_is_refused() {
+fn unknown_versions_and_kinds_are_rejected() {
     assert!(matches!(
         Command::decode(&Bytes::from_static(b"abc")),
         Err(DecodeError::Short(3))
@@ -128,14 +128,14 @@ fn what_this_release_does_not_know_is_refused() {
 }
 
 #[test]
-fn changes_of_the_membership_come_back_in_order() {
+fn membership_changes_round_trip_in_order() {
     let membership = Membership::new(&changes(), 7);
     assert_eq!(membership.changes(), changes());
     assert_eq!(membership.learners_max, 7);
 }
 
 #[test]
-fn a_change_of_the_membership_that_this_release_does_not_know_is_refused() {
+fn an_unknown_membership_change_is_rejected() {
     let known = Command::Membership(Membership::new(&changes()[..1], 1)).encode(1);
     // A second change, of a kind with the number 5.
     let bytes = [known.as_ref(), &[0x0a, 2, 5 << 3, 1]].concat();
@@ -146,7 +146,7 @@ fn a_change_of_the_membership_that_this_release_does_not_know_is_refused() {
 }
 
 #[test]
-fn commands_that_are_nearly_right_are_refused_or_read() {
+fn mutated_commands_do_not_panic() {
     let caller = Caller {
         user: "user".into(),
         revision: 3,

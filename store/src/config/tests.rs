@@ -290,7 +290,7 @@ const REFUSED: &[(&[&str], u8, &str)] = &[
 ];
 
 #[test]
-fn what_etcd_refuses_is_refused_with_its_code_and_text() {
+fn invalid_flags_get_etcds_exit_code_and_message() {
     for (args, code, text) in REFUSED {
         let error = result(args).expect_err(&format!("{args:?}"));
         assert_eq!(
@@ -302,7 +302,7 @@ fn what_etcd_refuses_is_refused_with_its_code_and_text() {
 }
 
 #[test]
-fn every_default_can_be_read_and_every_name_is_there_once() {
+fn defaults_parse_and_names_are_unique() {
     for (at, flag) in flags::ALL.iter().enumerate() {
         assert!(
             value::parse(flag.kind, flag.default, None).is_ok(),
@@ -384,7 +384,7 @@ fn an_empty_list_of_urls_keeps_the_default() {
 }
 
 #[test]
-fn urls_are_sorted_and_stand_once() {
+fn urls_are_sorted_and_deduplicated() {
     let list = "http://127.0.0.1:3,http://127.0.0.1:1,http://127.0.0.1:3";
     let config = config(&["--listen-metrics-urls", list]);
     assert_eq!(
@@ -534,7 +534,7 @@ const REFUSED_FILES: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn what_etcd_refuses_in_a_file_is_refused_with_its_text() {
+fn invalid_files_get_etcds_message() {
     for (text, expected) in REFUSED_FILES {
         let error = from_file(text).result.expect_err(text);
         assert_eq!(
@@ -561,7 +561,7 @@ fn a_file_replaces_flags_and_variables() {
 }
 
 #[test]
-fn a_file_says_what_certificates_there_are() {
+fn a_file_configures_tls() {
     let text = "client-transport-security:\n  cert-file: a\n  key-file: b\n  client-cert-auth: true\n\
                 peer-transport-security:\n  auto-tls: true\n  skip-client-san-verification: true\n\
                 tls-min-version: TLS1.3\n";
@@ -576,7 +576,7 @@ fn a_file_says_what_certificates_there_are() {
 }
 
 #[test]
-fn faulty_rules_for_certificates_are_refused() {
+fn invalid_tls_settings_are_rejected() {
     let faults: [(&[&str], &str); 2] = [
         (
             &["--cipher-suites=TLS_AES_128_GCM_SHA256,x"],
@@ -615,7 +615,7 @@ fn help_lists_every_flag_with_its_group() {
 }
 
 #[test]
-fn files_that_are_nearly_right_are_refused_or_read() {
+fn mutated_files_do_not_panic() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("etcd.yaml");
     let flag = format!("--config-file={}", path.display());
@@ -633,7 +633,7 @@ fn files_that_are_nearly_right_are_refused_or_read() {
 }
 
 #[test]
-fn flags_that_are_nearly_right_are_refused_or_read() {
+fn mutated_flags_do_not_panic() {
     let seeds = [
         "--listen-client-urls=http://[::1]:2379,unix://a:b --advertise-client-urls http://localhost:1",
         "--initial-cluster=a=http://b:1,a=http://c:2 --name a --election-timeout=1000",

@@ -36,7 +36,7 @@ fn differ(own: HashKv, peers: &[Peer]) -> Vec<u64> {
 }
 
 #[test]
-fn who_starts_differs_only_at_the_same_compact_revision() {
+fn the_initial_check_compares_only_equal_compact_revisions() {
     let own = hash(9, 4, 7);
     assert_eq!(differ(own, &[]), NOBODY);
     assert_eq!(differ(own, &[peer(2, 9, 4, 7), silent(3)]), NOBODY);
@@ -49,7 +49,7 @@ fn who_starts_differs_only_at_the_same_compact_revision() {
 }
 
 #[test]
-fn the_leader_finds_who_differs() {
+fn the_periodic_check_finds_diverged_members() {
     let found = |after, peers: &[Peer]| periodic(OWN, &hash(9, 4, 7), &after, peers);
     let steady = hash(9, 4, 7);
     assert_eq!(found(steady, &[]), []);
@@ -69,7 +69,7 @@ fn the_leader_finds_who_differs() {
 }
 
 #[test]
-fn the_leader_itself_may_be_unsteady() {
+fn the_leaders_own_hash_may_be_unstable() {
     let found = |after| periodic(OWN, &hash(9, 4, 7), &after, &[peer(2, 9, 4, 7)]);
     assert_eq!(found(hash(9, 4, 8)), [(OWN, Fault::Unsteady)]);
     assert_eq!(found(hash(10, 4, 8)), [], "there was a write");
@@ -77,7 +77,7 @@ fn the_leader_itself_may_be_unsteady() {
 }
 
 #[test]
-fn of_a_compaction_the_majority_is_right() {
+fn the_majority_decides_a_compaction_hash() {
     let verdict = |peers: &[Peer]| compaction(OWN, &hash(9, 4, 7), peers);
     let (same, other) = (|id| peer(id, 20, 4, 7), |id| peer(id, 20, 4, 8));
     let corrupt = |members: &[u64], hashes: &[(u32, &[u64])]| Verdict::Corrupt {

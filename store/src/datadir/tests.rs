@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_new_directory_is_made_for_the_owner_alone() {
+fn a_new_directory_is_owner_only() {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().join("a").join("b");
     let dir = DataDir::open(&path, None).unwrap();
@@ -14,7 +14,7 @@ fn a_new_directory_is_made_for_the_owner_alone() {
 }
 
 #[test]
-fn a_second_opening_finds_the_lock_until_the_first_is_gone() {
+fn the_directory_is_locked_until_dropped() {
     let root = tempfile::tempdir().unwrap();
     let first = DataDir::open(root.path(), None).unwrap();
     let error = DataDir::open(root.path(), None).unwrap_err();
@@ -37,7 +37,7 @@ fn a_directory_with_a_log_is_initialized() {
 }
 
 #[test]
-fn the_data_of_gos_etcd_are_refused_untouched() {
+fn an_etcd_data_directory_is_rejected_untouched() {
     for file in ["snap/db", "wal/0000000000000000-0000000000000000.wal"] {
         let root = tempfile::tempdir().unwrap();
         let path = root.path().join("member").join(file);
@@ -52,7 +52,7 @@ fn the_data_of_gos_etcd_are_refused_untouched() {
 }
 
 #[test]
-fn what_cannot_be_made_is_named() {
+fn the_error_names_a_directory_that_cannot_be_created() {
     let root = tempfile::tempdir().unwrap();
     let file = root.path().join("file");
     fs::write(&file, b"").unwrap();
@@ -64,7 +64,7 @@ fn what_cannot_be_made_is_named() {
 }
 
 #[test]
-fn strangers_and_loose_modes_are_told() {
+fn unknown_files_and_loose_permissions_are_reported() {
     let root = tempfile::tempdir().unwrap();
     fs::write(root.path().join("notes.txt"), b"").unwrap();
     fs::set_permissions(root.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -73,7 +73,7 @@ fn strangers_and_loose_modes_are_told() {
 }
 
 #[test]
-fn a_log_apart_is_locked_and_missed() {
+fn a_separate_wal_directory_is_locked_and_required() {
     let (data, log) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let wal = log.path().join("wal");
     let first = DataDir::open(data.path(), Some(&wal)).unwrap();
@@ -103,7 +103,7 @@ fn a_log_apart_is_locked_and_missed() {
 }
 
 #[test]
-fn what_is_configured_to_lie_in_the_directory_is_not_foreign() {
+fn configured_paths_in_the_directory_are_not_foreign() {
     for inside in ["logs/wal", ""] {
         let root = tempfile::tempdir().unwrap();
         let wal = root.path().join(inside);

@@ -59,7 +59,7 @@ fn keeps_the_contract(disk: &dyn Disk, dir: &Path) {
 }
 
 #[test]
-fn the_file_system() {
+fn the_real_disk_keeps_the_contract() {
     for disk in [Real::new(), Real::buffered()] {
         let dir = tempfile::tempdir().expect("temporary directory");
         keeps_the_contract(&disk, &dir.path().join("x/y"));
@@ -73,7 +73,7 @@ fn the_parent_of_a_relative_name_is_the_working_directory() {
 }
 
 #[test]
-fn memory() {
+fn the_memory_disk_keeps_the_contract() {
     keeps_the_contract(&MemoryDisk::new(), Path::new("/x/y"));
 }
 
@@ -136,7 +136,7 @@ fn names_are_durable_after_a_sync_of_their_directory() {
 }
 
 #[test]
-fn a_full_disk_takes_what_fits() {
+fn a_full_disk_accepts_a_partial_write() {
     let disk = MemoryDisk::new();
     disk.set_capacity(Some(1000));
     let file = disk.create(Path::new("/d/a"), 600).expect("create");

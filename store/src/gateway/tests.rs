@@ -31,7 +31,7 @@ async fn values_are_found_however_the_body_is_cut() {
 }
 
 #[tokio::test]
-async fn what_is_no_json_ends_a_body() {
+async fn invalid_json_ends_a_body() {
     let one = vec!["{}".to_owned()];
     assert_eq!(
         all(&["{}{"]).await,
@@ -44,7 +44,7 @@ async fn what_is_no_json_ends_a_body() {
 }
 
 #[test]
-fn objects_that_are_nearly_right_are_refused_or_read() {
+fn mutated_objects_do_not_panic() {
     let calls = super::routes::Calls::new();
     let kinds: Vec<_> = [
         "/v3/kv/txn",

@@ -100,7 +100,7 @@ fn router(member: Member) -> Router {
 }
 
 #[tokio::test]
-async fn healthy_answers_are_those_of_etcd() {
+async fn healthy_responses_match_etcd() {
     let router = router(Member::default());
     let text = "text/plain; charset=utf-8";
     let readyz = "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n";
@@ -366,7 +366,7 @@ async fn the_metrics_port_has_metrics_and_health_only() {
 }
 
 #[tokio::test]
-async fn other_members_find_what_etcd_shows_them() {
+async fn the_peer_endpoints_match_etcd() {
     let undecided = Member {
         undecided: true,
         ..Member::default()

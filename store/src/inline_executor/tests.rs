@@ -57,7 +57,7 @@ impl Task {
 }
 
 #[test]
-fn parts_that_wake_each_other_share_a_turn() {
+fn subtasks_that_wake_each_other_share_a_turn() {
     let executor = InlineExecutor::default();
     let (questions, mut asked) = mpsc::channel(1);
     let (answers, mut answered) = mpsc::channel(1);
@@ -77,7 +77,7 @@ fn parts_that_wake_each_other_share_a_turn() {
 }
 
 #[test]
-fn one_that_yields_twice_lets_other_tasks_go_first() {
+fn a_subtask_that_yields_twice_yields_to_the_runtime() {
     let mut task = Task::new(&InlineExecutor::default(), yields_until(3));
     assert!(task.poll().is_pending());
     assert_eq!(task.woken(), 1);
@@ -85,7 +85,7 @@ fn one_that_yields_twice_lets_other_tasks_go_first() {
 }
 
 #[test]
-fn while_much_is_under_way_one_that_yields_once_does() {
+fn under_load_the_first_yield_reaches_the_runtime() {
     let mut task = Task::new(&InlineExecutor::new(|| true), yields_until(2));
     assert!(task.poll().is_pending());
     assert_eq!(task.woken(), 1);
@@ -93,7 +93,7 @@ fn while_much_is_under_way_one_that_yields_once_does() {
 }
 
 #[test]
-fn what_wakes_a_part_from_outside_wakes_the_task_once() {
+fn an_external_wakeup_wakes_the_task_once() {
     let executor = InlineExecutor::default();
     let (sender, receiver) = oneshot::channel();
     let (other_sender, other_receiver) = oneshot::channel();
@@ -112,7 +112,7 @@ fn what_wakes_a_part_from_outside_wakes_the_task_once() {
 }
 
 #[test]
-fn only_parts_that_were_woken_are_polled() {
+fn only_woken_subtasks_are_polled() {
     let executor = InlineExecutor::default();
     let polls = Arc::new(AtomicUsize::new(0));
     let counted = polls.clone();
@@ -131,7 +131,7 @@ fn only_parts_that_were_woken_are_polled() {
 }
 
 #[test]
-fn parts_that_never_rest_end_a_turn_all_the_same() {
+fn always_ready_subtasks_cannot_extend_a_turn_forever() {
     let executor = InlineExecutor::default();
     let wakers: Arc<Mutex<[Option<Waker>; 2]>> = Arc::default();
     for own in [0, 1] {
@@ -155,7 +155,7 @@ fn parts_that_never_rest_end_a_turn_all_the_same() {
 }
 
 #[test]
-fn what_is_executed_after_the_end_is_dropped() {
+fn subtasks_spawned_after_shutdown_are_dropped() {
     let executor = InlineExecutor::default();
     let mut task = Task::new(&executor, async {});
     assert!(task.poll().is_ready());
@@ -168,7 +168,7 @@ fn what_is_executed_after_the_end_is_dropped() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_is_missed_between_threads() {
+async fn no_wakeup_is_lost_between_threads() {
     let executor = InlineExecutor::default();
     let (questions, mut asked) = mpsc::channel(1);
     let (answers, mut answered) = mpsc::channel(1);

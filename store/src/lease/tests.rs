@@ -18,7 +18,7 @@ fn noted(number: u64) -> Noted {
 }
 
 #[test]
-fn a_grant_is_refused_with_the_reason() {
+fn a_grant_is_rejected_with_the_reason() {
     let mut table = Table::default();
     assert_eq!(table.grant(1, 5, 10), Ok(()));
     assert_eq!(table.grant(1, 5, 10), Err(Error::Exists));
@@ -28,7 +28,7 @@ fn a_grant_is_refused_with_the_reason() {
 }
 
 #[test]
-fn a_key_hangs_on_the_last_lease_it_was_given() {
+fn a_key_is_attached_to_its_latest_lease() {
     let mut table = Table::default();
     table.grant(1, 5, 10).unwrap();
     table.grant(2, 5, 10).unwrap();
@@ -44,7 +44,7 @@ fn a_key_hangs_on_the_last_lease_it_was_given() {
 }
 
 #[test]
-fn revoked_keys_come_in_order() {
+fn revoked_keys_are_sorted() {
     let mut table = Table::default();
     table.grant(1, 5, 10).unwrap();
     for text in ["c", "a", "b"] {
@@ -54,7 +54,7 @@ fn revoked_keys_come_in_order() {
 }
 
 #[test]
-fn a_lease_that_is_renewed_in_time_costs_nothing() {
+fn a_timely_renewal_needs_no_proposal() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 60, 60, 0);
     let mut now = 0;
@@ -66,7 +66,7 @@ fn a_lease_that_is_renewed_in_time_costs_nothing() {
 }
 
 #[test]
-fn an_aging_lease_is_noted_at_each_halving_and_then_ends() {
+fn a_lease_is_checkpointed_at_each_halving_and_then_expires() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 64, 64, 0);
     let mut noted = Vec::new();
@@ -92,7 +92,7 @@ fn an_aging_lease_is_noted_at_each_halving_and_then_ends() {
 }
 
 #[test]
-fn a_renewal_of_a_noted_lease_needs_a_word_in_the_log() {
+fn renewing_a_checkpointed_lease_needs_a_log_entry() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 60, 60, 0);
     assert_eq!(deadlines.due(31_000, 10).len(), 1);
@@ -110,7 +110,7 @@ fn a_renewal_of_a_noted_lease_needs_a_word_in_the_log() {
 }
 
 #[test]
-fn a_checkpoint_made_while_another_was_taken_back_is_taken_back_too() {
+fn a_checkpoint_made_while_another_is_cleared_is_cleared_too() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 60, 60, 0);
     assert_eq!(deadlines.due(30_000, 10), [Due::Checkpoint(lease(1), 30)]);
@@ -136,7 +136,7 @@ fn a_checkpoint_made_while_another_was_taken_back_is_taken_back_too() {
 }
 
 #[test]
-fn a_lease_granted_anew_is_not_ending() {
+fn a_regranted_lease_is_not_expiring() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 10, 10, 0);
     assert_eq!(deadlines.due(10_000, 10), [Due::Expire(lease(1))]);
@@ -156,7 +156,7 @@ fn a_lease_granted_anew_is_not_ending() {
 }
 
 #[test]
-fn a_checkpoint_taken_back_is_not_that_of_a_lease_granted_anew() {
+fn clearing_a_checkpoint_does_not_affect_a_regranted_lease() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 60, 60, 0);
     assert_eq!(deadlines.due(30_000, 10).len(), 1);
@@ -178,7 +178,7 @@ fn a_checkpoint_taken_back_is_not_that_of_a_lease_granted_anew() {
 }
 
 #[test]
-fn a_checkpoint_counts_for_the_lease_that_was_meant() {
+fn a_checkpoint_applies_only_to_its_grant() {
     let mut table = Table::default();
     table.grant(1, 5, 60).unwrap();
     table.checkpoint(1, 5, 30);
@@ -190,7 +190,7 @@ fn a_checkpoint_counts_for_the_lease_that_was_meant() {
 }
 
 #[test]
-fn a_lease_taken_over_goes_on_with_what_it_had_left() {
+fn a_new_leader_keeps_the_remaining_ttl() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 60, 20, 5_000);
     assert_eq!(deadlines.renew(1, None, 5_000), Renewal::TakeBack(noted(0)));
@@ -199,7 +199,7 @@ fn a_lease_taken_over_goes_on_with_what_it_had_left() {
 }
 
 #[test]
-fn renewals_leave_nothing_behind() {
+fn renewals_do_not_grow_the_heap() {
     let mut deadlines = Deadlines::default();
     for id in 0..10 {
         deadlines.insert(lease(id), 3_600, 3_600, 0);
@@ -211,7 +211,7 @@ fn renewals_leave_nothing_behind() {
 }
 
 #[test]
-fn leases_are_listed_by_their_end() {
+fn leases_are_listed_by_expiry() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(5), 30, 30, 0);
     deadlines.insert(lease(6), 10, 10, 0);
@@ -222,7 +222,7 @@ fn leases_are_listed_by_their_end() {
 }
 
 #[test]
-fn a_lease_does_not_run_out_while_its_renewal_waits_for_a_quorum() {
+fn a_lease_does_not_expire_while_its_renewal_waits_for_a_quorum() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 2, 2, 0);
     deadlines.insert(lease(2), 1, 1, 0);

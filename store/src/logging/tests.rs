@@ -72,7 +72,7 @@ fn nasty_text_stays_one_json_line() {
 }
 
 #[test]
-fn levels_below_the_asked_one_are_dropped() {
+fn levels_below_the_configured_one_are_dropped() {
     let emit = || {
         tracing::debug!("no");
         tracing::info!("no");
@@ -94,7 +94,7 @@ fn levels_below_the_asked_one_are_dropped() {
 }
 
 #[test]
-fn other_crates_are_heard_from_warnings_on() {
+fn other_crates_log_only_warnings_and_above() {
     let text = logged(LogLevel::Debug, LogFormat::Json, || {
         tracing::info!(target: "h2::codec", "no");
         tracing::warn!(target: "h2::codec", "yes");
@@ -136,7 +136,7 @@ fn dev_null_silences_all() {
 }
 
 #[test]
-fn fields_with_names_of_run_time_stand_beside_the_others() {
+fn dynamic_fields_are_logged_with_the_others() {
     let text = logged(LogLevel::Info, LogFormat::Json, || {
         let map = serde_json::json!({"variable-name": "ETCD_NAME"});
         tracing::info!(fields = ?Json(&map), "recognized");

@@ -41,7 +41,7 @@ fn used(extensive: bool) -> Metrics {
 }
 
 #[test]
-fn every_name_of_etcd_is_there_with_its_type() {
+fn every_etcd_metric_is_exported_with_its_type() {
     let ours = types(&used(false).render().unwrap());
     for line in NAMES.lines() {
         let (name, kind) = line.split_once(' ').unwrap();
@@ -71,7 +71,7 @@ fn only_the_extensive_ones_have_a_histogram_of_calls() {
 }
 
 #[test]
-fn the_text_is_what_prometheus_reads() {
+fn the_output_is_in_prometheus_text_format() {
     let metrics = used(false);
     metrics.disk.wal_fsync.observe(0.0015);
     let call = metrics.grpc.start("/etcdserverpb.KV/Put").unwrap();
@@ -114,7 +114,7 @@ fn the_process_is_measured() {
 }
 
 #[test]
-fn clients_choose_only_so_many_versions() {
+fn client_version_labels_are_bounded() {
     let metrics = Metrics::new(false).unwrap();
     for number in 0..1000 {
         metrics

@@ -386,7 +386,7 @@ async fn messages_keep_their_order_and_travel_in_batches() {
 }
 
 #[tokio::test]
-async fn a_message_may_be_larger_than_a_call() {
+async fn a_message_may_exceed_the_grpc_and_queue_limits() {
     let (a, b) = pair().await;
     // Larger than the queue, too.
     const LEN: usize = 40 * 1024 * 1024;
@@ -401,7 +401,7 @@ async fn a_message_may_be_larger_than_a_call() {
 }
 
 #[tokio::test]
-async fn a_member_that_comes_back_is_reached_again() {
+async fn a_restarted_peer_is_reconnected() {
     let (a, b) = pair().await;
     let port = b.address.port();
     b.stop().await;
@@ -436,7 +436,7 @@ async fn a_member_that_comes_back_is_reached_again() {
 }
 
 #[tokio::test]
-async fn word_from_the_other_side_ends_the_pause() {
+async fn an_inbound_stream_ends_the_backoff() {
     let a = Node::start(CLUSTER, 1, 0);
     let b = Node::start(CLUSTER, 2, 0);
     // Nothing listens there, so the backoff grows.
@@ -507,7 +507,7 @@ async fn a_member_that_replays_an_old_url_keeps_the_url_of_the_handshake() {
 }
 
 #[tokio::test]
-async fn a_member_may_move() {
+async fn a_peer_may_change_its_url() {
     let (a, b) = pair().await;
     let moved = Node::start(CLUSTER, 2, 0);
     a.peers
@@ -528,7 +528,7 @@ async fn a_member_may_move() {
 }
 
 #[tokio::test]
-async fn who_does_not_belong_is_refused() {
+async fn foreign_misdirected_and_removed_peers_are_rejected() {
     let a = Node::start(CLUSTER, 1, 0);
     let stranger = Node::start(0xc2, 2, 0);
     let misled = Node::start(CLUSTER, 3, 0);
@@ -593,7 +593,7 @@ async fn streams_of_a_removed_member_end() {
 }
 
 #[tokio::test]
-async fn an_unknown_member_of_the_cluster_is_answered() {
+async fn an_unknown_member_of_the_cluster_gets_a_link() {
     // a lags behind and does not know b, which has joined since.
     let (a, b) = (Node::start(CLUSTER, 1, 0), Node::start(CLUSTER, 2, 0));
     a.knows(&[]);
@@ -617,7 +617,7 @@ async fn deaf() -> (TcpListener, String) {
 }
 
 #[tokio::test]
-async fn a_stopped_process_is_found_out_by_its_silence() {
+async fn a_silent_peer_times_out() {
     let (deaf, url) = deaf().await;
     let a = Node::with_short_timeouts(1);
     a.peers.set_members(&[(1, vec![a.url()]), (2, vec![url])]);
@@ -632,7 +632,7 @@ async fn a_stopped_process_is_found_out_by_its_silence() {
 }
 
 #[tokio::test]
-async fn garbage_on_the_port_harms_nobody() {
+async fn garbage_on_the_port_is_harmless() {
     let (a, b) = pair().await;
     let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     let mut random = vec![0; 4096];
@@ -708,7 +708,7 @@ async fn heartbeats_pass_log_entries_that_are_stuck() {
 
 /// This runtime has one thread, so blocking it would stall the test.
 #[tokio::test]
-async fn the_thread_that_may_wait_for_the_disk_holds_up_no_heartbeat() {
+async fn a_blocked_append_thread_does_not_delay_heartbeats() {
     let (a, b) = pair().await;
     let (release, disk) = std::sync::mpsc::channel::<()>();
     *b.member.disk.lock() = Some(disk);
@@ -735,7 +735,7 @@ async fn the_thread_that_may_wait_for_the_disk_holds_up_no_heartbeat() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
-async fn a_member_that_takes_nothing_for_too_long_is_dialled_anew() {
+async fn a_peer_that_stops_reading_is_redialled() {
     let (a, b) = connected(Node::with_short_timeouts(1), Node::with_short_timeouts(2)).await;
     let (release, gate) = std::sync::mpsc::channel::<()>();
     *b.member.gate.lock() = Some(gate);
@@ -796,7 +796,7 @@ async fn members_call_each_other() {
 }
 
 #[tokio::test]
-async fn who_joins_may_ask_for_the_members() {
+async fn a_joining_member_can_fetch_the_member_list() {
     let a = Node::start(CLUSTER, 1, 0);
     a.member.gone.lock().push(5);
     let url = crate::config::Url::parse(&a.url()).unwrap();
@@ -825,7 +825,7 @@ async fn who_joins_may_ask_for_the_members() {
 }
 
 #[tokio::test]
-async fn renewals_that_come_together_go_together() {
+async fn concurrent_renewals_are_batched() {
     let (a, b) = pair().await;
     let renew = |id| a.peers.renew(2, id);
     b.member.holds_renewals.send_replace(true);

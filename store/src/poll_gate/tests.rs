@@ -24,7 +24,7 @@ fn polled(gate: &mut PollGate, task: &Waker, outcome: Poll<()>) -> Option<Waker>
 }
 
 #[test]
-fn what_waits_is_left_alone_until_it_wakes_the_task() {
+fn a_pending_future_is_not_polled_until_woken() {
     let task = Arc::new(Task::default());
     let waker = Waker::from(task.clone());
     let mut gate = PollGate::default();
@@ -42,7 +42,7 @@ fn what_waits_is_left_alone_until_it_wakes_the_task() {
 }
 
 #[test]
-fn another_task_that_takes_over_is_the_one_to_be_woken() {
+fn the_latest_polling_task_is_woken() {
     let tasks = [Arc::new(Task::default()), Arc::new(Task::default())];
     let mut gate = PollGate::default();
     polled(&mut gate, &tasks[0].clone().into(), Poll::Pending).unwrap();

@@ -78,7 +78,7 @@ fn proposal(
 }
 
 #[test]
-fn a_sole_voter_leads_once_its_vote_is_asked_for() {
+fn a_sole_voter_leads_once_it_campaigns() {
     let mut driver = driver(&alone());
     let actions = driver.handle([Event::Campaign]);
     let standing = actions.standing.unwrap();
@@ -94,7 +94,7 @@ fn a_sole_voter_leads_once_its_vote_is_asked_for() {
 }
 
 #[test]
-fn a_sole_voter_tells_learners_nothing_before_its_vote_is_durable() {
+fn a_sole_voter_sends_learners_nothing_before_its_vote_is_durable() {
     let conf = Conf {
         learners: [8].into(),
         ..Conf::of_voters([ID])
@@ -116,7 +116,7 @@ fn a_sole_voter_tells_learners_nothing_before_its_vote_is_durable() {
 }
 
 #[test]
-fn a_member_without_a_vote_does_not_stand() {
+fn a_non_voter_does_not_campaign() {
     for conf in [Conf::of_voters([1, 2]), Conf::default()] {
         let boot = Boot {
             conf,
@@ -129,7 +129,7 @@ fn a_member_without_a_vote_does_not_stand() {
 }
 
 #[test]
-fn that_a_change_is_committed_is_not_forgotten() {
+fn the_commit_index_of_a_conf_change_is_persisted() {
     let mut driver = driver(&alone());
     let start = driver.handle([Event::Campaign]);
     settle(&mut driver, start);
@@ -223,7 +223,7 @@ fn without_a_leader_a_proposal_waits_for_as_long_as_its_proposer() {
 }
 
 #[test]
-fn while_nothing_is_persisted_proposals_are_refused_in_the_end() {
+fn a_stalled_disk_eventually_rejects_proposals() {
     let mut driver = driver(&alone());
     let start = driver.handle([Event::Campaign]);
     settle(&mut driver, start);
@@ -278,7 +278,7 @@ fn reads_wait_for_an_entry_of_the_leaders_own_term() {
 }
 
 #[test]
-fn a_restarted_member_applies_what_its_log_holds_behind_the_checkpoint() {
+fn a_restart_applies_the_entries_after_the_checkpoint() {
     let entry = |index| {
         let data = Command::DeleteRange(Default::default()).encode(index);
         let position = wal::Position {
@@ -319,7 +319,7 @@ fn a_restarted_member_applies_what_its_log_holds_behind_the_checkpoint() {
 }
 
 #[test]
-fn the_window_lets_go_of_applied_entries_only() {
+fn only_applied_entries_are_evicted() {
     let mut driver = driver(&alone());
     let start = driver.handle([Event::Campaign]);
     settle(&mut driver, start);

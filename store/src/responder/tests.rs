@@ -25,7 +25,7 @@ fn all_are_told(answers: &Responder, count: usize) {
 }
 
 #[test]
-fn everybody_is_told_be_they_few_or_many() {
+fn small_and_large_batches_are_delivered() {
     let runtime = Runtime::new().unwrap();
     let answers = Responder::start(runtime.handle(), Threads::for_writers());
     for count in [
@@ -43,7 +43,7 @@ fn everybody_is_told_be_they_few_or_many() {
 }
 
 #[test]
-fn those_for_whom_no_room_is_left_are_told_at_once() {
+fn a_full_queue_delivers_inline() {
     // Its task never runs.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()

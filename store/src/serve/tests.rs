@@ -189,7 +189,7 @@ async fn the_largest_message_passes_and_a_larger_one_fails_with_gos_text() {
 }
 
 #[tokio::test]
-async fn methods_nobody_offers_are_named() {
+async fn the_error_names_an_unknown_method() {
     let served = Served::small();
     let cases = [
         ("/foo.Bar/Baz", "unknown service foo.Bar"),
@@ -245,7 +245,7 @@ async fn calls_are_counted_by_outcome() {
 }
 
 #[tokio::test]
-async fn a_stop_ends_lasting_streams_at_once_and_closes_the_port() {
+async fn shutdown_ends_long_lived_streams_and_closes_the_port() {
     let served = Served::start(&config(&[]), Duration::from_secs(60));
     let mut client = served.client().await;
     let mut stream = client.watch(asking("a".into())).await.unwrap().into_inner();
@@ -302,7 +302,7 @@ async fn a_stop_lets_a_request_finish() {
 }
 
 #[tokio::test]
-async fn a_port_in_use_is_told_as_go_tells_it() {
+async fn a_port_in_use_has_gos_message() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap();
     let flag = format!("--listen-metrics-urls=http://{address}");
@@ -368,7 +368,7 @@ async fn localhost_and_every_address_can_be_listened_on() {
 
 /// A hand-written call with an invalid `:authority`, as clientv3 3.5 sends it.
 #[tokio::test]
-async fn an_old_client_with_an_odd_authority_is_answered() {
+async fn an_old_client_with_an_invalid_authority_is_served() {
     let served = Served::small();
     let mut socket = TcpStream::connect(served.addresses[0]).await.unwrap();
     let mut out = BytesMut::from(authority::PREFACE);

@@ -110,7 +110,7 @@ pub(super) fn scratch() -> (tempfile::TempDir, PathBuf) {
 }
 
 #[test]
-fn what_is_exported_is_imported() {
+fn export_and_import_round_trip() {
     let (_directory, path) = scratch();
     let records = [
         put(2, 0, "a", b"1"),
@@ -187,7 +187,7 @@ fn a_spool_hands_out_the_file_and_then_its_checksum() {
 }
 
 #[test]
-fn status_counts_what_is_alive() {
+fn status_counts_live_keys() {
     let (_directory, path) = scratch();
     let records = [
         put(2, 0, "a", b"1"),
@@ -205,7 +205,7 @@ fn status_counts_what_is_alive() {
 }
 
 #[test]
-fn records_out_of_order_are_refused() {
+fn records_out_of_order_are_rejected() {
     let (_directory, path) = scratch();
     let out = File::create(&path).unwrap();
     let written = export::<_, _, Error>(&description(), out, |sink| {
@@ -247,7 +247,7 @@ fn any_record() -> impl Strategy<Value = (u16, bool, Vec<u8>, Vec<u8>)> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn any_records_come_back(drawn in prop::collection::vec(any_record(), 0..80)) {
+    fn arbitrary_records_round_trip(drawn in prop::collection::vec(any_record(), 0..80)) {
         let mut main = 1;
         let mut records = Vec::new();
         for (step, tombstone, key, value) in drawn {
@@ -275,7 +275,7 @@ proptest! {
 }
 
 #[test]
-fn files_that_are_nearly_right_are_refused_or_read() {
+fn mutated_files_do_not_panic() {
     let (dir, file) = scratch();
     let records = [
         put(2, 0, "a", b"1"),

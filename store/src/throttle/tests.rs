@@ -3,14 +3,14 @@ use super::*;
 const WORKED: Duration = Duration::from_millis(1);
 
 #[test]
-fn only_a_slice_that_met_a_write_is_followed_by_a_rest() {
+fn only_a_slice_with_concurrent_writes_is_delayed() {
     let mut throttle = Throttle::between_commands(7);
     let rests = [7, 9, 9, 10].map(|writes| throttle.delay(WORKED, writes).as_millis());
     assert_eq!(rests, [0, 4, 0, 4]);
 }
 
 #[test]
-fn a_thread_rests_the_less_the_more_processors_there_are() {
+fn more_cpus_shorten_the_delay() {
     let delay = |processors| Throttle::on(NonZero::new(processors).unwrap(), 0).delay(WORKED, 1);
     let rests = [1, 2, 4, 8, 64].map(|processors| delay(processors).as_millis());
     assert_eq!(rests, [7, 3, 1, 0, 0]);

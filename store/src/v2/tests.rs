@@ -25,7 +25,7 @@ fn names(store: &Store, path: &str) -> Vec<String> {
 }
 
 #[test]
-fn paths_have_one_form() {
+fn paths_are_normalized() {
     for (given, clean) in [
         ("", "/"),
         ("a//b/", "/a/b"),
@@ -40,7 +40,7 @@ fn paths_have_one_form() {
 }
 
 #[test]
-fn names_that_sort_around_the_slash_are_told_apart() {
+fn names_that_sort_around_the_slash_are_distinguished() {
     let mut store = Store::default();
     for path in [
         "/a/x",
@@ -66,7 +66,7 @@ fn names_that_sort_around_the_slash_are_told_apart() {
 }
 
 #[test]
-fn what_runs_out_goes_when_it_is_told_to_and_not_before() {
+fn keys_expire_only_on_a_sync_request() {
     let mut store = Store::default();
     let short = Request {
         expires: NOW + 2 * SECOND,
@@ -100,7 +100,7 @@ fn what_runs_out_goes_when_it_is_told_to_and_not_before() {
 }
 
 #[tokio::test]
-async fn who_does_not_read_is_given_up_and_who_left_is_forgotten() {
+async fn slow_and_dropped_watchers_are_removed() {
     let mut store = Store::default();
     let mut stream = store.watch("/1", true, true, 0).unwrap();
     let once = store.watch("/1/k", false, false, 0).unwrap();
@@ -119,7 +119,7 @@ async fn who_does_not_read_is_given_up_and_who_left_is_forgotten() {
 }
 
 #[tokio::test]
-async fn watchers_of_what_was_in_a_directory_are_told_that_it_went() {
+async fn removing_a_directory_notifies_watchers_of_its_contents() {
     let mut store = Store::default();
     set(&mut store, "/d/e/k", "v");
     let mut within = store.watch("/1/d/e/k", false, false, 0).unwrap();
@@ -143,7 +143,7 @@ async fn watchers_of_what_was_in_a_directory_are_told_that_it_went() {
 }
 
 #[test]
-fn the_past_is_remembered_for_a_thousand_events() {
+fn the_history_holds_a_thousand_events() {
     let mut store = Store::default();
     for _ in 0..999 {
         set(&mut store, "/k", "v");
@@ -192,7 +192,7 @@ fn any_request() -> impl Strategy<Value = Request> {
 proptest! {
     /// A checkpoint preserves the whole store, and each change has one index and one event.
     #[test]
-    fn a_store_comes_back_from_its_checkpoint(requests in prop::collection::vec(any_request(), 1..60)) {
+    fn a_store_is_restored_from_its_checkpoint(requests in prop::collection::vec(any_request(), 1..60)) {
         let mut store = Store::default();
         for (at, request) in requests.iter().enumerate() {
             let before = store.index();

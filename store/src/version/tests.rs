@@ -1,7 +1,7 @@
 //! `etcd --version` as harnesses read it.
 
 #[test]
-fn the_first_line_is_what_harnesses_look_for() {
+fn the_first_line_has_etcds_format() {
     let report = super::report();
     assert!(
         report.starts_with("etcd Version: 3.7.1\nGit SHA: "),

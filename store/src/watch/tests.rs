@@ -201,7 +201,7 @@ fn assert_whole(updates: &[Update], per_revision: usize) {
 }
 
 #[tokio::test]
-async fn live_events_come_in_order_to_whom_they_concern() {
+async fn live_events_reach_matching_watchers_in_order() {
     let fixture = Fixture::new();
     let mut stream = fixture.stream();
     assert_eq!(stream.create(0, range("a", "")), Ok((0, 1)));
@@ -266,7 +266,7 @@ async fn filters_hold_live_and_in_history() {
 }
 
 #[tokio::test]
-async fn the_previous_pair_comes_where_it_is_asked_for_and_known() {
+async fn prev_kv_is_sent_if_requested_and_available() {
     let fixture = Fixture::new();
     let wants = |spec| Spec {
         prev_kv: true,
@@ -335,7 +335,7 @@ async fn the_previous_pair_is_looked_up_once_for_all() {
 }
 
 #[tokio::test]
-async fn a_watch_begins_where_it_is_told_to() {
+async fn a_watch_begins_at_its_start_revision() {
     let fixture = Fixture::new();
     for _ in 2..=6 {
         fixture.run(vec![put("a", b"")]);
@@ -386,7 +386,7 @@ async fn a_watch_begins_where_it_is_told_to() {
 }
 
 #[tokio::test]
-async fn what_does_not_fit_is_read_later_once() {
+async fn overflowed_events_are_read_from_history_once() {
     let large = vec![b'v'; BYTES_MAX / 4];
     let table: [(&str, &[u8], usize); 2] = [
         ("deliveries", b"", DELIVERIES_MAX + 100),
@@ -419,7 +419,7 @@ async fn what_does_not_fit_is_read_later_once() {
 /// One thread writes while watchers lag by seeded amounts, so that they overflow, catch up and resync at arbitrary
 /// points.
 #[test]
-fn every_event_comes_once_and_in_order_while_others_write() {
+fn events_arrive_once_and_in_order_during_concurrent_writes() {
     const REVISIONS: i64 = 6_000;
     for seed in 0..4 {
         let fixture = Fixture::new();
@@ -480,7 +480,7 @@ fn watch_all(fixture: &Fixture, seed: u64, last: i64) {
 }
 
 #[tokio::test]
-async fn a_cancelled_watch_is_told_nothing_more_and_its_id_is_free() {
+async fn a_canceled_watch_gets_no_events_and_frees_its_id() {
     let fixture = Fixture::new();
     let mut stream = fixture.stream();
     stream.create(7, range("a", "")).unwrap();
@@ -507,7 +507,7 @@ async fn a_cancelled_watch_is_told_nothing_more_and_its_id_is_free() {
 }
 
 #[tokio::test]
-async fn what_was_put_together_with_others_is_forgotten_with_its_watch() {
+async fn a_pending_delivery_is_dropped_with_its_watch() {
     let fixture = Fixture::new();
     let mut stream = fixture.stream();
     stream.create(1, range("a", "")).unwrap();
@@ -521,7 +521,7 @@ async fn what_was_put_together_with_others_is_forgotten_with_its_watch() {
 }
 
 #[tokio::test]
-async fn empty_ranges_are_refused_and_free_ids_are_found() {
+async fn empty_ranges_are_rejected_and_free_ids_are_found() {
     let fixture = Fixture::new();
     let mut stream = fixture.stream();
     for (key, end) in [("b", "a"), ("a", "a")] {
@@ -534,7 +534,7 @@ async fn empty_ranges_are_refused_and_free_ids_are_found() {
 }
 
 #[tokio::test]
-async fn progress_is_reported_only_when_all_has_been_told() {
+async fn progress_is_reported_only_after_all_events() {
     let fixture = Fixture::new();
     let mut stream = fixture.stream();
     assert_eq!(stream.progress(), None, "no watches");
@@ -564,7 +564,7 @@ async fn progress_is_reported_only_when_all_has_been_told() {
 }
 
 #[tokio::test]
-async fn many_watchers_of_a_range_come_and_go() {
+async fn many_watchers_of_a_range_are_added_and_removed() {
     let fixture = Fixture::new();
     let mut streams: Vec<Stream> = (0..200).map(|_| fixture.stream()).collect();
     for stream in &mut streams {

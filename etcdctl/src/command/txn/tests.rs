@@ -14,7 +14,7 @@ fn conditions_on_leases_work() {
 }
 
 #[test]
-fn unknown_operators_are_refused() {
+fn unknown_operators_are_rejected() {
     let why = compare::parse(br#"mod("k") ~ "1""#).unwrap_err();
     let sentence = r#"malformed comparison: mod("k") ~ "1" (unknown operator ~)"#;
     assert_eq!(why.to_string(), sentence);

@@ -31,7 +31,7 @@ fn a_command_may_repeat_its_own_name() {
 }
 
 #[test]
-fn variables_stand_in_for_the_range() {
+fn environment_variables_supply_the_range() {
     let key = ("ETCDCTL_WATCH_KEY", "a");
     let end = ("ETCDCTL_WATCH_RANGE_END", "b");
     let parsed = of_line(&["--rev", "1", "--", "x"], &[key, end]);
@@ -43,7 +43,7 @@ fn variables_stand_in_for_the_range() {
 }
 
 #[test]
-fn a_request_needs_one_key_and_one_way_to_say_a_range() {
+fn a_request_needs_one_key_and_at_most_one_range_option() {
     let flags = |line: &[&str]| {
         let mut flags = Parsed::new(FLAGS.iter().collect());
         flags.parse(&words(line)).unwrap();

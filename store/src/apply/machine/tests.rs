@@ -113,7 +113,7 @@ fn only_a_failed_checkpoint_is_tried_again() {
 }
 
 #[test]
-fn a_checkpoint_that_cannot_be_carried_out_has_failed() {
+fn a_checkpoint_that_cannot_run_counts_as_failed() {
     let (mut machine, _) = machine();
     machine.checkpoint_entries = Some(1);
     apply(&mut machine, vec![put("1")]);
@@ -147,7 +147,7 @@ fn logged_in() -> Vec<Command> {
 }
 
 #[test]
-fn a_token_of_the_past_is_not_told() {
+fn replayed_tokens_are_not_issued() {
     let assigned = Effect::Auth(Notice::Assigned {
         user: "root".into(),
         token: "abc.4".into(),
@@ -164,7 +164,7 @@ fn a_token_of_the_past_is_not_told() {
 }
 
 #[test]
-fn who_may_do_what_outlives_a_restart() {
+fn permissions_survive_a_restart() {
     let (mut machine, backend) = machine();
     apply(&mut machine, logged_in());
     let meta = Meta::of(&machine.state.read());
@@ -176,7 +176,7 @@ fn who_may_do_what_outlives_a_restart() {
 }
 
 #[test]
-fn a_command_is_refused_to_who_may_not_ask_for_it() {
+fn an_unauthorized_command_is_rejected() {
     let (mut machine, _) = machine();
     apply(&mut machine, logged_in());
     let mut tell = |caller: &Caller, command: Command| {

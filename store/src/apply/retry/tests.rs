@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn pauses_grow_up_to_a_bound() {
+fn the_backoff_grows_up_to_its_maximum() {
     let mut retry = Retry::default();
     let mut now = Instant::now();
     assert!(!retry.is_due(|| now), "nothing has failed");
@@ -15,7 +15,7 @@ fn pauses_grow_up_to_a_bound() {
 }
 
 #[test]
-fn what_went_well_is_not_tried_again() {
+fn a_success_resets_the_backoff() {
     let mut retry = Retry::default();
     let now = Instant::now();
     let later = || now + Duration::from_secs(100);

@@ -35,7 +35,7 @@ fn survives(disk: &MemoryDisk, kept: &Kept, seed: u64) {
 }
 
 #[test]
-fn what_the_engine_names_survives_torn_writes_at_any_moment() {
+fn referenced_extents_survive_torn_writes() {
     let mut rng = StdRng::seed_from_u64(1);
     let (disk, mut kept) = (MemoryDisk::new(), Kept::new());
     for _ in 0..20 {
@@ -80,7 +80,7 @@ fn what_the_engine_names_survives_torn_writes_at_any_moment() {
 }
 
 #[test]
-fn gaps_grow_together_and_are_filled_before_the_file_grows() {
+fn gaps_are_merged_and_reused_before_the_file_grows() {
     let mut space = Space::around(vec![30..40, 0..10, 10..20, 42..50]).unwrap();
     assert_eq!(space.take(2), 40, "the smallest that has room");
     assert_eq!(space.give(0..10), 0..10);
@@ -92,7 +92,7 @@ fn gaps_grow_together_and_are_filled_before_the_file_grows() {
 }
 
 #[test]
-fn a_write_without_room_changes_nothing() {
+fn a_write_to_a_full_disk_changes_nothing() {
     let disk = MemoryDisk::new();
     let extents = open(&disk, &Kept::new()).unwrap();
     extents.put(0, b"before").unwrap();
@@ -103,7 +103,7 @@ fn a_write_without_room_changes_nothing() {
 }
 
 #[test]
-fn places_that_cannot_be_are_refused() {
+fn invalid_extents_are_rejected() {
     let disk = MemoryDisk::new();
     open(&disk, &Kept::new())
         .unwrap()

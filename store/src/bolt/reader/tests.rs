@@ -86,7 +86,7 @@ fn damage_is_an_error_and_never_a_panic_or_a_loop() {
 }
 
 #[test]
-fn garbage_is_no_database() {
+fn garbage_is_not_a_database() {
     let mut random = StdRng::seed_from_u64(8);
     for length in [0, 1, 100, 8191, 8192, 100_000] {
         let mut bytes = vec![0; length];
@@ -100,7 +100,7 @@ fn garbage_is_no_database() {
 }
 
 #[test]
-fn a_truncated_file_is_refused_on_opening() {
+fn a_truncated_file_is_rejected_on_opening() {
     let bytes = sample();
     for length in [2 * PAGE_SIZE, 3 * PAGE_SIZE + 5, bytes.len() - 1] {
         let error = Reader::open(&scratch(&bytes[..length]).path).unwrap_err();
@@ -134,7 +134,7 @@ fn errors_name_file_and_page() {
 }
 
 #[test]
-fn a_page_used_twice_is_refused() {
+fn a_page_used_twice_is_rejected() {
     let bytes = sample();
     let reader_of = |bytes: &[u8]| scratch(bytes);
     // Find a branch page and let its second child be its first.
@@ -156,7 +156,7 @@ fn a_page_used_twice_is_refused() {
 }
 
 #[test]
-fn pages_that_nothing_reaches_are_found() {
+fn unreachable_pages_are_detected() {
     let mut bytes = sample();
     let end = (bytes.len() / PAGE_SIZE) as u64;
     bytes.extend_from_slice(&[0; PAGE_SIZE]);

@@ -53,7 +53,7 @@ fn round_trip(contents: &Contents) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
     #[test]
-    fn what_is_written_is_read(
+    fn written_data_round_trips(
         contents in prop::collection::btree_map(
             prop::collection::vec(any::<u8>(), 1..40),
             prop::collection::btree_map(
@@ -138,7 +138,7 @@ fn buckets_nest() {
 }
 
 #[test]
-fn what_bbolt_cannot_hold_is_refused() {
+fn input_that_bbolt_cannot_store_is_rejected() {
     let put = |pairs: &[(&[u8], usize)]| {
         let mut writer = Writer::new(Memory::new(Vec::new())).unwrap();
         writer.bucket(b"b", |bucket| {

@@ -38,7 +38,7 @@ fn update(id: u64, urls: &[&str]) -> MemberChange {
 }
 
 #[test]
-fn a_member_comes_with_a_vote_or_without() {
+fn a_member_is_added_as_voter_or_learner() {
     let added = try_one(MemberChange::Add(member(4)), 1).unwrap();
     assert_eq!(added.members.get(4), Some(&member(4)));
     assert_eq!(added.raft, [Change::AddVoter(4)]);
@@ -49,7 +49,7 @@ fn a_member_comes_with_a_vote_or_without() {
 }
 
 #[test]
-fn who_comes_must_be_new() {
+fn an_added_member_must_be_new() {
     let at = |id, url: &str| {
         MemberChange::Add(Member {
             peer_urls: vec!["http://10.0.0.8:1".into(), url.into()],
@@ -71,7 +71,7 @@ fn who_comes_must_be_new() {
 }
 
 #[test]
-fn who_goes_leaves_its_id_behind() {
+fn a_removed_id_is_never_reused() {
     let (members, conf) = cluster();
     let gone = super::change(&members, &conf, &[MemberChange::Remove(2)], 1).unwrap();
     assert!(gone.members.is_removed(2) && gone.members.get(2).is_none());
@@ -104,7 +104,7 @@ fn a_learner_is_promoted_once() {
 }
 
 #[test]
-fn other_urls_are_no_matter_of_raft() {
+fn a_url_update_does_not_involve_raft() {
     let moved = try_one(update(3, &["http://10.0.0.7:2380"]), 0).unwrap();
     assert!(moved.raft.is_empty());
     let expected = Member {
@@ -122,7 +122,7 @@ fn other_urls_are_no_matter_of_raft() {
 }
 
 #[test]
-fn several_changes_are_carried_out_together_or_not_at_all() {
+fn several_changes_are_applied_atomically() {
     let (members, conf) = cluster();
     let replace = [MemberChange::Remove(2), MemberChange::Add(member(4))];
     let changed = super::change(&members, &conf, &replace, 1).unwrap();

@@ -34,7 +34,7 @@ fn members_see_the_same_cluster() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused_in_etcds_words() {
+fn invalid_flags_are_rejected_with_etcds_messages() {
     let cases = [
         (
             (
@@ -91,7 +91,7 @@ fn what_does_not_fit_is_refused_in_etcds_words() {
 }
 
 #[test]
-fn who_joins_need_not_say_again_where_it_is_reached() {
+fn a_joining_member_need_not_advertise_matching_urls() {
     let cluster = "a=http://127.0.0.1:1,b=http://127.0.0.1:3,b=http://127.0.0.1:2";
     let joining = Initial::joining("a", cluster, "t").unwrap();
     assert_eq!(

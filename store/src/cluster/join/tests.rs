@@ -60,7 +60,7 @@ fn the_order_of_urls_does_not_matter() {
 }
 
 #[test]
-fn somebody_has_to_answer() {
+fn joining_requires_a_response_from_a_peer() {
     assert_eq!(
         JoinError::NoAnswer.to_string(),
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs"
@@ -97,7 +97,7 @@ fn the_cluster_must_be_the_one_that_is_described() {
 }
 
 #[test]
-fn learners_beyond_the_limit_are_refused() {
+fn learners_beyond_the_limit_are_rejected() {
     let mut remote = remote();
     for member in &mut remote.members[1..] {
         member.is_learner = true;

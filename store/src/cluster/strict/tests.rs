@@ -80,7 +80,7 @@ const UNHEALTHY: Result<(), Error> = Err(Error::Unhealthy);
 const NOT_ENOUGH: Result<(), Error> = Err(Error::NotEnoughStarted);
 
 #[test]
-fn a_young_cluster_does_not_change() {
+fn a_recently_connected_cluster_rejects_changes() {
     let young = Case::new(3, 0, &[]).young();
     assert_eq!(young.add(), UNHEALTHY);
     assert_eq!(young.add_learner(), UNHEALTHY);
@@ -101,7 +101,7 @@ fn a_healthy_cluster_grows_as_long_as_enough_have_started() {
 }
 
 #[test]
-fn with_a_member_down_only_that_member_goes() {
+fn with_a_member_down_only_that_member_can_be_removed() {
     let down = Case::new(3, 0, &[3]);
     assert_eq!(down.add(), UNHEALTHY);
     assert_eq!(down.add_learner(), UNHEALTHY);
@@ -124,7 +124,7 @@ fn two_members_may_become_three_or_one() {
 }
 
 #[test]
-fn one_member_may_get_a_second_but_not_go() {
+fn a_sole_member_can_add_a_second_but_not_be_removed() {
     let sole = Case::new(1, 0, &[]).young();
     assert_eq!(sole.add(), Ok(()));
     assert_eq!(sole.add_learner(), Ok(()));
@@ -149,7 +149,7 @@ fn learners_do_not_count() {
 }
 
 #[test]
-fn nine_tenths_of_the_log_are_in_sync() {
+fn a_learner_is_in_sync_at_ninety_percent() {
     assert_eq!(check_in_sync(90, 100), Ok(()));
     assert_eq!(check_in_sync(89, 100), Err(Error::LearnerNotReady));
     assert_eq!(check_in_sync(0, 0), Ok(()));

@@ -18,7 +18,7 @@ fn versions_are_read_as_etcd_reads_them() {
 }
 
 #[test]
-fn a_cluster_goes_down_one_version_at_a_time() {
+fn a_downgrade_targets_the_previous_minor_version() {
     let mut versions = Versions::default();
     let [below, far] = ["3.6", "3.5"].map(|text| Version::parse(text).unwrap());
     assert_eq!(versions.may_go_down_to(far), Err(DowngradeError::Target));

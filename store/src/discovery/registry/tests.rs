@@ -10,7 +10,7 @@ fn pair(key: &str, value: &str, create_revision: i64) -> KeyValue {
 }
 
 #[test]
-fn those_who_came_first_are_the_members() {
+fn the_first_to_register_are_the_members() {
     let mut registry = Registry::default();
     registry.add(&pair("c", "c=http://c", 9)).expect("new");
     registry.add(&pair("a", "a=http://a", 3)).expect("new");
@@ -22,7 +22,7 @@ fn those_who_came_first_are_the_members() {
 }
 
 #[test]
-fn what_is_no_member_is_told_in_etcd_s_words() {
+fn invalid_members_get_etcds_messages() {
     let mut registry = Registry::default();
     let said = registry.add(&pair("a", "nothing", 1));
     assert_eq!(

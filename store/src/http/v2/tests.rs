@@ -10,7 +10,7 @@ use crate::v2::{Store, path};
 const FORM: &str = "application/x-www-form-urlencoded";
 
 #[test]
-fn forms_that_are_nearly_right_are_refused_or_carried_out() {
+fn mutated_forms_do_not_panic() {
     let seeds = [
         "PUT /a/b value=1&ttl=5&prevExist=true",
         "PUT /a%2Fb/../_c?dir=true value=%zz;&prevIndex=18446744073709551615",
@@ -54,7 +54,7 @@ fn forms_that_are_nearly_right_are_refused_or_carried_out() {
 }
 
 #[test]
-fn credentials_that_are_nearly_right_are_refused_or_read() {
+fn mutated_credentials_do_not_panic() {
     let seeds = ["Basic cm9vdDpwdw==", "basic Og==", "Bearer x", "Basic !!"];
     harness::nearly(&seeds.map(|seed| seed.as_bytes().to_vec()), |bytes| {
         let Ok(value) = HeaderValue::from_bytes(bytes) else {
@@ -68,7 +68,7 @@ fn credentials_that_are_nearly_right_are_refused_or_read() {
 }
 
 #[test]
-fn users_and_roles_that_are_nearly_right_are_refused_or_read() {
+fn mutated_users_and_roles_do_not_panic() {
     let seeds = [
         r#"{"user":"u","password":"p","roles":["a"],"grant":["b"],"revoke":null}"#,
         r#"{"role":"r","permissions":{"kv":{"read":["/*",""],"write":null}}}"#,

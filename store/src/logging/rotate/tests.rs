@@ -31,7 +31,7 @@ fn settled(directory: &Path, is_right: impl Fn(&[String]) -> bool) -> Vec<String
 }
 
 #[test]
-fn a_full_file_is_put_away_and_only_some_are_kept() {
+fn a_full_file_is_rotated_and_backups_are_limited() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("logs").join("etcd.log");
     let kept = rotation(r#"{"maxsize":1,"maxbackups":2}"#);
@@ -52,7 +52,7 @@ fn a_full_file_is_put_away_and_only_some_are_kept() {
 }
 
 #[test]
-fn what_is_put_away_is_packed_and_what_is_old_goes() {
+fn rotated_files_are_compressed_and_old_ones_removed() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("log");
     let old = directory.path().join("log-2020-01-01T00-00-00.000");

@@ -119,7 +119,7 @@ fn remote(ports: &[u64]) -> Remote {
 }
 
 #[test]
-fn a_new_member_asks_one_of_the_others() {
+fn a_new_member_queries_one_peer() {
     let (identity, _) = asked(&NEW, &[]);
     let identity = identity.unwrap();
     assert_eq!(identity.members.len(), 3);
@@ -137,7 +137,7 @@ fn a_new_member_asks_one_of_the_others() {
 }
 
 #[test]
-fn a_member_that_joins_asks_until_somebody_knows_it() {
+fn a_joining_member_queries_peers_until_one_knows_it() {
     let answers = [remote(&[20, 30]), remote(&[10, 20, 30]), remote(&[20])];
     let (joined, heard) = asked(&EXISTING, &answers);
     let expected = Identity {
@@ -174,7 +174,7 @@ fn the_others_are_removed_and_the_whole_log_is_kept() {
 }
 
 #[test]
-fn members_that_came_by_the_log_go_too() {
+fn members_added_in_the_log_are_removed_too() {
     let added = MemberChange::Add(Member {
         is_learner: true,
         ..member(5)
@@ -214,7 +214,7 @@ fn a_joint_configuration_is_left_first() {
 }
 
 #[test]
-fn what_a_checkpoint_holds_is_committed() {
+fn checkpointed_entries_count_as_committed() {
     let meta = Meta {
         applied_index: 9,
         ..founded()
@@ -227,7 +227,7 @@ fn what_a_checkpoint_holds_is_committed() {
 }
 
 #[test]
-fn who_was_removed_cannot_go_on() {
+fn a_removed_member_cannot_force_a_new_cluster() {
     let log = [change(1, &[MemberChange::Remove(1)])];
     let refused = force(1, &founded(), &log, state(1)).unwrap_err();
     assert!(matches!(refused, Error::Removed(1)), "{refused}");

@@ -200,7 +200,7 @@ fn same(ours: &State, theirs: &State) -> bool {
 }
 
 #[test]
-fn a_member_that_dies_while_it_receives_starts_from_one_state_or_the_other() {
+fn a_crash_during_a_snapshot_restarts_from_the_old_or_new_state() {
     let (mut host, mut opened) = behind();
     let source = ahead();
     let mut images = vec![host.image("before", &[SAVED])];
@@ -312,7 +312,7 @@ fn a_member_that_dies_while_it_receives_starts_from_one_state_or_the_other() {
 
 /// A stale snapshot that was not removed is not mistaken for the member's state.
 #[test]
-fn a_state_that_the_log_went_past_does_not_count() {
+fn a_stale_snapshot_is_ignored() {
     let (host, mut opened) = behind();
     let source = {
         let backend = Arc::new(crate::backend::MemoryBackend::new());
@@ -337,7 +337,7 @@ fn a_state_that_the_log_went_past_does_not_count() {
 }
 
 #[test]
-fn what_a_checkpoint_covers_is_kept_only_of_a_log_that_is_whole() {
+fn checkpointed_entries_are_kept_only_from_a_complete_wal() {
     let (host, mut opened) = behind();
     let kept = || {
         let disk: Arc<dyn Disk> = Arc::new(host.disk.fork());

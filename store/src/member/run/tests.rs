@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn who_is_gone_or_behind_or_has_no_vote_does_not_lead_next() {
+fn the_transferee_is_a_connected_up_to_date_voter() {
     let other = |matched, is_learner, is_active| Progress {
         matched,
         next: matched + 1,

@@ -52,7 +52,7 @@ fn sample(value: fn(&Header) -> Vec<u8>) -> (Vec<Header>, Built) {
 }
 
 #[test]
-fn both_entries_give_back_what_went_in() {
+fn headers_and_values_round_trip() {
     for value in KINDS {
         let (headers, built) = sample(value);
         assert_eq!(
@@ -131,7 +131,7 @@ fn one_value_of_many_blocks_is_read_without_the_others() {
 }
 
 #[test]
-fn no_flipped_bit_makes_another_value_of_one_that_is_read_alone() {
+fn a_bit_flip_never_changes_a_single_value_read() {
     let headers = &many()[..6];
     for value in DISTINCT {
         let entry = entry_of(headers, value);
@@ -183,7 +183,7 @@ fn values_in_all_earlier_formats_are_read() {
 }
 
 #[test]
-fn values_are_packed_if_that_saves_something() {
+fn values_are_compressed_only_if_that_saves_space() {
     let lengths = KINDS.map(|value| sample(value).1.values.len());
     assert!(lengths[0] < 150, "{lengths:?}");
     assert!(lengths[1] > 300, "{lengths:?}");
@@ -194,7 +194,7 @@ fn values_are_packed_if_that_saves_something() {
 }
 
 #[test]
-fn every_flipped_bit_and_every_cut_is_noticed() {
+fn every_bit_flip_and_truncation_is_detected() {
     let [(_, built), (_, other)] = KINDS.map(sample);
     for entry in [&built.headers, &built.values, &other.values] {
         for bit in 0..entry.len() * 8 {
@@ -211,7 +211,7 @@ fn every_flipped_bit_and_every_cut_is_noticed() {
 }
 
 #[test]
-fn malformed_bodies_with_a_good_checksum_are_refused_without_panic() {
+fn malformed_bodies_with_a_good_checksum_are_rejected_without_panic() {
     let [(_, built), (_, other)] = KINDS.map(sample);
     for entry in [&built.headers, &built.values, &other.values] {
         for at in CRC_BYTES..entry.len().min(80) {
@@ -228,7 +228,7 @@ fn malformed_bodies_with_a_good_checksum_are_refused_without_panic() {
 }
 
 #[test]
-fn chunks_that_are_nearly_right_are_refused() {
+fn mutated_chunks_are_rejected() {
     let seeds = KINDS.map(|value| sample(value).1);
     let seeds = [&seeds[0], &seeds[1]].map(|built| [built.headers.to_vec(), built.values.to_vec()]);
     let seeds: Vec<Vec<u8>> = seeds.into_iter().flatten().collect();

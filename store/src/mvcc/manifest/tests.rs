@@ -10,7 +10,7 @@ fn of_format(format: u8) -> Vec<u8> {
 }
 
 #[test]
-fn formats_before_are_read_and_unknown_ones_are_refused() {
+fn earlier_formats_are_read_and_unknown_ones_rejected() {
     for format in [2, 3, 4, 6] {
         let manifest = decode(&of_format(format)).unwrap();
         assert_eq!((manifest.revision, manifest.compacted), (7, 3));

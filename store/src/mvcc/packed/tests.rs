@@ -132,7 +132,7 @@ fn check(packed: &Packed, expected: &[Record]) {
 }
 
 #[test]
-fn every_form_of_record_comes_back() {
+fn every_form_of_record_round_trips() {
     let all = every_form();
     assert!(all.len() > RUN_RECORDS, "a second run is needed");
     check(&Packed::new(&all), &all);
@@ -144,7 +144,7 @@ fn every_form_of_record_comes_back() {
 }
 
 #[test]
-fn a_large_transaction_comes_back() {
+fn a_large_transaction_round_trips() {
     let all: Vec<Record> = (0..1000)
         .map(|sub| match sub % 3 {
             0 => tombstone(77, sub, &format!("key/{sub}")),
@@ -156,7 +156,7 @@ fn a_large_transaction_comes_back() {
 }
 
 #[test]
-fn revisions_that_are_not_there_are_not_found() {
+fn absent_revisions_are_not_found() {
     let all: Vec<Record> = (0..100)
         .map(|at| put(10 + 2 * at, 3, "k", in_memory(0)))
         .collect();
@@ -170,7 +170,7 @@ fn revisions_that_are_not_there_are_not_found() {
 }
 
 #[test]
-fn records_die_one_by_one() {
+fn records_are_removed_individually() {
     let mut all = every_form();
     let mut packed = Packed::new(&all);
     let before = packed.clone();

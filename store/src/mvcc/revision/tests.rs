@@ -12,7 +12,7 @@ fn revision() -> impl Strategy<Value = Revision> {
 
 proptest! {
     #[test]
-    fn locates_what_a_walk_finds(firsts in btree_set(revision(), 0..40), wanted in revision()) {
+    fn locate_agrees_with_a_linear_scan(firsts in btree_set(revision(), 0..40), wanted in revision()) {
         let firsts = Vec::from_iter(firsts);
         let walked = firsts.iter().rposition(|first| *first <= wanted);
         prop_assert_eq!(wanted.locate(firsts.len(), |at| firsts[at]), walked);
@@ -35,12 +35,12 @@ fn looks(first: impl Fn(i64) -> i64) -> usize {
 }
 
 #[test]
-fn few_looks_find_one_of_even_stretches() {
+fn uniform_ranges_need_few_probes() {
     assert!(looks(|at| at * 117) <= 4);
 }
 
 #[test]
-fn uneven_stretches_take_twice_the_looks_of_halving_at_most() {
+fn skewed_ranges_need_at_most_twice_the_probes_of_binary_search() {
     assert!(looks(|at| at.pow(5)) <= 24);
     assert!(looks(|at| at + (at.min(1) << 40)) <= 24);
 }

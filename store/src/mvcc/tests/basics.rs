@@ -219,7 +219,7 @@ fn compaction_has_etcds_bounds() {
 }
 
 #[test]
-fn slices_go_on_where_they_stopped() {
+fn slices_resume_where_they_stopped() {
     let mut store = store();
     for key in ["a", "b", "c", "d"] {
         put(&mut store, key, "12345");
@@ -236,7 +236,7 @@ fn slices_go_on_where_they_stopped() {
 }
 
 #[test]
-fn a_slice_of_a_compaction_is_as_many_versions_not_keys() {
+fn a_compaction_slice_counts_versions_not_keys() {
     let mut store = store();
     for key in ["a", "b", "c"] {
         for value in ["1", "2", "3", "4"] {
@@ -252,7 +252,7 @@ fn a_slice_of_a_compaction_is_as_many_versions_not_keys() {
 }
 
 #[test]
-fn a_range_is_short_if_its_limit_bounds_what_is_looked_at() {
+fn a_range_is_short_if_its_limit_bounds_the_scan() {
     let few = RangeQuery { limit: 10, ..all() };
     assert!(few.is_short());
     assert!(!all().is_short());

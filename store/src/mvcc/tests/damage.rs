@@ -108,7 +108,7 @@ fn chunks_in_the_wrong_slot_are_noticed() {
 }
 
 #[test]
-fn a_sound_chunk_that_is_not_the_one_named_stops_the_opening() {
+fn a_valid_chunk_that_differs_from_the_manifest_fails_the_open() {
     let (backend, other) = (checkpointed(), checkpointed_as("other"));
     let last = backend.slots_end(Blob::Headers) - 1;
     let headers = other.get_blob(Blob::Headers, last).unwrap().unwrap();

@@ -154,7 +154,7 @@ fn equals_etcds_across_checkpoints() {
 }
 
 #[test]
-fn a_compaction_at_revision_0_does_not_stand_for_the_newest() {
+fn a_compaction_at_revision_0_does_not_mean_the_newest() {
     let mut store = Store::open(Arc::new(MemoryBackend::new()), options()).unwrap();
     store.compact(0).unwrap();
     let plan = store.plan_compaction_hash(-1, 0);
@@ -164,7 +164,7 @@ fn a_compaction_at_revision_0_does_not_stand_for_the_newest() {
 }
 
 #[test]
-fn a_plan_does_not_outlive_what_it_names() {
+fn a_plan_is_stale_once_its_versions_are_removed() {
     let filled = || {
         let (_, mut store) = fresh();
         for value in ["1", "2"] {

@@ -277,7 +277,7 @@ fn refusal(result: Result<impl std::fmt::Debug, PieceImportError>) -> String {
 }
 
 #[test]
-fn what_is_damaged_or_out_of_order_is_refused() {
+fn corrupt_or_out_of_order_pieces_are_rejected() {
     let (first, second) = two_pieces();
     let mut intake = PieceImporter::new(Arc::new(MemoryBackend::new()));
     for part in 0..2 {
@@ -311,7 +311,7 @@ fn what_is_damaged_or_out_of_order_is_refused() {
 }
 
 #[test]
-fn a_roll_call_that_cannot_be_is_refused() {
+fn an_invalid_list_of_live_revisions_is_rejected() {
     let (first, second) = two_pieces();
     let mut intake = PieceImporter::new(Arc::new(MemoryBackend::new()));
     intake.take(&first).unwrap();

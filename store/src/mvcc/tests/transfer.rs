@@ -107,7 +107,7 @@ fn execute(store: &mut Store, step: &Step) {
 
 proptest! {
     #[test]
-    fn nothing_is_lost_on_the_way(steps in prop::collection::vec(step(), 1..120)) {
+    fn export_and_import_round_trip(steps in prop::collection::vec(step(), 1..120)) {
         let mut ours = store();
         steps.iter().for_each(|step| execute(&mut ours, step));
         while !ours.compact_step(100) {}
@@ -125,7 +125,7 @@ proptest! {
 }
 
 #[test]
-fn an_export_shows_the_moment_it_began() {
+fn an_export_is_a_consistent_view() {
     let mut store = store();
     for number in 0..30 {
         execute(&mut store, &Step::Put(vec![(number % 10, 100, false)]));

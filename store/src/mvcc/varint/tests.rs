@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn every_width_survives() {
+fn every_width_round_trips() {
     let mut out = Vec::new();
     let numbers: Vec<u64> = (0..64)
         .flat_map(|bit| [1_u64 << bit, (1 << bit) - 1])
@@ -22,7 +22,7 @@ fn every_width_survives() {
 }
 
 #[test]
-fn malformed_numbers_are_refused() {
+fn malformed_numbers_are_rejected() {
     assert_eq!(Cursor::new(&[]).number(), None);
     assert_eq!(Cursor::new(&[0x80]).number(), None);
     assert_eq!(Cursor::new(&[0xff; 11]).number(), None);

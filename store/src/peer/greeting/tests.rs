@@ -26,7 +26,7 @@ fn greeting() -> Greeting {
 }
 
 #[test]
-fn what_is_written_is_read() {
+fn the_handshake_round_trips() {
     let mut headers = HeaderMap::new();
     greeting().write(&mut headers);
     assert_eq!(headers["x-etcd-cluster-id"], "c1");
@@ -39,7 +39,7 @@ fn what_is_written_is_read() {
 }
 
 #[test]
-fn strangers_are_refused_in_the_order_of_etcd() {
+fn invalid_callers_are_rejected_in_etcds_order() {
     let own = settings();
     assert_eq!(greeting().check(&own, false), Ok(()));
     assert_eq!(greeting().check(&own, true), Err(Refusal::Removed));
@@ -61,7 +61,7 @@ fn strangers_are_refused_in_the_order_of_etcd() {
 }
 
 #[test]
-fn a_refusal_is_known_by_its_answer() {
+fn a_rejection_is_parsed_from_its_status() {
     for refusal in Refusal::ALL {
         let status = refusal.status(&settings());
         assert_eq!(Refusal::of(&status), Some((refusal, "c1".to_owned())));

@@ -5,7 +5,7 @@ use protobuf::{Message as _, ProtobufEnum as _};
 use raft::eraftpb::{Entry, Message, MessageType};
 
 #[test]
-fn only_entries_and_the_answers_to_them_go_with_the_entries() {
+fn only_entries_and_their_responses_use_the_append_stream() {
     for kind in MessageType::values() {
         let mut message = Message::default();
         message.set_msg_type(*kind);
@@ -38,7 +38,7 @@ fn only_a_large_proposal_takes_the_bulk_stream() {
 }
 
 #[test]
-fn a_word_is_read_back() {
+fn the_metadata_value_round_trips() {
     for kind in [Kind::Control, Kind::Append, Kind::Bulk] {
         assert_eq!(Kind::from_word(Some(kind.word())), kind);
     }

@@ -34,7 +34,7 @@ fn take(queue: &Queue, stream: u64) -> Option<Batch> {
 }
 
 #[test]
-fn everything_that_waits_is_one_batch() {
+fn all_queued_messages_form_one_batch() {
     let queue = Queue::new(1024);
     let stream = queue.open();
     assert_eq!(queue.push(vec![message(1, 8), message(2, 8)]), 0);
@@ -68,7 +68,7 @@ fn batches_are_bounded_and_keep_the_order() {
 }
 
 #[test]
-fn what_finds_no_room_is_dropped_and_so_is_what_follows() {
+fn a_full_queue_drops_further_messages() {
     let queue = Queue::new(100);
     let stream = queue.open();
     let more = vec![message(1, 60), message(2, 60), message(3, 8)];
@@ -83,7 +83,7 @@ fn what_finds_no_room_is_dropped_and_so_is_what_follows() {
 }
 
 #[test]
-fn nothing_is_taken_in_while_nobody_connects() {
+fn a_closed_queue_drops_messages() {
     let queue = Queue::new(100);
     assert_eq!(queue.push(vec![message(1, 8)]), 1);
     let first = queue.open();
@@ -98,7 +98,7 @@ fn nothing_is_taken_in_while_nobody_connects() {
 }
 
 #[test]
-fn a_reader_is_woken_once_for_what_comes() {
+fn the_reader_is_woken_once_for_new_messages() {
     let queue = Queue::new(100);
     let stream = queue.open();
     let woken = Arc::new(Woken::default());

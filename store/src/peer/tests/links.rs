@@ -37,7 +37,7 @@ async fn a_member_that_cannot_be_dialled_gets_messages_calls_and_snapshots() {
 }
 
 #[tokio::test]
-async fn a_callback_that_nobody_requested_is_rejected() {
+async fn an_unrequested_callback_is_rejected() {
     let (a, b) = pair().await;
     let mut socket = TcpStream::connect(a.address).await.unwrap();
     let request = "GET /pintle/callback HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: pintle-peer\r\n\

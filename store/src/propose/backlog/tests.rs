@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn too_many_puts_leave_room_for_other_commands() {
+fn puts_cannot_starve_other_commands() {
     let put = Command::Put(Default::default());
     let compact = Command::Compact(Default::default());
     let backlog = Backlog::new(IntGauge::new("pending", "pending").unwrap());

@@ -4,7 +4,7 @@ use super::*;
 use crate::raft::driver::LeaderStatus;
 
 #[test]
-fn a_client_alone_with_a_quick_disk_has_its_thread_write() {
+fn low_load_and_a_fast_disk_enable_inline_writes() {
     let link = Arc::new(Link::default());
     let metrics = Arc::new(Metrics::new(false).unwrap());
     let fast_path = FastPath::new(link.clone(), metrics.clone());
@@ -44,7 +44,7 @@ fn a_client_alone_with_a_quick_disk_has_its_thread_write() {
 }
 
 #[test]
-fn only_a_follower_with_a_quick_disk_writes_where_entries_come() {
+fn only_a_follower_with_a_fast_disk_writes_on_the_peer_thread() {
     let link = Arc::new(Link::default());
     let fast_path = FastPath::new(link.clone(), Arc::new(Metrics::new(false).unwrap()));
     let table = [

@@ -36,7 +36,7 @@ fn filled_with(count: u64, catchup_entries: usize, bytes: u32) -> Log {
 }
 
 #[test]
-fn more_is_kept_while_a_member_is_brought_up_to_date() {
+fn more_entries_are_retained_while_a_follower_catches_up() {
     let mut log = filled(20, 6);
     log.trim(20, true);
     assert_eq!(log.first(), 1);
@@ -50,7 +50,7 @@ fn more_is_kept_while_a_member_is_brought_up_to_date() {
 }
 
 #[test]
-fn no_more_is_kept_than_asked_for_even_if_it_fits_in_memory() {
+fn retention_is_limited_even_if_entries_fit_in_memory() {
     let mut log = filled_with(100, 6, 10);
     log.trim(50, false);
     assert_eq!(log.first(), 45);

@@ -246,7 +246,7 @@ fn a_leader_with_a_stalled_disk_hands_over_only_if_the_others_commit() {
 }
 
 #[test]
-fn a_member_that_lost_its_log_says_so_and_votes_no_more() {
+fn a_member_that_lost_its_log_reports_it_and_stops_voting() {
     let mut cluster = Cluster::led_by_1(3);
     cluster.propose(1, 10);
     cluster.nodes.insert(3, driver_of(3, &boot(3)));

@@ -94,7 +94,7 @@ impl Cluster {
 }
 
 #[test]
-fn a_follower_passes_proposals_on() {
+fn a_follower_forwards_proposals() {
     let mut cluster = Cluster::of_three();
     let _outcome = cluster.propose(2, 10);
     assert_eq!(cluster.settled, [10]);
@@ -105,7 +105,7 @@ fn a_follower_passes_proposals_on() {
 }
 
 #[test]
-fn what_died_with_the_leader_is_proposed_again_once() {
+fn proposals_lost_with_the_leader_are_retried_once() {
     let mut cluster = Cluster::of_three();
     cluster.nodes.remove(&1);
     // The followers have not noticed yet, so these are forwarded to the dead leader.
@@ -129,7 +129,7 @@ fn what_died_with_the_leader_is_proposed_again_once() {
 }
 
 #[test]
-fn a_silent_leader_is_doubted_before_the_time_out() {
+fn a_silent_leader_is_suspected_before_the_election_timeout() {
     let mut cluster = Cluster::of_three();
     cluster.nodes.remove(&1);
     let ticks = (1..10).find(|_| {
@@ -140,7 +140,7 @@ fn a_silent_leader_is_doubted_before_the_time_out() {
 }
 
 #[test]
-fn a_message_that_is_repeated_is_taken_once() {
+fn a_duplicate_forwarded_message_is_accepted_once() {
     let mut cluster = Cluster::of_three();
     let (event, _outcome) = proposal(40);
     let actions = cluster.nodes.get_mut(&2).unwrap().handle([event]);
@@ -220,7 +220,7 @@ fn proposals_that_a_broken_connection_lost_are_resent_and_applied_once() {
 }
 
 #[test]
-fn a_leader_hands_over_and_loses_nothing() {
+fn a_leadership_transfer_loses_nothing() {
     let mut cluster = Cluster::of_three();
     cluster.tell(1, Event::Transfer(3));
     assert_eq!(cluster.leader, 3);
@@ -229,7 +229,7 @@ fn a_leader_hands_over_and_loses_nothing() {
 }
 
 #[test]
-fn a_read_on_a_follower_is_answered_with_what_is_committed() {
+fn a_follower_read_gets_the_commit_index() {
     let mut cluster = Cluster::of_three();
     let _outcome = cluster.propose(1, 60);
     let (waiter, _ready) = oneshot::channel();

@@ -108,7 +108,7 @@ impl Consumer for Agrees {
 }
 
 #[test]
-fn what_many_callers_tell_at_once_is_all_heard() {
+fn concurrent_callers_lose_no_events() {
     let runtime = Runtime::new().unwrap();
     let (started, desk) = sole_voter(&runtime, Arc::default());
     let Started {
@@ -155,7 +155,7 @@ fn answer<T, E>(runtime: &Runtime, outcome: oneshot::Receiver<Result<T, E>>) {
 }
 
 #[test]
-fn a_full_disk_is_tried_again_after_a_rest() {
+fn a_full_disk_is_retried_after_a_backoff() {
     let runtime = Runtime::new().unwrap();
     let disk = Arc::new(MemoryDisk::new());
     let (started, desk) = sole_voter(&runtime, disk.clone());
@@ -196,7 +196,7 @@ impl Outbox for Acknowledged {
 }
 
 #[test]
-fn a_follower_writes_where_it_may_stay_and_promises_only_what_is_written() {
+fn a_follower_writes_inline_and_acknowledges_only_durable_entries() {
     const LEADER: u64 = 1;
     let runtime = Runtime::new().unwrap();
     let disk = Arc::new(MemoryDisk::new());

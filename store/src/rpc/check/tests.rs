@@ -49,7 +49,7 @@ fn message(checked: Checked) -> String {
 }
 
 #[test]
-fn requests_are_refused_with_etcds_words() {
+fn requests_are_rejected_with_etcds_messages() {
     let key = || Bytes::from_static(b"k");
     let empty = "etcdserver: key is not provided";
     let sort = "etcdserver: invalid sort option";
@@ -112,7 +112,7 @@ fn requests_are_refused_with_etcds_words() {
 }
 
 #[test]
-fn operations_are_counted_by_the_longest_list_and_nesting_uses_up() {
+fn the_operation_limit_counts_the_longest_list_and_nesting() {
     let puts = |count: usize| -> Vec<pb::RequestOp> {
         (0..count).map(|n| put_of(&format!("k{n}"))).collect()
     };
@@ -194,7 +194,7 @@ fn each_operation_is_checked_before_overlaps_are() {
 }
 
 #[test]
-fn a_key_is_changed_once_on_every_way_through() {
+fn a_key_is_changed_once_on_every_execution_path() {
     let (a, b) = (|| put_of("a"), || put_of("b"));
     let del = |key: &str| delete_of(key, "");
     let table: Vec<(&str, Vec<pb::RequestOp>, bool)> = vec![

@@ -4,7 +4,7 @@ use tokio::sync::mpsc;
 use super::*;
 
 #[tokio::test]
-async fn a_session_goes_on_as_its_answers_are_taken() {
+async fn the_producer_advances_as_responses_are_consumed() {
     let (questions, mut asked) = mpsc::channel::<u32>(1);
     let mut stream = InlineStream::new(|outbox| async move {
         while let Some(number) = asked.recv().await {

@@ -25,7 +25,7 @@ fn answer(pairs: usize, value_bytes: usize) -> RangeResponse {
 }
 
 #[tokio::test]
-async fn a_long_answer_is_the_message_that_it_is_without() {
+async fn incremental_encoding_matches_plain_encoding() {
     for (pairs, value_bytes) in [(0, 0), (1, 3 * PIECE_BYTES), (5_000, 200), (9, PIECE_BYTES)] {
         let answer = answer(pairs, value_bytes);
         let mut response = Response::new(Body::empty());

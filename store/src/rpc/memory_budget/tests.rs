@@ -3,7 +3,7 @@ use super::*;
 const MIB: usize = 1 << 20;
 
 #[tokio::test]
-async fn long_answers_wait_for_each_other_and_are_refused_in_the_end() {
+async fn large_responses_queue_and_time_out() {
     let budget = MemoryBudget::new(8 * MIB as u64, Duration::from_millis(10));
     // Small ones never wait.
     assert!(budget.take(MIB).await.unwrap().is_none());

@@ -52,7 +52,7 @@ fn room() -> MemoryBudget {
 }
 
 #[tokio::test]
-async fn the_room_of_an_answer_is_that_of_its_keys_and_values() {
+async fn a_response_is_charged_for_its_keys_and_values() {
     let shared = filled(5_000);
     let mut long = shared.read().store.begin_long(&all()).unwrap();
     while !select(&shared, &mut long).unwrap() {}
@@ -71,7 +71,7 @@ fn all() -> RangeQuery {
 }
 
 #[tokio::test]
-async fn a_long_range_answers_as_a_whole_one() {
+async fn an_incremental_range_matches_a_single_read() {
     let shared = filled(12_000);
     let newest = shared.read().store.revision();
     let mut queries = vec![RangeQuery {
@@ -117,7 +117,7 @@ async fn a_long_range_answers_as_a_whole_one() {
 }
 
 #[tokio::test]
-async fn what_is_small_is_read_at_once() {
+async fn a_small_range_is_read_in_one_step() {
     let shared = filled(5_000);
     let table = [
         (
@@ -190,7 +190,7 @@ async fn a_compaction_that_overtakes_a_long_range_ends_it() {
 
 /// The response is consistent despite concurrent writes.
 #[test]
-fn writers_get_in_between_the_steps() {
+fn writers_run_between_the_steps() {
     let shared = filled(40_000);
     let expected = shared.read().store.range(&all()).unwrap();
     let is_done = AtomicBool::new(false);
@@ -268,7 +268,7 @@ impl ValueSource for Log {
 }
 
 #[tokio::test]
-async fn the_log_is_read_while_nobody_holds_the_state() {
+async fn the_wal_is_read_without_the_state_lock() {
     for keys in [1, 30, 100, 5_000] {
         let log = Log::default();
         let options = Options {

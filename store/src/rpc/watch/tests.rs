@@ -22,7 +22,7 @@ fn response(sizes: &[usize]) -> pb::WatchResponse {
 }
 
 #[test]
-fn pieces_stay_below_the_limit_and_say_that_there_is_more() {
+fn fragments_stay_below_the_limit_and_are_flagged() {
     let table: &[(&[usize], usize, &[usize])] = &[
         (&[], 10, &[0]),
         (&[10, 10], 1_000, &[2]),
@@ -63,7 +63,7 @@ fn pieces_stay_below_the_limit_and_say_that_there_is_more() {
 }
 
 #[test]
-fn an_empty_key_stands_for_the_first_there_is() {
+fn an_empty_key_means_the_smallest_key() {
     let request = |key: &'static [u8], filters: &[FilterType]| pb::WatchCreateRequest {
         key: Bytes::from_static(key),
         filters: filters.iter().map(|f| *f as i32).collect(),

@@ -66,7 +66,7 @@ impl AsyncWrite for Recorder {
 }
 
 #[tokio::test]
-async fn what_becomes_ready_before_the_next_turn_leaves_together() {
+async fn writes_during_a_yield_are_sent_together() {
     let mut gather = Coalesce::new(Recorder::default(), Arc::default());
     gather.write_all(b"one").await.unwrap();
     assert!(futures::poll!(std::pin::pin!(gather.flush())).is_pending());
@@ -89,7 +89,7 @@ async fn flush_waits(gather: &mut Coalesce<Recorder>, meanwhile: &[u8]) -> bool 
 }
 
 #[tokio::test]
-async fn turns_for_nothing_are_saved_until_one_gathers_again() {
+async fn useless_yields_are_skipped_until_one_batches_again() {
     let mut gather = Coalesce::new(Recorder::default(), Arc::default());
     let mut turns = Vec::new();
     for number in 0..64 {
@@ -158,7 +158,7 @@ async fn a_flush_that_a_full_socket_holds_up_is_one_flush() {
 }
 
 #[tokio::test]
-async fn a_large_payload_leaves_with_its_head() {
+async fn a_large_payload_is_sent_with_its_header() {
     let mut gather = Coalesce::new(Recorder::default(), Arc::default());
     let payload = vec![7; 10_000];
     gather.write_all(b"head").await.unwrap();

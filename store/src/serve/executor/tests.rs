@@ -3,7 +3,7 @@ use hyper::rt::Executor as _;
 use super::*;
 
 #[tokio::test]
-async fn few_requests_run_with_their_connection_and_more_without() {
+async fn the_first_requests_run_inline_and_further_ones_are_spawned() {
     const MORE: usize = 3;
     let requests = RequestExecutor::default();
     let connection = requests.executor.run(async {});

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_field_stands_as_go_writes_it() {
+fn a_field_has_gos_format() {
     assert_eq!(
         line(":authority", b"localhost:20000"),
         "http2: decoded hpack field header field \":authority\" = \"localhost:20000\"\n"

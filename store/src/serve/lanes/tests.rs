@@ -19,7 +19,7 @@ async fn connection(mut socket: Plain) {
 }
 
 #[tokio::test]
-async fn who_writes_in_a_crowd_moves_with_the_socket() {
+async fn a_writer_moves_with_its_socket_under_load() {
     const CROWDED: u8 = BUSY_IN_FLIGHT as u8 + 1;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut client = TcpStream::connect(listener.local_addr().unwrap())

@@ -26,7 +26,7 @@ fn messages_are_counted_whatever_the_pieces() {
 }
 
 #[test]
-fn a_message_above_the_bound_fails_before_it_is_there() {
+fn an_oversized_message_fails_at_its_prefix() {
     let mut scan = Scan::new(10);
     assert_eq!(scan.feed(&message(10)).unwrap(), 1);
     let status = scan.feed(&[0, 0xff, 0xff, 0xff, 0xff]).unwrap_err();
@@ -70,7 +70,7 @@ async fn receive(room: &ReceiveBudget, pieces: &[&[u8]]) -> Result<impl Sized + 
 }
 
 #[tokio::test]
-async fn large_messages_hold_room_while_they_are_there_in_part() {
+async fn partial_large_messages_hold_budget() {
     let room = ReceiveBudget::new(1_000);
     let large = message(FREE_BYTES + 2_000);
     let (most, rest) = large.split_at(PREFIX_BYTES + FREE_BYTES + 1_000);

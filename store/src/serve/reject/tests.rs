@@ -48,7 +48,7 @@ fn timeouts_are_read_as_go_reads_them() {
 }
 
 #[test]
-fn calls_that_cannot_be_carried_out_are_refused() {
+fn invalid_calls_are_rejected() {
     let cases = [
         ("POST", "10S", None),
         ("POST", "0m", Some((200, "4"))),

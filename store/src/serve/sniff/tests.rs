@@ -24,7 +24,7 @@ async fn sniff(bytes: &[u8], size: usize) -> io::Result<(Protocol, BytesMut)> {
 }
 
 #[tokio::test]
-async fn the_protocol_is_told_whatever_the_pieces() {
+async fn the_protocol_is_detected_from_fragmented_input() {
     for size in [1, 5, 24, 100] {
         let (protocol, start) = sniff(PREFACE, size).await.unwrap();
         assert_eq!((protocol, &start[..]), (Protocol::Http2, PREFACE));

@@ -98,7 +98,7 @@ fn a_restored_directory_holds_the_state_and_the_new_member() {
 }
 
 #[test]
-fn what_cannot_be_restored_leaves_nothing() {
+fn a_failed_restore_leaves_no_files() {
     let (directory, file) = scratch();
     let data_dir = directory.path().join("data");
     let cases = [
@@ -120,7 +120,7 @@ fn what_cannot_be_restored_leaves_nothing() {
 }
 
 #[test]
-fn what_asked_for_a_password_still_does() {
+fn authentication_stays_enabled_after_a_restore() {
     let (directory, file) = scratch();
     let description = description();
     assert!(description.auth.enabled);
@@ -136,7 +136,7 @@ fn what_asked_for_a_password_still_does() {
 }
 
 #[test]
-fn a_record_before_the_first_revision_is_refused() {
+fn a_record_before_the_first_revision_is_rejected() {
     let (directory, file) = scratch();
     write(&file, &open_to_all(), &[delete(0, 1, "a")]);
     let error = restore(&file, &directory.path().join("data"), 0).unwrap_err();

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn frames_that_are_nearly_right_are_refused() {
+fn mutated_frames_are_rejected() {
     let hello = Hello {
         format: FORMAT,
         cluster_id: 5,

@@ -35,7 +35,7 @@ async fn until(what: &str, is_so: impl Fn() -> bool) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_state_arrives_while_writes_go_on() {
+async fn a_snapshot_completes_during_writes() {
     let seed: u64 = 1;
     let mut rng = StdRng::seed_from_u64(seed);
     let mut history = puts(0, 1_000);
@@ -92,7 +92,7 @@ async fn carry(mut from: mpsc::Receiver<Bytes>, to: mpsc::Sender<Bytes>, frames:
 }
 
 #[tokio::test]
-async fn a_broken_stream_is_taken_up_where_it_ended() {
+async fn an_interrupted_transfer_resumes() {
     let history = puts(0, 1_000);
     let leader = Member::new(2_000);
     leader.catch_up(&history);
@@ -125,7 +125,7 @@ async fn a_broken_stream_is_taken_up_where_it_ended() {
 }
 
 #[tokio::test]
-async fn a_newer_transfer_takes_the_place_of_one_that_hangs() {
+async fn a_newer_transfer_supersedes_a_hung_one() {
     let leader = Member::new(2_000);
     leader.catch_up(&puts(0, 500));
     let (_, inbox) = inbox();
@@ -160,7 +160,7 @@ async fn a_newer_transfer_takes_the_place_of_one_that_hangs() {
 
 /// A stalled receiver never blocks writes, and blocks checkpoints only briefly; a canceled sender releases its view.
 #[tokio::test]
-async fn a_receiver_that_stands_still_does_not_hold_a_checkpoint_up() {
+async fn a_stalled_receiver_does_not_block_checkpoints() {
     let leader = Member::new(2_000);
     let mut history = puts(0, 500);
     leader.catch_up(&history);
@@ -218,7 +218,7 @@ async fn owned_after(leader: Member) -> State {
 
 /// Many keys, and never more than a few frames of them in flight.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_under_way_is_bounded() {
+async fn in_flight_data_is_bounded() {
     const KEYS: u32 = 200_000;
     let leader = Member::new(32 << 10);
     {

@@ -48,7 +48,7 @@ fn chosen(found: &[(&str, Option<u64>)], mark: u64) -> String {
 }
 
 #[test]
-fn the_mark_of_the_log_decides_which_checkpoint_counts() {
+fn the_snapshot_mark_selects_the_checkpoint() {
     let (ten, twenty) = ("sled-000000000000000a", "sled-0000000000000014");
     assert_eq!(chosen(&[], 0), "sled");
     assert_eq!(chosen(&[("sled", Some(5))], 0), "sled");

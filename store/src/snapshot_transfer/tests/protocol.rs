@@ -223,7 +223,7 @@ fn interrupted_transfers_bring_the_same_state() {
 /// The new sender is still compacting history that the previous one had removed, and abandons its first view at once.
 /// The receiver's position is unsettled by then, which the sender must remember.
 #[test]
-fn a_view_that_is_given_up_at_once_leaves_both_ends_agreed() {
+fn an_abandoned_view_keeps_both_ends_consistent() {
     let mut history: Vec<Command> = (0..60)
         .map(|number| Command::Put(put(number % 20, 40, 0)))
         .collect();
@@ -290,7 +290,7 @@ fn fresh() -> Incoming {
 }
 
 #[test]
-fn damaged_missing_repeated_and_swapped_frames_are_refused() {
+fn damaged_missing_repeated_and_swapped_frames_are_rejected() {
     let leader = leader(1, 120);
     let frames = frames(&leader, &mut fresh());
     assert!(frames.len() > 10);
@@ -341,7 +341,7 @@ fn damaged_missing_repeated_and_swapped_frames_are_refused() {
 }
 
 #[test]
-fn another_cluster_and_an_older_view_are_refused() {
+fn another_cluster_and_an_older_view_are_rejected() {
     let site = Arc::new(MemoryStaging::new());
     let mut other = Incoming::new(CLUSTER + 1, site.clone());
     let error = whole(&leader(1, 20), &mut other).unwrap_err();
@@ -367,7 +367,7 @@ fn another_cluster_and_an_older_view_are_refused() {
 
 /// If the overall checksum differs despite valid frames, all data is discarded.
 #[test]
-fn a_wrong_count_or_hash_ends_it() {
+fn a_wrong_count_or_hash_fails_the_transfer() {
     let leader = leader(3, 60);
     let frames = frames(&leader, &mut fresh());
     let number = frames.len() as u64 - 1;

@@ -61,7 +61,7 @@ fn a_chunk_is_fetched_once_and_only_when_it_is_written_to_its_end() {
 }
 
 #[test]
-fn what_lies_behind_the_size_is_not_fetched() {
+fn nothing_is_fetched_beyond_the_file_size() {
     let (file, ahead) = open(CHUNK_BYTES);
     ahead.fetch(70 * CHUNK_BYTES, 2 * CHUNK_BYTES);
     assert_eq!(*file.0.lock(), []);

@@ -32,7 +32,7 @@ fn filled(disk: &MemoryDisk, rng: &mut StdRng) -> (Wal, Vec<(u64, usize, Positio
 }
 
 #[test]
-fn a_cursor_reads_what_is_there_in_any_order() {
+fn a_cursor_reads_entries_in_any_order() {
     let disk = MemoryDisk::new();
     let mut rng = StdRng::seed_from_u64(5);
     let (wal, mut places) = filled(&disk, &mut rng);
@@ -58,7 +58,7 @@ fn a_cursor_reads_what_is_there_in_any_order() {
 }
 
 #[test]
-fn what_is_read_in_order_takes_few_reads() {
+fn sequential_access_needs_few_reads() {
     let disk = MemoryDisk::new();
     let (wal, places) = filled(&disk, &mut StdRng::seed_from_u64(6));
     let mut cursor = wal.reader().cursor();
@@ -71,7 +71,7 @@ fn what_is_read_in_order_takes_few_reads() {
 }
 
 #[test]
-fn a_cursor_reads_on_behind_what_was_the_end() {
+fn a_cursor_reads_entries_appended_later() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     let mut cursor = wal.reader().cursor();
@@ -88,7 +88,7 @@ fn a_cursor_reads_on_behind_what_was_the_end() {
 }
 
 #[test]
-fn a_cursor_refuses_a_damaged_entry_and_goes_on() {
+fn a_cursor_rejects_a_corrupt_entry_and_continues() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     let positions = wal.append(&entries(1..=5, 1, 600)).expect("append");

@@ -70,7 +70,7 @@ fn a_failed_append_in_a_new_segment_never_mixes_with_the_next_one_in_the_old() {
 }
 
 #[test]
-fn room_is_found_without_an_append() {
+fn free_space_is_detected_without_an_append() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     disk.set_capacity(Some(20 * SECTOR as u64));
@@ -163,7 +163,7 @@ fn nothing_is_acknowledged_after_a_failed_sync() {
 }
 
 #[test]
-fn what_was_read_on_opening_is_durable_afterwards() {
+fn opening_syncs_the_replayed_data() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     wal.append(&entries(1..=1, 1, 10)).expect("append");

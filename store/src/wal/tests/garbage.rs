@@ -57,7 +57,7 @@ fn an_entry(index: u64) -> Record<'static> {
 }
 
 #[test]
-fn valid_frames_out_of_order_are_refused() {
+fn valid_frames_out_of_order_are_rejected() {
     open(&craft_one(&[head(), vec![an_entry(1)]])).expect("the craft is right");
     let commit = HardState {
         term: 1,
@@ -83,7 +83,7 @@ fn valid_frames_out_of_order_are_refused() {
 }
 
 #[test]
-fn segments_that_contradict_each_other_are_refused() {
+fn segments_that_contradict_each_other_are_rejected() {
     let first = [(5, head()), (6, vec![an_entry(1)])];
     let second = [(7, head()), (8, vec![an_entry(2)])];
     open(&craft(&[&first, &second])).expect("the craft is right");
@@ -116,7 +116,7 @@ fn segments_that_contradict_each_other_are_refused() {
 }
 
 #[test]
-fn a_torn_frame_is_the_one_that_was_due() {
+fn a_torn_frame_must_have_the_next_sequence_number() {
     let large = Record::Entry(EntryRef {
         index: 2,
         term: 1,
@@ -134,7 +134,7 @@ fn a_torn_frame_is_the_one_that_was_due() {
 }
 
 #[test]
-fn sectors_that_belong_to_no_frame_are_refused() {
+fn sectors_that_belong_to_no_frame_are_rejected() {
     let large = Record::Entry(EntryRef {
         index: 1,
         term: 1,
@@ -161,7 +161,7 @@ fn sectors_that_belong_to_no_frame_are_refused() {
 }
 
 #[test]
-fn a_later_format_is_named() {
+fn a_newer_format_is_reported() {
     let mut later = head();
     later[0] = Record::Head {
         format: FORMAT + 1,
@@ -183,7 +183,7 @@ fn a_later_format_is_named() {
 
 proptest! {
     #[test]
-    fn records_come_back(numbers: [u64; 3], kind: u8, data: Vec<u8>) {
+    fn records_round_trip(numbers: [u64; 3], kind: u8, data: Vec<u8>) {
         let [a, b, c] = numbers;
         let records = [
             Record::Head { format: a, segment_bytes: b },
@@ -214,13 +214,13 @@ proptest! {
     }
 
     #[test]
-    fn payloads_of_anything_do_not_panic(payload: Vec<u8>) {
+    fn arbitrary_payloads_do_not_panic(payload: Vec<u8>) {
         let mut left = &payload[..];
         while Record::decode(&mut left).is_some() {}
     }
 
     #[test]
-    fn files_of_anything_do_not_panic(sectors: Vec<Option<(bool, Vec<u8>)>>) {
+    fn arbitrary_files_do_not_panic(sectors: Vec<Option<(bool, Vec<u8>)>>) {
         let disk = MemoryDisk::new();
         let size = 16 * SECTOR as u64;
         let file = disk.create(&segment_path(0), size).expect("create");

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn what_was_appended_is_there_after_opening() {
+fn appended_entries_survive_reopening() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     let batch = Batch {
@@ -86,7 +86,7 @@ fn a_batch_larger_than_a_segment_gets_its_own() {
 }
 
 #[test]
-fn cut_removes_what_lies_behind_the_mark_and_nothing_else() {
+fn cut_removes_only_segments_covered_by_the_mark() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     let mut positions = Vec::new();
@@ -181,7 +181,7 @@ fn a_replaced_beginning_is_read_after_a_cut() {
 }
 
 #[test]
-fn a_snapshot_from_elsewhere_replaces_the_log() {
+fn a_received_snapshot_replaces_the_log() {
     for (name, index, term) in [("ahead", 50, 3), ("of another term", 5, 3)] {
         let disk = MemoryDisk::new();
         let mut wal = create(&disk);
@@ -232,7 +232,7 @@ fn a_checkpoint_in_a_replaced_suffix_keeps_the_entries() {
 }
 
 #[test]
-fn a_visitor_is_told_what_to_drop() {
+fn a_visitor_is_notified_of_truncation() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     wal.append(&entries(1..=3, 1, 1)).expect("append");

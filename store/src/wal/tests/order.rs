@@ -19,7 +19,7 @@ fn refuses(prepare: &[Batch], bad: Batch) {
 }
 
 #[test]
-fn gaps() {
+fn gaps_are_rejected() {
     refuses(&[], entries(2..=2, 1, 1));
     refuses(&[], entries(0..=0, 1, 1));
     refuses(&[entries(1..=3, 1, 1)], entries(5..=5, 1, 1));
@@ -30,7 +30,7 @@ fn gaps() {
 }
 
 #[test]
-fn entries_behind_a_snapshot() {
+fn entries_covered_by_a_snapshot_are_rejected() {
     refuses(
         &[entries(1..=5, 1, 1), checkpoint(3, 1)],
         entries(3..=3, 2, 1),
@@ -40,19 +40,19 @@ fn entries_behind_a_snapshot() {
 }
 
 #[test]
-fn terms_that_go_back() {
+fn decreasing_terms_are_rejected() {
     refuses(&[entries(1..=5, 3, 1)], entries(6..=6, 2, 1));
 }
 
 #[test]
-fn marks_that_go_back() {
+fn decreasing_marks_are_rejected() {
     refuses(&[entries(1..=5, 1, 1), checkpoint(4, 1)], checkpoint(3, 1));
     refuses(&[], checkpoint(0, 0));
     refuses(&[], checkpoint(u64::MAX, 1));
 }
 
 #[test]
-fn a_commit_past_the_end() {
+fn a_commit_past_the_end_is_rejected() {
     refuses(&[entries(1..=5, 1, 1)], hard_state(1, 0, 6));
     refuses(
         &[entries(1..=5, 1, 1), hard_state(1, 0, 5)],

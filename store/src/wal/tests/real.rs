@@ -39,7 +39,7 @@ fn a_log_lives_in_a_directory() {
 }
 
 #[test]
-fn torn_and_rotten_files_are_told_apart() {
+fn torn_and_corrupt_files_are_distinguished() {
     for disk in disks() {
         let dir = tempfile::tempdir().expect("temporary directory");
         let mut wal = Wal::create(disk.clone(), dir.path(), b"meta", small()).expect("create");

@@ -35,7 +35,7 @@ fn sizes(disk: &MemoryDisk) -> Vec<(PathBuf, u64)> {
 }
 
 #[test]
-fn no_flipped_bit_is_believed() {
+fn no_bit_flip_is_accepted() {
     let (disk, _) = small_log();
     for (path, size) in sizes(&disk) {
         for offset in 0..size {
@@ -59,7 +59,7 @@ fn no_flipped_bit_is_believed() {
 }
 
 #[test]
-fn a_bit_of_the_last_frame_is_not_taken_for_a_torn_append() {
+fn a_bit_flip_in_the_last_frame_is_not_a_torn_append() {
     // One byte with one bit set reaches into the last sector: without it, the sector's body is
     // zero throughout.
     let disk = MemoryDisk::new();
@@ -83,7 +83,7 @@ fn a_bit_of_the_last_frame_is_not_taken_for_a_torn_append() {
 }
 
 #[test]
-fn a_blanked_sector_is_only_excused_at_the_end() {
+fn a_zeroed_sector_is_tolerated_only_at_the_end() {
     let (disk, complete) = small_log();
     let mut excused = 0;
     for (path, size) in sizes(&disk) {
@@ -109,7 +109,7 @@ fn a_blanked_sector_is_only_excused_at_the_end() {
 }
 
 #[test]
-fn sectors_out_of_place_are_refused() {
+fn misplaced_sectors_are_rejected() {
     let (disk, complete) = small_log();
     let path = segment_path(0);
     let file = disk.open(&path).expect("open");
@@ -156,7 +156,7 @@ fn missing_segments_are_noticed() {
 }
 
 #[test]
-fn exchanged_and_doubled_segments_are_refused() {
+fn swapped_and_duplicated_segments_are_rejected() {
     for (from, to) in [(1, 2), (2, 1), (3, 0), (0, 3)] {
         let disk = long_log();
         disk.rename(&segment_path(from), &segment_path(99))
@@ -175,7 +175,7 @@ fn exchanged_and_doubled_segments_are_refused() {
 }
 
 #[test]
-fn an_older_copy_of_a_segment_is_refused() {
+fn an_older_copy_of_a_segment_is_rejected() {
     // The file as it was when the segment held one frame less.
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
@@ -197,7 +197,7 @@ fn an_older_copy_of_a_segment_is_refused() {
 }
 
 #[test]
-fn a_shortened_file_is_refused() {
+fn a_shortened_file_is_rejected() {
     let (disk, _) = small_log();
     for number in 0..2 {
         for size in [0, 1, 512, 1000, 1024, 4095] {
@@ -231,7 +231,7 @@ fn a_damaged_entry_is_not_read() {
 }
 
 #[test]
-fn foreign_files_are_passed_over() {
+fn foreign_files_are_ignored() {
     let (disk, complete) = small_log();
     for name in [
         "0.wal",

@@ -68,7 +68,7 @@ fn with_a_segment_of_its_own() {
 }
 
 #[test]
-fn an_append_with_a_spare_behind_it_was_not_torn() {
+fn an_append_followed_by_a_spare_was_not_torn() {
     let disk = MemoryDisk::new();
     let mut wal = create(&disk);
     wal.append(&entries(1..=1, 1, 3000)).expect("append");

@@ -17,7 +17,7 @@ fn depth(node: &Node<usize>) -> usize {
 
 proptest! {
     #[test]
-    fn a_search_finds_what_looking_at_each_range_does(
+    fn a_search_agrees_with_a_linear_scan(
         steps in proptest::collection::vec((key(), key(), any::<bool>(), key()), 0..200),
     ) {
         let mut ranges = Ranges::<usize>::default();
@@ -47,7 +47,7 @@ proptest! {
 }
 
 #[test]
-fn ranges_that_come_in_order_make_no_deep_tree() {
+fn sorted_insertion_keeps_the_tree_shallow() {
     let mut ranges = Ranges::<usize>::default();
     for number in 0..10_000 {
         let (start, end) = (format!("{number:05}/"), format!("{number:05}0"));

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn errors_count_apart() {
+fn errors_are_counted_separately() {
     let seconds = |seconds| Ok(Duration::from_secs(seconds));
     let outcomes = [seconds(1), seconds(3), Err("no".to_owned()), seconds(2)];
     let summed = Statistics::of(&outcomes, Duration::from_secs(2));

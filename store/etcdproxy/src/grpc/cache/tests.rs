@@ -14,7 +14,7 @@ fn kept(cache: &mut Cache, request: &pb::RangeRequest) -> bool {
 }
 
 #[test]
-fn a_write_drops_what_it_may_have_changed() {
+fn a_write_invalidates_overlapping_ranges() {
     let mut cache = Cache::default();
     let requests = [
         read("a", b"", 0),
@@ -33,7 +33,7 @@ fn a_write_drops_what_it_may_have_changed() {
 }
 
 #[test]
-fn a_linearizable_read_answers_a_serializable_one() {
+fn a_linearizable_response_serves_a_serializable_read() {
     let mut cache = Cache::default();
     cache.add(&read("a", b"", 0), &pb::RangeResponse::default());
     let mut request = read("a", b"", 0);
@@ -44,7 +44,7 @@ fn a_linearizable_read_answers_a_serializable_one() {
 }
 
 #[test]
-fn what_is_compacted_is_not_answered() {
+fn compacted_revisions_are_not_served() {
     let mut cache = Cache::default();
     cache.add(&read("a", b"", 5), &pb::RangeResponse::default());
     cache.compact(9);

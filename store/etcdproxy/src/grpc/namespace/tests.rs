@@ -16,13 +16,13 @@ fn ranges_stay_within_the_namespace() {
 }
 
 #[test]
-fn a_prefix_of_the_last_bytes_has_no_end() {
+fn a_prefix_of_maximal_bytes_has_an_open_end() {
     assert_eq!(prefix_end(b"\xff\xff"), ALL);
     assert_eq!(prefix_end(b"a\xff"), Bytes::from_static(b"b"));
 }
 
 #[test]
-fn nested_transactions_are_moved_and_their_answers_moved_back() {
+fn nested_transactions_are_prefixed_and_their_responses_stripped() {
     let namespace = Namespace::new("n");
     let put = pb::PutRequest {
         key: "k".into(),

@@ -24,7 +24,7 @@ fn picked(remotes: &Remotes, times: usize) -> BTreeMap<String, usize> {
 }
 
 #[test]
-fn without_weights_each_has_its_turn() {
+fn selection_is_round_robin_without_weights() {
     let remotes = Remotes::new(vec![server(1, 0, 0), server(2, 0, 0), server(3, 9, 0)]);
     let counts = picked(&remotes, 10);
     assert_eq!(
@@ -34,7 +34,7 @@ fn without_weights_each_has_its_turn() {
 }
 
 #[test]
-fn weights_are_kept_and_a_member_without_one_gets_little() {
+fn weights_are_respected_and_weight_zero_is_rarely_picked() {
     let remotes = Remotes::new(vec![server(1, 0, 30), server(2, 0, 10), server(3, 0, 0)]);
     let counts = picked(&remotes, 20_000);
     assert!((13_500..=16_500).contains(&counts["h:1"]), "{counts:?}");
@@ -43,7 +43,7 @@ fn weights_are_kept_and_a_member_without_one_gets_little() {
 }
 
 #[test]
-fn those_left_out_are_passed_over_until_they_are_back() {
+fn inactive_members_are_skipped_until_reactivated() {
     let remotes = Remotes::new(vec![server(1, 0, 0), server(2, 1, 5)]);
     let first = remotes.pick().expect("active");
     first.set_active(false);

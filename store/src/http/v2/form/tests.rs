@@ -7,7 +7,7 @@ fn read(method: Method, query: &str, body: &str) -> Result<Form, String> {
 }
 
 #[test]
-fn the_body_comes_before_the_query() {
+fn the_body_takes_precedence_over_the_query() {
     let form = read(Method::PUT, "value=query&dir=T", "value=a+b%26&ttl=").unwrap();
     assert_eq!(form.get("value"), Some("a b&"));
     assert_eq!(form.get("ttl"), Some(""));
@@ -19,7 +19,7 @@ fn the_body_comes_before_the_query() {
 }
 
 #[test]
-fn what_is_wrong_is_told_as_go_tells_it() {
+fn errors_have_gos_messages() {
     let error = |query| read(Method::GET, query, "").unwrap_err();
     assert_eq!(error("a=%zz"), "invalid URL escape \"%zz\"");
     assert_eq!(error("a=1;b=2"), "invalid semicolon separator in query");

@@ -75,7 +75,7 @@ fn a_watcher_shares_a_watch_that_is_not_ahead_of_it() {
 }
 
 #[test]
-fn whoever_watches_from_now_on_joins_a_watch_that_runs_once_it_knows_its_revision() {
+fn a_watcher_without_a_start_revision_is_merged_once_its_revision_is_known() {
     let mut group = Group::default();
     assert_eq!(group.add(1, from(0)), Err(1));
     group.deliver(1, &created(9));
@@ -91,7 +91,7 @@ fn whoever_watches_from_now_on_joins_a_watch_that_runs_once_it_knows_its_revisio
 }
 
 #[test]
-fn a_watch_that_is_ahead_is_joined_only_by_being_caught_up_with() {
+fn a_watch_that_is_ahead_is_merged_only_after_catching_up() {
     let mut group = Group::default();
     assert_eq!(group.add(1, from(0)), Err(1));
     group.deliver(1, &created(9));
@@ -113,7 +113,7 @@ fn a_watch_that_is_ahead_is_joined_only_by_being_caught_up_with() {
 }
 
 #[test]
-fn filters_and_wishes_are_each_watcher_s_own() {
+fn filters_and_options_apply_per_watcher() {
     let mut group = Group::default();
     let quiet = Watcher {
         leaves_out: vec![EventType::Put],
@@ -140,7 +140,7 @@ fn filters_and_wishes_are_each_watcher_s_own() {
 }
 
 #[test]
-fn a_member_that_is_lost_is_not_seen_and_a_cancelled_watch_is_told_to_all() {
+fn member_loss_is_hidden_and_cancellation_reaches_all_watchers() {
     let mut group = Group::default();
     assert_eq!(group.add(1, from(0)), Err(1));
     group.deliver(1, &created(4));
@@ -167,7 +167,7 @@ fn a_member_that_is_lost_is_not_seen_and_a_cancelled_watch_is_told_to_all() {
 }
 
 #[test]
-fn the_last_to_leave_ends_the_watch() {
+fn removing_the_last_watcher_ends_the_watch() {
     let mut group = Group::default();
     assert_eq!(group.add(1, from(5)), Err(1));
     assert_eq!(group.add(2, from(5)), Ok(None));
