@@ -61,13 +61,13 @@ impl Client {
 
     /// Returns a client with the same settings for a single endpoint.
     pub(crate) fn at(&self, endpoint: &str) -> Self {
-        let mut client = self.apart();
+        let mut client = self.independent();
         client.globals.endpoints = vec![endpoint.to_owned()];
         client
     }
 
     /// Returns a copy of the client with its own connection.
-    pub(crate) fn apart(&self) -> Self {
+    pub(crate) fn independent(&self) -> Self {
         Self {
             live: None,
             is_probed: false,
@@ -105,7 +105,7 @@ impl Client {
 
     /// One unary call of a long-running command, retried until a member responds. The caller ensures that the request
     /// may take effect more than once.
-    pub(crate) async fn until_answered<Q, R>(
+    pub(crate) async fn unary_with_retry<Q, R>(
         &mut self,
         method: &Method<Q, R>,
         request: Q,

@@ -144,7 +144,7 @@ fn change<Q, R>(
     mut flags: Parsed,
     method: &Method<Q, R>,
     request: Q,
-    said: impl Into<Vec<u8>>,
+    confirmation: impl Into<Vec<u8>>,
     header: impl FnOnce(R) -> Option<pb::ResponseHeader>,
 ) -> Done
 where
@@ -153,7 +153,7 @@ where
 {
     let mut context = session.connect(&mut flags)?;
     let header = header(context.request_without_timeout(method, request)?);
-    let reply = Reply::Done(said.into(), header.as_ref());
+    let reply = Reply::Done(confirmation.into(), header.as_ref());
     context.print(|printer, out| printer.access(out, &reply))
 }
 

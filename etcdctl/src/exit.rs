@@ -28,7 +28,7 @@ pub const PIPE: u8 = 141;
 pub(crate) enum Failure {
     /// Printed as `Error: <text>`.
     #[error("{text}")]
-    Said {
+    Message {
         /// The exit code.
         code: u8,
         /// The text after `Error: `.
@@ -45,7 +45,7 @@ pub(crate) enum Failure {
 impl Failure {
     /// A failure with exit code `code` that prints `Error: <text>`.
     pub(crate) fn new(code: u8, text: impl Into<String>) -> Self {
-        Self::Said {
+        Self::Message {
             code,
             text: text.into(),
         }

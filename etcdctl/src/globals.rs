@@ -204,11 +204,11 @@ fn discovered(flags: &Parsed, io: &mut Io) -> Result<Vec<String>, Failure> {
         .map_err(|why| failed(why.to_string()))?;
     let found = runtime.block_on(dial::srv::clients(&domain, &text("discovery-srv-name")));
     let found = found.map_err(failed)?;
-    let takes_all = flags.switch("insecure-discovery");
+    let allows_insecure = flags.switch("insecure-discovery");
     let mut endpoints = Vec::new();
     for server in found {
         let url = server.url();
-        if !takes_all && server.scheme == "http" {
+        if !allows_insecure && server.scheme == "http" {
             writeln!(
                 io.stderr,
                 "ignoring discovered insecure endpoint {}",
@@ -273,23 +273,23 @@ pub(crate) fn tls(
         trusted_ca,
         ..Settings::default()
     };
-    let is_asked = has_files || !is_insecure;
-    let trust = match is_asked && is_unchecked {
+    let is_requested = has_files || !is_insecure;
+    let trust = match is_requested && is_unchecked {
         true => Trust::Anybody,
         false => Trust::Checked,
     };
     let first = endpoints.first().map(String::as_str).unwrap_or_default();
-    let is_spoken = match first.split_once(':').map(|(scheme, _)| scheme) {
+    let uses_tls = match first.split_once(':').map(|(scheme, _)| scheme) {
         Some("https" | "unixs") => true,
         Some("http") => false,
-        _ => is_asked,
+        _ => is_requested,
     };
-    if !has_files && !is_spoken {
+    if !has_files && !uses_tls {
         return Ok(None);
     }
     let client = tls::Client::new(&settings, trust);
     let client = client.map_err(|why| Failure::args(why.to_string()))?;
-    Ok(is_spoken.then_some(client))
+    Ok(uses_tls.then_some(client))
 }
 
 /// Returns the user name and password, prompting for a missing password.

@@ -86,7 +86,7 @@ pub fn run(args: impl IntoIterator<Item = OsString>, env: &Env, io: &mut Io) -> 
 /// Prints the error, if any, after flushing earlier output, and returns the exit code. A broken pipe is not reported.
 fn finish(failure: Failure, io: &mut Io) -> u8 {
     let (code, text) = match failure {
-        Failure::Said { code, text } => (code, Some(text)),
+        Failure::Message { code, text } => (code, Some(text)),
         Failure::Silent(code) => (code, None),
         Failure::Output(why) if why.kind() == ErrorKind::BrokenPipe => return exit::PIPE,
         Failure::Output(why) => (exit::ERROR, Some(why.to_string())),

@@ -11,18 +11,18 @@ use crate::io::{ChildOutput, Io};
 
 /// Prompts for a login password.
 pub(crate) fn of_login(io: &mut Io, prompt: &str) -> Result<String, Failure> {
-    ask(io, prompt).map_err(|why| Failure::new(ERROR, why.to_string()))
+    read_hidden(io, prompt).map_err(|why| Failure::new(ERROR, why.to_string()))
 }
 
 /// Prompts twice for a new password.
 pub(crate) fn new(io: &mut Io, user: &str) -> Result<String, Failure> {
     let failed = |why: io::Error| Failure::args(format!("failed to ask password: {why}"));
-    let first = ask(io, &format!("Password of {user}: ")).map_err(failed)?;
+    let first = read_hidden(io, &format!("Password of {user}: ")).map_err(failed)?;
     if first.is_empty() {
         return Err(Failure::args("empty password"));
     }
     let again = format!("Type password of {user} again for confirmation: ");
-    if ask(io, &again).map_err(failed)? != first {
+    if read_hidden(io, &again).map_err(failed)? != first {
         return Err(Failure::new(BAD_ARGS, "given passwords are different"));
     }
     Ok(first)
@@ -38,7 +38,7 @@ pub(crate) fn piped(io: &mut Io) -> String {
 }
 
 /// Prints `prompt` and reads a line.
-pub(crate) fn ask(io: &mut Io, prompt: &str) -> io::Result<String> {
+pub(crate) fn read_hidden(io: &mut Io, prompt: &str) -> io::Result<String> {
     io.stdout.write_all(prompt.as_bytes())?;
     io.stdout.flush()?;
     let hidden = (io.child_output == ChildOutput::Inherit).then(Hidden::begin);

@@ -58,7 +58,7 @@ impl Session<'_> {
 }
 
 /// Converts a gRPC error to a command failure.
-pub(crate) fn refused(why: Status) -> Failure {
+pub(crate) fn request_failed(why: Status) -> Failure {
     Failure::new(exit::ERROR, status::text(&why))
 }
 
@@ -116,15 +116,16 @@ impl Context<'_> {
     }
 
     /// Like [`Context::call`], with the command timeout. An error gets etcdctl's message and exit code 1.
-    pub(crate) fn ask<Q, R>(&mut self, method: &Method<Q, R>, request: Q) -> Result<R, Failure>
+    pub(crate) fn request<Q, R>(&mut self, method: &Method<Q, R>, request: Q) -> Result<R, Failure>
     where
         Q: prost::Message + Clone + 'static,
         R: prost::Message + Default + 'static,
     {
-        self.call(method, request, self.timeout()).map_err(refused)
+        self.call(method, request, self.timeout())
+            .map_err(request_failed)
     }
 
-    /// Like [`Context::ask`], without a timeout: user and role calls have none.
+    /// Like [`Context::request`], without a timeout: user and role calls have none.
     pub(crate) fn request_without_timeout<Q, R>(
         &mut self,
         method: &Method<Q, R>,
@@ -134,7 +135,7 @@ impl Context<'_> {
         Q: prost::Message + Clone + 'static,
         R: prost::Message + Default + 'static,
     {
-        self.call(method, request, None).map_err(refused)
+        self.call(method, request, None).map_err(request_failed)
     }
 
     /// Prints a response in the selected output format.

@@ -30,7 +30,7 @@ static ROOT: Command = Command {
     summary: "Offline administration of etcd snapshots and data directories.",
     flags: &GLOBAL_FLAGS,
     required: &[],
-    takes: None,
+    argument_count: None,
     children: &[
         completion::COMMAND,
         defrag::COMMAND,
@@ -41,7 +41,7 @@ static ROOT: Command = Command {
             summary: "Shows help for a command",
             flags: &[],
             required: &[],
-            takes: None,
+            argument_count: None,
             children: &[],
             run: None,
         },
@@ -53,7 +53,7 @@ static ROOT: Command = Command {
             summary: "Inspects and restores snapshot files",
             flags: &[],
             required: &[],
-            takes: None,
+            argument_count: None,
             children: &[restore::COMMAND, status::COMMAND],
             run: None,
         },
@@ -63,7 +63,7 @@ static ROOT: Command = Command {
             summary: "Shows this program's version and its API version",
             flags: &[],
             required: &[],
-            takes: None,
+            argument_count: None,
             children: &[],
             run: Some(version),
         },
@@ -84,7 +84,7 @@ pub fn run(
         Err(Failure::Silent(code)) => return code,
         Err(Failure::Output(error)) if error.kind() == ErrorKind::BrokenPipe => return exit::PIPE,
         Err(Failure::Output(error)) => (exit::ERROR, format!("cannot write output: {error}")),
-        Err(Failure::Said { code, text }) => (code, text),
+        Err(Failure::Message { code, text }) => (code, text),
     };
     // If stderr cannot be written either, only the exit code reports the failure.
     let _ = writeln!(err, "Error: {text}");
@@ -128,10 +128,10 @@ fn check(command: &Command, parsed: &Parsed) -> Result<(), String> {
     let missing = command.required.iter().filter(|name| !parsed.changed(name));
     let missing: Vec<String> = missing.map(|name| quote(name.as_bytes())).collect();
     let given = parsed.args.len();
-    if let Some(takes) = command.takes
-        && takes != given
+    if let Some(argument_count) = command.argument_count
+        && argument_count != given
     {
-        return Err(format!("accepts {takes} arg(s), received {given}"));
+        return Err(format!("accepts {argument_count} arg(s), received {given}"));
     }
     if !missing.is_empty() {
         return Err(format!("required flag(s) {} not set", missing.join(", ")));

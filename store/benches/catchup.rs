@@ -58,7 +58,7 @@ async fn lead(keys: u64, mib_per_second: u64) -> io::Result<()> {
 
     // Resets the peak RSS.
     std::fs::write("/proc/self/clear_refs", "5")?;
-    let before = (memory("VmRSS")?, processor()?, Instant::now());
+    let before = (memory("VmRSS")?, cpu_time()?, Instant::now());
     let mut receiver = Command::new(std::env::current_exe()?)
         .arg("receive")
         .arg(dir.path().join("other"))
@@ -112,7 +112,7 @@ async fn lead(keys: u64, mib_per_second: u64) -> io::Result<()> {
         sent.records.0,
         sent.bytes >> 20,
         sent.views,
-        (processor()? - before.1).as_secs_f64(),
+        (cpu_time()? - before.1).as_secs_f64(),
         before.0,
         memory("VmHWM")?,
     ))?;
@@ -145,7 +145,7 @@ async fn receive(dir: &Path) -> io::Result<()> {
     let received = received.map_err(io::Error::other)?;
     // The result must be delivered before this process exits.
     let _ = writer.join();
-    let (processor, peak) = (processor()?, memory("VmHWM")?);
+    let (cpu_time, peak) = (cpu_time()?, memory("VmHWM")?);
     let start = Instant::now();
     let backend = LazyBackend::open(&received.path).map_err(io::Error::other)?;
     let store = Store::open(Arc::new(backend), mvcc::Options::default());
@@ -154,7 +154,7 @@ async fn receive(dir: &Path) -> io::Result<()> {
     writeln!(
         err,
         "received: processor {:.2} s, RSS at most {peak} MiB; opened {} keys in {:.2?}",
-        processor.as_secs_f64(),
+        cpu_time.as_secs_f64(),
         store.key_count(),
         start.elapsed()
     )
@@ -245,7 +245,7 @@ fn memory(name: &str) -> io::Result<u64> {
 }
 
 /// CPU time of this process, including exited threads.
-fn processor() -> io::Result<Duration> {
+fn cpu_time() -> io::Result<Duration> {
     let stat = std::fs::read_to_string("/proc/self/stat")?;
     // The program name may contain any character; the numbers follow it.
     let numbers = stat.rsplit(')').next().unwrap_or_default();

@@ -128,8 +128,8 @@ impl ValueSource for Log {
 }
 
 impl ValueCursor for Log {
-    fn read(&mut self, place: LogRef) -> io::Result<Bytes> {
-        Ok(Bytes::from(vec![7; place.len as usize]))
+    fn read(&mut self, location: LogRef) -> io::Result<Bytes> {
+        Ok(Bytes::from(vec![7; location.len as usize]))
     }
 }
 
@@ -250,7 +250,7 @@ fn restart(dir: &Path, out: &mut impl Write) -> io::Result<()> {
         limit: 10,
         ..all.clone()
     };
-    let found = store.range(&ten).expect("it is there");
+    let found = store.range(&ten).expect("the key exists");
     writeln!(
         out,
         "limit 10 of {}: {:?}, cold",
@@ -258,7 +258,7 @@ fn restart(dir: &Path, out: &mut impl Write) -> io::Result<()> {
         begin.elapsed()
     )?;
     let begin = Stopwatch::now();
-    store.range(&ten).expect("it is there");
+    store.range(&ten).expect("the key exists");
     writeln!(out, "limit 10 again: {:?}", begin.elapsed())?;
     let mut rng = StdRng::seed_from_u64(3);
     let gets = 2000;
@@ -274,7 +274,7 @@ fn restart(dir: &Path, out: &mut impl Write) -> io::Result<()> {
         rss("VmRSS")?
     )?;
     let begin = Stopwatch::now();
-    let found = store.range(&all).expect("it is there");
+    let found = store.range(&all).expect("the key exists");
     writeln!(
         out,
         "full range of {}: {:?}, RSS {} MiB",
@@ -284,7 +284,7 @@ fn restart(dir: &Path, out: &mut impl Write) -> io::Result<()> {
     )?;
     drop(found);
     let begin = Stopwatch::now();
-    let hash = store.hash_kv(0).expect("it is there");
+    let hash = store.hash_kv(0).expect("the key exists");
     writeln!(
         out,
         "hash {:08x}: {:?}, RSS {} MiB",

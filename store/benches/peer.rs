@@ -26,20 +26,20 @@ const ENTRY_BYTES: usize = 300;
 struct End {
     peers: Arc<Peers>,
     other: u64,
-    answered: Option<Mutex<Sender<usize>>>,
+    responded: Option<Mutex<Sender<usize>>>,
 }
 
 impl Local for End {
     fn step(&self, _: u64, messages: Vec<Bytes>) {
-        match &self.answered {
-            Some(answered) => {
+        match &self.responded {
+            Some(responded) => {
                 let count = messages.len();
                 // The receiver is dropped when the benchmark ends.
-                let _ = answered.lock().send(count);
+                let _ = responded.lock().send(count);
             }
             None => {
-                let answers = messages.iter().map(|_| small()).collect();
-                self.peers.send(self.other, answers);
+                let responses = messages.iter().map(|_| small()).collect();
+                self.peers.send(self.other, responses);
             }
         }
     }
@@ -63,7 +63,7 @@ struct Node {
     _runtime: Runtime,
 }
 
-fn node(id: u64, answered: Option<Sender<usize>>, threads: usize) -> io::Result<Node> {
+fn node(id: u64, responded: Option<Sender<usize>>, threads: usize) -> io::Result<Node> {
     let runtime = Builder::new_multi_thread()
         .worker_threads(threads)
         .enable_all()
@@ -90,7 +90,7 @@ fn node(id: u64, answered: Option<Sender<usize>>, threads: usize) -> io::Result<
     peers.start(Arc::new(End {
         peers: peers.clone(),
         other: 3 - id,
-        answered: answered.map(Mutex::new),
+        responded: responded.map(Mutex::new),
     }));
     let services = Services {
         routes: peers.routes(),
@@ -135,7 +135,7 @@ fn main() -> io::Result<()> {
     let rounds: usize = rounds.map_err(io::Error::other)?;
     let mut out = io::stdout().lock();
     for threads in [1, 2] {
-        let (sender, answers) = channel();
+        let (sender, responses) = channel();
         let a = node(1, Some(sender), threads)?;
         let b = node(2, None, threads)?;
         let members: Vec<_> = [&a, &b].map(|n| (n.id, vec![n.url.clone()])).into();
@@ -148,12 +148,16 @@ fn main() -> io::Result<()> {
         std::thread::sleep(Duration::from_millis(100));
         writeln!(out, "runtimes of {threads} threads")?;
         for (name, make, batch) in [
-            ("a small message and its answer", small as fn() -> Bytes, 1),
-            ("an entry and its answer", entry, 1),
-            ("100 entries and their answers", entry, 100),
+            (
+                "a small message and its response",
+                small as fn() -> Bytes,
+                1,
+            ),
+            ("an entry and its response", entry, 1),
+            ("100 entries and their responses", entry, 100),
         ] {
-            let figures = turns(&a, &answers, rounds, make, batch)?;
-            writeln!(out, "  {name}: {figures}")?;
+            let results = turns(&a, &responses, rounds, make, batch)?;
+            writeln!(out, "  {name}: {results}")?;
         }
     }
     Ok(())
@@ -162,7 +166,7 @@ fn main() -> io::Result<()> {
 /// Repeatedly sends a batch and waits for all responses.
 fn turns(
     node: &Node,
-    answers: &Receiver<usize>,
+    responses: &Receiver<usize>,
     rounds: usize,
     make: fn() -> Bytes,
     batch: usize,
@@ -174,8 +178,8 @@ fn turns(
         node.peers.send(2, (0..batch).map(|_| make()).collect());
         let mut left = batch;
         while left > 0 {
-            let came = answers.recv_timeout(Duration::from_secs(10));
-            left -= came.map_err(io::Error::other)?;
+            let received = responses.recv_timeout(Duration::from_secs(10));
+            left -= received.map_err(io::Error::other)?;
         }
         took.push(began.elapsed());
     }

@@ -13,9 +13,9 @@ use store::threads::Threads;
 use store::version;
 
 /// A member that is always healthy.
-struct Well;
+struct Healthy;
 
-impl Probe for Well {
+impl Probe for Healthy {
     fn alarms(&self) -> Vec<Alarm> {
         Vec::new()
     }
@@ -70,8 +70,8 @@ async fn serve(start: Start) -> Result<(), Failure> {
     };
     let services = Services {
         routes: tonic::service::Routes::default(),
-        http: client_router(Arc::new(Well), Arc::clone(&metrics), None, None, access),
-        metrics_http: metrics_router(Arc::new(Well), Arc::clone(&metrics)),
+        http: client_router(Arc::new(Healthy), Arc::clone(&metrics), None, None, access),
+        metrics_http: metrics_router(Arc::new(Healthy), Arc::clone(&metrics)),
         metrics,
         spans: None,
         apart: Threads::for_writers(),

@@ -19,12 +19,12 @@ use crate::propose::Proposer;
 use crate::state::{Alarms, Shared};
 
 /// The store is full when at most the quota divided by this is free.
-const FULL_PART: u64 = 100;
+const FULL_DIVISOR: u64 = 100;
 /// It is also full with at most this many bytes free, about the size of an empty etcd database, so a tiny quota is full
 /// at its first rejection.
 const FULL_BYTES: u64 = 16 * 1024;
 /// The alarm is cleared when at least the quota divided by this is free.
-const FREE_PART: u64 = 10;
+const FREE_DIVISOR: u64 = 10;
 /// How often the alarms are checked.
 const INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
 
@@ -92,17 +92,17 @@ impl Space {
     }
 
     fn is_full(&self) -> bool {
-        self.free() <= (self.quota / FULL_PART).max(FULL_BYTES)
+        self.free() <= (self.quota / FULL_DIVISOR).max(FULL_BYTES)
     }
 
-    fn has_room(&self) -> bool {
-        self.free() >= (self.quota / FREE_PART).max(2 * FULL_BYTES)
+    fn has_free_space(&self) -> bool {
+        self.free() >= (self.quota / FREE_DIVISOR).max(2 * FULL_BYTES)
     }
 
     /// Returns the action that this member's alarm needs. An alarm raised by an operator is never changed.
     fn due(&self, alarms: &Alarms, member: u64) -> Option<AlarmAction> {
         match alarms.no_space(member) {
-            Some(true) if self.has_room() => Some(AlarmAction::Deactivate),
+            Some(true) if self.has_free_space() => Some(AlarmAction::Deactivate),
             None if self.is_full() => Some(AlarmAction::Activate),
             _ => None,
         }
@@ -113,7 +113,7 @@ impl Space {
         let mut raisers = alarms.iter().map(|(alarm, _)| alarm.member_id);
         let is_abandoned =
             |id: &u64| alarms.no_space(*id) == Some(true) && members.get(*id).is_none();
-        raisers.find(is_abandoned).filter(|_| self.has_room())
+        raisers.find(is_abandoned).filter(|_| self.has_free_space())
     }
 
     /// Raises and clears this member's alarm, and clears those of former members. Never ends by itself.
@@ -161,7 +161,7 @@ impl std::fmt::Debug for Space {
         f.debug_struct("Space")
             .field("quota", &self.quota)
             .field("live", &self.live)
-            .field("under_way", &self.in_flight)
+            .field("in_flight", &self.in_flight)
             .finish_non_exhaustive()
     }
 }

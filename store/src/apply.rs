@@ -42,7 +42,7 @@ pub enum Effect {
     /// Publish all events of one revision to watchers.
     Events(i64, Vec<mvccpb::Event>),
     /// A lease was granted with this TTL in seconds.
-    LeaseGranted(crate::lease::Which, i64),
+    LeaseGranted(crate::lease::LeaseRef, i64),
     /// A lease was revoked or has expired.
     LeaseGone(i64),
     /// The history before `revision` may be physically removed.
@@ -80,27 +80,27 @@ pub struct EntryContext<'a> {
 /// Applies one command.
 pub fn apply(
     state: &mut State,
-    place: EntryContext<'_>,
+    context: EntryContext<'_>,
     command: Command,
     effects: &mut Effects,
 ) -> Outcome {
     guard::check(state, &command)?;
-    permit::check(state, place.caller, &command)?;
+    permit::check(state, context.caller, &command)?;
     match command {
-        Command::Put(request) => kv::put(state, place, &request, effects).map(Reply::Put),
+        Command::Put(request) => kv::put(state, context, &request, effects).map(Reply::Put),
         Command::DeleteRange(request) => {
             kv::delete_range(state, &request, effects).map(Reply::DeleteRange)
         }
-        Command::Txn(request) => txn::apply(state, place, &request, effects).map(Reply::Txn),
+        Command::Txn(request) => txn::apply(state, context, &request, effects).map(Reply::Txn),
         Command::Compact(request) => kv::compact(state, &request, effects).map(Reply::Compact),
         Command::LeaseGrant(request) => {
-            lease::grant(state, place.index, &request, effects).map(Reply::LeaseGrant)
+            lease::grant(state, context.index, &request, effects).map(Reply::LeaseGrant)
         }
         Command::LeaseRevoke(request) => {
             lease::revoke(state, request.id, effects).map(Reply::LeaseRevoke)
         }
-        Command::LeaseExpire(request) => lease::expire(state, place.term, &request, effects),
-        Command::LeaseCheckpoint(request) => Ok(lease::checkpoint(state, place.term, &request)),
+        Command::LeaseExpire(request) => lease::expire(state, context.term, &request, effects),
+        Command::LeaseCheckpoint(request) => Ok(lease::checkpoint(state, context.term, &request)),
         Command::Alarm(request) => Ok(Reply::Alarm(state.alarms.apply(&request))),
         Command::Publish(member) => {
             state
@@ -111,7 +111,7 @@ pub fn apply(
         Command::Membership(command) => {
             member::change(state, &command, effects).map(Reply::Members)
         }
-        Command::Auth(request) => auth::change(state, place, &request, effects),
+        Command::Auth(request) => auth::change(state, context, &request, effects),
         Command::Version(change) => {
             version::change(&mut state.versions, &change);
             Ok(Reply::Done)

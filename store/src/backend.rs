@@ -128,7 +128,7 @@ pub trait Backend: Send + Sync {
         &self,
         family: Blob,
         slot: u32,
-        part: Range<usize>,
+        range: Range<usize>,
     ) -> Result<Option<Bytes>, Error>;
     /// Returns a bound from which all slots are empty.
     fn slots_end(&self, family: Blob) -> u32;
@@ -137,6 +137,6 @@ pub trait Backend: Send + Sync {
 }
 
 /// Clamps a byte range to a blob of `len` bytes.
-fn within(part: Range<usize>, len: usize) -> Range<usize> {
-    part.start.min(len)..part.end.min(len)
+fn within(range: Range<usize>, len: usize) -> Range<usize> {
+    range.start.min(len)..range.end.min(len)
 }

@@ -38,6 +38,9 @@ pub use typed::{
 };
 pub use url::Url;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_config::*;
+
 /// A reason to exit instead of starting a server. Each has its own output and exit code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -81,7 +84,7 @@ impl Error {
 
 /// The log level of a [`Notice`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Loudness {
+pub enum NoticeLevel {
     /// Log at info level.
     Info,
     /// Log at warning level.
@@ -92,7 +95,7 @@ pub enum Loudness {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notice {
     /// The log level.
-    pub loudness: Loudness,
+    pub loudness: NoticeLevel,
     /// The message.
     pub message: String,
     /// Structured fields.
@@ -100,7 +103,7 @@ pub struct Notice {
 }
 
 impl Notice {
-    fn new(loudness: Loudness, message: &str, fields: &[(&'static str, &str)]) -> Self {
+    fn new(loudness: NoticeLevel, message: &str, fields: &[(&'static str, &str)]) -> Self {
         let fields = fields
             .iter()
             .map(|(name, value)| (*name, (*value).to_owned()))

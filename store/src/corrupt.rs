@@ -9,9 +9,12 @@ use std::collections::BTreeMap;
 
 use crate::mvcc::HashKv;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_corrupt::*;
+
 /// A peer's HashKV response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct PeerHash {
     /// The peer's revision when it responded.
     pub revision: i64,
     /// The peer's hash at the requested revision.
@@ -26,16 +29,16 @@ pub struct Peer {
     /// The peer's member ID.
     pub id: u64,
     /// `None` if the peer is unreachable, or the revision is compacted or in its future.
-    pub answer: Option<Answer>,
+    pub answer: Option<PeerHash>,
 }
 
 /// The initial check: returns the peers whose hash differs from the starting member's. Hashes with different compact
 /// revisions are not comparable.
-pub fn initial(own: &HashKv, peers: &[Peer]) -> Vec<(u64, Answer)> {
-    let answers = peers
+pub fn initial(own: &HashKv, peers: &[Peer]) -> Vec<(u64, PeerHash)> {
+    let responses = peers
         .iter()
         .filter_map(|peer| Some((peer.id, peer.answer?)));
-    answers
+    responses
         .filter(|(_, answer)| {
             answer.hash != own.hash && answer.compact_revision == own.compact_revision
         })
@@ -130,7 +133,7 @@ pub fn compaction(own: u64, hash: &HashKv, peers: &[Peer]) -> Verdict {
 }
 
 /// Returns a peer's response if it covers the same data.
-pub fn comparable(hash: &HashKv, peer: &Peer) -> Option<Answer> {
+pub fn comparable(hash: &HashKv, peer: &Peer) -> Option<PeerHash> {
     peer.answer
         .filter(|answer| answer.compact_revision == hash.compact_revision)
 }

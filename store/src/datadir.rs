@@ -25,10 +25,13 @@ use std::path::{Path, PathBuf};
 
 use crate::disk::inventory::{Conflict, Inventory};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_datadir::*;
+
 /// The name of the lock file.
 const LOCK: &str = "lock";
 /// The file that records a separate WAL directory, so that a member whose WAL is missing is not mistaken for a new one.
-const LOG_PLACE: &str = "wal-dir";
+const WAL_LOCATION: &str = "wal-dir";
 /// The mode of directories: owner only.
 const MODE: u32 = 0o700;
 
@@ -36,7 +39,7 @@ const MODE: u32 = 0o700;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// It cannot be created, read or written.
-    #[error("cannot access data directory: {step} {}: {}", path.display(), words(.why))]
+    #[error("cannot access data directory: {step} {}: {}", path.display(), os_error(.why))]
     Access {
         /// The operation that failed.
         step: &'static str,
@@ -80,7 +83,7 @@ pub enum Error {
 }
 
 /// Formats an OS error as Go does.
-fn words(error: &io::Error) -> String {
+fn os_error(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::Other => error.to_string(),
         io::ErrorKind::NotFound => "no such file or directory".into(),
@@ -124,10 +127,10 @@ impl DataDir {
         let initialized = layout::has_segments(&wal);
         // A member that has or had its WAL elsewhere must not be mistaken for a new one.
         let has_other = match wal == inside {
-            true => member.join(LOG_PLACE).exists(),
+            true => member.join(WAL_LOCATION).exists(),
             false => {
                 member.join("sled").exists()
-                    || member.join(LOG_PLACE).exists()
+                    || member.join(WAL_LOCATION).exists()
                     || layout::has_segments(&inside)
             }
         };
@@ -203,7 +206,7 @@ pub fn wal_of(path: &Path) -> Option<PathBuf> {
     // A log that was moved back inside wins over the record of where it used to be.
     match layout::has_segments(&inside) {
         true => Some(inside),
-        false => noted_log(&member),
+        false => recorded_wal(&member),
     }
 }
 
@@ -240,7 +243,7 @@ fn unusable(Conflict { path, cause }: Conflict) -> Error {
 ///
 /// # Errors
 /// If the directory cannot be read; a missing one is empty.
-pub fn strangers(path: &Path) -> Result<Vec<String>, Error> {
+pub fn unknown_files(path: &Path) -> Result<Vec<String>, Error> {
     let names = names(path)?;
     Ok(names.into_iter().filter(|name| name != "member").collect())
 }
@@ -249,23 +252,23 @@ pub fn strangers(path: &Path) -> Result<Vec<String>, Error> {
 ///
 /// # Errors
 /// The file cannot be written.
-pub fn note_log(member: &Path, wal: Option<&Path>) -> io::Result<()> {
-    let place = member.join(LOG_PLACE);
+pub fn record_wal_location(member: &Path, wal: Option<&Path>) -> io::Result<()> {
+    let location = member.join(WAL_LOCATION);
     match wal.map(std::path::absolute).transpose()? {
-        Some(wal) if noted_log(member).as_ref() == Some(&wal) => Ok(()),
-        Some(wal) => osutil::fs::write_private(&place, wal.as_os_str().as_encoded_bytes()),
-        None => match fs::remove_file(&place) {
-            Ok(()) => osutil::fs::sync_name(&place),
+        Some(wal) if recorded_wal(member).as_ref() == Some(&wal) => Ok(()),
+        Some(wal) => osutil::fs::write_private(&location, wal.as_os_str().as_encoded_bytes()),
+        None => match fs::remove_file(&location) {
+            Ok(()) => osutil::fs::sync_name(&location),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(error) => Err(error),
         },
     }
 }
 
-/// The log directory that [`note_log`] has recorded for the member in `member`.
-fn noted_log(member: &Path) -> Option<PathBuf> {
-    let place = member.join(LOG_PLACE);
-    let bytes = place.is_file().then(|| fs::read(place))?.ok()?;
+/// The log directory that [`record_wal_location`] has recorded for the member in `member`.
+fn recorded_wal(member: &Path) -> Option<PathBuf> {
+    let location = member.join(WAL_LOCATION);
+    let bytes = location.is_file().then(|| fs::read(location))?.ok()?;
     Some(std::ffi::OsString::from_vec(bytes).into())
 }
 
@@ -317,8 +320,8 @@ fn names(path: &Path) -> Result<Vec<String>, Error> {
 }
 
 /// Takes the lock file that guards `dir`.
-fn lock(dir: &Path, place: &Path) -> Result<File, Error> {
-    let lock_path = place.join(LOCK);
+fn lock(dir: &Path, location: &Path) -> Result<File, Error> {
+    let lock_path = location.join(LOCK);
     let access = |step| {
         let path = lock_path.clone();
         move |why| Error::Access { step, path, why }

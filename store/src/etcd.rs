@@ -17,7 +17,7 @@ mod ready;
 pub use ready::Ready;
 
 use crate::cluster::Initial;
-use crate::config::{self, Config, LogConfig, Loudness, Notice};
+use crate::config::{self, Config, LogConfig, Notice, NoticeLevel};
 use crate::datadir::{self, DataDir};
 use crate::discovery;
 use crate::logging::{self, Json};
@@ -116,10 +116,10 @@ fn log_notices(notices: &[Notice]) {
             .collect();
         let message = notice.message.as_str();
         match (notice.loudness, fields.is_empty()) {
-            (Loudness::Info, true) => tracing::info!("{message}"),
-            (Loudness::Warn, true) => tracing::warn!("{message}"),
-            (Loudness::Info, false) => tracing::info!(fields = ?Json(&fields), "{message}"),
-            (Loudness::Warn, false) => tracing::warn!(fields = ?Json(&fields), "{message}"),
+            (NoticeLevel::Info, true) => tracing::info!("{message}"),
+            (NoticeLevel::Warn, true) => tracing::warn!("{message}"),
+            (NoticeLevel::Info, false) => tracing::info!(fields = ?Json(&fields), "{message}"),
+            (NoticeLevel::Warn, false) => tracing::warn!(fields = ?Json(&fields), "{message}"),
         }
     }
 }
@@ -188,7 +188,7 @@ pub fn prepare(mut config: Config, stop: watch::Receiver<bool>) -> Result<Start,
     } else {
         tracing::info!("data-dir" = %dir, "dir-type" = "empty", "Initialize and start etcd server");
     }
-    introduce(&config, &data);
+    log_startup(&config, &data);
     let ready = Ready::new(&bound);
     Ok(Start {
         config,
@@ -221,7 +221,7 @@ fn warn_of_foreign_files(config: &Config, data: &DataDir) {
 }
 
 /// Logs the startup configuration.
-fn introduce(config: &Config, data: &DataDir) {
+fn log_startup(config: &Config, data: &DataDir) {
     let urls = |urls: &[config::Url]| urls.iter().map(ToString::to_string).collect::<Vec<_>>();
     tracing::info!(
         "etcd-version" = version::SERVER,

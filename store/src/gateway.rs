@@ -53,15 +53,15 @@ pub fn router(services: Routes, message_max: usize) -> Router {
         bytes_max: message_max.saturating_mul(2),
     });
     Router::new()
-        .route("/v3/", any(answer))
-        .route("/v3/{*path}", any(answer))
-        .route("/v3beta/", any(answer))
-        .route("/v3beta/{*path}", any(answer))
+        .route("/v3/", any(handle))
+        .route("/v3/{*path}", any(handle))
+        .route("/v3beta/", any(handle))
+        .route("/v3beta/{*path}", any(handle))
         .with_state(gateway)
         .route("/v3", any(moved))
 }
 
-async fn answer(State(gateway): State<Arc<Gateway>>, mut request: Request<Body>) -> Response {
+async fn handle(State(gateway): State<Arc<Gateway>>, mut request: Request<Body>) -> Response {
     match request.extensions_mut().remove::<websocket::Handover>() {
         Some(handover) => websocket::upgrade(gateway, request, &handover),
         None => gateway.respond(request).await,
@@ -75,25 +75,25 @@ impl Gateway {
 
     async fn respond(&self, request: Request<Body>) -> Response {
         let Some(call) = self.find(request.uri().path()) else {
-            return error::answer(&Status::new(Code::NotFound, "Not Found"));
+            return error::response(&Status::new(Code::NotFound, "Not Found"));
         };
         if request.method() != Method::POST {
-            return error::answer(&Status::new(Code::Unimplemented, "Method Not Allowed"));
+            return error::response(&Status::new(Code::Unimplemented, "Method Not Allowed"));
         }
         let outcome = call::execute(self.grpc.clone(), call, request, self.bytes_max).await;
-        outcome.unwrap_or_else(|status| error::answer(&status))
+        outcome.unwrap_or_else(|status| error::response(&status))
     }
 }
 
 /// Redirects to the path with a trailing slash, as Go's server does.
 async fn moved(method: Method) -> Response {
-    let place = [(LOCATION, "/v3/")];
+    let location = [(LOCATION, "/v3/")];
     if method != Method::GET {
-        return (StatusCode::TEMPORARY_REDIRECT, place).into_response();
+        return (StatusCode::TEMPORARY_REDIRECT, location).into_response();
     }
     let html = [(CONTENT_TYPE, "text/html; charset=utf-8")];
     let text = "<a href=\"/v3/\">Temporary Redirect</a>.\n\n";
-    (StatusCode::TEMPORARY_REDIRECT, place, html, text).into_response()
+    (StatusCode::TEMPORARY_REDIRECT, location, html, text).into_response()
 }
 
 #[cfg(test)]

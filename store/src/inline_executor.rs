@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 /// The maximum number of subtask polls before yielding to the runtime.
 const POLLS_MAX: usize = 64;
 
-type Part = Pin<Box<dyn Future<Output = ()> + Send>>;
+type Subtask = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// An executor whose futures are all polled by the future that [`InlineExecutor::run`] returns. Clones share it.
 #[derive(Clone)]
@@ -38,7 +38,7 @@ struct Shared {
 #[derive(Default)]
 struct State {
     /// Subtasks that have not been polled yet.
-    new: Vec<Part>,
+    new: Vec<Subtask>,
     /// Woken subtasks, in order and without duplicates.
     ready: VecDeque<u64>,
     /// The subtask that is being polled.
@@ -69,30 +69,30 @@ impl InlineExecutor {
 
     /// Runs `first` and all spawned subtasks to completion.
     pub fn run(&self, first: impl Future<Output = ()> + Send + 'static) -> Run {
-        self.execute_part(Box::pin(first));
+        self.spawn_subtask(Box::pin(first));
         Run {
             shared: self.0.clone(),
-            parts: HashMap::new(),
+            subtasks: HashMap::new(),
             last: 0,
         }
     }
 
-    fn execute_part(&self, part: Part) {
+    fn spawn_subtask(&self, subtask: Subtask) {
         let mut state = self.0.state.lock();
         if state.is_over {
             // Dropping a subtask may wake others, which takes the lock.
             drop(state);
-            drop(part);
+            drop(subtask);
             return;
         }
-        state.new.push(part);
+        state.new.push(subtask);
         self.0.wake_task(state);
     }
 }
 
 impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for InlineExecutor {
     fn execute(&self, future: F) {
-        self.execute_part(Box::pin(future));
+        self.spawn_subtask(Box::pin(future));
     }
 }
 
@@ -111,7 +111,7 @@ impl Shared {
 
 /// Waker of one subtask.
 struct SubtaskWaker {
-    part: u64,
+    subtask: u64,
     shared: Arc<Shared>,
 }
 
@@ -122,8 +122,8 @@ impl Wake for SubtaskWaker {
 
     fn wake_by_ref(self: &Arc<Self>) {
         let mut state = self.shared.state.lock();
-        if !state.ready.contains(&self.part) {
-            state.ready.push_back(self.part);
+        if !state.ready.contains(&self.subtask) {
+            state.ready.push_back(self.subtask);
             self.shared.wake_task(state);
         }
     }
@@ -131,7 +131,7 @@ impl Wake for SubtaskWaker {
 
 /// The subtasks that were woken while they were being polled in this turn.
 #[derive(Default)]
-struct Restless {
+struct SelfWoken {
     once: Vec<u64>,
     yielded: Vec<u64>,
 }
@@ -139,7 +139,7 @@ struct Restless {
 /// The one task; see [`InlineExecutor::run`].
 pub struct Run {
     shared: Arc<Shared>,
-    parts: HashMap<u64, (Part, Waker)>,
+    subtasks: HashMap<u64, (Subtask, Waker)>,
     /// The ID of the newest subtask.
     last: u64,
 }
@@ -149,47 +149,48 @@ impl Future for Run {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         self.shared.state.lock().is_turn = true;
-        let mut restless = Restless::default();
+        let mut self_woken = SelfWoken::default();
         for _ in 0..POLLS_MAX {
-            let Some(id) = self.next(&mut restless) else {
+            let Some(id) = self.next(&mut self_woken) else {
                 break;
             };
-            let Some((part, bell)) = self.parts.get_mut(&id) else {
+            let Some((subtask, subtask_waker)) = self.subtasks.get_mut(&id) else {
                 continue;
             };
-            if part
+            if subtask
                 .as_mut()
-                .poll(&mut Context::from_waker(bell))
+                .poll(&mut Context::from_waker(subtask_waker))
                 .is_ready()
             {
-                self.parts.remove(&id);
+                self.subtasks.remove(&id);
             }
         }
-        self.pause(restless, context)
+        self.end_turn(self_woken, context)
     }
 }
 
 impl Run {
     /// Returns the next subtask to poll; `None` ends the turn.
-    fn next(&mut self, restless: &mut Restless) -> Option<u64> {
+    fn next(&mut self, self_woken: &mut SelfWoken) -> Option<u64> {
         let mut state = self.shared.state.lock();
         if let Some(polled) = state.polled.take()
-            && let Some(at) = state.ready.iter().position(|part| *part == polled)
+            && let Some(at) = state.ready.iter().position(|subtask| *subtask == polled)
         {
-            if restless.once.contains(&polled) || (self.shared.is_busy)() {
+            if self_woken.once.contains(&polled) || (self.shared.is_busy)() {
                 state.ready.remove(at);
-                restless.yielded.push(polled);
+                self_woken.yielded.push(polled);
             } else {
-                restless.once.push(polled);
+                self_woken.once.push(polled);
             }
         }
-        for part in std::mem::take(&mut state.new) {
+        for subtask in std::mem::take(&mut state.new) {
             self.last += 1;
-            let bell = Arc::new(SubtaskWaker {
-                part: self.last,
+            let subtask_waker = Arc::new(SubtaskWaker {
+                subtask: self.last,
                 shared: self.shared.clone(),
             });
-            self.parts.insert(self.last, (part, bell.into()));
+            self.subtasks
+                .insert(self.last, (subtask, subtask_waker.into()));
             state.ready.push_back(self.last);
         }
         state.polled = state.ready.pop_front();
@@ -197,13 +198,13 @@ impl Run {
     }
 
     /// Ends a turn.
-    fn pause(&self, restless: Restless, context: &Context<'_>) -> Poll<()> {
+    fn end_turn(&self, self_woken: SelfWoken, context: &Context<'_>) -> Poll<()> {
         let mut state = self.shared.state.lock();
         state.is_turn = false;
         state.polled = None;
-        state.ready.extend(restless.yielded);
+        state.ready.extend(self_woken.yielded);
         let is_idle = state.ready.is_empty() && state.new.is_empty();
-        if is_idle && self.parts.is_empty() {
+        if is_idle && self.subtasks.is_empty() {
             return Poll::Ready(());
         }
         if is_idle {

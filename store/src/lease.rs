@@ -4,7 +4,7 @@
 mod deadlines;
 mod lessor;
 
-pub use deadlines::{Deadlines, Due, Noted, Renewal, Which};
+pub use deadlines::{CheckpointRef, Deadlines, DueProposal, LeaseRef, Renewal};
 pub use lessor::{Lessor, RenewError};
 
 pub use crate::state::leases::{Error, Lease, TTL_MAX, Table};

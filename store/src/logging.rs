@@ -90,12 +90,12 @@ fn level_of(metadata: &Metadata<'_>, fatal: bool) -> LogLevel {
 }
 
 /// Returns the minimum level for a crate's log lines.
-fn least(target: &str, asked: LogLevel) -> LogLevel {
+fn min_level(target: &str, configured: LogLevel) -> LogLevel {
     let krate = target.split("::").next().unwrap_or_default();
     if OWN_TARGETS.contains(&krate) {
-        asked
+        configured
     } else {
-        asked.max(LogLevel::Warn)
+        configured.max(LogLevel::Warn)
     }
 }
 
@@ -103,7 +103,7 @@ impl<S: Subscriber> Layer<S> for Lines {
     fn enabled(&self, metadata: &Metadata<'_>, _: Context<'_, S>) -> bool {
         // An error may turn out to be fatal, which shows only in its fields.
         let fatal = metadata.fields().field("fatal").is_some();
-        metadata.is_event() && level_of(metadata, fatal) >= least(metadata.target(), self.level)
+        metadata.is_event() && level_of(metadata, fatal) >= min_level(metadata.target(), self.level)
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {

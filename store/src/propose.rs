@@ -83,7 +83,7 @@ impl Proposer {
         caller: &Caller,
         command: impl Borrow<Command>,
     ) -> Result<Outcome, ProposeError> {
-        self.order(caller, command, |data, waiter| {
+        self.submit(caller, command, |data, waiter| {
             self.inner.raft.propose(data, waiter)
         })
         .await
@@ -102,17 +102,17 @@ impl Proposer {
         if changes.is_empty() {
             return self.propose(command).await;
         }
-        self.order(&Caller::default(), command, |data, waiter| {
+        self.submit(&Caller::default(), command, |data, waiter| {
             self.inner.raft.change(changes, data, waiter);
         })
         .await
     }
 
-    async fn order(
+    async fn submit(
         &self,
         caller: &Caller,
         command: impl Borrow<Command>,
-        hand_over: impl FnOnce(Bytes, Waiter),
+        send: impl FnOnce(Bytes, Waiter),
     ) -> Result<Outcome, ProposeError> {
         let inner = &*self.inner;
         let link = inner.raft.link();
@@ -134,7 +134,7 @@ impl Proposer {
         drop(command);
         let began = Instant::now();
         let (waiter, outcome) = oneshot::channel();
-        hand_over(data, waiter);
+        send(data, waiter);
         let outcome = tokio::time::timeout(inner.timeout, outcome).await;
         let success = matches!(outcome, Ok(Ok(Ok(Ok(_)))));
         inner.metrics.requests.observe(name, success, began);

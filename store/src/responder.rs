@@ -43,16 +43,16 @@ impl Responder {
             Some(threads) if outcomes.len() > INLINE_BATCH_MAX => {
                 threads.spawn(async move { Batch::Outcomes(outcomes).deliver() });
             }
-            _ => self.give(outcomes.len(), Batch::Outcomes(outcomes)),
+            _ => self.dispatch(outcomes.len(), Batch::Outcomes(outcomes)),
         }
     }
 
     /// Notifies waiting reads that the state is up to date.
     pub fn reads(&self, waiters: Vec<ReadWaiter>) {
-        self.give(waiters.len(), Batch::Reads(waiters));
+        self.dispatch(waiters.len(), Batch::Reads(waiters));
     }
 
-    fn give(&self, length: usize, batch: Batch) {
+    fn dispatch(&self, length: usize, batch: Batch) {
         if length <= INLINE_BATCH_MAX {
             batch.deliver();
         } else if let Err(error) = self.batches.try_send(batch) {

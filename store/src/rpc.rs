@@ -195,22 +195,22 @@ impl Member {
             }};
         }
         // A learner serves few RPCs; these two services check each call themselves.
-        let (refused, per_call) = (Learners::Refused, Learners::PerCall);
+        let (rejected, per_call) = (Learners::Rejected, Learners::PerCall);
         add!(pb::kv_server::KvServer, kv::Service(self.clone()), per_call);
         add!(
             proto::encoded::watch_server::WatchServer,
             watch::Service(self.clone()),
-            refused
+            rejected
         );
         add!(
             pb::lease_server::LeaseServer,
             lease::Service(self.clone()),
-            refused
+            rejected
         );
         add!(
             pb::cluster_server::ClusterServer,
             cluster::Service(self.clone()),
-            refused
+            rejected
         );
         add!(
             pb::maintenance_server::MaintenanceServer,
@@ -220,28 +220,28 @@ impl Member {
         add!(
             pb::auth_server::AuthServer,
             auth::Service(self.clone()),
-            refused
+            rejected
         );
         add!(
             proto::v3lockpb::lock_server::LockServer,
             lock::Service(self.clone()),
-            refused
+            rejected
         );
         add!(
             proto::v3electionpb::election_server::ElectionServer,
             election::Service(self.clone()),
-            refused
+            rejected
         );
         add!(
             proto::health::health_server::HealthServer,
             health::Service,
-            refused
+            rejected
         );
         routes
     }
 
     /// Fails on a learner, which serves only its status, snapshots and serializable reads.
-    fn refuse_learner(&self) -> Result<(), Status> {
+    fn reject_on_learner(&self) -> Result<(), Status> {
         let members = self.members.borrow();
         let own = members.get(self.identity.member_id);
         match own.is_some_and(|member| member.is_learner) {

@@ -20,11 +20,11 @@ mod connection;
 mod executor;
 mod godebug;
 mod handshake;
-mod lanes;
 mod listen;
 pub(crate) mod local;
 mod measured;
 mod messages;
+mod placement;
 mod read_ahead;
 mod receive_budget;
 mod reject;
@@ -77,7 +77,7 @@ pub struct Options {
     /// Whether a client certificate's SANs must match the remote address.
     checks_address: bool,
     /// Whether a client certificate authenticates a user.
-    names_users: bool,
+    authenticates_users: bool,
     /// Calls that take longer are logged.
     warn_after: Duration,
 }
@@ -94,7 +94,7 @@ impl Options {
             stop_within: SHUTDOWN_TIMEOUT,
             peer_timeouts: (config.raft_read_timeout, config.raft_write_timeout),
             checks_address: false,
-            names_users: config.client_security.tls.client_cert_auth,
+            authenticates_users: config.client_security.tls.client_cert_auth,
             warn_after: config.warning_unary_request_duration,
         }
     }
@@ -110,7 +110,7 @@ impl Options {
             stop_within: SHUTDOWN_TIMEOUT,
             peer_timeouts: (keepalive.timeout, keepalive.timeout),
             checks_address: false,
-            names_users: false,
+            authenticates_users: false,
             warn_after: Duration::MAX,
         }
     }
@@ -121,7 +121,7 @@ impl Options {
         Self {
             max_receive_bytes: usize::MAX,
             checks_address: !config.peer_security.tls.skip_client_san,
-            names_users: false,
+            authenticates_users: false,
             warn_after: Duration::MAX,
             ..Self::new(config)
         }
@@ -185,17 +185,17 @@ pub async fn run(
 
 /// As [`run`], with a connection limit that other listeners share.
 pub(crate) async fn run_within(
-    ConnectionLimit(room): ConnectionLimit,
+    ConnectionLimit(permits): ConnectionLimit,
     bound: Vec<Bound>,
     services: Services,
     options: Options,
     stop: watch::Receiver<bool>,
 ) {
-    let front = Arc::new(connection::Front::new(services, options, stop.clone()));
+    let frontend = Arc::new(connection::Frontend::new(services, options, stop.clone()));
     let mut listeners = JoinSet::new();
     for listener in bound {
-        let (front, room, stop) = (Arc::clone(&front), Arc::clone(&room), stop.clone());
-        listeners.spawn(accept(listener, front, room, stop));
+        let (frontend, permits, stop) = (Arc::clone(&frontend), Arc::clone(&permits), stop.clone());
+        listeners.spawn(accept(listener, frontend, permits, stop));
     }
     while listeners.join_next().await.is_some() {}
 }
@@ -203,20 +203,21 @@ pub(crate) async fn run_within(
 /// Accepts connections until the stop, then waits for them.
 async fn accept(
     listener: Bound,
-    front: Arc<connection::Front>,
-    room: Arc<Semaphore>,
+    frontend: Arc<connection::Frontend>,
+    permits: Arc<Semaphore>,
     mut stop: watch::Receiver<bool>,
 ) {
     let traffic = listener.traffic();
     let guard = Arc::new(handshake::Guard::new(
         listener.security(),
         traffic,
-        front.checks_address(),
+        frontend.checks_address(),
     ));
     let mut connections = JoinSet::new();
     let mut warned: Option<std::time::Instant> = None;
     loop {
-        if room.available_permits() == 0 && warned.is_none_or(|at| at.elapsed() >= WARN_INTERVAL) {
+        if permits.available_permits() == 0 && warned.is_none_or(|at| at.elapsed() >= WARN_INTERVAL)
+        {
             warned = Some(std::time::Instant::now());
             tracing::warn!(
                 address = listener.address(),
@@ -225,7 +226,7 @@ async fn accept(
         }
         let next = async {
             // The semaphore is never closed, so this cannot fail.
-            let permit = Arc::clone(&room).acquire_owned().await;
+            let permit = Arc::clone(&permits).acquire_owned().await;
             (permit, listener.accept().await)
         };
         let (permit, accepted) = tokio::select! {
@@ -235,7 +236,7 @@ async fn accept(
         };
         match accepted {
             Ok(socket) => {
-                let (front, mut stop) = (Arc::clone(&front), stop.clone());
+                let (frontend, mut stop) = (Arc::clone(&frontend), stop.clone());
                 let guard = Arc::clone(&guard);
                 connections.spawn(async move {
                     let passed = tokio::select! {
@@ -243,7 +244,7 @@ async fn accept(
                         () = stopped(&mut stop) => None,
                     };
                     if let Some(socket) = passed {
-                        connection::serve(socket, front, traffic, stop).await;
+                        connection::serve(socket, frontend, traffic, stop).await;
                     }
                     drop(permit);
                 });
@@ -257,7 +258,7 @@ async fn accept(
     // New connections are refused from here on.
     drop(listener);
     let all = async { while connections.join_next().await.is_some() {} };
-    if tokio::time::timeout(front.stop_within(), all)
+    if tokio::time::timeout(frontend.stop_within(), all)
         .await
         .is_err()
     {

@@ -15,7 +15,7 @@
 //!                  storageVersion             "3.7.0"
 //!                  scheduledCompactRev,       main u64 '_' 0 u64
 //!                  finishedCompactRev
-//!                  pintleV2                   the v2 keyspace (`v2::Kept`); of no meaning to etcd, and
+//!                  pintleV2                   the v2 keyspace (`v2::Persisted`); of no meaning to etcd, and
 //!                                             only there if they were ever written
 //! lease            id u64 big-endian          leasepb.Lease {1: id, 2: ttl, 3: remaining ttl}
 //! alarm            etcdserverpb.AlarmMember   nothing

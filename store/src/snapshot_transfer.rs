@@ -6,16 +6,16 @@
 //! hello: cluster, raft's message            ---->
 //!                                           <----        position: last revision received
 //! view: index, revision, compact revision   ---->
-//! roll ...: live revisions up to position   ---->        removes the others
+//! live ...: live revisions up to position   ---->        removes the others
 //! piece ...: records after it               ---->        writes them
-//!     (if the view is released: view, roll, piece ... once more, from there)
+//!     (if the view is released: view, live, piece ... once more, from there)
 //! end: the other state, count, hash         ---->        verifies, flushes, publishes
 //!                                           <----        verdict
 //! ```
 //!
 //! **Resumable.** Committed records are immutable and ordered by revision, so received records stay useful with any
-//! later view from any sender. Records compacted in between are identified by a *roll*, the list of revisions that are
-//! still live (`mvcc/pieces.rs` explains why). The roll is skipped if both views have the same compact revision and the
+//! later view from any sender. Records compacted in between are identified by a *live list*, the revisions that are
+//! still live (`mvcc/pieces.rs` explains why). The list is skipped if both views have the same compact revision and the
 //! first had finished compacting. Each view must be at least as new as the previous one.
 //!
 //! **Bounded.** An open view blocks the sender's checkpoints, so its WAL grows meanwhile. After
@@ -29,9 +29,9 @@
 //!
 //! ```text
 //! frame:  | crc32c of the rest, 4 LE | protobuf: number within the stream and direction, one of the above |
-//! piece:  the two entries of a chunk, as drawn in mvcc/chunk.rs; a roll as in mvcc/pieces.rs
+//! piece:  the two entries of a chunk, as drawn in mvcc/chunk.rs; a live list as in mvcc/pieces.rs
 //! hash:   SHA-256 over | hash so far | 1 | length of the headers, 8 LE | headers | values |  for a piece
-//!                      | hash so far | 2 | main, 8 LE | sub, 8 LE | present |               for a roll
+//!                      | hash so far | 2 | main, 8 LE | sub, 8 LE | present |               for a live list
 //! ```
 //!
 //! [`outgoing`] and [`incoming`] are the two ends as state machines without clock, threads or network. [`send()`] and

@@ -76,7 +76,7 @@ impl Threads {
     }
 
     /// Whether the caller runs on this runtime.
-    pub fn are_here(&self) -> bool {
+    pub fn is_current(&self) -> bool {
         let here = Handle::try_current().ok();
         let both = self.started().zip(here);
         both.is_some_and(|(threads, here)| threads.id() == here.id())

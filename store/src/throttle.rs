@@ -11,9 +11,9 @@ use std::num::NonZero;
 use std::time::{Duration, Instant};
 
 /// Background threads get the machine's CPU time divided by this.
-const MACHINE_PARTS: u32 = 8;
+const CPU_DIVISOR: u32 = 8;
 /// Work that blocks the apply loop gets its time divided by this.
-const TIME_PARTS: u32 = 5;
+const TIME_DIVISOR: u32 = 5;
 /// How long a thread works between checks for client writes.
 const SLICE: Duration = Duration::from_micros(500);
 /// The maximum delay. A slice that would earn more was waiting for a disk, a client or a CPU, not working.
@@ -23,29 +23,29 @@ const DELAY_MAX: Duration = Duration::from_millis(10);
 #[derive(Debug)]
 pub(crate) struct Throttle {
     /// The inverse of the duty cycle.
-    parts: u32,
+    divisor: u32,
     writes: u64,
 }
 
 impl Throttle {
     /// A throttle for work on the apply loop.
     pub(crate) fn between_commands(writes: u64) -> Self {
-        let parts = TIME_PARTS;
-        Self { parts, writes }
+        let divisor = TIME_DIVISOR;
+        Self { divisor, writes }
     }
 
     /// A throttle for one background thread on a machine with this many CPUs.
     fn on(processors: NonZero<usize>, writes: u64) -> Self {
         let processors = u32::try_from(processors.get()).unwrap_or(u32::MAX);
-        let parts = MACHINE_PARTS.div_ceil(processors);
-        Self { parts, writes }
+        let divisor = CPU_DIVISOR.div_ceil(processors);
+        Self { divisor, writes }
     }
 
     /// Returns the delay after a slice that took `worked`.
     pub(crate) fn delay(&mut self, worked: Duration, writes: u64) -> Duration {
         match std::mem::replace(&mut self.writes, writes) == writes {
             true => Duration::ZERO,
-            false => (worked * (self.parts - 1)).min(DELAY_MAX),
+            false => (worked * (self.divisor - 1)).min(DELAY_MAX),
         }
     }
 }

@@ -24,12 +24,15 @@ mod tree;
 mod watchers;
 
 pub use error::{Code, Error};
-pub use event::{Action, Event, Shown};
-pub use persisted::Kept;
+pub use event::{Action, Event, NodeExtern};
+pub use persisted::Persisted;
 pub use request::{Method, Request};
 pub use stats::Stats;
 pub use store::Store;
 pub use watchers::Watching;
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_v2::*;
 
 /// The directory of clients' keys.
 pub const KEYS: &str = "/1";

@@ -21,11 +21,11 @@
 //!
 //! Decision, alternatives and measurements: `docs/adr/0002-log-format.md`.
 
-mod ahead;
 mod cursor;
 mod error;
 mod frame;
 mod log;
+mod readahead;
 mod reader;
 mod record;
 mod replay;

@@ -113,7 +113,7 @@ impl Client {
             };
             call.reset();
             let was_rejected = status::is_unsent(&why) || why.message() == status::NO_LEADER;
-            let (why, is_lost) = status::settle(why, self.globals.receive_max);
+            let (why, is_lost) = status::normalize(why, self.globals.receive_max);
             if is_lost {
                 self.disconnect();
             }
@@ -127,7 +127,7 @@ impl Client {
                 Retry::IfUnavailable => why.code() == Code::Unavailable,
                 Retry::Forever => status::is_transient(&why),
             };
-            if self.wants_another_token(&why) {
+            if self.needs_new_token(&why) {
                 self.needs_login = true;
             } else if is_retried || (why.message() == status::LEARNER && self.has_alternatives()) {
                 // Behind a single endpoint there may be a load balancer, so a new connection may reach another member.
@@ -253,7 +253,7 @@ impl Client {
 
     /// Whether a call may succeed with a new token. `--auth-jwt-token` cannot be renewed. A client that authenticates by
     /// certificate has no token, but its call can still race with a change of the auth store.
-    fn wants_another_token(&self, why: &Status) -> bool {
+    fn needs_new_token(&self, why: &Status) -> bool {
         self.globals.token.is_none()
             && match why.message() {
                 status::USER_EMPTY => self.globals.login.is_some(),

@@ -23,7 +23,7 @@ pub(crate) enum LeaseLost {
     #[error("lease {0:016x} expired or was revoked")]
     NotFound(i64),
     #[error("lease {0:016x} expired: no member renewed it within its TTL")]
-    Unanswered(i64),
+    TimedOut(i64),
     #[error("failed to renew lease {:016x}: {}", .0, status::text(.1))]
     Rejected(i64, Status),
 }
@@ -58,9 +58,9 @@ impl KeepAlive {
     ) -> Result<pb::LeaseKeepAliveResponse, LeaseLost> {
         sleep_until(self.due).await;
         let deadline = self.renewed + self.ttl.saturating_sub(margin);
-        let unanswered = LeaseLost::Unanswered(self.renewal.id);
+        let timed_out = LeaseLost::TimedOut(self.renewal.id);
         let renewed = timeout_at(deadline, self.renew()).await;
-        renewed.unwrap_or(Err(unanswered))
+        renewed.unwrap_or(Err(timed_out))
     }
 
     /// Renews the lease now, waiting for a member without limit.

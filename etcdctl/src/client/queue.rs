@@ -41,7 +41,7 @@ pub(crate) struct Contender {
 }
 
 /// A contender's place in the queue.
-enum Place {
+enum Position {
     First,
     Behind(Bytes),
     Deleted,
@@ -65,10 +65,10 @@ impl Contender {
             return Ok(true);
         }
         loop {
-            let ahead = match self.place().await? {
-                Place::First => return Ok(true),
-                Place::Deleted => return Ok(false),
-                Place::Behind(key) => key,
+            let ahead = match self.position().await? {
+                Position::First => return Ok(true),
+                Position::Deleted => return Ok(false),
+                Position::Behind(key) => key,
             };
             tokio::select! {
                 outcome = self.deletion(ahead) => outcome?,
@@ -85,7 +85,7 @@ impl Contender {
                 Ok(false) => {}
                 Err(_) => sleep(REWATCH_DELAY).await,
             }
-            if let Ok(Place::Deleted) = self.place().await {
+            if let Ok(Position::Deleted) = self.position().await {
                 return;
             }
         }
@@ -118,7 +118,7 @@ impl Contender {
         Ok(ranges.last().is_some_and(|all| all.count == 1))
     }
 
-    async fn place(&mut self) -> Result<Place, Status> {
+    async fn position(&mut self) -> Result<Position, Status> {
         let (key, range_end) = range(&self.name);
         let ahead = Request::RequestRange(pb::RangeRequest {
             key,
@@ -131,9 +131,9 @@ impl Contender {
         });
         let (exists, mut ranges) = self.if_unchanged([ahead], []).await?;
         Ok(match ranges.pop().and_then(|mut ahead| ahead.kvs.pop()) {
-            _ if !exists => Place::Deleted,
-            Some(kv) => Place::Behind(kv.key),
-            None => Place::First,
+            _ if !exists => Position::Deleted,
+            Some(kv) => Position::Behind(kv.key),
+            None => Position::First,
         })
     }
 
@@ -159,7 +159,7 @@ impl Contender {
         };
         let (client, unlogged) = (&mut self.client, &mut io::sink());
         let reply = client
-            .until_answered(&method::TXN, request, unlogged)
+            .unary_with_retry(&method::TXN, request, unlogged)
             .await?;
         self.revision = reply.header.map_or(0, |header| header.revision);
         let ranges = reply

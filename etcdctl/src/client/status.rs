@@ -132,7 +132,7 @@ fn lost(why: &(dyn Error + 'static)) -> Status {
 }
 
 /// Rewrites tonic's client-side errors to grpc-go's messages. The flag is true if the connection is lost.
-pub(crate) fn settle(why: Status, receive_max: usize) -> (Status, bool) {
+pub(crate) fn normalize(why: Status, receive_max: usize) -> (Status, bool) {
     if let Some(cause) = why.source() {
         return (lost(cause), true);
     }

@@ -15,11 +15,11 @@ use super::{Client, method, status};
 pub(crate) enum Event {
     /// Events, a progress notification, or a cancellation by the server.
     Response(pb::WatchResponse),
-    /// The watch could not be made, or cannot go on.
+    /// The watch could not be created or resumed.
     Closed(Closed),
 }
 
-/// Why a watch cannot go on.
+/// Why a watch was closed.
 #[derive(Debug, Error)]
 pub(crate) enum Closed {
     /// The server's `cancel_reason` for a create request.

@@ -52,7 +52,7 @@ fn no_arguments(flags: &Parsed, name: &str) -> Done {
 fn list(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     no_arguments(&flags, "list")?;
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask(&method::ALARM, pb::AlarmRequest::default())?;
+    let reply = context.request(&method::ALARM, pb::AlarmRequest::default())?;
     context.print(|printer, out| printer.alarm(out, &reply))
 }
 
@@ -61,7 +61,7 @@ fn list(session: &mut Session<'_>, mut flags: Parsed) -> Done {
 fn disarm(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     no_arguments(&flags, "disarm")?;
     let mut context = session.connect(&mut flags)?;
-    let active = context.ask(&method::ALARM, pb::AlarmRequest::default())?;
+    let active = context.request(&method::ALARM, pb::AlarmRequest::default())?;
     let mut cleared = pb::AlarmResponse::default();
     for alarm in active.alarms {
         let request = pb::AlarmRequest {
@@ -69,7 +69,7 @@ fn disarm(session: &mut Session<'_>, mut flags: Parsed) -> Done {
             member_id: alarm.member_id,
             alarm: alarm.alarm,
         };
-        let reply = context.ask(&method::ALARM, request)?;
+        let reply = context.request(&method::ALARM, request)?;
         cleared.alarms.extend(reply.alarms);
     }
     context.print(|printer, out| printer.alarm(out, &cleared))

@@ -10,7 +10,7 @@ use crate::client::method;
 use crate::exit::{Done, Failure};
 use crate::flag::Parsed;
 use crate::print::access::Reply;
-use crate::session::{Context, Session, refused};
+use crate::session::{Context, Session, request_failed};
 use crate::tree::{Command, Group};
 
 pub(super) const COMMAND: Command = group(
@@ -40,14 +40,14 @@ fn enable(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         let outcome = context.call(&method::AUTH_ENABLE, pb::AuthEnableRequest {}, timeout);
         let Err(why) = outcome else { break };
         if why.message() != "etcdserver: root user does not have root role" {
-            return Err(refused(why));
+            return Err(request_failed(why));
         }
-        give_root_its_role(&mut context).map_err(refused)?;
+        grant_root_role(&mut context).map_err(request_failed)?;
     }
     Ok(writeln!(context.io.stdout, "Authentication Enabled")?)
 }
 
-fn give_root_its_role(context: &mut Context<'_>) -> Result<(), Status> {
+fn grant_root_role(context: &mut Context<'_>) -> Result<(), Status> {
     let timeout = context.timeout();
     let role = pb::AuthRoleAddRequest { name: ROOT.into() };
     context.call(&method::ROLE_ADD, role, timeout)?;
@@ -62,14 +62,14 @@ fn give_root_its_role(context: &mut Context<'_>) -> Result<(), Status> {
 fn disable(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     no_arguments(&flags, "disable")?;
     let mut context = session.connect(&mut flags)?;
-    context.ask(&method::AUTH_DISABLE, pb::AuthDisableRequest {})?;
+    context.request(&method::AUTH_DISABLE, pb::AuthDisableRequest {})?;
     Ok(writeln!(context.io.stdout, "Authentication Disabled")?)
 }
 
 fn state(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     no_arguments(&flags, "status")?;
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask(&method::AUTH_STATUS, pb::AuthStatusRequest {})?;
+    let reply = context.request(&method::AUTH_STATUS, pb::AuthStatusRequest {})?;
     context.print(|printer, out| printer.access(out, &Reply::Status(&reply)))
 }
 

@@ -62,7 +62,11 @@ fn chosen(flags: &Parsed) -> Result<usize, Failure> {
 }
 
 /// Fails if keys with the prefix exist.
-fn is_free(context: &mut Context<'_>, prefix: &[u8], hint: impl FnOnce(&str) -> String) -> Done {
+fn check_prefix_is_empty(
+    context: &mut Context<'_>,
+    prefix: &[u8],
+    hint: impl FnOnce(&str) -> String,
+) -> Done {
     let (key, range_end) = span(prefix, None, true, false);
     let request = pb::RangeRequest {
         key,

@@ -37,7 +37,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         physical: flags.switch("physical"),
     };
     let mut context = session.connect(&mut flags)?;
-    context.ask(&method::COMPACT, request)?;
+    context.request(&method::COMPACT, request)?;
     Ok(writeln!(
         context.io.stdout,
         "compacted revision {revision}"

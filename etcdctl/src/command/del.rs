@@ -47,7 +47,7 @@ const CONFIRMATION_DELAY: Duration = Duration::from_secs(2);
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let request = request(&flags, &mut session.io.stderr)?;
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask(&method::DELETE_RANGE, request)?;
+    let reply = context.request(&method::DELETE_RANGE, request)?;
     context.print(|printer, out| printer.del(out, &reply))
 }
 

@@ -28,7 +28,7 @@ pub(super) const COMMAND: Command = group(
 
 fn validate(session: &mut Session<'_>, flags: Parsed) -> Done {
     let version = version(&flags)?;
-    ask(
+    send(
         session,
         flags,
         "validate",
@@ -39,12 +39,12 @@ fn validate(session: &mut Session<'_>, flags: Parsed) -> Done {
 
 fn enable(session: &mut Session<'_>, flags: Parsed) -> Done {
     let version = version(&flags)?;
-    ask(session, flags, "enable", DowngradeAction::Enable, version)
+    send(session, flags, "enable", DowngradeAction::Enable, version)
 }
 
 fn cancel(session: &mut Session<'_>, flags: Parsed) -> Done {
     let none = String::new();
-    ask(session, flags, "cancel", DowngradeAction::Cancel, none)
+    send(session, flags, "cancel", DowngradeAction::Cancel, none)
 }
 
 fn version(flags: &Parsed) -> Result<String, Failure> {
@@ -56,7 +56,7 @@ fn version(flags: &Parsed) -> Result<String, Failure> {
     }
 }
 
-fn ask(
+fn send(
     session: &mut Session<'_>,
     mut flags: Parsed,
     name: &'static str,
@@ -68,6 +68,6 @@ fn ask(
         action: action.into(),
         version,
     };
-    let reply = context.ask(&method::DOWNGRADE, request)?;
+    let reply = context.request(&method::DOWNGRADE, request)?;
     context.print(|printer, out| printer.downgrade(out, name, &reply))
 }

@@ -135,7 +135,7 @@ impl Observer {
         };
         let (client, unlogged) = (&mut self.client, &mut std::io::sink());
         let reply = client
-            .until_answered(&method::RANGE, request, unlogged)
+            .unary_with_retry(&method::RANGE, request, unlogged)
             .await?;
         let header = reply.header.unwrap_or_default();
         let create = pb::WatchCreateRequest {

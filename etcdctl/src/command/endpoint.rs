@@ -101,8 +101,8 @@ fn health(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     }
     drop(_guard);
     let mut list = Vec::new();
-    while let Some(answer) = context.runtime.block_on(checks.join_next()) {
-        let (health, log) = answer.map_err(|why| Failure::new(exit::ERROR, why.to_string()))?;
+    while let Some(response) = context.runtime.block_on(checks.join_next()) {
+        let (health, log) = response.map_err(|why| Failure::new(exit::ERROR, why.to_string()))?;
         context.io.stderr.write_all(&log)?;
         list.push(health);
     }

@@ -82,7 +82,7 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let reply = if flags.switch("stream") {
         stream(&mut context, request)?
     } else {
-        context.ask(&method::RANGE, request)?
+        context.request(&method::RANGE, request)?
     };
     if flags.switch("count-only") && !context.printer.shows_count() {
         let text = "--count-only is only for `--write-out=fields`";

@@ -24,12 +24,12 @@ use crate::exit::{self, Done, Failure};
 use crate::flag::lossy;
 use crate::io::Io;
 use crate::log::Level;
-use crate::session::{Context, refused};
+use crate::session::{Context, request_failed};
 
 /// The longest time between SIGTERM and SIGKILL: after a revocation, the next holder runs meanwhile.
 const GRACE_MAX: Duration = Duration::from_millis(500);
 
-/// What is held.
+/// Whether a lock or a leadership is held.
 #[derive(Clone, Copy)]
 pub(super) enum Role {
     Lock,
@@ -115,8 +115,8 @@ impl Holder {
         let held = self.signals.unless_received(async {
             let held = async {
                 let (client, unlogged) = (&mut self.contender.client, &mut io::sink());
-                let reply = client.until_answered(&method::RANGE, request, unlogged);
-                let reply = reply.await.map_err(refused)?;
+                let reply = client.unary_with_retry(&method::RANGE, request, unlogged);
+                let reply = reply.await.map_err(request_failed)?;
                 if !reply.kvs.is_empty() {
                     printer.get(&mut io.stdout, &reply)?;
                     io.stdout.flush()?;
@@ -166,7 +166,7 @@ impl Holder {
         let mut signals = Signals::new(&context.runtime)?;
         let request = pb::LeaseRevokeRequest { id: self.lease };
         let (client, unlogged) = (&mut self.contender.client, &mut io::sink());
-        let revoked = client.until_answered(&method::LEASE_REVOKE, request, unlogged);
+        let revoked = client.unary_with_retry(&method::LEASE_REVOKE, request, unlogged);
         let revoked = signals.unless_received(async { timeout(self.ttl, revoked).await });
         let why = match context.runtime.block_on(revoked) {
             Some(Ok(Ok(_))) => return Ok(()),
@@ -183,7 +183,7 @@ impl Holder {
 
     fn new(context: &mut Context<'_>, role: Role, name: Bytes, ttl: i64) -> Result<Self, Failure> {
         let request = pb::LeaseGrantRequest { ttl, id: 0 };
-        let granted = context.ask(&method::LEASE_GRANT, request)?;
+        let granted = context.request(&method::LEASE_GRANT, request)?;
         let ttl = Duration::from_secs(granted.ttl.unsigned_abs());
         let grace = GRACE_MAX.min(ttl / 10);
         let mut lease = KeepAlive::new(context.client.clone(), granted.id, Instant::now(), ttl);
@@ -223,7 +223,7 @@ async fn keep_alive(
             continue;
         };
         let is_holding = is_holding.lock().await;
-        if *is_holding || !matches!(lost, LeaseLost::Unanswered(_)) {
+        if *is_holding || !matches!(lost, LeaseLost::TimedOut(_)) {
             return lost;
         }
         if let Err(lost) = lease.renew().await {

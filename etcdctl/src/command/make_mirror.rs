@@ -22,7 +22,7 @@ use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Kind, Parsed, lossy};
 use crate::globals;
 use crate::progress;
-use crate::session::{Context, Session, refused};
+use crate::session::{Context, Session, request_failed};
 use crate::tree::{Action, Command, Group};
 
 mod destination;
@@ -128,17 +128,17 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         flags.switch("no-dest-prefix"),
     );
     let mut context = session.open(&mut flags)?;
-    let there = globals::Globals {
+    let target = globals::Globals {
         endpoints,
         tls,
         login,
         token: None,
         ..context.globals.clone()
     };
-    let mut there = Client::new(there, context.io.clock);
+    let mut target = Client::new(target, context.io.clock);
     let logged_in = context
         .runtime
-        .block_on(there.log_in(&mut *context.io.stderr));
+        .block_on(target.log_in(&mut *context.io.stderr));
     logged_in.map_err(|why| Failure::new(exit::BAD_CONNECTION, status::text(&why)))?;
     context.log_in()?;
     if is_bare && !renamed.is_empty() {
@@ -147,11 +147,11 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         ));
     }
     let mut mirror = Mirror {
-        there: Destination::new(there),
+        target: Destination::new(target),
         ops_max: usize::try_from(ops_max).unwrap_or(usize::MAX),
         copied: 0,
         shown: progress::of_keys("mirrored".to_owned()),
-        tell_at: Instant::now() + REPORT_INTERVAL,
+        report_at: Instant::now() + REPORT_INTERVAL,
         prefix,
         renamed,
     };
@@ -167,14 +167,14 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
 }
 
 struct Mirror {
-    there: Destination,
+    target: Destination,
     prefix: Vec<u8>,
     /// The destination prefix.
     renamed: Vec<u8>,
     ops_max: usize,
     copied: i64,
     shown: ProgressBar,
-    tell_at: Instant,
+    report_at: Instant,
 }
 
 impl Mirror {
@@ -225,11 +225,11 @@ impl Mirror {
         };
         let mut watch = Watch::new(context.client.clone(), create);
         loop {
-            let tell_at = self.tell_at;
+            let report_at = self.report_at;
             let next = async {
                 tokio::select! {
                     event = watch.next() => Some(event),
-                    () = sleep_until(tell_at) => None,
+                    () = sleep_until(report_at) => None,
                 }
             };
             let response = match context.runtime.block_on(next) {
@@ -255,18 +255,18 @@ impl Mirror {
         context: &mut Context<'_>,
         events: Vec<proto::mvccpb::Event>,
     ) -> Done {
-        let mut together = Vec::new();
+        let mut batch = Vec::new();
         let mut last = 0;
         for event in events {
             let kind = event.r#type();
             let kv = event.kv.unwrap_or_default();
             let is_next = last != 0 && kv.mod_revision > last;
-            if is_next || together.len() == self.ops_max {
-                self.commit(context, std::mem::take(&mut together))?;
+            if is_next || batch.len() == self.ops_max {
+                self.commit(context, std::mem::take(&mut batch))?;
             }
             last = kv.mod_revision;
             let key = self.renamed(&kv.key);
-            together.push(match kind {
+            batch.push(match kind {
                 EventType::Put => Request::RequestPut(pb::PutRequest {
                     key,
                     value: kv.value,
@@ -279,15 +279,15 @@ impl Mirror {
             });
             self.count(context)?;
         }
-        match together.is_empty() {
+        match batch.is_empty() {
             true => Ok(()),
-            false => self.commit(context, together),
+            false => self.commit(context, batch),
         }
     }
 
     fn commit(&mut self, context: &mut Context<'_>, changes: Vec<Request>) -> Done {
-        let written = self.there.write(changes, &mut *context.io.stderr);
-        context.runtime.block_on(written).map_err(refused)
+        let written = self.target.write(changes, &mut *context.io.stderr);
+        context.runtime.block_on(written).map_err(request_failed)
     }
 
     fn renamed(&self, key: &[u8]) -> Bytes {
@@ -298,14 +298,14 @@ impl Mirror {
     fn count(&mut self, context: &mut Context<'_>) -> Done {
         self.copied += 1;
         self.shown.inc(1);
-        match Instant::now() >= self.tell_at {
+        match Instant::now() >= self.report_at {
             true => self.report_progress(context),
             false => Ok(()),
         }
     }
 
     fn report_progress(&mut self, context: &mut Context<'_>) -> Done {
-        self.tell_at += REPORT_INTERVAL;
+        self.report_at += REPORT_INTERVAL;
         writeln!(context.io.stdout, "{}", self.copied)?;
         Ok(context.io.stdout.flush()?)
     }
@@ -317,6 +317,6 @@ fn read(
     request: pb::RangeRequest,
 ) -> Result<pb::RangeResponse, Failure> {
     let (client, stderr) = (&mut context.client, &mut *context.io.stderr);
-    let reply = client.until_answered(&method::RANGE, request, stderr);
-    context.runtime.block_on(reply).map_err(refused)
+    let reply = client.unary_with_retry(&method::RANGE, request, stderr);
+    context.runtime.block_on(reply).map_err(request_failed)
 }

@@ -117,7 +117,7 @@ fn add(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         peer_ur_ls: check(&given)?,
         is_learner,
     };
-    let reply = context.ask(&method::MEMBER_ADD, request)?;
+    let reply = context.request(&method::MEMBER_ADD, request)?;
     context.print(|printer, out| printer.member_add(out, &reply))?;
     if !context.printer.is_simple() {
         return Ok(());
@@ -144,7 +144,7 @@ fn add(session: &mut Session<'_>, mut flags: Parsed) -> Done {
 fn remove(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let id = member_id(&flags)?;
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask(&method::MEMBER_REMOVE, pb::MemberRemoveRequest { id })?;
+    let reply = context.request(&method::MEMBER_REMOVE, pb::MemberRemoveRequest { id })?;
     context.print(|printer, out| printer.member_remove(out, id, &reply))
 }
 
@@ -156,7 +156,7 @@ fn update(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         id,
         peer_ur_ls: check(&given)?,
     };
-    let reply = context.ask(&method::MEMBER_UPDATE, request)?;
+    let reply = context.request(&method::MEMBER_UPDATE, request)?;
     context.print(|printer, out| printer.member_update(out, id, &reply))
 }
 
@@ -165,14 +165,14 @@ fn list(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         linearizable: !serializable(&flags)?,
     };
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask(&method::MEMBER_LIST, request)?;
+    let reply = context.request(&method::MEMBER_LIST, request)?;
     context.print(|printer, out| printer.member_list(out, &reply))
 }
 
 fn promote(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let id = member_id(&flags)?;
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask(&method::MEMBER_PROMOTE, pb::MemberPromoteRequest { id })?;
+    let reply = context.request(&method::MEMBER_PROMOTE, pb::MemberPromoteRequest { id })?;
     context.print(|printer, out| printer.member_promote(out, id, &reply))
 }
 

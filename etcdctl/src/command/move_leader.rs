@@ -30,14 +30,14 @@ fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let endpoints = context.globals.endpoints.clone();
     for endpoint in &endpoints {
         context.switch_to(endpoint)?;
-        let asked = context.call(&method::STATUS, pb::StatusRequest {}, context.timeout());
-        let reply = asked.map_err(|why| Failure::new(exit::ERROR, status::text(&why)))?;
+        let result = context.call(&method::STATUS, pb::StatusRequest {}, context.timeout());
+        let reply = result.map_err(|why| Failure::new(exit::ERROR, status::text(&why)))?;
         let own = reply.header.as_ref().map_or(0, |header| header.member_id);
         if own != reply.leader {
             continue;
         }
         let request = pb::MoveLeaderRequest { target_id: target };
-        let done = context.ask(&method::MOVE_LEADER, request)?;
+        let done = context.request(&method::MOVE_LEADER, request)?;
         return context.print(|printer, out| printer.move_leader(out, own, target, &done));
     }
     let endpoints = endpoints.join(" ");

@@ -51,7 +51,7 @@ pub(super) const FLAGS: &[Flag] = &[
 fn run(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     let request = request(&flags, &mut session.io.stdin)?;
     let mut context = session.connect(&mut flags)?;
-    let reply = context.ask(&method::PUT, request)?;
+    let reply = context.request(&method::PUT, request)?;
     context.print(|printer, out| printer.put(out, &reply))
 }
 

@@ -51,13 +51,13 @@ fn add(session: &mut Session<'_>, flags: Parsed) -> Done {
         "role add command requires role name as its argument",
     )?;
     let name = lossy(&name);
-    let said = format!("Role {name} created");
+    let confirmation = format!("Role {name} created");
     change(
         session,
         flags,
         &method::ROLE_ADD,
         pb::AuthRoleAddRequest { name },
-        said,
+        confirmation,
         |reply| reply.header,
     )
 }
@@ -68,13 +68,13 @@ fn delete(session: &mut Session<'_>, flags: Parsed) -> Done {
         "role delete command requires role name as its argument",
     )?;
     let role = lossy(&role);
-    let said = format!("Role {role} deleted");
+    let confirmation = format!("Role {role} deleted");
     change(
         session,
         flags,
         &method::ROLE_DELETE,
         pb::AuthRoleDeleteRequest { role },
-        said,
+        confirmation,
         |reply| reply.header,
     )
 }
@@ -110,7 +110,7 @@ fn grant(session: &mut Session<'_>, flags: Parsed) -> Done {
         return Err(Failure::args(format!("invalid permission type: {kind}")));
     };
     let (key, range_end) = range(&flags, keys)?;
-    let said = format!("Role {name} updated");
+    let confirmation = format!("Role {name} updated");
     let perm = Permission {
         perm_type: perm_type.into(),
         key: key.into(),
@@ -125,7 +125,7 @@ fn grant(session: &mut Session<'_>, flags: Parsed) -> Done {
         flags,
         &method::ROLE_GRANT_PERMISSION,
         request,
-        said,
+        confirmation,
         |reply| reply.header,
     )
 }
@@ -152,7 +152,7 @@ fn revoke(session: &mut Session<'_>, flags: Parsed) -> Done {
         end if end == OPEN_END => &[b"range [", &given, b", <open ended>"],
         end => &[b"range [", &given, b", ", end, b")"],
     };
-    let said = [
+    let confirmation = [
         b"Permission of ",
         what.concat().as_slice(),
         b" is revoked from role ",
@@ -169,7 +169,7 @@ fn revoke(session: &mut Session<'_>, flags: Parsed) -> Done {
         flags,
         &method::ROLE_REVOKE_PERMISSION,
         request,
-        said,
+        confirmation,
         |reply| reply.header,
     )
 }

@@ -65,12 +65,12 @@ fn save(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         )));
     }
     context.log_in()?;
-    let part = part_of(&path);
-    let outcome = fetch(&mut context, &part).and_then(|version| {
-        fs::rename(&part, &path).map_err(|why| {
-            let (part, path) = (part.display(), path.display());
+    let temporary = temporary_path(&path);
+    let outcome = fetch(&mut context, &temporary).and_then(|version| {
+        fs::rename(&temporary, &path).map_err(|why| {
+            let (temporary, path) = (temporary.display(), path.display());
             let why = dial::os_error(&why);
-            interrupted(format!("could not rename {part} to {path} ({why})"))
+            interrupted(format!("could not rename {temporary} to {path} ({why})"))
         })?;
         osutil::fs::sync_name(&path).map_err(|why| {
             let why = dial::os_error(&why);
@@ -82,7 +82,7 @@ fn save(session: &mut Session<'_>, mut flags: Parsed) -> Done {
         Ok(version) => version,
         Err(failure) => {
             // The file does not exist if creating it failed.
-            let _ = fs::remove_file(&part);
+            let _ = fs::remove_file(&temporary);
             return Err(failure);
         }
     };
@@ -97,25 +97,27 @@ fn save(session: &mut Session<'_>, mut flags: Parsed) -> Done {
     Ok(())
 }
 
-fn part_of(path: &Path) -> PathBuf {
-    let mut part = path.as_os_str().to_owned();
-    part.push(OsStr::new(".part"));
-    part.into()
+fn temporary_path(path: &Path) -> PathBuf {
+    let mut temporary = path.as_os_str().to_owned();
+    temporary.push(OsStr::new(".part"));
+    temporary.into()
 }
 
 /// Downloads to the temporary file, verifies and syncs it. Returns the version that the server reports.
-fn fetch(context: &mut Context<'_>, part: &Path) -> Result<String, Failure> {
+fn fetch(context: &mut Context<'_>, temporary: &Path) -> Result<String, Failure> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = options.open(part).map_err(|why| {
-        let (part, why) = (part.display(), dial::os_error(&why));
-        interrupted(format!("could not open {part} (open {part}: {why})"))
+    let mut file = options.open(temporary).map_err(|why| {
+        let (temporary, why) = (temporary.display(), dial::os_error(&why));
+        interrupted(format!(
+            "could not open {temporary} (open {temporary}: {why})"
+        ))
     })?;
     info(
         context,
         "",
         "created temporary db file",
-        &[("path", shown(part))],
+        &[("path", shown(temporary))],
     )?;
     let start = (context.io.clock.monotonic)();
     let (size, version) = download(context, &mut file)?;

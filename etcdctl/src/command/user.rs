@@ -93,7 +93,7 @@ fn add(session: &mut Session<'_>, flags: Parsed) -> Done {
         Some(("", _)) => return Err(Failure::args("empty user name is not allowed")),
         Some((name, password)) => (name.to_owned(), password.to_owned()),
         None => {
-            let password = ask(session, &flags, &given)?;
+            let password = read_password(session, &flags, &given)?;
             (given, password)
         }
     };
@@ -103,13 +103,18 @@ fn add(session: &mut Session<'_>, flags: Parsed) -> Done {
         options: Some(UserAddOptions { no_password }),
         ..Default::default()
     };
-    let said = format!("User {name} created");
-    change(session, flags, &method::USER_ADD, request, said, |reply| {
-        reply.header
-    })
+    let confirmation = format!("User {name} created");
+    change(
+        session,
+        flags,
+        &method::USER_ADD,
+        request,
+        confirmation,
+        |reply| reply.header,
+    )
 }
 
-fn ask(session: &mut Session<'_>, flags: &Parsed, name: &str) -> Result<String, Failure> {
+fn read_password(session: &mut Session<'_>, flags: &Parsed, name: &str) -> Result<String, Failure> {
     match flags.switch("interactive") {
         true => password::new(session.io, name),
         false => Ok(password::piped(session.io)),
@@ -123,13 +128,13 @@ fn delete(session: &mut Session<'_>, flags: Parsed) -> Done {
     )?;
     let name = lossy(&name);
     let request = pb::AuthUserDeleteRequest { name: name.clone() };
-    let said = format!("User {name} deleted");
+    let confirmation = format!("User {name} deleted");
     change(
         session,
         flags,
         &method::USER_DELETE,
         request,
-        said,
+        confirmation,
         |reply| reply.header,
     )
 }
@@ -170,19 +175,19 @@ fn passwd(session: &mut Session<'_>, flags: Parsed) -> Done {
         "user passwd command requires user name as its argument",
     )?;
     let name = lossy(&name);
-    let password = ask(session, &flags, &name)?;
+    let password = read_password(session, &flags, &name)?;
     let request = pb::AuthUserChangePasswordRequest {
         name,
         password,
         ..Default::default()
     };
-    let said = "Password updated";
+    let confirmation = "Password updated";
     change(
         session,
         flags,
         &method::USER_CHANGE_PASSWORD,
         request,
-        said,
+        confirmation,
         |reply| reply.header,
     )
 }
@@ -193,14 +198,14 @@ fn grant_role(session: &mut Session<'_>, flags: Parsed) -> Done {
         "user grant command requires user name and role name as its argument",
     )?;
     let (user, role) = (lossy(&user), lossy(&role));
-    let said = format!("Role {role} is granted to user {user}");
+    let confirmation = format!("Role {role} is granted to user {user}");
     let request = pb::AuthUserGrantRoleRequest { user, role };
     change(
         session,
         flags,
         &method::USER_GRANT_ROLE,
         request,
-        said,
+        confirmation,
         |reply| reply.header,
     )
 }
@@ -211,14 +216,14 @@ fn revoke_role(session: &mut Session<'_>, flags: Parsed) -> Done {
         "user revoke-role requires user name and role name as its argument",
     )?;
     let (name, role) = (lossy(&name), lossy(&role));
-    let said = format!("Role {role} is revoked from user {name}");
+    let confirmation = format!("Role {role} is revoked from user {name}");
     let request = pb::AuthUserRevokeRoleRequest { name, role };
     change(
         session,
         flags,
         &method::USER_REVOKE_ROLE,
         request,
-        said,
+        confirmation,
         |reply| reply.header,
     )
 }

@@ -265,10 +265,10 @@ impl<'a> Interactive<'a> {
         let words = words::split(line).map_err(|why| Failure::new(exit::INVALID_INPUT, why))?;
         let shown = lossy(line);
         match words.first().map(Vec::as_slice) {
-            None => self.refuse(format!(
+            None => self.reject(format!(
                 "Invalid command: {shown} (watch and progress supported)"
             )),
-            Some(b"watch") if words.len() < 2 && self.range.is_empty() => self.refuse(format!(
+            Some(b"watch") if words.len() < 2 && self.range.is_empty() => self.reject(format!(
                 "Invalid command {shown} (command type or key is not provided)"
             )),
             Some(b"watch") => self.start(&words[1..], &shown),
@@ -279,12 +279,12 @@ impl<'a> Interactive<'a> {
                 }
                 Ok(())
             }
-            Some(_) => self.refuse(format!("Invalid command {shown} (only support watch)")),
+            Some(_) => self.reject(format!("Invalid command {shown} (only support watch)")),
         }
     }
 
-    fn refuse(&mut self, sentence: String) -> Done {
-        Ok(writeln!(self.context.io.stderr, "{sentence}")?)
+    fn reject(&mut self, message: String) -> Done {
+        Ok(writeln!(self.context.io.stderr, "{message}")?)
     }
 
     fn start(&mut self, words: &[Vec<u8>], shown: &str) -> Done {
@@ -292,17 +292,17 @@ impl<'a> Interactive<'a> {
         let arguments = arguments::of_words(&mut flags, words, &self.range)?;
         let create = match request(&arguments, &flags, self.progress_notify) {
             Ok(create) => create,
-            Err(why) => return self.refuse(format!("Invalid command {shown} ({why})")),
+            Err(why) => return self.reject(format!("Invalid command {shown} ({why})")),
         };
         let number = self.watches.len();
         let inputs = self.inputs.clone();
-        let (progress, mut asked) = mpsc::channel(1);
+        let (progress, mut progress_requests) = mpsc::channel(1);
         let mut watch = Watch::new(self.context.client.clone(), create);
         let task = self.context.runtime.spawn(async move {
             loop {
                 let event = tokio::select! {
                     event = watch.next() => event,
-                    Some(()) = asked.recv() => {
+                    Some(()) = progress_requests.recv() => {
                         watch.request_progress();
                         continue;
                     }

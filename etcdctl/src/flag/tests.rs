@@ -103,7 +103,7 @@ fn invalid_command_lines_get_a_one_line_error() {
             "invalid argument \"3\" for \"--timeout\" flag: time: missing unit in duration \"3\"",
         ),
     ];
-    for (line, sentence) in cases {
-        assert_eq!(parse(line).unwrap_err(), sentence);
+    for (line, message) in cases {
+        assert_eq!(parse(line).unwrap_err(), message);
     }
 }

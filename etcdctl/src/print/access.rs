@@ -44,8 +44,8 @@ impl Reply<'_> {
 /// Prints the response in the simple format.
 pub(super) fn simple(out: Out<'_>, reply: &Reply<'_>) -> io::Result<()> {
     match reply {
-        Reply::Done(said, _) => {
-            out.write_all(said)?;
+        Reply::Done(message, _) => {
+            out.write_all(message)?;
             out.write_all(b"\n")
         }
         Reply::Role(name, reply) => role(out, name, &reply.perm),

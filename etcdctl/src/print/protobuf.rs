@@ -41,13 +41,13 @@ impl Printer for Protobuf {
 
     /// Without the watcher's ID and the reason, which etcdctl does not pass on.
     fn watch(&self, out: Out<'_>, reply: &pb::WatchResponse) -> Done {
-        let passed_on = pb::WatchResponse {
+        let forwarded = pb::WatchResponse {
             watch_id: 0,
             cancel_reason: String::new(),
             fragment: false,
             ..reply.clone()
         };
-        raw(out, &passed_on)
+        raw(out, &forwarded)
     }
 
     fn lease_grant(&self, out: Out<'_>, reply: &pb::LeaseGrantResponse) -> Done {

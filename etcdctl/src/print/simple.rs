@@ -216,8 +216,8 @@ impl Printer for Simple {
 
     fn downgrade(&self, out: Out<'_>, what: &str, reply: &pb::DowngradeResponse) -> Done {
         let version = &reply.version;
-        let said = format!("Downgrade {what} success, cluster version {version}");
-        Ok(writeln!(out, "{said}")?)
+        let message = format!("Downgrade {what} success, cluster version {version}");
+        Ok(writeln!(out, "{message}")?)
     }
 
     fn access(&self, out: Out<'_>, reply: &access::Reply<'_>) -> Done {

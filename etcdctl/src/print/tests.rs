@@ -93,9 +93,9 @@ fn a_status_without_a_size_is_all_in_use() {
 fn formats_reject_unsupported_responses() {
     let mut out = Vec::new();
     let table = select("table", false).unwrap();
-    let refused = table
+    let rejected = table
         .put(&mut out, &pb::PutResponse::default())
         .unwrap_err();
-    assert_eq!(refused.to_string(), "table not supported as output format");
+    assert_eq!(rejected.to_string(), "table not supported as output format");
     assert!(select("yaml", false).is_err());
 }

@@ -15,7 +15,7 @@ pub(super) struct Command {
     /// Flags that have to be given.
     pub(super) required: &'static [&'static str],
     /// The required number of arguments, if that is validated before the command runs.
-    pub(super) takes: Option<usize>,
+    pub(super) argument_count: Option<usize>,
     pub(super) children: &'static [Command],
     pub(super) run: Option<Run>,
 }

@@ -16,7 +16,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Generates a shell completion script",
     flags: &[],
     required: &[],
-    takes: Some(1),
+    argument_count: Some(1),
     children: &[],
     run: Some(run),
 };

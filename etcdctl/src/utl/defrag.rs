@@ -22,7 +22,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Releases the unused disk space of a data directory",
     flags: &FLAGS,
     required: &["data-dir"],
-    takes: None,
+    argument_count: None,
     children: &[],
     run: Some(run),
 };
@@ -55,28 +55,28 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
 
 /// Rewrites a bbolt database into a temporary file, which then replaces it.
 fn foreign(database: &Path, parsed: &Parsed) -> Result<(), String> {
-    let said = |failure: Failure| match failure {
-        Failure::Said { text, .. } => text,
+    let message = |failure: Failure| match failure {
+        Failure::Message { text, .. } => text,
         _ => String::new(),
     };
-    status::is_there(database).map_err(said)?;
-    let _lock = status::lock_alone(database, parsed.duration("timeout")).map_err(said)?;
-    let words = |why: std::io::Error| dial::os_error(&why);
-    let place = database.parent().unwrap_or(Path::new("."));
+    status::check_exists(database).map_err(message)?;
+    let _lock = status::lock_exclusive(database, parsed.duration("timeout")).map_err(message)?;
+    let describe = |why: std::io::Error| dial::os_error(&why);
+    let directory = database.parent().unwrap_or(Path::new("."));
     let copy = tempfile::Builder::new()
         .prefix("db.tmp.")
-        .tempfile_in(place)
-        .map_err(words)?;
+        .tempfile_in(directory)
+        .map_err(describe)?;
     let reader = Reader::open(database).map_err(|why| why.to_string())?;
     reader.check().map_err(|why| why.to_string())?;
-    let mode = fs::metadata(database).map_err(words)?.permissions();
+    let mode = fs::metadata(database).map_err(describe)?.permissions();
     write(&reader, copy.as_file()).map_err(|why| why.to_string())?;
-    copy.as_file().set_permissions(mode).map_err(words)?;
-    copy.as_file().sync_all().map_err(words)?;
-    copy.persist(database).map_err(|why| words(why.error))?;
-    File::open(place)
+    copy.as_file().set_permissions(mode).map_err(describe)?;
+    copy.as_file().sync_all().map_err(describe)?;
+    copy.persist(database).map_err(|why| describe(why.error))?;
+    File::open(directory)
         .and_then(|dir| dir.sync_all())
-        .map_err(words)
+        .map_err(describe)
 }
 
 fn write(reader: &Reader, copy: &File) -> Result<(), store::bolt::Error> {

@@ -20,7 +20,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Computes the hash of the key-value history in a snapshot or database file",
     flags: &FLAGS,
     required: &[],
-    takes: Some(1),
+    argument_count: Some(1),
     children: &[],
     run: Some(run),
 };
@@ -36,7 +36,7 @@ fn run(parsed: &Parsed, out: &mut dyn Write, _: &mut dyn Write) -> Done {
     };
     let format = Format::parse(&text(parsed, "write-out"))?;
     let path = Path::new(OsStr::from_bytes(file));
-    status::is_there(path)?;
+    status::check_exists(path)?;
     let _lock = status::lock(path, parsed.duration("timeout"))?;
     let hash = snapshot::hash_kv(path, parsed.int("rev"));
     printer::hash(&hash.map_err(|error| status::failure(&error))?, format, out)

@@ -25,7 +25,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Checks whether a data directory has the storage version of a given etcd release",
     flags: &FLAGS,
     required: &["data-dir", "target-version"],
-    takes: None,
+    argument_count: None,
     children: &[],
     run: Some(run),
 };
@@ -49,9 +49,10 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     let version = parse(&target).map_err(Failure::args)?;
     let dir = Path::new(OsStr::from_bytes(parsed.text("data-dir")));
     let Some(opened) = super::data_dir::open(dir) else {
-        status::is_there(&dir.join("member").join("snap").join("db"))?;
-        let said = "the data directory was written by another etcd implementation: use its etcdutl";
-        return Err(Failure::new(exit::ERROR, said));
+        status::check_exists(&dir.join("member").join("snap").join("db"))?;
+        let message =
+            "the data directory was written by another etcd implementation: use its etcdutl";
+        return Err(Failure::new(exit::ERROR, message));
     };
     let _locked = opened.map_err(|why| Failure::new(exit::ERROR, why.to_string()))?;
     let current = version::major_minor(version::STORAGE);
@@ -62,21 +63,21 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
         )?;
         return Ok(());
     }
-    let said = format!(
+    let message = format!(
         "cannot migrate storage from \"{current}\" to \"{}.{}\": take a snapshot and restore it there",
         version.0, version.1
     );
-    Err(Failure::new(exit::ERROR, said))
+    Err(Failure::new(exit::ERROR, message))
 }
 
 /// Parses a version of the form `X.Y`.
 fn parse(target: &str) -> Result<(u64, u64), String> {
     let shown = quote(target.as_bytes());
-    let wrong = || format!("wrong target version format, expected \"X.Y\", got {shown}");
+    let invalid = || format!("wrong target version format, expected \"X.Y\", got {shown}");
     if target.matches('.').count() != 1 {
-        return Err(wrong());
+        return Err(invalid());
     }
-    let (major, minor) = target.split_once('.').ok_or_else(wrong)?;
+    let (major, minor) = target.split_once('.').ok_or_else(invalid)?;
     let number = |part: &str| {
         let text = format!("failed to parse target version: {part:?} is not a number");
         part.parse::<u64>().map_err(|_| text)

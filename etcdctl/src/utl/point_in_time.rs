@@ -21,7 +21,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Restores a data directory to a point in time from an archive",
     flags: &FLAGS,
     required: &["archive-dir"],
-    takes: None,
+    argument_count: None,
     children: &[],
     run: Some(run),
 };
@@ -51,18 +51,18 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
         _ => return Err(Failure::args("restore accepts at most one snapshot file")),
     };
     restore::check(parsed)?;
-    let moment = moment(parsed)?;
+    let restore_point = restore_point(parsed)?;
     let directories = parsed.list("archive-dir").iter();
     let directories: Vec<PathBuf> = directories
         .map(|directory| PathBuf::from(OsStr::from_bytes(directory)))
         .collect();
     if let Some(base) = base {
-        status::is_there(base)?;
+        status::check_exists(base)?;
     }
     let failed = |why: std::io::Error| Failure::new(exit::ERROR, dial::os_error(&why));
     let scratch = tempfile::tempdir().map_err(failed)?;
     let file = scratch.path().join("moment.db");
-    let rebuilt = rebuild(base, &directories, moment, &file);
+    let rebuilt = rebuild(base, &directories, restore_point, &file);
     let rebuilt = rebuilt.map_err(|error| status::failure(&error))?;
     writeln!(
         err,
@@ -72,7 +72,7 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     restore::restore(parsed, &file, Digest::Required, err)
 }
 
-fn moment(parsed: &Parsed) -> Result<Moment, Failure> {
+fn restore_point(parsed: &Parsed) -> Result<Moment, Failure> {
     let time = text(parsed, "to-time");
     match (parsed.changed("to-revision"), time.as_str()) {
         (false, "") => Ok(Moment::Last),

@@ -22,7 +22,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Creates the data directory of a new cluster's member from a snapshot",
     flags: &FLAGS,
     required: &[],
-    takes: None,
+    argument_count: None,
     children: &[],
     run: Some(run),
 };
@@ -132,12 +132,12 @@ pub(super) fn restore(parsed: &Parsed, file: &Path, digest: Digest, err: &mut dy
     restore
         .check_target()
         .map_err(|error| status::failure(&error))?;
-    let places = format!(
+    let paths = format!(
         "{{\"path\": {:?}, \"data-dir\": {:?}}}",
         file.display().to_string(),
         data_dir.display().to_string()
     );
-    writeln!(err, "info\trestoring snapshot\t{places}")?;
+    writeln!(err, "info\trestoring snapshot\t{paths}")?;
     match member::data_dir_of(file) {
         Some(_) if matches!(digest, Digest::Required) => {
             return Err(status::failure(&snapshot::Error::NoDigest));
@@ -157,7 +157,7 @@ pub(super) fn restore(parsed: &Parsed, file: &Path, digest: Digest, err: &mut dy
             initial.cluster_id, member.id, member.peer_urls, member.is_learner
         )?;
     }
-    writeln!(err, "info\trestored snapshot\t{places}")?;
+    writeln!(err, "info\trestored snapshot\t{paths}")?;
     Ok(())
 }
 
@@ -181,15 +181,15 @@ fn warn_of_other_owner(data_dir: &Path, err: &mut dyn Write) -> Done {
 
 /// The cluster that the flags describe.
 fn initial(parsed: &Parsed) -> Result<Initial, Failure> {
-    let refuse = |said: String| Failure::new(exit::ERROR, said);
+    let reject = |message: String| Failure::new(exit::ERROR, message);
     let advertised = Url::parse_list(&text(parsed, "initial-advertise-peer-urls"));
     let initial = Initial::new(
         &text(parsed, "name"),
         &text(parsed, "initial-cluster"),
         &text(parsed, "initial-cluster-token"),
-        &advertised.map_err(refuse)?,
+        &advertised.map_err(reject)?,
     );
-    initial.map_err(|error| refuse(error.to_string()))
+    initial.map_err(|error| reject(error.to_string()))
 }
 
 /// Returns the WAL directory, if it is separate.
@@ -199,8 +199,8 @@ fn log_directory<'a>(parsed: &'a Parsed, data_dir: &Path) -> Result<Option<&'a P
         return Ok(None);
     }
     if log.exists() {
-        let said = format!("wal-dir {:?} exists", log.display().to_string());
-        return Err(Failure::new(exit::ERROR, said));
+        let message = format!("wal-dir {:?} exists", log.display().to_string());
+        return Err(Failure::new(exit::ERROR, message));
     }
     Ok(Some(log))
 }

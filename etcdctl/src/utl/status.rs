@@ -25,7 +25,7 @@ pub(super) const COMMAND: Command = Command {
     summary: "Prints a snapshot's hash, revision, key count and size",
     flags: &[],
     required: &[],
-    takes: None,
+    argument_count: None,
     children: &[],
     run: Some(run),
 };
@@ -37,7 +37,7 @@ fn run(parsed: &Parsed, out: &mut dyn Write, _: &mut dyn Write) -> Done {
         ));
     };
     let path = Path::new(OsStr::from_bytes(file));
-    is_there(path)?;
+    check_exists(path)?;
     let format = Format::parse(&text(parsed, "write-out"))?;
     let _lock = lock(path, parsed.duration("timeout"))?;
     let status = snapshot::status(path).map_err(|error| failure(&error))?;
@@ -45,7 +45,7 @@ fn run(parsed: &Parsed, out: &mut dyn Write, _: &mut dyn Write) -> Done {
 }
 
 /// Fails if the file does not exist.
-pub(super) fn is_there(path: &Path) -> Done {
+pub(super) fn check_exists(path: &Path) -> Done {
     let found = fs::metadata(path).map_err(|error| {
         let text = format!("stat {}: {}", path.display(), dial::os_error(&error));
         Failure::new(exit::ERROR, text)
@@ -59,7 +59,7 @@ pub(super) fn lock(path: &Path, timeout: Duration) -> Result<File, Failure> {
 }
 
 /// Takes the file lock exclusively.
-pub(super) fn lock_alone(path: &Path, timeout: Duration) -> Result<File, Failure> {
+pub(super) fn lock_exclusive(path: &Path, timeout: Duration) -> Result<File, Failure> {
     // NFS grants an exclusive lock only on a file that is open for writing.
     let file = File::options().write(true).open(path);
     lock_by(path, file, timeout, File::try_lock)

@@ -85,8 +85,8 @@ impl Client {
         deadline: Option<Instant>,
         stderr: &mut (dyn Write + Send),
     ) -> Result<(), Error> {
-        let answer = self.request(&members::list(), deadline, stderr).await?;
-        let members = members::listed(&answer)?;
+        let response = self.request(&members::list(), deadline, stderr).await?;
+        let members = members::decode_list(&response)?;
         let urls = members.iter().flat_map(|member| &member.client_urls);
         let urls: Result<Vec<Url>, String> = urls.map(|url| Url::parse(url)).collect();
         let urls = urls.map_err(Error::Other)?;
@@ -117,18 +117,18 @@ impl Client {
         for at in self.pinned..self.pinned + count {
             let at = at % count;
             let url = self.endpoints[at].clone();
-            let outcome = self.ask(&url, action, deadline, stderr).await;
+            let outcome = self.send_to_endpoint(&url, action, deadline, stderr).await;
             let why = match outcome {
                 // Outside /v2, a 404 says nothing about the API.
-                Ok(answer)
-                    if answer.is_unrouted() && action.url(&url).path.starts_with(b"/v2/") =>
+                Ok(response)
+                    if response.is_unrouted() && action.url(&url).path.starts_with(b"/v2/") =>
                 {
                     return Err(Error::NotServed(url.to_string()));
                 }
-                Ok(answer) => match server_error(&url, answer.status) {
+                Ok(response) => match server_error(&url, response.status) {
                     None => {
                         self.pinned = at;
-                        return Ok(answer);
+                        return Ok(response);
                     }
                     Some(why) => why,
                 },
@@ -145,7 +145,7 @@ impl Client {
     }
 
     /// Sends a request to one endpoint, following redirects.
-    async fn ask(
+    async fn send_to_endpoint(
         &mut self,
         endpoint: &Url,
         action: &Action,
@@ -156,11 +156,11 @@ impl Client {
         let mut hops = 0;
         loop {
             self.show(&url, action, stderr)?;
-            let answer = self.once(endpoint, &url, action, deadline).await?;
-            if !answer.status.is_redirection() {
-                return Ok(answer);
+            let response = self.once(endpoint, &url, action, deadline).await?;
+            if !response.status.is_redirection() {
+                return Ok(response);
             }
-            let location = answer.headers.get(LOCATION);
+            let location = response.headers.get(LOCATION);
             let location = location.map(|value| String::from_utf8_lossy(value.as_bytes()));
             let location = location.filter(|text| !text.is_empty());
             let location = location.ok_or_else(|| Error::other("location header not set"))?;

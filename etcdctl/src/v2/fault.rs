@@ -25,14 +25,14 @@ pub(super) fn plain<T>(io: &mut Io, text: &str) -> Result<T, Failure> {
 }
 
 /// Reports a failure as `Error:  text`.
-pub(super) fn said<T>(io: &mut Io, code: u8, text: &str) -> Result<T, Failure> {
+pub(super) fn report<T>(io: &mut Io, code: u8, text: &str) -> Result<T, Failure> {
     io.stdout.flush()?;
     writeln!(io.stderr, "Error:  {text}")?;
     Err(Failure::Silent(code))
 }
 
 /// Reports a failed request. If all endpoints failed, also lists each one's error.
-pub(super) fn refused<T>(io: &mut Io, code: u8, why: &Error) -> Result<T, Failure> {
+pub(super) fn request_failed<T>(io: &mut Io, code: u8, why: &Error) -> Result<T, Failure> {
     io.stdout.flush()?;
     writeln!(io.stderr, "Error:  {why}")?;
     if let Error::Cluster(errors) = why {
@@ -46,5 +46,5 @@ pub(super) fn refused<T>(io: &mut Io, code: u8, why: &Error) -> Result<T, Failur
 
 /// Reports invalid arguments as `Error:  text`.
 pub(super) fn arguments(io: &mut Io, text: &str) -> Done {
-    said(io, BAD_ARGS, text)
+    report(io, BAD_ARGS, text)
 }

@@ -143,8 +143,8 @@ impl Set {
                 takes_next = false;
                 flags.push(arg.clone());
             } else if arg == b"--" {
-                let place = if keeps_dashes { others.len() } else { 0 };
-                others.insert(place, arg.clone());
+                let position = if keeps_dashes { others.len() } else { 0 };
+                others.insert(position, arg.clone());
                 others.extend_from_slice(&args[at + 1..]);
                 break;
             } else if is_flag {

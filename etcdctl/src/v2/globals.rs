@@ -86,14 +86,14 @@ fn from_env(env: &Env, variable: &str) -> String {
 /// The settings of DNS SRV discovery.
 struct Discovery {
     domain: String,
-    takes_all: bool,
+    allows_insecure: bool,
 }
 
 impl Discovery {
     fn read(globals: &Set, env: &Env) -> Self {
         Self {
             domain: text(globals, env, "discovery-srv", "ETCDCTL_DISCOVERY_SRV"),
-            takes_all: globals.switch("insecure-discovery")
+            allows_insecure: globals.switch("insecure-discovery")
                 || !from_env(env, "ETCDCTL_INSECURE_DISCOVERY").is_empty(),
         }
     }
@@ -108,12 +108,12 @@ pub(super) fn endpoints(
 ) -> Result<Vec<Url>, String> {
     let mut found = discovered(globals, env, io, runtime)?;
     if found.is_empty() {
-        let places = [
+        let sources = [
             ("endpoints", "ETCDCTL_ENDPOINTS"),
             ("endpoint", "ETCDCTL_ENDPOINT"),
             ("peers", "ETCDCTL_PEERS"),
         ];
-        let mut given = places
+        let mut given = sources
             .iter()
             .map(|(flag, name)| text(globals, env, flag, name));
         let given = given.find(|list| !list.is_empty());
@@ -141,7 +141,10 @@ fn discovered(
     io: &mut Io,
     runtime: &Runtime,
 ) -> Result<Vec<String>, String> {
-    let Discovery { domain, takes_all } = Discovery::read(globals, env);
+    let Discovery {
+        domain,
+        allows_insecure,
+    } = Discovery::read(globals, env);
     if domain.is_empty() {
         return Ok(Vec::new());
     }
@@ -150,7 +153,7 @@ fn discovered(
     let mut endpoints = Vec::new();
     for server in servers {
         let url = server.url();
-        if !takes_all && server.scheme == "http" {
+        if !allows_insecure && server.scheme == "http" {
             let shown = quote(url.as_bytes());
             let line = writeln!(io.stderr, "ignoring discovered insecure endpoint {shown}");
             line.map_err(|why| why.to_string())?;
@@ -172,7 +175,7 @@ pub(super) fn secure(globals: &Set, env: &Env) -> Result<Secure, String> {
         ..tls::Settings::default()
     };
     let name = Some(discovery.domain);
-    let name = name.filter(|name| !name.is_empty() && !discovery.takes_all);
+    let name = name.filter(|name| !name.is_empty() && !discovery.allows_insecure);
     Secure::new(settings, name)
 }
 
@@ -198,13 +201,13 @@ pub(super) fn user_and_password(
 ) -> Result<(Vec<u8>, Vec<u8>), String> {
     match given.iter().position(|byte| *byte == b':') {
         Some(at) => Ok((given[..at].to_vec(), given[at + 1..].to_vec())),
-        None => Ok((given.to_vec(), asked(prompt, io)?)),
+        None => Ok((given.to_vec(), prompt_password(prompt, io)?)),
     }
 }
 
 /// Prompts for a password, and trims white space.
-pub(super) fn asked(prompt: &str, io: &mut Io) -> Result<Vec<u8>, String> {
-    let typed = password::ask(io, prompt).map_err(|why| why.to_string())?;
+pub(super) fn prompt_password(prompt: &str, io: &mut Io) -> Result<Vec<u8>, String> {
+    let typed = password::read_hidden(io, prompt).map_err(|why| why.to_string())?;
     Ok(typed.trim().as_bytes().to_vec())
 }
 

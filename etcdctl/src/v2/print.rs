@@ -21,13 +21,13 @@ pub(super) fn response(io: &mut Io, format: &str, response: &Response) -> Done {
     Ok(())
 }
 
-fn is_gone(response: &Response) -> bool {
+fn is_deletion(response: &Response) -> bool {
     response.action == "delete"
 }
 
 fn simple(out: &mut dyn Write, response: &Response) -> io::Result<()> {
     match &response.prev_node {
-        Some(before) if is_gone(response) => writeln!(out, "PrevNode.Value: {}", before.value),
+        Some(before) if is_deletion(response) => writeln!(out, "PrevNode.Value: {}", before.value),
         _ => writeln!(out, "{}", response.node.value),
     }
 }
@@ -42,7 +42,7 @@ fn extended(out: &mut dyn Write, response: &Response) -> io::Result<()> {
     }
     writeln!(out, "TTL: {}", node.ttl)?;
     writeln!(out, "Index: {}", response.index)?;
-    if !is_gone(response) {
+    if !is_deletion(response) {
         writeln!(out, "\n{}", node.value)?;
     }
     Ok(())

@@ -111,10 +111,10 @@ impl<'a> Session<'a> {
                     "etcd cluster has no published client endpoints.\n\
                      Try '--no-sync' if you want to access non-published client endpoints({given})."
                 )?;
-                return fault::refused(self.io, SERVER, &why);
+                return fault::request_failed(self.io, SERVER, &why);
             }
-            Err(why) if why.is_of_connection() => {
-                return fault::refused(self.io, BAD_CONNECTION, &why);
+            Err(why) if why.is_connection_error() => {
+                return fault::request_failed(self.io, BAD_CONNECTION, &why);
             }
             // Any other error either recurs in the command itself or does not matter.
             Ok(()) | Err(_) => {}
@@ -150,12 +150,12 @@ impl<'a> Session<'a> {
         action: Result<Action, Error>,
         read: impl FnOnce(&HttpResponse) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let answer = self.request(client, &action?, Some(deadline))?;
-        read(&answer)
+        let response = self.request(client, &action?, Some(deadline))?;
+        read(&response)
     }
 
     /// Sends a request of the keys API; an error ends the command.
-    pub(super) fn ask(
+    pub(super) fn keys_request(
         &mut self,
         client: &mut Client,
         action: Action,
@@ -164,13 +164,13 @@ impl<'a> Session<'a> {
         let response = self.exchange(client, deadline, Ok(action), keys::response);
         match response {
             Ok(response) => Ok(response),
-            Err(why) => fault::refused(self.io, SERVER, &why),
+            Err(why) => fault::request_failed(self.io, SERVER, &why),
         }
     }
 
     /// Sends a request of the keys API, and prints the response in the selected format.
     pub(super) fn request_and_print(&mut self, client: &mut Client, action: Action) -> Done {
-        let response = self.ask(client, action)?;
+        let response = self.keys_request(client, action)?;
         let format = self.format();
         print::response(self.io, &format, &response)
     }
@@ -187,7 +187,7 @@ impl<'a> Session<'a> {
     pub(super) fn key(&mut self) -> Result<Vec<u8>, Failure> {
         match self.flags.args.first() {
             Some(key) => Ok(key.clone()),
-            None => fault::said(self.io, fault::BAD_ARGS, "key required"),
+            None => fault::report(self.io, fault::BAD_ARGS, "key required"),
         }
     }
 
@@ -200,7 +200,7 @@ impl<'a> Session<'a> {
         let read = self.io.stdin.read_to_end(&mut value);
         match read.is_ok() && !value.is_empty() {
             true => Ok(value),
-            false => fault::said(self.io, fault::BAD_ARGS, "value required"),
+            false => fault::report(self.io, fault::BAD_ARGS, "value required"),
         }
     }
 }

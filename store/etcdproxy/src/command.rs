@@ -55,13 +55,13 @@ enum Start {
     Start,
 }
 
-/// Runs the command line; what it says is wrong ends with exit code 1, as by Go's library.
+/// Runs the command line. A usage error exits with code 1, as with cobra.
 pub(crate) fn run(arguments: &[String]) -> ExitCode {
     let (cli, mut warnings) = match unenforced::parse::<Cli>(normalized(arguments), &RULES) {
         Ok(parsed) => parsed,
         Err(error) if error.use_stderr() => return fail(error.render()),
         Err(help) => {
-            // Nobody is there to read it.
+            // A closed output stream is ignored.
             let _ = write!(std::io::stdout(), "{}", help.render());
             return ExitCode::SUCCESS;
         }
@@ -111,7 +111,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
             runtime.block_on(grpc::start(*flags))
         }
     };
-    // Whatever still runs has nobody to work for.
+    // The remaining tasks have no clients, so do not wait for them.
     runtime.shutdown_background();
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -145,7 +145,7 @@ fn normalized(arguments: &[String]) -> Vec<String> {
 }
 
 fn fail(why: impl Display) -> ExitCode {
-    // The exit code says it too.
+    // If stderr is closed, the exit code still reports the failure.
     let _ = writeln!(std::io::stderr(), "{}", why.to_string().trim_end());
     ExitCode::FAILURE
 }

@@ -77,8 +77,8 @@ async fn check(server: &Server, client: &tls::Client, domain: &str) -> Result<()
     let dialled = async {
         let socket = TcpStream::connect((server.host.as_str(), server.port)).await;
         let socket = socket.map_err(|why| dial::os_error(&why))?;
-        let shaken = client.connect(domain, socket).await;
-        shaken.map(drop).map_err(|why| why.to_string())
+        let handshake = client.connect(domain, socket).await;
+        handshake.map(drop).map_err(|why| why.to_string())
     };
     let outcome = timeout(DIAL_TIMEOUT, dialled).await;
     outcome

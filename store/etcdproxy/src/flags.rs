@@ -29,7 +29,7 @@ pub(crate) struct Members {
 /// Reads a duration as Go writes it.
 ///
 /// # Errors
-/// Go's text for the fault.
+/// Go's message for an invalid duration.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let nanoseconds = gocompat::duration::parse(text)?;
     // Go has negative ones too; here they mean what zero does.
@@ -38,7 +38,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     ))
 }
 
-/// Reads a path, which is empty where there is no such file.
+/// Parses a path, which may be empty.
 ///
 /// # Errors
 /// Never: clap takes parsers that may fail.

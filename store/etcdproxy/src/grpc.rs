@@ -74,10 +74,10 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     let metrics = Arc::new(Metrics::new(false).map_err(|why| why.to_string())?);
     let upstream = members(&flags).await?;
     let proxies = register(&flags, &upstream);
-    let itself = itself(&flags, listen_tls.as_ref())?;
+    let self_client = self_client(&flags, listen_tls.as_ref())?;
     let state = http::HttpState {
         upstream: Arc::clone(&upstream),
-        itself,
+        self_client,
         metrics: Arc::clone(&metrics),
     };
     let paths = http::router(state);
@@ -206,8 +206,8 @@ async fn members(flags: &Flags) -> Result<Arc<Upstream>, String> {
         flags.message_bytes_max(),
     ));
     if !flags.endpoints_auto_sync_interval.is_zero() {
-        let pause = flags.endpoints_auto_sync_interval;
-        tokio::spawn(upstream::sync(Arc::clone(&upstream), pause));
+        let period = flags.endpoints_auto_sync_interval;
+        tokio::spawn(upstream::sync(Arc::clone(&upstream), period));
     }
     Ok(upstream)
 }
@@ -241,7 +241,7 @@ fn register(flags: &Flags, upstream: &Arc<Upstream>) -> Arc<Proxies> {
 }
 
 /// A client of the proxy itself, at the address that it advertises.
-fn itself(
+fn self_client(
     flags: &Flags,
     settings: Option<&tls::Settings>,
 ) -> Result<Option<Arc<Upstream>>, String> {

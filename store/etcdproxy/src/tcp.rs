@@ -21,7 +21,7 @@ use self::remotes::{Remote, Remotes};
 use crate::discovered;
 use crate::flags::{Members, duration, path};
 
-/// What Go's gateway takes for a retry delay of nothing.
+/// The delay used when `--retry-delay` is zero, as in etcd.
 const RETRY_DELAY: Duration = Duration::from_secs(5 * 60);
 /// How long a member may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,10 +44,10 @@ pub(crate) struct Flags {
     retry_delay: Duration,
 }
 
-/// Carries connections until the process ends.
+/// Forwards connections until the process ends.
 ///
 /// # Errors
-/// The flags do not fit together, or the address cannot be listened on.
+/// The flags conflict, or the address cannot be bound.
 pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     let mut servers = discovered::members(&flags.members, &flags.trusted_ca_file).await?;
     if servers.is_empty() {
@@ -64,7 +64,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
         let why = dial::os_error(&why);
         format!("listen tcp {listened}: bind: {why}")
     })?;
-    // Without an init daemon there is nobody to tell.
+    // Fails harmlessly without systemd.
     let _ = osutil::systemd::notify_ready();
     let remotes = Arc::new(Remotes::new(servers));
     tracing::info!(endpoints = ?Json(&remotes.addresses()), "ready to proxy client requests");
@@ -76,7 +76,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     loop {
         match listener.accept().await {
             Ok((socket, _)) => {
-                tokio::spawn(carry(socket, Arc::clone(&remotes), delay));
+                tokio::spawn(proxy(socket, Arc::clone(&remotes), delay));
             }
             Err(error) => {
                 tracing::warn!(%error, "failed to accept a connection");
@@ -86,7 +86,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     }
 }
 
-/// A member as it was given: a URL or `host:port`. An empty host means this machine.
+/// Parses an endpoint: a URL or `host:port`. An empty host means this machine.
 fn server(endpoint: &str) -> Result<Server, String> {
     let address = match endpoint.split_once("://") {
         Some((_, rest)) => rest.split('/').next().unwrap_or_default(),
@@ -112,12 +112,12 @@ async fn listen_address(listen: &str, servers: &[Server]) -> Result<SocketAddr, 
         return Err(format!("failed to validate listen address: {listen}"));
     };
     let no_host = |_| format!("failed to resolve listen host: {host}");
-    // Go takes no host for any address of the machine.
-    let asked = if host.is_empty() { "0.0.0.0" } else { host };
+    // As in Go, an empty host means all addresses.
+    let lookup_host = if host.is_empty() { "0.0.0.0" } else { host };
     let port: u16 = port
         .parse()
         .map_err(|_| format!("failed to validate listen address: {listen}"))?;
-    let found = tokio::net::lookup_host((asked, port))
+    let found = tokio::net::lookup_host((lookup_host, port))
         .await
         .map_err(no_host)?;
     let own: Vec<SocketAddr> = found.collect();
@@ -145,13 +145,13 @@ async fn listen_address(listen: &str, servers: &[Server]) -> Result<SocketAddr, 
     chosen.ok_or_else(|| format!("failed to resolve listen host: {host}"))
 }
 
-/// Carries one connection to whichever member takes it.
-async fn carry(mut client: TcpStream, remotes: Arc<Remotes>, delay: Duration) {
+/// Forwards one connection to the first member that accepts it.
+async fn proxy(mut client: TcpStream, remotes: Arc<Remotes>, delay: Duration) {
     while let Some(remote) = remotes.pick() {
         match dial(&remote).await {
             Ok(mut member) => {
                 let _ = client.set_nodelay(true);
-                // Either end may go at any time.
+                // Either side may disconnect at any time.
                 let _ = copy_bidirectional(&mut client, &mut member).await;
                 return;
             }
@@ -180,7 +180,7 @@ async fn dial(remote: &Remote) -> Result<TcpStream, String> {
     Ok(member)
 }
 
-/// Tries members that were left out.
+/// Periodically retries the deactivated members.
 async fn monitor(remotes: Arc<Remotes>, delay: Duration) {
     let mut ticks = interval(delay);
     // The first tick comes at once.

@@ -16,7 +16,7 @@ fn raised(automatic: bool) -> Alarms {
     alarms
 }
 
-fn is_told(space: &Space) -> bool {
+fn is_notified(space: &Space) -> bool {
     use futures::FutureExt as _;
     space.full.notified().now_or_never().is_some()
 }
@@ -40,7 +40,7 @@ fn in_flight_writes_count_until_their_outcome_is_known() {
 fn a_zero_cost_write_always_fits() {
     let space = Space::new(Some(1000), 5000);
     assert!(space.reserve(0).is_ok());
-    assert!(!is_told(&space));
+    assert!(!is_notified(&space));
 }
 
 #[test]
@@ -55,10 +55,10 @@ fn without_a_quota_everything_fits() {
 fn an_oversized_request_fails_alone() {
     let space = Space::new(Some(1000 * K), 980 * K);
     assert!(space.reserve(500 * K).is_err());
-    assert!(!is_told(&space), "2 % are left");
+    assert!(!is_notified(&space), "2 % are left");
     space.set_live(990 * K);
     assert!(space.reserve(500 * K).is_err());
-    assert!(is_told(&space), "1 % is left");
+    assert!(is_notified(&space), "1 % is left");
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn the_alarm_has_hysteresis() {
 fn a_tiny_quota_is_full_with_its_first_rejection() {
     let space = Space::new(Some(5 * 1024), 4 * 1024);
     assert!(space.reserve(2 * 1024).is_err());
-    assert!(is_told(&space));
+    assert!(is_notified(&space));
     // Even an empty store does not clear the alarm.
     space.set_live(0);
     assert_eq!(space.due(&raised(true), MEMBER), None);

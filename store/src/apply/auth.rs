@@ -7,7 +7,7 @@ use crate::command::{Assign, Auth, AuthChange};
 /// Applies an auth change. The caller must be an administrator, except when requesting a token with a password.
 pub(super) fn change(
     state: &mut State,
-    place: EntryContext<'_>,
+    context: EntryContext<'_>,
     request: &Auth,
     effects: &mut Effects,
 ) -> Result<Reply, Error> {
@@ -15,13 +15,13 @@ pub(super) fn change(
     let tables = &mut state.auth;
     match request.change.as_ref() {
         Some(AuthChange::Assign(request)) => {
-            let token = assign(tables, place.index, request)?;
-            let (user, told) = (request.user.clone(), token.clone());
+            let token = assign(tables, context.index, request)?;
+            let (user, issued) = (request.user.clone(), token.clone());
             effects.push(Effect::Auth(Notice::Assigned { user, token }));
-            return Ok(Reply::Token(revision, told));
+            return Ok(Reply::Token(revision, issued));
         }
         Some(change) => {
-            tables.may_administer(place.caller)?;
+            tables.may_administer(context.caller)?;
             if let Some(notice) = execute(tables, change)? {
                 effects.push(Effect::Auth(notice));
             }

@@ -55,7 +55,7 @@ pub struct Meta {
     pub auth: Option<AuthMeta>,
     /// The v2 keyspace; `None` if it was never written.
     #[prost(message, optional, tag = "13")]
-    pub v2: Option<v2::Kept>,
+    pub v2: Option<v2::Persisted>,
     /// The version of the cluster, if it is not this release's.
     #[prost(message, optional, tag = "14")]
     pub versions: Option<VersionsMeta>,
@@ -221,7 +221,7 @@ impl Meta {
                 .map(|(alarm, automatic)| AlarmMeta { alarm, automatic })
                 .collect(),
             auth: (state.auth.revision() > 1).then(|| AuthMeta::of(&state.auth)),
-            v2: v2::Kept::of(&state.v2),
+            v2: v2::Persisted::of(&state.v2),
             versions: VersionsMeta::of(&state.versions),
             ..Self::default().with_conf(&state.conf)
         }
@@ -271,7 +271,7 @@ impl Meta {
                 .versions
                 .map(|versions| versions.restore())
                 .unwrap_or_default(),
-            v2: self.v2.map(v2::Kept::restore).unwrap_or_default(),
+            v2: self.v2.map(v2::Persisted::restore).unwrap_or_default(),
             applied,
         })
     }

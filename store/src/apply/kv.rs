@@ -12,13 +12,13 @@ use crate::wal::Position;
 /// Puts one key.
 pub(super) fn put(
     state: &mut State,
-    place: EntryContext<'_>,
+    context: EntryContext<'_>,
     request: &pb::PutRequest,
     effects: &mut Effects,
 ) -> Result<pb::PutResponse, Error> {
     check_put(state, request)?;
     let mut txn = state.store.begin();
-    let mut response = put_in(&mut txn, place, request)?;
+    let mut response = put_in(&mut txn, context, request)?;
     response.header = header(finish(txn, &mut state.leases, effects));
     Ok(response)
 }
@@ -65,14 +65,14 @@ pub(super) fn check_put(state: &State, request: &pb::PutRequest) -> Result<(), E
 /// Puts within a transaction.
 pub(super) fn put_in(
     txn: &mut WriteTxn<'_>,
-    place: EntryContext<'_>,
+    context: EntryContext<'_>,
     request: &pb::PutRequest,
 ) -> Result<pb::PutResponse, Error> {
     let options = PutOptions {
         prev_kv: request.prev_kv,
         ignore_value: request.ignore_value,
         ignore_lease: request.ignore_lease,
-        log: log_ref(place, &request.value),
+        log: log_ref(context, &request.value),
     };
     let (key, value) = (request.key.clone(), request.value.clone());
     let previous = txn.put(key, value, request.lease, options)?;
@@ -114,10 +114,10 @@ pub(super) fn finish(txn: WriteTxn<'_>, leases: &mut Table, effects: &mut Effect
 }
 
 /// Returns the WAL location of a value that is a slice of the entry being applied.
-fn log_ref(place: EntryContext<'_>, value: &Bytes) -> Option<LogRef> {
-    let entry = place.position?;
-    let start = (value.as_ptr() as usize).checked_sub(place.entry.as_ptr() as usize)?;
-    if start + value.len() > place.entry.len() {
+fn log_ref(context: EntryContext<'_>, value: &Bytes) -> Option<LogRef> {
+    let entry = context.position?;
+    let start = (value.as_ptr() as usize).checked_sub(context.entry.as_ptr() as usize)?;
+    if start + value.len() > context.entry.len() {
         return None;
     }
     let Position {

@@ -14,7 +14,7 @@ pub(super) fn grant(
     effects: &mut Effects,
 ) -> Result<pb::LeaseGrantResponse, Error> {
     state.leases.grant(request.id, index, request.ttl)?;
-    let lease = lease::Which {
+    let lease = lease::LeaseRef {
         id: request.id,
         granted: index,
     };

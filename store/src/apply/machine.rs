@@ -116,8 +116,8 @@ impl Machine {
     pub fn apply(&mut self, batch: Vec<Committed>) -> Applied {
         let mut effects = Effects::new();
         let mut changed = Vec::new();
-        let mut answers = Vec::with_capacity(batch.len());
-        let mut tally = ApplyStats::default();
+        let mut outcomes = Vec::with_capacity(batch.len());
+        let mut stats = ApplyStats::default();
         let mut state = self.state.write();
         for entry in batch {
             self.entries_since_checkpoint += 1;
@@ -125,7 +125,7 @@ impl Machine {
             let before = effects.len();
             let outcome = execute(&mut state, &entry, &mut effects);
             if let Some(outcome) = &outcome {
-                tally.note(&entry.data, outcome, &effects[before..]);
+                stats.record(&entry.data, outcome, &effects[before..]);
             }
             if entry.index <= self.replay_end {
                 // A replayed token may have expired long ago.
@@ -135,7 +135,7 @@ impl Machine {
                 let accepted = !matches!(outcome, Some(Err(_)));
                 changed.push((entry.index, accepted.then(|| state.conf.clone())));
             }
-            answers.extend(entry.waiter.zip(outcome));
+            outcomes.extend(entry.waiter.zip(outcome));
         }
         let live_bytes = state.store.live_bytes();
         let revision = state.store.revision();
@@ -152,11 +152,11 @@ impl Machine {
             last,
             effects,
             changed,
-            answers,
+            answers: outcomes,
             live_bytes,
             revision,
             auth_revision,
-            tally,
+            tally: stats,
         }
     }
 
@@ -312,7 +312,7 @@ impl Machine {
     }
 
     /// Abandons the checkpoint that was begun, because it cannot be run.
-    pub fn give_up_checkpoint(&mut self) {
+    pub fn abort_checkpoint(&mut self) {
         self.is_checkpointing = false;
         self.has_failed = true;
     }
@@ -366,14 +366,14 @@ pub fn execute(state: &mut State, entry: &Committed, effects: &mut Effects) -> O
     }
     let (_, caller, command) = Command::decode_by(&entry.data)
         .unwrap_or_else(|error| panic!("log entry {}: {error}", entry.index));
-    let place = EntryContext {
+    let context = EntryContext {
         index: entry.index,
         term: entry.term,
         entry: &entry.data,
         position: entry.position,
         caller: &caller,
     };
-    let outcome = apply(state, place, command, effects);
+    let outcome = apply(state, context, command, effects);
     if let Err(Error::Mvcc(error)) = &outcome
         && error.is_damage()
     {

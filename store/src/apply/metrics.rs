@@ -29,20 +29,20 @@ impl ApplyMetrics {
     }
 
     /// Records a batch. Its commands are applied together, so they share its duration.
-    pub(super) fn note(&mut self, tally: &ApplyStats, took: Duration) {
+    pub(super) fn record(&mut self, stats: &ApplyStats, took: Duration) {
         let mvcc = &self.metrics.mvcc;
-        mvcc.range.inc_by(tally.ranges);
-        mvcc.put.inc_by(tally.puts);
-        mvcc.delete.inc_by(tally.deletes);
-        mvcc.txn.inc_by(tally.txns);
-        mvcc.events.inc_by(tally.events);
-        mvcc.put_size.add(tally.put_bytes as i64);
-        let count: usize = tally.commands.iter().map(|(_, count)| count).sum();
+        mvcc.range.inc_by(stats.ranges);
+        mvcc.put.inc_by(stats.puts);
+        mvcc.delete.inc_by(stats.deletes);
+        mvcc.txn.inc_by(stats.txns);
+        mvcc.events.inc_by(stats.events);
+        mvcc.put_size.add(stats.put_bytes as i64);
+        let count: usize = stats.commands.iter().map(|(_, count)| count).sum();
         if count == 0 {
             return;
         }
         let share = took.as_secs_f64() / count as f64;
-        for ((name, success), count) in &tally.commands {
+        for ((name, success), count) in &stats.commands {
             let durations = self.durations.entry((*name, *success)).or_insert_with(|| {
                 let labels = ["v3", name, if *success { "true" } else { "false" }];
                 let family = &self.metrics.server.apply_duration;

@@ -11,27 +11,27 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub(super) struct Retry {
     /// The current backoff and its end; `None` if the last attempt succeeded.
-    pause: Option<(Duration, Instant)>,
+    backoff: Option<(Duration, Instant)>,
 }
 
 impl Retry {
     /// Records a failed attempt and increases the backoff.
     pub(super) fn failed(&mut self, now: Instant) {
-        let pause = match self.pause {
+        let backoff = match self.backoff {
             None => BACKOFF_MIN,
-            Some((pause, _)) => (pause * 2).min(BACKOFF_MAX),
+            Some((backoff, _)) => (backoff * 2).min(BACKOFF_MAX),
         };
-        self.pause = Some((pause, now + pause));
+        self.backoff = Some((backoff, now + backoff));
     }
 
     /// Resets the backoff.
     pub(super) fn succeeded(&mut self) {
-        self.pause = None;
+        self.backoff = None;
     }
 
     /// Whether the last attempt failed and its backoff has elapsed.
     pub(super) fn is_due(&self, now: impl FnOnce() -> Instant) -> bool {
-        self.pause.is_some_and(|(_, end)| now() >= end)
+        self.backoff.is_some_and(|(_, end)| now() >= end)
     }
 }
 

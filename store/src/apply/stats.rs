@@ -30,7 +30,7 @@ pub struct ApplyStats {
 
 impl ApplyStats {
     /// Records an encoded command and its outcome.
-    pub(super) fn note(&mut self, command: &[u8], outcome: &Outcome, effects: &[Effect]) {
+    pub(super) fn record(&mut self, command: &[u8], outcome: &Outcome, effects: &[Effect]) {
         let kind = (Command::kind_name(command), outcome.is_ok());
         match self.commands.iter_mut().find(|(known, _)| *known == kind) {
             Some((_, count)) => *count += 1,

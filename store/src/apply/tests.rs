@@ -52,14 +52,14 @@ impl Fixture {
     fn apply(&mut self, command: Command) -> Outcome {
         let entry = Bytes::new();
         self.index += 1;
-        let place = EntryContext {
+        let context = EntryContext {
             index: self.index,
             term: TERM,
             entry: &entry,
             position: None,
             caller: &crate::auth::Caller::default(),
         };
-        apply(&mut self.state, place, command, &mut self.effects)
+        apply(&mut self.state, context, command, &mut self.effects)
     }
 
     /// Takes a checkpoint and reloads the state from it.
@@ -68,13 +68,13 @@ impl Fixture {
         let extra = vec![(META_KEY.into(), Some(meta.encode_to_vec().into()))];
         let done = self.state.store.begin_checkpoint(extra).run().unwrap();
         self.state.store.finish_checkpoint(done);
-        let before = self.picture();
+        let before = self.dump();
         self.backend.crash();
         let bytes = self.backend.get(META_KEY).unwrap().unwrap();
         let again = Meta::decode(bytes).unwrap();
         assert_eq!(again, meta);
         self.state = again.restore(open(&self.backend)).unwrap();
-        assert_eq!(self.picture(), before);
+        assert_eq!(self.dump(), before);
     }
 
     fn ok(&mut self, command: Command) -> Reply {
@@ -91,18 +91,18 @@ impl Fixture {
     }
 
     /// Asserts that the command fails without changing the state, and returns its error.
-    fn refused(&mut self, command: Command) -> String {
-        let before = self.picture();
+    fn rejected(&mut self, command: Command) -> String {
+        let before = self.dump();
         let text = format!("{command:?}");
         let effects = self.effects.len();
         let error = self.apply(command).expect_err(&text);
-        assert_eq!(self.picture(), before, "{text} changed something");
+        assert_eq!(self.dump(), before, "{text} changed something");
         assert_eq!(self.effects.len(), effects, "{text} had an effect");
         error.to_string()
     }
 
     /// Dumps all observable state.
-    fn picture(&self) -> String {
+    fn dump(&self) -> String {
         let store = &self.state.store;
         let query = crate::mvcc::RangeQuery {
             key: Bytes::from_static(b"\0"),
@@ -292,7 +292,7 @@ fn a_failed_put_changes_nothing() {
         (ignoring("b", false, true), "key not found"),
     ];
     for (request, expected) in table {
-        assert_eq!(fixture.refused(Command::Put(request)), expected);
+        assert_eq!(fixture.rejected(Command::Put(request)), expected);
     }
     fixture.ok(grant(9));
     fixture.ok(Command::Put(leased("a", 9)));
@@ -332,7 +332,7 @@ fn all_compares_are_evaluated_before_the_first_write() {
     let Some(Effect::Events(3, events)) = fixture.effects.last() else {
         panic!("{:?}", fixture.effects)
     };
-    assert_eq!(events.len(), 2, "one revision tells of both puts");
+    assert_eq!(events.len(), 2, "both puts share one revision");
 }
 
 /// Builds an operation, once for each position that it is tested in.
@@ -389,7 +389,7 @@ fn a_branch_that_fails_changes_nothing() {
             txn(failed, vec![], nested),
         ];
         for request in requests {
-            let error = fixture.refused(Command::Txn(request));
+            let error = fixture.rejected(Command::Txn(request));
             assert!(error.ends_with(expected), "{error}, not {expected}");
         }
         // In the branch that is not taken it does no harm.
@@ -515,7 +515,7 @@ fn a_key_is_attached_to_the_lease_of_its_last_put() {
     let mut fixture = Fixture::new();
     fixture.ok(grant(7));
     fixture.ok(grant(8));
-    assert_eq!(fixture.refused(grant(7)), "lease already exists");
+    assert_eq!(fixture.rejected(grant(7)), "lease already exists");
     fixture.ok(Command::Put(leased("a", 7)));
     fixture.ok(Command::Put(leased("b", 7)));
     fixture.ok(Command::Put(leased("c", 7)));
@@ -538,7 +538,7 @@ fn a_key_is_attached_to_the_lease_of_its_last_put() {
     };
     let keys: Vec<Bytes> = events.iter().map(|e| e.kv.clone().unwrap().key).collect();
     assert_eq!(keys, ["d", "e"], "in the order of the keys");
-    assert_eq!(fixture.refused(revoke(7)), "requested lease not found");
+    assert_eq!(fixture.rejected(revoke(7)), "requested lease not found");
     // Revoking a lease without keys creates no revision.
     fixture.ok(Command::DeleteRange(delete("c", "")));
     let before = fixture.state.store.revision();
@@ -552,18 +552,14 @@ fn a_lease_expiry_is_fenced_by_its_term() {
     fixture.ok(grant(7));
     fixture.ok(Command::Put(leased("a", 7)));
     for term in [TERM - 1, TERM + 1, 0] {
-        let before = fixture.picture();
+        let before = fixture.dump();
         let reply = fixture.ok(expire(term, 7, 1));
-        assert_eq!(
-            (reply, fixture.picture()),
-            (Reply::Fenced, before),
-            "{term}"
-        );
+        assert_eq!((reply, fixture.dump()), (Reply::Fenced, before), "{term}");
     }
     fixture.ok(expire(TERM, 7, 1));
     assert_eq!(fixture.value("a"), None);
     assert_eq!(fixture.effects.last(), Some(&Effect::LeaseGone(7)));
-    let text = fixture.refused(expire(TERM, 7, 1));
+    let text = fixture.rejected(expire(TERM, 7, 1));
     assert_eq!(text, "requested lease not found");
 }
 
@@ -572,9 +568,9 @@ fn a_lease_checkpoint_is_fenced_by_its_term() {
     let mut fixture = Fixture::new();
     fixture.ok(grant(7));
     for (term, seconds) in [(TERM - 1, 10), (TERM + 1, 10), (0, 0)] {
-        let before = fixture.picture();
+        let before = fixture.dump();
         let reply = fixture.ok(checkpoint_of(term, 7, 1, seconds));
-        assert_eq!((reply, fixture.picture()), (Reply::Fenced, before));
+        assert_eq!((reply, fixture.dump()), (Reply::Fenced, before));
     }
     assert_eq!(fixture.ok(checkpoint(7, 1, 10)), Reply::Done);
     assert_eq!(fixture.state.leases.get(7).unwrap().seconds_left(), 10);
@@ -586,22 +582,22 @@ fn an_expiry_does_not_affect_a_regranted_lease() {
     fixture.ok(grant(7));
     fixture.ok(revoke(7));
     fixture.ok(grant(7));
-    let anew = fixture.index;
+    let regranted = fixture.index;
     fixture.ok(Command::Put(leased("a", 7)));
     let stale = [expire(TERM, 7, 1), checkpoint(7, 1, 10)];
     let check = |fixture: &mut Fixture| {
-        let text = fixture.refused(stale[0].clone());
+        let text = fixture.rejected(stale[0].clone());
         assert_eq!(text, "requested lease not found");
-        let before = fixture.picture();
+        let before = fixture.dump();
         fixture.ok(stale[1].clone());
-        assert_eq!(fixture.picture(), before);
+        assert_eq!(fixture.dump(), before);
     };
     check(&mut fixture);
     fixture.reopen();
     check(&mut fixture);
-    fixture.ok(checkpoint(7, anew, 10));
+    fixture.ok(checkpoint(7, regranted, 10));
     assert_eq!(fixture.state.leases.get(7).unwrap().seconds_left(), 10);
-    fixture.ok(expire(TERM, 7, anew));
+    fixture.ok(expire(TERM, 7, regranted));
     assert_eq!(fixture.value("a"), None);
 }
 
@@ -640,7 +636,7 @@ fn each_alarm_blocks_only_its_commands() {
             fixture.ok(Command::Put(put("k", "")));
             fixture.ok(alarm(AlarmAction::Activate, kind, false));
             match is_stopped {
-                true => assert_eq!(fixture.refused(command.clone()), text),
+                true => assert_eq!(fixture.rejected(command.clone()), text),
                 false => drop(fixture.ok(command.clone())),
             }
             fixture.ok(alarm(AlarmAction::Deactivate, kind, false));
@@ -689,7 +685,7 @@ fn compactions_report_the_removable_history() {
     let compacted = "required revision has been compacted";
     let future = "required revision is a future revision";
     for (revision, expected) in [(4, compacted), (5, compacted), (-1, compacted), (6, future)] {
-        let error = fixture.refused(compact(revision));
+        let error = fixture.rejected(compact(revision));
         assert!(error.ends_with(expected), "{revision}: {error}");
     }
 }
@@ -730,7 +726,7 @@ fn learner(id: u64) -> MemberChange {
 fn a_change_of_the_membership_reaches_raft_when_it_is_accepted() {
     let mut fixture = Fixture::new();
     let Reply::Members(members) = fixture.ok(membership(&[learner(7)])) else {
-        panic!("a change of the membership was answered otherwise");
+        panic!("unexpected reply to a membership change");
     };
     let seen: Vec<(u64, bool)> = members.iter().map(|m| (m.id, m.is_learner)).collect();
     assert_eq!(seen, [(1, false), (7, true)]);
@@ -740,19 +736,19 @@ fn a_change_of_the_membership_reaches_raft_when_it_is_accepted() {
     }]));
     fixture.ok(membership(&[MemberChange::Promote(7)]));
     fixture.ok(membership(&[MemberChange::Remove(7)]));
-    let told = [
+    let published = [
         vec![Change::AddLearner(7)],
         vec![],
         vec![Change::AddVoter(7)],
         vec![Change::Remove(7)],
     ];
-    assert_eq!(fixture.effects, told.map(Effect::Membership));
+    assert_eq!(fixture.effects, published.map(Effect::Membership));
     assert_eq!(
-        fixture.refused(membership(&[learner(7)])),
+        fixture.rejected(membership(&[learner(7)])),
         "member not found"
     );
     assert_eq!(
-        fixture.refused(membership(&[MemberChange::Remove(1)])),
+        fixture.rejected(membership(&[MemberChange::Remove(1)])),
         "not enough started members"
     );
 }
@@ -764,8 +760,8 @@ fn a_joint_configuration_is_left_by_an_entry_of_its_own() {
     fixture.ok(membership(&changes));
     assert!(fixture.state.conf.is_joint());
     let next = membership(&[MemberChange::Remove(8)]);
-    let refused = fixture.refused(next.clone());
-    assert_eq!(refused, "another membership change is in progress");
+    let rejected = fixture.rejected(next.clone());
+    assert_eq!(rejected, "another membership change is in progress");
     leave_joint(&mut fixture.state).unwrap();
     assert_eq!(fixture.state.conf, Conf::of(&fixture.state.members));
     assert!(leave_joint(&mut fixture.state).is_err());

@@ -36,14 +36,14 @@ fn all_ops(txn: &pb::TxnRequest, test: impl Fn(&pb::RequestOp) -> bool) -> bool 
 /// Applies a transaction that writes.
 pub(super) fn apply(
     state: &mut State,
-    place: EntryContext<'_>,
+    context: EntryContext<'_>,
     request: &pb::TxnRequest,
     effects: &mut Effects,
 ) -> Result<pb::TxnResponse, Error> {
     let plan = plan(&state.store, request)?;
     check(state, &plan)?;
     let mut txn = state.store.begin();
-    let mut response = execute(&mut txn, place, &plan)?;
+    let mut response = execute(&mut txn, context, &plan)?;
     response.header = header(kv::finish(txn, &mut state.leases, effects));
     Ok(response)
 }
@@ -131,7 +131,7 @@ fn check(state: &State, plan: &Plan<'_>) -> Result<(), Error> {
 
 fn execute(
     txn: &mut WriteTxn<'_>,
-    place: EntryContext<'_>,
+    context: EntryContext<'_>,
     plan: &Plan<'_>,
 ) -> Result<pb::TxnResponse, Error> {
     let mut responses = Vec::with_capacity(plan.steps.len());
@@ -142,7 +142,7 @@ fn execute(
                 Response::ResponseRange(range_response(result, txn.revision()))
             }
             Step::Put(put) => {
-                let mut response = kv::put_in(txn, place, put)?;
+                let mut response = kv::put_in(txn, context, put)?;
                 response.header = header(txn.revision());
                 Response::ResponsePut(response)
             }
@@ -152,7 +152,7 @@ fn execute(
                 Response::ResponseDeleteRange(response)
             }
             Step::Txn(plan) => {
-                let mut response = execute(txn, place, plan)?;
+                let mut response = execute(txn, context, plan)?;
                 response.header = Some(pb::ResponseHeader::default());
                 Response::ResponseTxn(response)
             }

@@ -14,19 +14,19 @@ impl ValueSource for Reader {
 }
 
 impl ValueCursor for Cursor {
-    fn read(&mut self, place: LogRef) -> io::Result<Bytes> {
-        Self::read(self, position(place)).map_err(io::Error::other)
+    fn read(&mut self, location: LogRef) -> io::Result<Bytes> {
+        Self::read(self, position(location)).map_err(io::Error::other)
     }
 
-    fn read_ready(&mut self, place: LogRef, last: LogRef) -> io::Result<Option<Bytes>> {
-        Self::read_ready(self, position(place), position(last)).map_err(io::Error::other)
+    fn read_ready(&mut self, location: LogRef, last: LogRef) -> io::Result<Option<Bytes>> {
+        Self::read_ready(self, position(location), position(last)).map_err(io::Error::other)
     }
 }
 
-fn position(place: LogRef) -> Position {
+fn position(location: LogRef) -> Position {
     Position {
-        segment: place.segment,
-        offset: place.offset,
-        len: place.len,
+        segment: location.segment,
+        offset: location.offset,
+        len: location.len,
     }
 }

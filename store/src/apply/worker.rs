@@ -105,7 +105,7 @@ impl Worker {
     /// # Errors
     /// The thread cannot be started.
     pub fn start(self) -> std::io::Result<JoinHandle<()>> {
-        let desk = self.desk.clone();
+        let queue = self.desk.clone();
         let run = Run {
             metrics_recorder: ApplyMetrics::new(self.metrics.clone(), self.warn_after),
             throttle: Throttle::between_commands(self.raft.link().applied_index()),
@@ -116,7 +116,7 @@ impl Worker {
         };
         std::thread::Builder::new()
             .name("apply".into())
-            .spawn(move || desk.work(Box::new(run)))
+            .spawn(move || queue.work(Box::new(run)))
     }
 }
 
@@ -130,7 +130,7 @@ impl Consumer for Run {
                 Task::Apply(entries) => self.apply(entries),
                 Task::Read { index, waiters } => {
                     self.worker.machine.read(index, waiters);
-                    self.answer_reads();
+                    self.complete_reads();
                 }
                 Task::Hashed(hash) => {
                     self.worker.machine.hashed(hash);
@@ -167,7 +167,7 @@ impl Run {
             let batch: Vec<Committed> = entries.by_ref().take(COMMANDS_PER_HOLD_MAX).collect();
             self.apply_batch(batch);
         }
-        self.answer_reads();
+        self.complete_reads();
     }
 
     fn apply_batch(&mut self, batch: Vec<Committed>) {
@@ -175,7 +175,7 @@ impl Run {
         let started = Instant::now();
         let applied = self.worker.machine.apply(batch);
         self.metrics_recorder
-            .note(&applied.tally, started.elapsed());
+            .record(&applied.tally, started.elapsed());
         self.worker.space.set_live(applied.live_bytes);
         self.worker
             .revision
@@ -236,7 +236,7 @@ impl Run {
         self.worker.members.send_replace(members);
     }
 
-    fn answer_reads(&mut self) {
+    fn complete_reads(&mut self) {
         let applied = self.worker.raft.link().applied_index();
         let waiters = self.worker.machine.readable(applied);
         self.worker.answers.reads(waiters);
@@ -273,7 +273,7 @@ impl Run {
         let Some(job) = self.worker.machine.begin_hash() else {
             return;
         };
-        let desk = self.worker.desk.clone();
+        let queue = self.worker.desk.clone();
         let spawned = std::thread::Builder::new()
             .name("hash".into())
             .spawn(move || {
@@ -281,7 +281,7 @@ impl Run {
                     |error| tracing::warn!(%error, "failed to compute compaction hash"),
                 );
                 // The worker is gone when the member stops.
-                desk.push_and_wake(Task::Hashed(hash.ok()));
+                queue.push_and_wake(Task::Hashed(hash.ok()));
             });
         if let Err(error) = spawned {
             tracing::warn!(%error, "failed to start compaction hash thread");
@@ -298,7 +298,7 @@ impl Run {
         let Some((job, mark)) = again.or_else(|| machine.begin_checkpoint()) else {
             return;
         };
-        let desk = self.worker.desk.clone();
+        let queue = self.worker.desk.clone();
         let metrics = self.worker.metrics.clone();
         let spawned = std::thread::Builder::new()
             .name("checkpoint".into())
@@ -309,11 +309,11 @@ impl Run {
                 metrics.disk.backend_commit.observe(took);
                 metrics.disk.snap_save_total.observe(took);
                 // The worker is gone if the member is stopping; the checkpoint is durable regardless.
-                desk.push_and_wake(Task::Checkpointed(result, mark));
+                queue.push_and_wake(Task::Checkpointed(result, mark));
             });
         if let Err(error) = spawned {
             tracing::error!(%error, "failed to start checkpoint");
-            self.worker.machine.give_up_checkpoint();
+            self.worker.machine.abort_checkpoint();
             self.checkpoint_retry.failed(Instant::now());
         }
     }
@@ -376,6 +376,6 @@ impl Run {
             ..Default::default()
         });
         tracing::info!(index = last.0, term = last.1, "applied snapshot");
-        self.answer_reads();
+        self.complete_reads();
     }
 }

@@ -132,12 +132,12 @@ fn files_of_another_cluster_and_other_files_are_rejected() {
 fn a_member_that_was_restored_needs_another_directory() {
     let dir = tempfile::tempdir().unwrap();
     write(dir.path(), 1, &[1], 9);
-    let refused = Archive::start(dir.path(), identity(1), 3).unwrap_err();
+    let rejected = Archive::start(dir.path(), identity(1), 3).unwrap_err();
     assert!(
-        refused
+        rejected
             .to_string()
             .contains("up to entry 8, but its WAL ends at 3"),
-        "{refused}"
+        "{rejected}"
     );
     assert!(Archive::start(dir.path(), identity(1), 8).is_ok());
     // Another member's files do not affect this one.

@@ -79,18 +79,18 @@ impl Archive {
     pub(crate) fn append(&mut self, entries: Vec<Entry>) {
         let Some(last) = entries.last() else { return };
         self.last = last.index;
-        self.give(Task::Append(entries));
+        self.submit(Task::Append(entries));
     }
 
     /// Waits until all queued entries are durable, or writing them has failed.
     pub(crate) fn sync(&self) {
         let (done, is_done) = channel();
-        self.give(Task::Sync(done));
+        self.submit(Task::Sync(done));
         // The thread runs until `self` is dropped.
         let _ = is_done.recv();
     }
 
-    fn give(&self, task: Task) {
+    fn submit(&self, task: Task) {
         if let Some(tasks) = &self.tasks {
             // The thread runs until `self` is dropped.
             let _ = tasks.send(task);
@@ -169,7 +169,7 @@ impl Writer {
     /// Writes entries. A failure leaves a gap, which a restore reports or fills from another member's archive.
     fn take(&mut self, entries: &[Entry]) {
         if let Err(error) = self.write(entries) {
-            self.give_up(&error);
+            self.abandon_file(&error);
         }
     }
 
@@ -182,12 +182,12 @@ impl Writer {
         };
         if let Err(source) = file.sync_data() {
             let error = Error::io("sync", path)(source);
-            self.give_up(&error);
+            self.abandon_file(&error);
         }
     }
 
     /// Abandons the current file, whose contents are now unknown; later entries go to a new one.
-    fn give_up(&mut self, error: &Error) {
+    fn abandon_file(&mut self, error: &Error) {
         self.file = None;
         self.unsynced_since = None;
         tracing::error!(%error, "failed to write archive entries, leaving a gap");

@@ -206,7 +206,7 @@ fn keys(
     };
     let pair = pair(&kind, private).map_err(|error| format!("auth: private key: {error}"))?;
     if let Some(given) = given
-        && !belong_together(algorithm, &pair.0, &given)
+        && !is_key_pair(algorithm, &pair.0, &given)
     {
         return Err("auth: public and private keys don't match".to_owned());
     }
@@ -279,7 +279,7 @@ fn in_pkcs8(sec1: &[u8], curve: &ObjectIdentifier) -> pkcs8::der::Result<Vec<u8>
 }
 
 /// Whether the keys are a pair.
-fn belong_together(algorithm: Algorithm, signs: &EncodingKey, verifies: &DecodingKey) -> bool {
+fn is_key_pair(algorithm: Algorithm, signs: &EncodingKey, verifies: &DecodingKey) -> bool {
     let message = b"pintle";
     jsonwebtoken::crypto::sign(message, signs, algorithm)
         .and_then(|signature| {

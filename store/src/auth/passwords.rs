@@ -80,16 +80,16 @@ impl Passwords {
 
     /// Verifies a password against its bcrypt hash.
     pub fn check(&self, password: &str, hashed: &[u8]) -> bool {
-        let is_right = std::str::from_utf8(hashed)
+        let is_valid = std::str::from_utf8(hashed)
             .is_ok_and(|hashed| bcrypt::verify(password, hashed).unwrap_or(false));
-        if is_right {
+        if is_valid {
             let mut remembered = self.remembered.lock();
             if remembered.len() >= REMEMBERED_MAX {
                 remembered.clear();
             }
             remembered.insert(self.digest(password, hashed));
         }
-        is_right
+        is_valid
     }
 
     fn digest(&self, password: &str, hashed: &[u8]) -> [u8; 32] {

@@ -26,7 +26,7 @@ impl End {
         }
     }
 
-    fn is_behind(&self, key: &[u8]) -> bool {
+    fn is_after(&self, key: &[u8]) -> bool {
         match self {
             Self::Before(end) => key < end.as_slice(),
             Self::Open => true,
@@ -44,9 +44,7 @@ impl Ranges {
         let mut sorted: Vec<(Vec<u8>, End)> = Vec::new();
         for (begin, end) in given {
             match sorted.last_mut() {
-                Some((_, last))
-                    if last.is_behind(&begin) || *last == End::Before(begin.clone()) =>
-                {
+                Some((_, last)) if last.is_after(&begin) || *last == End::Before(begin.clone()) => {
                     *last = end.max(last.clone());
                 }
                 _ => sorted.push((begin, end)),
@@ -62,7 +60,7 @@ impl Ranges {
             .sorted
             .partition_point(|(begin, _)| begin.as_slice() <= key);
         let within = at.checked_sub(1).and_then(|at| self.sorted.get(at));
-        within.is_some_and(|(_, end)| end.is_behind(key) && *end >= End::of(key, range_end))
+        within.is_some_and(|(_, end)| end.is_after(key) && *end >= End::of(key, range_end))
     }
 }
 

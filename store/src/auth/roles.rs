@@ -27,7 +27,7 @@ impl Tables {
         };
         self.roles.insert(name.to_owned(), role);
         self.changed();
-        self.add_up_role(name);
+        self.merge_permissions_for_role(name);
         Ok(())
     }
 
@@ -41,7 +41,7 @@ impl Tables {
         }
         self.roles.remove(name).ok_or(Error::RoleNotFound)?;
         self.changed();
-        self.lose_role(name);
+        self.remove_role_from_users(name);
         Ok(())
     }
 
@@ -71,7 +71,7 @@ impl Tables {
             }
         }
         self.changed();
-        self.add_up_role(&request.name);
+        self.merge_permissions_for_role(&request.name);
         Ok(())
     }
 
@@ -91,7 +91,7 @@ impl Tables {
             return Err(Error::PermissionNotGranted);
         }
         self.changed();
-        self.add_up_role(&request.role);
+        self.merge_permissions_for_role(&request.role);
         Ok(())
     }
 

@@ -51,7 +51,7 @@ impl Tables {
             permitted: HashMap::new(),
         };
         let names: Vec<String> = tables.users.keys().cloned().collect();
-        tables.add_up(names);
+        tables.merge_permissions(names);
         tables
     }
 
@@ -180,7 +180,7 @@ impl Tables {
     }
 
     /// Recomputes the merged permissions of these users.
-    pub(super) fn add_up(&mut self, names: impl IntoIterator<Item = String>) {
+    pub(super) fn merge_permissions(&mut self, names: impl IntoIterator<Item = String>) {
         for name in names {
             match self.users.get(&name) {
                 Some(user) => {
@@ -193,10 +193,10 @@ impl Tables {
     }
 
     /// Recomputes the merged permissions of all users with this role.
-    pub(super) fn add_up_role(&mut self, role: &str) {
+    pub(super) fn merge_permissions_for_role(&mut self, role: &str) {
         let users = self.users.iter().filter(|(_, user)| has_role(user, role));
         let names: Vec<String> = users.map(|(name, _)| name.clone()).collect();
-        self.add_up(names);
+        self.merge_permissions(names);
     }
 
     fn permitted_to(&self, user: &User) -> Permitted {

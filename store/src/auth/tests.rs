@@ -97,15 +97,18 @@ fn a_role_permits_its_ranges_alone() {
 #[test]
 fn unknown_callers_and_stale_revisions_are_denied() {
     let mut tables = tables();
-    let (nobody, u) = (Caller::default(), caller(&tables, "u"));
-    assert_eq!(tables.may_read(&nobody, b"b", b""), Err(Error::UserEmpty));
-    assert_eq!(tables.must_be_known(&nobody), Err(Error::UserEmpty));
-    assert_eq!(tables.may_administer(&nobody), Err(Error::UserEmpty));
+    let (anonymous, u) = (Caller::default(), caller(&tables, "u"));
+    assert_eq!(
+        tables.may_read(&anonymous, b"b", b""),
+        Err(Error::UserEmpty)
+    );
+    assert_eq!(tables.must_be_known(&anonymous), Err(Error::UserEmpty));
+    assert_eq!(tables.may_administer(&anonymous), Err(Error::UserEmpty));
     tables.add_role("other").unwrap();
     assert_eq!(tables.may_read(&u, b"b", b""), Err(Error::OldRevision));
     assert_eq!(tables.is_current(&u), Err(Error::OldRevision));
     tables.disable();
-    assert_eq!(tables.may_read(&nobody, b"b", b""), Ok(()));
+    assert_eq!(tables.may_read(&anonymous, b"b", b""), Ok(()));
     assert_eq!(tables.is_current(&u), Ok(()));
 }
 
@@ -131,10 +134,10 @@ fn revocation_takes_effect_immediately() {
 #[test]
 fn root_cannot_be_removed_while_auth_is_enabled() {
     let mut tables = tables();
-    let refused = Err(Error::InvalidManagement);
-    assert_eq!(tables.delete_user("root"), refused);
-    assert_eq!(tables.revoke_role("root", "root"), refused);
-    assert_eq!(tables.delete_role("root"), refused);
+    let rejected = Err(Error::InvalidManagement);
+    assert_eq!(tables.delete_user("root"), rejected);
+    assert_eq!(tables.revoke_role("root", "root"), rejected);
+    assert_eq!(tables.delete_role("root"), rejected);
     tables.disable();
     tables.revoke_role("root", "root").unwrap();
     assert_eq!(tables.enable(), Err(Error::RootRoleNotGranted));
@@ -262,18 +265,18 @@ proptest! {
     #[test]
     fn a_range_is_permitted_if_all_its_keys_are(
         given in prop::collection::vec((key(), end()), 0..5),
-        asked in (key(), end()),
+        requested in (key(), end()),
     ) {
         let given: Vec<_> = given.into_iter().filter(|(key, end)| is_valid(key, end)).collect();
-        prop_assume!(is_valid(&asked.0, &asked.1));
+        prop_assume!(is_valid(&requested.0, &requested.1));
         let ranges = Ranges::of(given.iter().map(|(key, end)| (key.as_slice(), end.as_slice())));
         // An open-ended range is infinite, so only another open-ended range contains it.
-        let is_bounded = asked.1 != b"\0" || given.iter().any(|(_, end)| end == b"\0");
+        let is_bounded = requested.1 != b"\0" || given.iter().any(|(_, end)| end == b"\0");
         let expected = is_bounded && all_keys()
             .iter()
-            .filter(|key| is_in(key, &asked))
+            .filter(|key| is_in(key, &requested))
             .all(|key| given.iter().any(|range| is_in(key, range)));
-        prop_assert_eq!(ranges.contain(&asked.0, &asked.1), expected);
+        prop_assert_eq!(ranges.contain(&requested.0, &requested.1), expected);
     }
 }
 

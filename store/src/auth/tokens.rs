@@ -38,11 +38,11 @@ pub struct Tokens {
     /// How long an unused simple token lives.
     ttl: Duration,
     is_enabled: AtomicBool,
-    held: Mutex<Held>,
+    held: Mutex<SimpleTokens>,
 }
 
 #[derive(Debug)]
-struct Held {
+struct SimpleTokens {
     by_token: HashMap<String, Owner>,
     sweep_at: usize,
 }
@@ -60,7 +60,7 @@ impl Tokens {
             scheme,
             ttl,
             is_enabled: AtomicBool::new(is_enabled),
-            held: Mutex::new(Held {
+            held: Mutex::new(SimpleTokens {
                 by_token: HashMap::new(),
                 sweep_at: SWEEP_AT,
             }),

@@ -154,20 +154,20 @@ impl Tables {
     }
 
     /// Removes a deleted role from all users.
-    pub(super) fn lose_role(&mut self, role: &str) {
-        let mut losers = Vec::new();
+    pub(super) fn remove_role_from_users(&mut self, role: &str) {
+        let mut holders = Vec::new();
         for (name, user) in &mut self.users {
             if has_role(user, role) {
                 user.roles.retain(|own| own != role);
-                losers.push(name.clone());
+                holders.push(name.clone());
             }
         }
-        self.add_up(losers);
+        self.merge_permissions(holders);
     }
 
     fn changed_user(&mut self, name: &str) {
         self.changed();
-        self.add_up([name.to_owned()]);
+        self.merge_permissions([name.to_owned()]);
     }
 }
 

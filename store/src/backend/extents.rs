@@ -42,8 +42,8 @@ impl Extent {
         [self.offset.to_be_bytes(), self.len.to_be_bytes()].concat()
     }
 
-    pub(super) fn decode(place: &[u8]) -> Option<Self> {
-        let (offset, len) = place.split_first_chunk()?;
+    pub(super) fn decode(location: &[u8]) -> Option<Self> {
+        let (offset, len) = location.split_first_chunk()?;
         Some(Self {
             offset: u64::from_be_bytes(*offset),
             len: u64::from_be_bytes(len.try_into().ok()?),
@@ -60,7 +60,7 @@ impl Extent {
 pub(super) struct Extents {
     file: Box<dyn DiskFile>,
     /// The extent of each slot, indexed by slot number.
-    places: RwLock<Vec<Option<Extent>>>,
+    locations: RwLock<Vec<Option<Extent>>>,
     writer: Mutex<Writer>,
 }
 
@@ -88,18 +88,18 @@ impl Extents {
         };
         disk.sync_dir(dir)?;
         let size = file.size()?;
-        let mut places = Vec::new();
+        let mut locations = Vec::new();
         for &(slot, extent) in kept {
             if extent.offset.saturating_add(extent.len) > size {
                 return Err(damaged(format!("is truncated in slot {slot}")));
             }
-            *place_mut(&mut places, slot) = Some(extent);
+            *location_mut(&mut locations, slot) = Some(extent);
         }
         let space = Space::around(kept.iter().map(|(_, extent)| extent.sectors()).collect());
         let space = space.ok_or_else(|| damaged("has overlapping slots".to_owned()))?;
         Ok(Self {
             file,
-            places: RwLock::new(places),
+            locations: RwLock::new(locations),
             writer: Mutex::new(Writer {
                 space,
                 ..Writer::default()
@@ -118,7 +118,7 @@ impl Extents {
         let offset = writer.space.take(len.next_multiple_of(SECTOR as u64));
         let extent = Extent { offset, len };
         if let Err(error) = self.file.write_at(data, offset) {
-            writer.space.give(extent.sectors());
+            writer.space.free(extent.sectors());
             return Err(error);
         }
         writer.unsynced_bytes += data.len();
@@ -128,21 +128,21 @@ impl Extents {
 
     /// Clears a slot.
     pub(super) fn clear(&self, slot: u32) {
-        if self.place(slot).is_some() {
+        if self.location(slot).is_some() {
             self.replace(&mut self.writer.lock(), slot, None);
         }
     }
 
     /// Reads a byte range of a slot, clamped to the blob's length; `None` if the slot is empty.
-    pub(super) fn read(&self, slot: u32, part: Range<usize>) -> io::Result<Option<Bytes>> {
-        let Some(extent) = self.place(slot) else {
+    pub(super) fn read(&self, slot: u32, range: Range<usize>) -> io::Result<Option<Bytes>> {
+        let Some(extent) = self.location(slot) else {
             return Ok(None);
         };
-        let part = super::within(part, extent.len as usize);
-        let mut data = vec![0; part.len()];
+        let range = super::within(range, extent.len as usize);
+        let mut data = vec![0; range.len()];
         let read = self
             .file
-            .read_cached(&mut data, extent.offset + part.start as u64)?;
+            .read_cached(&mut data, extent.offset + range.start as u64)?;
         match read == data.len() {
             true => Ok(Some(data.into())),
             false => Err(ErrorKind::UnexpectedEof.into()),
@@ -164,7 +164,7 @@ impl Extents {
             writer
                 .changed
                 .iter()
-                .map(|&slot| (slot, self.place(slot)))
+                .map(|&slot| (slot, self.location(slot)))
                 .collect(),
         )?;
         writer.changed.clear();
@@ -173,12 +173,12 @@ impl Extents {
 
     /// Returns a bound from which all slots are empty.
     pub(super) fn slots_end(&self) -> u32 {
-        self.places.read().len() as u32
+        self.locations.read().len() as u32
     }
 
     /// Bytes of all blobs.
     pub(super) fn bytes(&self) -> u64 {
-        self.places
+        self.locations
             .read()
             .iter()
             .flatten()
@@ -186,12 +186,12 @@ impl Extents {
             .sum()
     }
 
-    fn place(&self, slot: u32) -> Option<Extent> {
-        *self.places.read().get(slot as usize)?
+    fn location(&self, slot: u32) -> Option<Extent> {
+        *self.locations.read().get(slot as usize)?
     }
 
     fn replace(&self, writer: &mut Writer, slot: u32, extent: Option<Extent>) {
-        let before = std::mem::replace(place_mut(&mut self.places.write(), slot), extent);
+        let before = std::mem::replace(location_mut(&mut self.locations.write(), slot), extent);
         writer.replaced.extend(before);
         writer.changed.insert(slot);
     }
@@ -207,7 +207,7 @@ impl Extents {
         writer.replaced.sort_unstable_by_key(|extent| extent.offset);
         let mut gaps: Vec<Range<u64>> = Vec::new();
         for extent in writer.replaced.drain(..) {
-            let gap = writer.space.give(extent.sectors());
+            let gap = writer.space.free(extent.sectors());
             gaps.pop_if(|last| last.start == gap.start);
             gaps.push(gap);
         }
@@ -221,10 +221,10 @@ impl Extents {
     }
 }
 
-fn place_mut(places: &mut Vec<Option<Extent>>, slot: u32) -> &mut Option<Extent> {
+fn location_mut(locations: &mut Vec<Option<Extent>>, slot: u32) -> &mut Option<Extent> {
     let at = slot as usize;
-    places.resize(places.len().max(at + 1), None);
-    &mut places[at]
+    locations.resize(locations.len().max(at + 1), None);
+    &mut locations[at]
 }
 
 #[cfg(test)]

@@ -122,10 +122,10 @@ impl Backend for LazyBackend {
         &self,
         family: Blob,
         slot: u32,
-        part: Range<usize>,
+        range: Range<usize>,
     ) -> Result<Option<Bytes>, Error> {
         match self.engine.get() {
-            Some(engine) => engine.read_blob(family, slot, part),
+            Some(engine) => engine.read_blob(family, slot, range),
             None => Ok(None),
         }
     }

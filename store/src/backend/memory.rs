@@ -156,10 +156,10 @@ impl Backend for MemoryBackend {
         &self,
         family: Blob,
         slot: u32,
-        part: Range<usize>,
+        range: Range<usize>,
     ) -> Result<Option<Bytes>, Error> {
         let blob = self.images.lock().live.blobs.get(&(family, slot)).cloned();
-        Ok(blob.map(|blob| blob.slice(within(part, blob.len()))))
+        Ok(blob.map(|blob| blob.slice(within(range, blob.len()))))
     }
 
     fn slots_end(&self, family: Blob) -> u32 {

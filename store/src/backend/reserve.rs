@@ -50,7 +50,7 @@ impl Reserve {
     }
 
     /// Releases the reserve, unless the disk has as much free space without it.
-    pub(super) fn give_if_needed(&self) {
+    pub(super) fn release_if_needed(&self) {
         let free = Real::buffered().free_bytes(&self.0);
         if free.is_ok_and(|free| free < self.len()) {
             // Journaling file systems reuse blocks only once their release is durable.

@@ -74,7 +74,7 @@ pub struct SledBackend {
     headers: Slots,
     values: Slots,
     ballast: sled::Tree,
-    places: sled::Tree,
+    locations: sled::Tree,
     extents: Extents,
     reserve: Reserve,
     barrier: Barrier,
@@ -96,37 +96,37 @@ struct Slots {
 impl SledBackend {
     /// Opens or creates the database in `path`.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let refused = |source| Error::Open {
+        let open_error = |source| Error::Open {
             path: path.to_owned(),
             source: Box::new(source),
         };
-        let refused_io = |error: std::io::Error| refused(sled::Error::from(error));
-        osutil::fs::create_private_dir(path).map_err(refused_io)?;
-        barrier::before_open(path).map_err(refused_io)?;
+        let open_io_error = |error: std::io::Error| open_error(sled::Error::from(error));
+        osutil::fs::create_private_dir(path).map_err(open_io_error)?;
+        barrier::before_open(path).map_err(open_io_error)?;
         let reserve = Reserve::of(path);
         reserve.take(0);
-        reserve.give_if_needed();
+        reserve.release_if_needed();
         let db = sled::Config::new()
             .path(path)
             .cache_capacity(CACHE_BYTES)
             .flush_every_ms(None)
             .mode(sled::Mode::HighThroughput)
             .open()
-            .map_err(refused)?;
-        let barrier = Barrier::new(path).map_err(refused_io)?;
+            .map_err(open_error)?;
+        let barrier = Barrier::new(path).map_err(open_io_error)?;
         if let Err(error) = page_table::remove_orphans(path) {
             tracing::warn!(%error, path = %path.display(), "failed to remove unused checkpoint files");
         }
-        let ballast = db.open_tree("ballast").map_err(refused)?;
-        fill_ballast(&ballast).map_err(refused)?;
-        let places = db.open_tree("places").map_err(refused)?;
+        let ballast = db.open_tree("ballast").map_err(open_error)?;
+        fill_ballast(&ballast).map_err(open_error)?;
+        let locations = db.open_tree("places").map_err(open_error)?;
         let backend = Self {
-            extents: open_extents(path, &places).map_err(refused)?,
-            places,
+            extents: open_extents(path, &locations).map_err(open_error)?,
+            locations,
             reserve,
             barrier,
-            headers: Slots::open(&db, "headers").map_err(refused)?,
-            values: Slots::open(&db, "values").map_err(refused)?,
+            headers: Slots::open(&db, "headers").map_err(open_error)?,
+            values: Slots::open(&db, "values").map_err(open_error)?,
             ballast,
             db,
             piled_bytes: AtomicU64::new(0),
@@ -146,7 +146,7 @@ impl SledBackend {
                     None => batch.remove(&slot_key(slot, 0)),
                 }
             }
-            self.places.apply_batch(batch)?;
+            self.locations.apply_batch(batch)?;
             self.sync()
         });
         flushed.map_err(failed("flush"))
@@ -206,12 +206,12 @@ impl SledBackend {
     }
 }
 
-fn open_extents(dir: &Path, places: &sled::Tree) -> sled::Result<Extents> {
+fn open_extents(dir: &Path, locations: &sled::Tree) -> sled::Result<Extents> {
     let mut kept = Vec::new();
-    for pair in places {
-        let (key, place) = pair?;
-        let place = slot_of(&key).zip(Extent::decode(&place));
-        kept.push(place.ok_or_else(|| std::io::Error::other("malformed extent location"))?);
+    for pair in locations {
+        let (key, location) = pair?;
+        let location = slot_of(&key).zip(Extent::decode(&location));
+        kept.push(location.ok_or_else(|| std::io::Error::other("malformed extent location"))?);
     }
     Ok(Extents::open(&Real::buffered(), dir, &kept)?)
 }
@@ -317,7 +317,7 @@ pub fn await_closed(path: &Path, wait: Duration) -> Result<(), Error> {
 /// Whether a panic's source file belongs to the engine, which panics on some corruption.
 pub fn is_engine(file: &str) -> bool {
     file.split(['/', '\\'])
-        .any(|part| part.starts_with("sled-"))
+        .any(|range| range.starts_with("sled-"))
 }
 
 fn failed<E>(step: &'static str) -> impl Fn(E) -> Error
@@ -408,12 +408,12 @@ impl Backend for SledBackend {
         &self,
         family: Blob,
         slot: u32,
-        part: Range<usize>,
+        range: Range<usize>,
     ) -> Result<Option<Bytes>, Error> {
         if family == Blob::Values
             && let Some(data) = self
                 .extents
-                .read(slot, part.clone())
+                .read(slot, range.clone())
                 .map_err(failed("read"))?
         {
             return Ok(Some(data));
@@ -424,8 +424,8 @@ impl Backend for SledBackend {
         };
         self.barrier.observe(data.len());
         self.count(data.len())?;
-        let part = within(part, data.len());
-        Ok((!data.is_empty()).then(|| to_bytes(data).slice(part)))
+        let range = within(range, data.len());
+        Ok((!data.is_empty()).then(|| to_bytes(data).slice(range)))
     }
 
     fn slots_end(&self, family: Blob) -> u32 {

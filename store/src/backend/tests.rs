@@ -41,11 +41,11 @@ fn suite(open: &dyn Fn() -> Box<dyn Backend>) {
             backend.put_blob(Blob::Values, slot, data.clone()).unwrap();
             let now = backend.get_blob(Blob::Values, slot).unwrap();
             assert_eq!(now.unwrap_or_default(), data);
-            let part = backend
+            let range = backend
                 .read_blob(Blob::Values, slot, 2_000..30_000)
                 .unwrap();
             let has: Bytes = data.iter().copied().take(30_000).skip(2_000).collect();
-            assert_eq!(part, (!data.is_empty()).then_some(has));
+            assert_eq!(range, (!data.is_empty()).then_some(has));
             match data.is_empty() {
                 true => expected.remove(&slot),
                 false => expected.insert(slot, data),
@@ -149,9 +149,9 @@ impl Backend for Shared {
         &self,
         family: Blob,
         slot: u32,
-        part: Range<usize>,
+        range: Range<usize>,
     ) -> Result<Option<Bytes>, Error> {
-        self.0.read_blob(family, slot, part)
+        self.0.read_blob(family, slot, range)
     }
 
     fn slots_end(&self, family: Blob) -> u32 {

@@ -55,12 +55,12 @@ impl Reader {
             }
         }
         let entries = page.bytes().slice(HEADER_BYTES..);
-        let room = entries.len() as u64 / 8;
+        let capacity = entries.len() as u64 / 8;
         let (skip, count) = match page.header.count {
             COUNT_ELSEWHERE => (1, u64_at(&entries, 0)),
             count => (0, u64::from(count)),
         };
-        if count > room - skip {
+        if count > capacity - skip {
             return Err(self.damaged(list, format!("{count} free pages do not fit")));
         }
         let mut free = Pages::default();

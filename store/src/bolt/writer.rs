@@ -218,7 +218,7 @@ impl Tree {
                 previous: self.last_key.clone(),
             });
         }
-        if !self.leaf.has_room_for(key, value) {
+        if !self.leaf.has_space_for(key, value) {
             self.flush_leaf(pages)?;
         }
         self.leaf.push(flags, key, value);
@@ -368,9 +368,9 @@ impl Leaf {
 
     /// Whether an element fits without growing the page. An empty page accepts any: a large value overflows, and the
     /// rest of its last page is filled too.
-    fn has_room_for(&self, key: &[u8], value: &[u8]) -> bool {
-        let room = self.bytes().next_multiple_of(PAGE_SIZE) - self.bytes();
-        self.elements.is_empty() || ELEMENT_BYTES + key.len() + value.len() <= room
+    fn has_space_for(&self, key: &[u8], value: &[u8]) -> bool {
+        let capacity = self.bytes().next_multiple_of(PAGE_SIZE) - self.bytes();
+        self.elements.is_empty() || ELEMENT_BYTES + key.len() + value.len() <= capacity
     }
 
     fn push(&mut self, flags: u32, key: &[u8], value: &[u8]) {

@@ -67,12 +67,12 @@ pub enum JoinError {
 }
 
 impl From<MembersResponse> for Remote {
-    fn from(answer: MembersResponse) -> Self {
+    fn from(response: MembersResponse) -> Self {
         let members = |members: Vec<pb::Member>| members.into_iter().map(Member::from).collect();
         Self {
-            cluster_id: answer.cluster_id,
-            members: members(answer.members),
-            founders: members(answer.founders),
+            cluster_id: response.cluster_id,
+            members: members(response.members),
+            founders: members(response.founders),
         }
     }
 }

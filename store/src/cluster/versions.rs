@@ -94,7 +94,7 @@ impl Versions {
     ///
     /// # Errors
     /// The target is invalid, or a downgrade is in progress.
-    pub fn may_go_down_to(&self, target: Version) -> Result<(), DowngradeError> {
+    pub fn validate_downgrade(&self, target: Version) -> Result<(), DowngradeError> {
         if self.cluster.below() != Some(target) {
             return Err(DowngradeError::Target);
         }

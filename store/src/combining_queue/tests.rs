@@ -25,8 +25,8 @@ impl Consumer for Reporter {
             if matches!(task, Task::Stop) {
                 return false;
             }
-            let who = std::thread::current().id();
-            self.to.send((who, task.weight())).unwrap();
+            let thread_id = std::thread::current().id();
+            self.to.send((thread_id, task.weight())).unwrap();
         }
         true
     }

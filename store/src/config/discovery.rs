@@ -78,14 +78,14 @@ fn tls(settings: &Settings, endpoints: &[String]) -> Option<tls::Settings> {
         ..tls::Settings::default()
     };
     let has_files = !files.is_empty() || !files.trusted_ca.as_os_str().is_empty();
-    let is_asked = has_files || !settings.bool("discovery-insecure-transport");
+    let is_requested = has_files || !settings.bool("discovery-insecure-transport");
     let first = endpoints.first().map_or("", String::as_str);
-    let is_spoken = match first.split_once(':').map(|(scheme, _)| scheme) {
+    let uses_tls = match first.split_once(':').map(|(scheme, _)| scheme) {
         Some("https" | "unixs") => true,
         Some("http") => false,
-        _ => is_asked,
+        _ => is_requested,
     };
-    is_spoken.then_some(files)
+    uses_tls.then_some(files)
 }
 
 /// Also accepts `user:password`.

@@ -4,7 +4,7 @@
 //! variables only cause a warning.
 
 use super::settings::Settings;
-use super::{Error, Loudness, Notice, flags, quote};
+use super::{Error, Notice, NoticeLevel, flags, quote};
 
 /// The value of a variable, unless it is missing or empty.
 pub(super) fn lookup<'a>(environment: &'a [(String, String)], name: &str) -> Option<&'a str> {
@@ -23,7 +23,7 @@ pub(super) fn apply(
     if let Some(value) = lookup(environment, "ETCD_VERSION") {
         let fields = [("key", "ETCD_VERSION"), ("value", value)];
         let message = "cannot set special environment variable";
-        notices.push(Notice::new(Loudness::Warn, message, &fields));
+        notices.push(Notice::new(NoticeLevel::Warn, message, &fields));
     }
     let mut by_flag = Vec::new();
     let mut used = vec!["ETCD_VERSION".to_owned()];
@@ -43,7 +43,7 @@ pub(super) fn apply(
             Ok(()) => {
                 let fields = [("variable-name", name.as_str()), ("variable-value", value)];
                 let message = "recognized and used environment variable";
-                notices.push(Notice::new(Loudness::Info, message, &fields));
+                notices.push(Notice::new(NoticeLevel::Info, message, &fields));
             }
             Err(why) => fault = Some(format!("invalid value {} for {name}: {why}", quote(value))),
         }
@@ -60,7 +60,7 @@ pub(super) fn apply(
             let variable = format!("{name}={value}");
             let fields = [("environment-variable", variable.as_str())];
             notices.push(Notice::new(
-                Loudness::Warn,
+                NoticeLevel::Warn,
                 "unrecognized environment variable",
                 &fields,
             ));

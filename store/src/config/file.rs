@@ -31,7 +31,7 @@ pub(super) fn read(path: &Path) -> Result<Settings, Error> {
         }
     };
     for (at, flag) in flags::ALL.iter().enumerate() {
-        if let Some(found) = place(flag, &root)? {
+        if let Some(found) = lookup(flag, &root)? {
             set(&mut settings, at, flag, found)?;
         }
     }
@@ -51,7 +51,7 @@ pub(super) fn os_error(error: &std::io::Error) -> String {
 }
 
 /// Looks up a setting in the file; `None` for `null`.
-fn place<'a>(flag: &Flag, root: &'a Mapping) -> Result<Option<&'a Yaml>, Error> {
+fn lookup<'a>(flag: &Flag, root: &'a Mapping) -> Result<Option<&'a Yaml>, Error> {
     let found = match flag.file {
         File::None => None,
         File::Same => entry(root, flag.name),

@@ -50,7 +50,7 @@ impl Gates {
     /// # Errors
     /// etcd's message for an unknown gate or a non-boolean value.
     pub fn set(&mut self, text: &str) -> Result<(), String> {
-        let mut asked = Vec::new();
+        let mut overrides = Vec::new();
         for pair in text.split(',').filter(|pair| !pair.is_empty()) {
             let Some((name, value)) = pair.split_once('=') else {
                 return Err(format!("missing bool value for {}", pair.trim()));
@@ -58,9 +58,9 @@ impl Gates {
             let (name, value) = (name.trim(), value.trim());
             let on = gocompat::strconv::parse_bool(value.as_bytes())
                 .map_err(|error| format!("invalid value of {name}={value}, err: {error}"))?;
-            asked.push((name, on));
+            overrides.push((name, on));
         }
-        for (name, on) in asked {
+        for (name, on) in overrides {
             let at = KNOWN
                 .iter()
                 .position(|(known, ..)| *known == name)

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::flags::{ALL, File, Status};
 use super::gates::KNOWN;
 use super::settings::Settings;
-use super::{Loudness, Notice};
+use super::{Notice, NoticeLevel};
 
 /// The feature gates without effect: the actual behaviour, and the value that matches it.
 #[rustfmt::skip]
@@ -21,7 +21,7 @@ const GATES: [(&str, &str, Option<bool>); 6] = [
 /// The warning about one setting, worded as in every other role.
 fn notice(setting: &str, instead: &str) -> Notice {
     Notice::new(
-        Loudness::Warn,
+        NoticeLevel::Warn,
         &format!("{setting} has no effect: {instead}"),
         &[],
     )

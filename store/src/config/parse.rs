@@ -5,7 +5,7 @@ use gocompat::flag::{self, FlagSet};
 use super::settings::Settings;
 use super::typed::{Config, LogConfig};
 use super::value::is_switch;
-use super::{Error, Loudness, Notice, environment, file, flags, ignored, quote, validate};
+use super::{Error, Notice, NoticeLevel, environment, file, flags, ignored, quote, validate};
 
 /// The result of parsing the command line.
 #[derive(Debug)]
@@ -70,7 +70,7 @@ fn steps(
         settings = file::read(std::path::Path::new(&path))?;
         let message = "loaded server configuration, other configuration command line flags and \
                        environment variables will be ignored if provided";
-        notices.push(Notice::new(Loudness::Info, message, &[("path", &path)]));
+        notices.push(Notice::new(NoticeLevel::Info, message, &[("path", &path)]));
     }
     *log = validate::logging(&settings)?;
     validate::check(&settings, notices)?;

@@ -19,7 +19,7 @@ fn config(args: &[&str]) -> Config {
 }
 
 /// Arguments, exit code and error as recorded from etcd 3.7.1.
-const REFUSED: &[(&[&str], u8, &str)] = &[
+const REJECTED: &[(&[&str], u8, &str)] = &[
     (&["--foo"], 2, "flag provided but not defined: -foo"),
     (&["--foo=1"], 2, "flag provided but not defined: -foo"),
     (
@@ -291,7 +291,7 @@ const REFUSED: &[(&[&str], u8, &str)] = &[
 
 #[test]
 fn invalid_flags_get_etcds_exit_code_and_message() {
-    for (args, code, text) in REFUSED {
+    for (args, code, text) in REJECTED {
         let error = result(args).expect_err(&format!("{args:?}"));
         assert_eq!(
             (error.exit_code(), error.to_string().as_str()),
@@ -494,7 +494,7 @@ fn from_file(text: &str) -> Parsed {
 }
 
 /// Files and the errors recorded from etcd 3.7.1.
-const REFUSED_FILES: &[(&str, &str)] = &[
+const REJECTED_FILES: &[(&str, &str)] = &[
     (
         "watch-progress-notify-interval: 10m\n",
         "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal string into Go struct field configYAML.Config.watch-progress-notify-interval of type time.Duration",
@@ -535,7 +535,7 @@ const REFUSED_FILES: &[(&str, &str)] = &[
 
 #[test]
 fn invalid_files_get_etcds_message() {
-    for (text, expected) in REFUSED_FILES {
+    for (text, expected) in REJECTED_FILES {
         let error = from_file(text).result.expect_err(text);
         assert_eq!(
             (error.exit_code(), error.to_string().as_str()),
@@ -653,7 +653,9 @@ fn mutated_flags_do_not_panic() {
 fn warnings_about_etcds_own_limits_and_plans_are_not_repeated() {
     let warnings = |extra: &[&str]| {
         let notices = parse_with(&[&["--name=m", "--data-dir=d"], extra].concat(), &[]).notices;
-        let warnings = notices.into_iter().filter(|n| n.loudness == Loudness::Warn);
+        let warnings = notices
+            .into_iter()
+            .filter(|n| n.loudness == NoticeLevel::Warn);
         warnings.map(|notice| notice.message).collect::<Vec<_>>()
     };
     assert_eq!(warnings(&[]), [""; 0]);

@@ -6,7 +6,7 @@ use super::rotation::Rotation;
 use super::security::{self, Security};
 use super::settings::Settings;
 use super::url::Url;
-use super::{Error, Loudness, Notice, duration};
+use super::{Error, Notice, NoticeLevel, duration};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -263,7 +263,11 @@ impl Config {
             "" => {
                 let dir = format!("{name}.etcd");
                 let message = "'data-dir' was empty; using default";
-                notices.push(Notice::new(Loudness::Warn, message, &[("data-dir", &dir)]));
+                notices.push(Notice::new(
+                    NoticeLevel::Warn,
+                    message,
+                    &[("data-dir", &dir)],
+                ));
                 PathBuf::from(dir)
             }
             dir => PathBuf::from(dir),
@@ -286,13 +290,13 @@ impl Config {
             interval: pings.then_some(interval),
             timeout,
         };
-        let mut patience = |name: &'static str| {
-            let asked = nanos(name);
-            if asked < PEER_TIMEOUT_MIN {
+        let mut peer_timeout = |name: &'static str| {
+            let configured = nanos(name);
+            if configured < PEER_TIMEOUT_MIN {
                 let message = format!("{name} increased to minimum value: 5s");
-                notices.push(Notice::new(Loudness::Info, &message, &[]));
+                notices.push(Notice::new(NoticeLevel::Info, &message, &[]));
             }
-            asked.max(PEER_TIMEOUT_MIN)
+            configured.max(PEER_TIMEOUT_MIN)
         };
         Ok(Self {
             data_dir,
@@ -302,8 +306,8 @@ impl Config {
                 .uint("bootstrap-defrag-threshold-megabytes"),
             heartbeat_interval: millis("heartbeat-interval"),
             election_timeout: millis("election-timeout"),
-            raft_read_timeout: patience("raft-read-timeout"),
-            raft_write_timeout: patience("raft-write-timeout"),
+            raft_read_timeout: peer_timeout("raft-read-timeout"),
+            raft_write_timeout: peer_timeout("raft-write-timeout"),
             initial_election_tick_advance: settings.bool("initial-election-tick-advance"),
             pre_vote: settings.bool("pre-vote"),
             strict_reconfig_check: settings.bool("strict-reconfig-check"),
@@ -400,10 +404,10 @@ fn tracing(settings: &Settings) -> Tracing {
 }
 
 /// The quota in bytes; `None` if there is no limit.
-fn quota(asked: i64) -> Option<u64> {
-    match asked {
+fn quota(configured: i64) -> Option<u64> {
+    match configured {
         0 => Some(QUOTA_DEFAULT_BYTES),
-        asked => u64::try_from(asked).ok(),
+        configured => u64::try_from(configured).ok(),
     }
 }
 

@@ -4,7 +4,7 @@ use super::rotation::Rotation;
 use super::settings::Settings;
 use super::typed::{JOURNAL, LogConfig, LogFormat, LogLevel};
 use super::url::{Url, join, split_host_port};
-use super::{Error, Loudness, Notice, duration, quote};
+use super::{Error, Notice, NoticeLevel, duration, quote};
 
 /// The longest election timeout in milliseconds; see etcd's tuning guide.
 const ELECTION_MS_MAX: u64 = 50_000;
@@ -225,7 +225,11 @@ fn features(settings: &Settings, notices: &mut Vec<Notice>) -> Result<(), Error>
     if settings.text("name") == "default" {
         let message = "it isn't recommended to use default name, please set a value for --name. \
                        Note that etcd might run into issue when multiple members have the same default name";
-        notices.push(Notice::new(Loudness::Warn, message, &[("name", "default")]));
+        notices.push(Notice::new(
+            NoticeLevel::Warn,
+            message,
+            &[("name", "default")],
+        ));
     }
     Ok(())
 }

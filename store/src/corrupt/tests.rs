@@ -2,7 +2,7 @@
 
 use super::*;
 
-const NOBODY: [u64; 0] = [];
+const NO_MEMBERS: [u64; 0] = [];
 
 const OWN: u64 = 1;
 
@@ -15,7 +15,7 @@ fn hash(hash_revision: i64, compact_revision: i64, hash: u32) -> HashKv {
 }
 
 fn peer(id: u64, revision: i64, compact_revision: i64, hash: u32) -> Peer {
-    let answer = Answer {
+    let answer = PeerHash {
         revision,
         hash,
         compact_revision,
@@ -38,11 +38,11 @@ fn differ(own: HashKv, peers: &[Peer]) -> Vec<u64> {
 #[test]
 fn the_initial_check_compares_only_equal_compact_revisions() {
     let own = hash(9, 4, 7);
-    assert_eq!(differ(own, &[]), NOBODY);
-    assert_eq!(differ(own, &[peer(2, 9, 4, 7), silent(3)]), NOBODY);
+    assert_eq!(differ(own, &[]), NO_MEMBERS);
+    assert_eq!(differ(own, &[peer(2, 9, 4, 7), silent(3)]), NO_MEMBERS);
     assert_eq!(
         differ(own, &[peer(2, 9, 5, 8)]),
-        NOBODY,
+        NO_MEMBERS,
         "compacted further"
     );
     assert_eq!(differ(own, &[peer(2, 9, 4, 7), peer(3, 12, 4, 8)]), [3]);
@@ -106,7 +106,7 @@ fn the_majority_decides_a_compaction_hash() {
     assert_eq!(
         verdict(&[other(2), silent(3)]),
         corrupt(&[0], &[(7, &[OWN]), (8, &[2])]),
-        "who is silent counts as a member"
+        "an unresponsive peer counts towards the quorum size"
     );
     assert_eq!(
         verdict(&[other(2)]),

@@ -3,14 +3,14 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use super::{LOCK, LOG_PLACE, noted_log};
+use super::{LOCK, WAL_LOCATION, recorded_wal};
 use crate::backend::files;
 use crate::disk::inventory::{Conflict, Inventory, Role};
 use crate::snapshot_transfer::is_checkpoint_name;
 use crate::wal::segment_number;
 
 /// What a crash may leave of the record of the log's directory.
-const LOG_PLACE_UNFINISHED: &str = "wal-dir.new";
+const WAL_LOCATION_UNFINISHED: &str = "wal-dir.new";
 /// Holds the certificates of `--auto-tls` and `--peer-auto-tls`.
 const CERTIFICATES: &str = "fixtures";
 
@@ -30,8 +30,8 @@ pub(super) fn inventory(path: &Path, wal: &Path) -> Inventory {
             files::scan(&mut found, &dir);
         }
     }
-    if noted_log(&member).is_some_and(|noted| !noted.is_absolute()) {
-        found.reject(&member.join(LOG_PLACE));
+    if recorded_wal(&member).is_some_and(|noted| !noted.is_absolute()) {
+        found.reject(&member.join(WAL_LOCATION));
     }
     found.scan(&inside, wal_role);
     if wal != inside {
@@ -72,7 +72,7 @@ pub(super) fn has_segments(wal: &Path) -> bool {
 
 fn member_role(name: &OsStr) -> Role {
     match name.to_str() {
-        Some(LOCK | LOG_PLACE | LOG_PLACE_UNFINISHED) => Role::File,
+        Some(LOCK | WAL_LOCATION | WAL_LOCATION_UNFINISHED) => Role::File,
         Some(name) if name == "wal" || is_checkpoint_name(name) => Role::Directory,
         _ => Role::Foreign,
     }

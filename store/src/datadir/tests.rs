@@ -10,7 +10,7 @@ fn a_new_directory_is_owner_only() {
     assert!(!dir.is_initialized());
     assert_eq!(loose_mode(&path), None);
     assert_eq!(loose_mode(&path.join("member")), None);
-    assert_eq!(strangers(&path).unwrap(), Vec::<String>::new());
+    assert_eq!(unknown_files(&path).unwrap(), Vec::<String>::new());
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn unknown_files_and_loose_permissions_are_reported() {
     let root = tempfile::tempdir().unwrap();
     fs::write(root.path().join("notes.txt"), b"").unwrap();
     fs::set_permissions(root.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    assert_eq!(strangers(root.path()).unwrap(), ["notes.txt"]);
+    assert_eq!(unknown_files(root.path()).unwrap(), ["notes.txt"]);
     assert!(loose_mode(root.path()).unwrap().contains("0755"));
 }
 
@@ -86,7 +86,7 @@ fn a_separate_wal_directory_is_locked_and_required() {
     );
     drop(first);
     std::fs::write(wal.join("0000000000000000.wal"), "").unwrap();
-    note_log(&data.path().join("member"), Some(&wal)).unwrap();
+    record_wal_location(&data.path().join("member"), Some(&wal)).unwrap();
     assert!(
         DataDir::open(data.path(), Some(&wal))
             .unwrap()

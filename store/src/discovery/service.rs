@@ -39,7 +39,7 @@ pub enum Failed {
 }
 
 /// A transient error.
-type Again = String;
+type Transient = String;
 
 /// Registers this member, and returns all members in the format of `--initial-cluster`.
 ///
@@ -125,7 +125,7 @@ impl Session<'_> {
     /// Reads the cluster size and the registered members.
     async fn check(&mut self) -> Result<ClusterInfo, Failed> {
         loop {
-            match self.look().await {
+            match self.read_cluster().await {
                 Ok(Ok(known)) => {
                     self.retries = 0;
                     let is_full = known.registry.is_full_for(&self.key, known.size);
@@ -144,7 +144,7 @@ impl Session<'_> {
         }
     }
 
-    async fn look(&self) -> Result<Result<ClusterInfo, Failed>, Again> {
+    async fn read_cluster(&self) -> Result<Result<ClusterInfo, Failed>, Transient> {
         let (channel, token) = self.connect().await?;
         let size = range(size_key(&self.settings.token), Vec::new());
         let size = self.read(&channel, token.as_ref(), size).await?;
@@ -164,7 +164,7 @@ impl Session<'_> {
             revision: found.header.map_or(0, |header| header.revision),
         };
         for pair in &found.kvs {
-            note(&mut known.registry, pair);
+            add_member(&mut known.registry, pair);
         }
         Ok(Ok(known))
     }
@@ -178,7 +178,7 @@ impl Session<'_> {
         (prefix, end)
     }
 
-    async fn register(&self, own: &str) -> Result<(), Again> {
+    async fn register(&self, own: &str) -> Result<(), Transient> {
         let (channel, token) = self.connect().await?;
         let put = pb::PutRequest {
             key: self.key.clone().into(),
@@ -191,7 +191,7 @@ impl Session<'_> {
     }
 
     /// Watches until the remaining members have registered.
-    async fn follow(&self, known: &mut ClusterInfo) -> Result<(), Again> {
+    async fn follow(&self, known: &mut ClusterInfo) -> Result<(), Transient> {
         let (channel, token) = self.connect().await?;
         let (prefix, end) = self.members();
         let create = pb::WatchCreateRequest {
@@ -218,7 +218,7 @@ impl Session<'_> {
             };
             let pairs = response.events.iter().filter_map(|event| event.kv.as_ref());
             for pair in pairs {
-                note(&mut known.registry, pair);
+                add_member(&mut known.registry, pair);
                 known.revision = pair.mod_revision;
             }
         }
@@ -226,7 +226,7 @@ impl Session<'_> {
     }
 
     /// Connects to the first reachable endpoint, and authenticates if a user is configured.
-    async fn connect(&self) -> Result<(Channel, Option<AsciiMetadataValue>), Again> {
+    async fn connect(&self) -> Result<(Channel, Option<AsciiMetadataValue>), Transient> {
         let pings = Pings {
             interval: self.settings.keepalive_time,
             timeout: self.settings.keepalive_timeout,
@@ -247,13 +247,13 @@ impl Session<'_> {
         Err(latest)
     }
 
-    async fn log_in(&self, channel: &Channel) -> Result<Option<AsciiMetadataValue>, Again> {
+    async fn log_in(&self, channel: &Channel) -> Result<Option<AsciiMetadataValue>, Transient> {
         let Some((name, password)) = self.settings.login.clone() else {
             return Ok(None);
         };
         let mut auth = pb::auth_client::AuthClient::new(channel.clone());
-        let asking = auth.authenticate(pb::AuthenticateRequest { name, password });
-        match self.in_time(asking).await {
+        let request = auth.authenticate(pb::AuthenticateRequest { name, password });
+        match self.in_time(request).await {
             Ok(reply) => Ok(reply.into_inner().token.parse().ok()),
             // A service without authentication needs no token.
             Err(why) if why == "etcdserver: authentication is not enabled" => Ok(None),
@@ -266,7 +266,7 @@ impl Session<'_> {
         channel: &Channel,
         token: Option<&AsciiMetadataValue>,
         request: pb::RangeRequest,
-    ) -> Result<pb::RangeResponse, Again> {
+    ) -> Result<pb::RangeResponse, Transient> {
         let mut kv = pb::kv_client::KvClient::new(channel.clone());
         let reading = kv.range(by(token, request));
         Ok(self.in_time(reading).await?.into_inner())
@@ -275,7 +275,7 @@ impl Session<'_> {
     async fn in_time<T>(
         &self,
         call: impl Future<Output = Result<T, tonic::Status>>,
-    ) -> Result<T, Again> {
+    ) -> Result<T, Transient> {
         match timeout(self.settings.request_timeout, call).await {
             Ok(outcome) => outcome.map_err(|why| why.message().to_owned()),
             Err(_) => Err("context deadline exceeded".to_owned()),
@@ -307,7 +307,7 @@ fn by<T>(token: Option<&AsciiMetadataValue>, message: T) -> Request<T> {
     request
 }
 
-fn note(registry: &mut Registry, pair: &KeyValue) {
+fn add_member(registry: &mut Registry, pair: &KeyValue) {
     let (key, value) = (
         String::from_utf8_lossy(&pair.key),
         String::from_utf8_lossy(&pair.value),

@@ -45,7 +45,7 @@ struct State {
     dirs: BTreeSet<PathBuf>,
     files: Vec<Content>,
     /// Incremented by each crash, which invalidates older handles.
-    life: u64,
+    generation: u64,
     faults: Faults,
     written_bytes: u64,
     syncs: u64,
@@ -89,15 +89,15 @@ impl MemoryDisk {
     /// and faults are cleared. Deterministic.
     pub fn crash(&self, loss: Loss, seed: u64) {
         let state = &mut *self.state.lock();
-        state.life += 1;
+        state.generation += 1;
         state.faults = Faults::default();
         if loss == Loss::Nothing {
             // Unsynced data stays unsynced, so a later power loss can still drop it.
             return;
         }
-        let mut coin = Coin::new(loss, seed);
+        let mut decider = LossDecider::new(loss, seed);
         for content in &mut state.files {
-            content.crash(&mut coin);
+            content.crash(&mut decider);
         }
         let touched: BTreeSet<PathBuf> = state
             .names
@@ -107,7 +107,7 @@ impl MemoryDisk {
             .collect();
         for path in touched {
             let durable = state.durable_names.get(&path).copied();
-            if state.names.get(&path).copied() != durable && coin.loses() {
+            if state.names.get(&path).copied() != durable && decider.loses() {
                 match durable {
                     Some(file) => state.names.insert(path, file),
                     None => state.names.remove(&path),
@@ -177,14 +177,14 @@ impl MemoryDisk {
 }
 
 /// Decides what a crash keeps.
-struct Coin {
+struct LossDecider {
     loss: Loss,
     state: u64,
 }
 
-impl Coin {
-    fn new(loss: Loss, seed: u64) -> Coin {
-        Coin { loss, state: seed }
+impl LossDecider {
+    fn new(loss: Loss, seed: u64) -> LossDecider {
+        LossDecider { loss, state: seed }
     }
 
     fn loses(&mut self) -> bool {
@@ -204,12 +204,12 @@ impl Coin {
 }
 
 impl Content {
-    fn crash(&mut self, coin: &mut Coin) {
-        if self.size != self.durable_size && coin.loses() {
+    fn crash(&mut self, decider: &mut LossDecider) {
+        if self.size != self.durable_size && decider.loses() {
             self.size = self.durable_size;
         }
         for (number, before) in std::mem::take(&mut self.unsynced) {
-            if coin.loses() {
+            if decider.loses() {
                 self.put(number, before);
             }
         }
@@ -337,7 +337,7 @@ impl Disk for MemoryDisk {
         state.names.insert(path.to_owned(), file);
         Ok(Box::new(MemoryFile {
             disk: self.clone(),
-            life: state.life,
+            generation: state.generation,
             file,
         }))
     }
@@ -346,7 +346,7 @@ impl Disk for MemoryDisk {
         let state = self.state.lock();
         Ok(Box::new(MemoryFile {
             disk: self.clone(),
-            life: state.life,
+            generation: state.generation,
             file: state.find(path)?,
         }))
     }
@@ -398,14 +398,14 @@ fn whole_sectors(left: u64, len: usize, offset: u64) -> usize {
 
 struct MemoryFile {
     disk: MemoryDisk,
-    life: u64,
+    generation: u64,
     file: usize,
 }
 
 impl MemoryFile {
     fn with<T>(&self, act: impl FnOnce(&mut State, usize) -> io::Result<T>) -> io::Result<T> {
         let mut state = self.disk.state.lock();
-        if state.life != self.life {
+        if state.generation != self.generation {
             return Err(io::Error::other(
                 "the disk crashed after this file was opened",
             ));

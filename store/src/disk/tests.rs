@@ -68,7 +68,7 @@ fn the_real_disk_keeps_the_contract() {
 
 #[test]
 fn the_parent_of_a_relative_name_is_the_working_directory() {
-    let parent = Path::new("wal").parent().expect("empty, but there");
+    let parent = Path::new("wal").parent().expect("an empty log opens");
     Real::new().sync_dir(parent).expect("sync");
 }
 

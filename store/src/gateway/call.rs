@@ -56,15 +56,15 @@ pub(super) async fn execute(
     let inner = inner
         .body(body)
         .map_err(|why| Status::internal(why.to_string()))?;
-    let answer = async {
-        let answered = grpc.call(inner).await;
-        let answered = answered.unwrap_or_else(|never: Infallible| match never {});
+    let reply = async {
+        let replied = grpc.call(inner).await;
+        let replied = replied.unwrap_or_else(|never: Infallible| match never {});
         match call.is_server_streaming() {
-            true => stream_of(call, answered, deadline).await,
-            false => single(call, answered).await,
+            true => stream_of(call, replied, deadline).await,
+            false => single(call, replied).await,
         }
     };
-    by(deadline, answer).await
+    by(deadline, reply).await
 }
 
 /// Applies the caller's deadline to a future.
@@ -150,10 +150,10 @@ fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
 /// Builds the response of a unary call.
 async fn single(
     call: &MethodDescriptor,
-    answered: Response<Body>,
+    replied: Response<Body>,
 ) -> Result<Response<Body>, Status> {
-    failed(answered.headers())?;
-    let collected = answered.into_body().collect().await;
+    failed(replied.headers())?;
+    let collected = replied.into_body().collect().await;
     let collected = collected.map_err(|why| Status::unknown(why.to_string()))?;
     if let Some(trailers) = collected.trailers() {
         failed(trailers)?;
@@ -186,13 +186,13 @@ fn failed(headers: &HeaderMap) -> Result<(), Status> {
 /// Builds a streaming response, one message per line. The first determines the HTTP status.
 async fn stream_of(
     call: &MethodDescriptor,
-    answered: Response<Body>,
+    replied: Response<Body>,
     deadline: Option<Instant>,
 ) -> Result<Response<Body>, Status> {
-    if let Err(status) = failed(answered.headers()) {
+    if let Err(status) = failed(replied.headers()) {
         return Ok(broken(&status));
     }
-    let mut lines = Box::pin(lines(call.clone(), answered.into_body(), deadline).fuse());
+    let mut lines = Box::pin(lines(call.clone(), replied.into_body(), deadline).fuse());
     let first = match lines.next().await {
         Some(Err(status)) => return Ok(broken(&status)),
         // Go's gateway has no header for a stream without messages.

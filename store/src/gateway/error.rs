@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use tonic::{Code, Status};
 
 /// Builds the HTTP response for a failed call.
-pub(super) fn answer(status: &Status) -> Response {
+pub(super) fn response(status: &Status) -> Response {
     let headers = [(CONTENT_TYPE, "application/json")];
     let code = http_code(status.code());
     let mut response = (code, headers, object(status).to_string()).into_response();

@@ -10,7 +10,7 @@ use tonic::Status;
 pub(super) struct Requests {
     body: BodyDataStream,
     /// Received bytes that are not yet consumed.
-    held: BytesMut,
+    buffer: BytesMut,
     scan: Scan,
     /// Values larger than this are rejected.
     bytes_max: usize,
@@ -28,8 +28,8 @@ struct Scan {
 
 impl Scan {
     /// Scans the new bytes. Returns whether a top-level object or array has ended.
-    fn goes_on(&mut self, held: &[u8]) -> bool {
-        for byte in held.get(self.at..).unwrap_or_default() {
+    fn advance(&mut self, buffer: &[u8]) -> bool {
+        for byte in buffer.get(self.at..).unwrap_or_default() {
             self.at += 1;
             match byte {
                 _ if self.is_escaped => self.is_escaped = false,
@@ -54,7 +54,7 @@ impl Requests {
     pub(super) fn new(body: Body, bytes_max: usize) -> Self {
         Self {
             body: body.into_data_stream(),
-            held: BytesMut::new(),
+            buffer: BytesMut::new(),
             scan: Scan::default(),
             bytes_max,
         }
@@ -65,8 +65,8 @@ impl Requests {
     /// # Errors
     /// `InvalidArgument` if the input is invalid or truncated JSON.
     pub(super) async fn next(&mut self) -> Result<Option<Box<RawValue>>, Status> {
-        while !self.scan.goes_on(&self.held) {
-            if !self.hold_more().await? {
+        while !self.scan.advance(&self.buffer) {
+            if !self.fill_buffer().await? {
                 break;
             }
         }
@@ -78,26 +78,26 @@ impl Requests {
     /// # Errors
     /// As [`Requests::next`].
     pub(super) async fn only(mut self) -> Result<Option<Box<RawValue>>, Status> {
-        while self.hold_more().await? {}
+        while self.fill_buffer().await? {}
         self.take()
     }
 
     /// Buffers more input. Returns false at the end of the body.
-    async fn hold_more(&mut self) -> Result<bool, Status> {
+    async fn fill_buffer(&mut self) -> Result<bool, Status> {
         let Some(piece) = self.body.next().await else {
             return Ok(false);
         };
         let piece = piece.map_err(|why| Status::invalid_argument(why.to_string()))?;
-        if self.held.len() + piece.len() > self.bytes_max {
+        if self.buffer.len() + piece.len() > self.bytes_max {
             return Err(Status::resource_exhausted("request is too large"));
         }
-        self.held.extend_from_slice(&piece);
+        self.buffer.extend_from_slice(&piece);
         Ok(true)
     }
 
     /// Consumes the first buffered value.
     fn take(&mut self) -> Result<Option<Box<RawValue>>, Status> {
-        let mut values = serde_json::Deserializer::from_slice(&self.held).into_iter();
+        let mut values = serde_json::Deserializer::from_slice(&self.buffer).into_iter();
         let found: Option<Result<Box<RawValue>, _>> = values.next();
         let end = values.byte_offset();
         let value = match found {
@@ -106,16 +106,16 @@ impl Requests {
             Some(Err(why)) if why.is_eof() => {
                 return Err(Status::invalid_argument("unexpected EOF"));
             }
-            Some(Err(_)) => return Err(Status::invalid_argument(self.refused())),
+            Some(Err(_)) => return Err(Status::invalid_argument(self.invalid_start())),
         };
-        let _ = self.held.split_to(end);
+        let _ = self.buffer.split_to(end);
         self.scan = Scan::default();
         Ok(Some(value))
     }
 
     /// Go's message for a character that cannot begin a value.
-    fn refused(&self) -> String {
-        let text = String::from_utf8_lossy(&self.held);
+    fn invalid_start(&self) -> String {
+        let text = String::from_utf8_lossy(&self.buffer);
         match text.trim_start().chars().next() {
             Some(first) if !"{[\"-0123456789tfn".contains(first) => {
                 format!("invalid character {first:?} looking for beginning of value")

@@ -7,7 +7,7 @@
 //! [-]linearizable_read failed: etcdserver: no leader
 //! ```
 
-use super::response::{not_allowed, plain, query, sure_text};
+use super::response::{nosniff_text, not_allowed, plain, query};
 use super::{Alarm, Probe, Shared};
 use axum::Router;
 use axum::extract::State;
@@ -64,7 +64,7 @@ const LISTS: [(&str, &[Check]); 2] = [
 /// Adds the lists and their checks.
 pub(super) fn routes(mut router: Router<Shared>) -> Router<Shared> {
     for (list, checks) in LISTS {
-        let answer = move |State(shared): State<Shared>, method: Method, uri: Uri| async move {
+        let response = move |State(shared): State<Shared>, method: Method, uri: Uri| async move {
             let mut excluded = query(&uri, "exclude");
             excluded.retain(|name| !name.is_empty());
             let kept = |check: &Check| !excluded.iter().any(|name| name == check.name());
@@ -82,12 +82,12 @@ pub(super) fn routes(mut router: Router<Shared>) -> Router<Shared> {
             }
             run(&shared, list, &left, &method, &uri).await
         };
-        router = router.route(&format!("/{list}"), any(answer));
+        router = router.route(&format!("/{list}"), any(response));
         for check in checks {
-            let answer = move |State(shared): State<Shared>, method: Method, uri: Uri| async move {
+            let response = move |State(shared): State<Shared>, method: Method, uri: Uri| async move {
                 run(&shared, list, &[*check], &method, &uri).await
             };
-            router = router.route(&format!("/{list}/{}", check.name()), any(answer));
+            router = router.route(&format!("/{list}/{}", check.name()), any(response));
         }
     }
     router
@@ -141,5 +141,5 @@ async fn run(
         lines.clear();
     }
     lines.push_str("ok\n");
-    sure_text(StatusCode::OK, lines)
+    nosniff_text(StatusCode::OK, lines)
 }

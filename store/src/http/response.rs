@@ -20,7 +20,7 @@ pub(super) fn typed(code: StatusCode, content_type: &'static str, text: String) 
 }
 
 /// A plain-text response with `nosniff`.
-pub(super) fn sure_text(code: StatusCode, text: String) -> Response {
+pub(super) fn nosniff_text(code: StatusCode, text: String) -> Response {
     let mut response = typed(code, TEXT, text);
     let no_sniff = HeaderValue::from_static("nosniff");
     response
@@ -31,7 +31,7 @@ pub(super) fn sure_text(code: StatusCode, text: String) -> Response {
 
 /// An error response: its message and a newline.
 pub(super) fn plain(code: StatusCode, text: &str) -> Response {
-    sure_text(code, format!("{text}\n"))
+    nosniff_text(code, format!("{text}\n"))
 }
 
 /// Builds the 404 response for an unknown path.

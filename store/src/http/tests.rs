@@ -74,7 +74,7 @@ impl Probe for Member {
     }
 }
 
-async fn ask(router: &Router, method: &str, path: &str) -> (u16, HeaderMap, String) {
+async fn call(router: &Router, method: &str, path: &str) -> (u16, HeaderMap, String) {
     let request = Request::builder()
         .method(method)
         .uri(path)
@@ -155,7 +155,7 @@ async fn healthy_responses_match_etcd() {
         ("POST", "/debug/vars", 405, text, "Method Not Allowed\n"),
     ];
     for (method, path, code, content_type, body) in cases {
-        let (status, headers, text) = ask(&router, method, path).await;
+        let (status, headers, text) = call(&router, method, path).await;
         assert_eq!((status, text.as_str()), (code, body), "{method} {path}");
         assert_eq!(headers["content-type"], content_type, "{method} {path}");
         assert_eq!(
@@ -179,8 +179,8 @@ async fn healthy_responses_match_etcd() {
 #[tokio::test]
 async fn head_is_not_get() {
     let router = router(Member::default());
-    assert_eq!(ask(&router, "HEAD", "/health").await.0, 405);
-    assert_eq!(ask(&router, "HEAD", "/metrics").await.0, 200);
+    assert_eq!(call(&router, "HEAD", "/health").await.0, 405);
+    assert_eq!(call(&router, "HEAD", "/metrics").await.0, 200);
 }
 
 #[tokio::test]
@@ -189,19 +189,19 @@ async fn alarms_fail_health_unless_excluded() {
         alarms: vec![Alarm::NoSpace],
         ..Member::default()
     };
-    let (code, _, body) = ask(&router(nospace()), "GET", "/health").await;
+    let (code, _, body) = call(&router(nospace()), "GET", "/health").await;
     assert_eq!(
         (code, body.as_str()),
         (503, "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}\n")
     );
     assert_eq!(
-        ask(&router(nospace()), "GET", "/health?exclude=NOSPACE")
+        call(&router(nospace()), "GET", "/health?exclude=NOSPACE")
             .await
             .0,
         200
     );
     assert_eq!(
-        ask(
+        call(
             &router(nospace()),
             "GET",
             "/health?exclude=CORRUPT&exclude=NOSPACE"
@@ -210,12 +210,12 @@ async fn alarms_fail_health_unless_excluded() {
         .0,
         200
     );
-    assert_eq!(ask(&router(nospace()), "GET", "/readyz").await.0, 200);
+    assert_eq!(call(&router(nospace()), "GET", "/readyz").await.0, 200);
     let corrupt = Member {
         alarms: vec![Alarm::Corrupt],
         ..Member::default()
     };
-    let (code, _, body) = ask(&router(corrupt), "GET", "/readyz").await;
+    let (code, _, body) = call(&router(corrupt), "GET", "/readyz").await;
     assert_eq!(code, 503);
     assert!(
         body.starts_with("[-]data_corruption failed: alarm activated: CORRUPT\n[+]"),
@@ -231,7 +231,7 @@ async fn a_member_without_leader_lives_but_is_not_ready() {
         linearizable: timeout,
         ..Member::default()
     };
-    let (code, _, body) = ask(&router(member()), "GET", "/health").await;
+    let (code, _, body) = call(&router(member()), "GET", "/health").await;
     assert_eq!(
         (code, body.as_str()),
         (
@@ -240,25 +240,25 @@ async fn a_member_without_leader_lives_but_is_not_ready() {
         )
     );
     assert_eq!(
-        ask(&router(member()), "GET", "/health?serializable=true")
+        call(&router(member()), "GET", "/health?serializable=true")
             .await
             .0,
         200
     );
-    assert_eq!(ask(&router(member()), "GET", "/livez").await.0, 200);
-    let (code, _, body) = ask(&router(member()), "GET", "/readyz").await;
+    assert_eq!(call(&router(member()), "GET", "/livez").await.0, 200);
+    let (code, _, body) = call(&router(member()), "GET", "/readyz").await;
     assert_eq!(code, 503);
     assert!(
         body.contains("[-]linearizable_read failed: etcdserver: request timed out\n"),
         "{body}"
     );
     let excluded = "/readyz?exclude=linearizable_read";
-    assert_eq!(ask(&router(member()), "GET", excluded).await.0, 200);
+    assert_eq!(call(&router(member()), "GET", excluded).await.0, 200);
     let fails = Member {
         linearizable: timeout,
         ..Member::default()
     };
-    let (_, _, body) = ask(&router(fails), "GET", "/health").await;
+    let (_, _, body) = call(&router(fails), "GET", "/health").await;
     assert!(
         body.contains("RANGE ERROR:etcdserver: request timed out"),
         "{body}"
@@ -272,12 +272,12 @@ async fn a_learner_is_not_ready_and_versions_may_be_undecided() {
         undecided: true,
         ..Member::default()
     };
-    let (code, _, body) = ask(&router(member()), "GET", "/readyz/non_learner").await;
+    let (code, _, body) = call(&router(member()), "GET", "/readyz/non_learner").await;
     assert_eq!(
         (code, body.as_str()),
         (503, "[-]non_learner failed: not supported for learner\n\n")
     );
-    let (_, _, body) = ask(&router(member()), "GET", "/version").await;
+    let (_, _, body) = call(&router(member()), "GET", "/version").await;
     assert_eq!(
         body,
         r#"{"etcdserver":"3.7.1","etcdcluster":"not_decided","storage":"unknown"}"#
@@ -287,9 +287,9 @@ async fn a_learner_is_not_ready_and_versions_may_be_undecided() {
 #[tokio::test]
 async fn metrics_are_fresh_and_count_the_checks() {
     let router = router(Member::default());
-    ask(&router, "GET", "/health").await;
-    ask(&router, "GET", "/readyz").await;
-    let (code, headers, body) = ask(&router, "POST", "/metrics").await;
+    call(&router, "GET", "/health").await;
+    call(&router, "GET", "/readyz").await;
+    let (code, headers, body) = call(&router, "POST", "/metrics").await;
     assert_eq!(code, 200);
     assert_eq!(headers["content-type"], metrics::CONTENT_TYPE);
     let lines = [
@@ -305,7 +305,7 @@ async fn metrics_are_fresh_and_count_the_checks() {
 
 #[tokio::test]
 async fn debug_vars_are_json() {
-    let (_, headers, body) = ask(&router(Member::default()), "GET", "/debug/vars").await;
+    let (_, headers, body) = call(&router(Member::default()), "GET", "/debug/vars").await;
     assert_eq!(headers["content-type"], "application/json; charset=utf-8");
     let json: serde_json::Value = serde_json::from_str(&body).unwrap();
     assert_eq!(json["raft.status"]["term"], 2);
@@ -357,7 +357,7 @@ async fn the_metrics_port_has_metrics_and_health_only() {
         ("/livez", 200),
         ("/version", 404),
     ] {
-        let (status, headers, _) = ask(&router, "GET", path).await;
+        let (status, headers, _) = call(&router, "GET", path).await;
         assert_eq!(
             (status, headers.contains_key("access-control-allow-origin")),
             (code, false)
@@ -372,7 +372,7 @@ async fn the_peer_endpoints_match_etcd() {
         ..Member::default()
     };
     let router = peer_router(Arc::new(Member::default()));
-    let (code, headers, body) = ask(&router, "GET", "/members").await;
+    let (code, headers, body) = call(&router, "GET", "/members").await;
     assert_eq!(code, 200);
     assert_eq!(headers["content-type"], "application/json");
     assert_eq!(headers["x-etcd-cluster-id"], "57ba369f1b71e9b2");
@@ -382,7 +382,7 @@ async fn the_peer_endpoints_match_etcd() {
          {\"id\":13036367236772181556,\"peerURLs\":[\"http://127.0.0.1:13036367236772181556\"],\
          \"name\":\"m3\",\"clientURLs\":[\"http://127.0.0.1:54519\"]}]\n"
     );
-    let (code, headers, body) = ask(&router, "GET", "/version").await;
+    let (code, headers, body) = call(&router, "GET", "/version").await;
     assert_eq!(
         (code, &headers["content-type"]),
         (200, &"application/json".parse().unwrap())
@@ -391,12 +391,12 @@ async fn the_peer_endpoints_match_etcd() {
         body,
         r#"{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"#
     );
-    let (_, _, body) = ask(&peer_router(Arc::new(undecided)), "GET", "/version").await;
+    let (_, _, body) = call(&peer_router(Arc::new(undecided)), "GET", "/version").await;
     assert!(body.contains("not_decided"));
-    let (code, _, body) = ask(&router, "GET", "/downgrade/enabled").await;
+    let (code, _, body) = call(&router, "GET", "/downgrade/enabled").await;
     assert_eq!((code, body.as_str()), (200, "false"));
     for method in ["GET", "POST"] {
-        let (code, headers, body) = ask(&router, method, "/raft/probing").await;
+        let (code, headers, body) = call(&router, method, "/raft/probing").await;
         assert_eq!(
             (code, &headers["content-type"]),
             (200, &"text/plain; charset=utf-8".parse().unwrap())
@@ -407,7 +407,7 @@ async fn the_peer_endpoints_match_etcd() {
         );
     }
     for path in ["/members", "/version", "/downgrade/enabled"] {
-        let (code, headers, body) = ask(&router, "POST", path).await;
+        let (code, headers, body) = call(&router, "POST", path).await;
         assert_eq!((code, body.as_str()), (405, "Method Not Allowed\n"));
         assert_eq!(headers["allow"], "GET");
     }
@@ -420,7 +420,7 @@ async fn the_peer_endpoints_match_etcd() {
         "/members/",
         "/raft/probing/x",
     ] {
-        let (code, _, body) = ask(&router, "GET", path).await;
+        let (code, _, body) = call(&router, "GET", path).await;
         assert_eq!(
             (code, body.as_str()),
             (404, "404 page not found\n"),

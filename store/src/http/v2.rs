@@ -56,11 +56,11 @@ pub fn router(member: Arc<Member>) -> Router {
     let began = Instant::now();
     let api = Arc::new(V2Api { member, began });
     Router::new()
-        .route("/v2/{*path}", any(answer))
+        .route("/v2/{*path}", any(handle))
         .with_state(api)
 }
 
-async fn answer(State(api): State<Arc<V2Api>>, request: Request) -> Response {
+async fn handle(State(api): State<Arc<V2Api>>, request: Request) -> Response {
     let Ok(path) = percent::decode_path(request.uri().path()) else {
         return plain(StatusCode::BAD_REQUEST, "400 Bad Request");
     };
@@ -71,37 +71,37 @@ async fn answer(State(api): State<Arc<V2Api>>, request: Request) -> Response {
     }
     let is_key = |rest: &&str| rest.is_empty() || rest.starts_with('/');
     if let Some(key) = path.strip_prefix("/v2/keys").filter(is_key) {
-        return keys::answer(&api, key, request).await;
+        return keys::handle(&api, key, request).await;
     }
     if let Some(rest) = path.strip_prefix("/v2/auth/") {
-        return auth::answer(&api, rest, request).await;
+        return auth::handle(&api, rest, request).await;
     }
     if let Some(rest) = path.strip_prefix("/v2/members/") {
-        return members::answer(&api, rest, request).await;
+        return members::handle(&api, rest, request).await;
     }
     match path.as_str() {
         "/v2/machines" => members::machines(&api, &request),
-        "/v2/members" => members::answer(&api, "", request).await,
-        "/v2/stats/store" => stats::of_keys(&api, &request),
-        "/v2/stats/self" => stats::of_member(&api, &request),
-        "/v2/stats/leader" => stats::of_leader(&api, &request),
+        "/v2/members" => members::handle(&api, "", request).await,
+        "/v2/stats/store" => stats::store_stats(&api, &request),
+        "/v2/stats/self" => stats::member_stats(&api, &request),
+        "/v2/stats/leader" => stats::leader_stats(&api, &request),
         _ => page_not_found(),
     }
 }
 
 /// Redirects to the canonical path, as Go's server does.
 fn moved(to: &str, query: Option<&str>) -> Response {
-    let mut place = percent::encode_path(to);
+    let mut location = percent::encode_path(to);
     if let Some(query) = query {
-        place.push('?');
-        place.push_str(query);
+        location.push('?');
+        location.push_str(query);
     }
     let mut response = typed(StatusCode::MOVED_PERMANENTLY, "text/html; charset=utf-8", {
-        let shown = place.replace('&', "&amp;");
+        let shown = location.replace('&', "&amp;");
         format!("<a href=\"{shown}\">Moved Permanently</a>.\n\n")
     });
-    if let Ok(place) = HeaderValue::try_from(place) {
-        response.headers_mut().insert(LOCATION, place);
+    if let Ok(location) = HeaderValue::try_from(location) {
+        response.headers_mut().insert(LOCATION, location);
     }
     response
 }
@@ -125,12 +125,12 @@ fn object(code: StatusCode, value: &impl Serialize) -> Response {
 /// An error response outside the keys API.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
-struct Refusal {
+struct ApiError {
     status: StatusCode,
     text: String,
 }
 
-impl Refusal {
+impl ApiError {
     fn new(status: StatusCode, text: impl Into<String>) -> Self {
         let text = text.into();
         Self { status, text }
@@ -146,15 +146,15 @@ impl Refusal {
         Self::new(StatusCode::UNAUTHORIZED, "Insufficient credentials")
     }
 
-    fn answer(&self) -> Response {
+    fn into_response(self) -> Response {
         #[derive(Serialize)]
         struct ErrorJson<'a> {
             message: &'a str,
         }
-        let told = ErrorJson {
+        let body = ErrorJson {
             message: &self.text,
         };
-        typed(self.status, JSON, json::text(&told))
+        typed(self.status, JSON, json::text(&body))
     }
 }
 
@@ -163,7 +163,7 @@ impl Refusal {
 enum Failure {
     /// The v2 store rejected the request.
     #[error(transparent)]
-    Refused(#[from] v2::Error),
+    Rejected(#[from] v2::Error),
     /// The request failed in Raft.
     #[error("{0}")]
     Cluster(String),
@@ -197,7 +197,7 @@ impl V2Api {
     }
 
     /// Sets the headers with the store's index and the Raft index and term.
-    fn note(&self, headers: &mut HeaderMap, index: u64) {
+    fn add_index_headers(&self, headers: &mut HeaderMap, index: u64) {
         let link = self.member.raft.link();
         headers.insert("x-etcd-index", index.into());
         headers.insert("x-raft-index", link.committed_index().into());
@@ -205,7 +205,7 @@ impl V2Api {
     }
 
     /// Sets the cluster ID header.
-    fn name_cluster(&self, mut response: Response) -> Response {
+    fn add_cluster_id(&self, mut response: Response) -> Response {
         let id = format!("{:x}", self.member.identity.cluster_id);
         if let Ok(id) = HeaderValue::try_from(id) {
             response.headers_mut().insert("x-etcd-cluster-id", id);

@@ -59,17 +59,19 @@ impl Task {
 #[test]
 fn subtasks_that_wake_each_other_share_a_turn() {
     let executor = InlineExecutor::default();
-    let (questions, mut asked) = mpsc::channel(1);
-    let (answers, mut answered) = mpsc::channel(1);
+    let (request_sender, mut request_receiver) = mpsc::channel(1);
+    let (response_sender, mut response_receiver) = mpsc::channel(1);
     executor.execute(async move {
-        while let Some(number) = asked.recv().await {
-            let _ = answers.try_send(number);
+        while let Some(number) = request_receiver.recv().await {
+            let _ = response_sender.try_send(number);
         }
     });
     let mut task = Task::new(&executor, async move {
         for number in 0..9 {
-            questions.try_send(number).expect("the other part runs");
-            assert_eq!(answered.recv().await, Some(number));
+            request_sender
+                .try_send(number)
+                .expect("the other subtask runs");
+            assert_eq!(response_receiver.recv().await, Some(number));
         }
     });
     assert!(task.poll().is_ready());
@@ -170,20 +172,20 @@ fn subtasks_spawned_after_shutdown_are_dropped() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_wakeup_is_lost_between_threads() {
     let executor = InlineExecutor::default();
-    let (questions, mut asked) = mpsc::channel(1);
-    let (answers, mut answered) = mpsc::channel(1);
+    let (request_sender, mut request_receiver) = mpsc::channel(1);
+    let (response_sender, mut response_receiver) = mpsc::channel(1);
     executor.execute(async move {
-        while let Some(number) = asked.recv().await {
-            if answers.send(number).await.is_err() {
+        while let Some(number) = request_receiver.recv().await {
+            if response_sender.send(number).await.is_err() {
                 return;
             }
         }
     });
     let task = tokio::spawn(executor.run(async {}));
     for number in 0..10_000 {
-        questions.send(number).await.expect("the part runs");
-        assert_eq!(answered.recv().await, Some(number));
+        request_sender.send(number).await.expect("the subtask runs");
+        assert_eq!(response_receiver.recv().await, Some(number));
     }
-    drop(questions);
-    task.await.expect("it ends with its parts");
+    drop(request_sender);
+    task.await.expect("it ends with its subtasks");
 }

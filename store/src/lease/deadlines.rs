@@ -19,14 +19,14 @@ const CHECKPOINT_MIN_MS: u64 = 2_000;
 
 /// Identifies one grant of a lease, since its ID may be reused later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Which {
+pub struct LeaseRef {
     /// The lease ID.
     pub id: i64,
     /// See [`super::Lease::granted`].
     pub granted: u64,
 }
 
-impl Which {
+impl LeaseRef {
     /// Builds the command with which the leader of `term` expires the lease.
     pub fn expire(self, term: u64) -> LeaseExpire {
         let Self { id, granted } = self;
@@ -46,18 +46,18 @@ impl Which {
 
 /// A proposal that is due for a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Due {
+pub enum DueProposal {
     /// The lease has expired.
-    Expire(Which),
+    Expire(LeaseRef),
     /// The remaining TTL, in seconds, must be checkpointed.
-    Checkpoint(Which, i64),
+    Checkpoint(LeaseRef, i64),
 }
 
 /// Identifies a lease checkpoint, which a renewal must clear.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Noted {
+pub struct CheckpointRef {
     /// The lease.
-    pub lease: Which,
+    pub lease: LeaseRef,
     /// Number of checkpoints of the lease.
     pub number: u64,
 }
@@ -66,20 +66,20 @@ pub struct Noted {
 struct Deadline {
     granted: u64,
     ttl: i64,
-    ends: u64,
+    expires_at: u64,
     /// When it is next due, for a checkpoint or for expiry.
-    look: u64,
+    due_at: u64,
     /// Whether a checkpoint has been proposed or committed.
     is_checkpointed: bool,
     /// Checkpoints since it was granted or taken over.
     checkpoints: u64,
     /// Whether its expiry has been proposed.
-    is_ending: bool,
+    is_expiring: bool,
 }
 
 impl Deadline {
-    fn which(&self, id: i64) -> Which {
-        Which {
+    fn lease_ref(&self, id: i64) -> LeaseRef {
+        LeaseRef {
             id,
             granted: self.granted,
         }
@@ -92,7 +92,7 @@ pub enum Renewal {
     /// Renewed with this TTL in seconds.
     Renewed(i64),
     /// This checkpoint must first be cleared through the log.
-    TakeBack(Noted),
+    TakeBack(CheckpointRef),
     /// The lease has expired; the caller must wait for its revocation.
     Ending,
     /// There is no such lease.
@@ -104,12 +104,12 @@ pub enum Renewal {
 pub struct Deadlines {
     leases: HashMap<i64, Deadline>,
     /// A heap of due times. Entries that no longer match `leases` are skipped.
-    looks: BinaryHeap<Reverse<(u64, i64)>>,
+    due_queue: BinaryHeap<Reverse<(u64, i64)>>,
 }
 
 impl Deadlines {
     /// Tracks a lease that was granted, or taken over with `left` seconds remaining.
-    pub fn insert(&mut self, lease: Which, ttl: i64, left: i64, now: u64) {
+    pub fn insert(&mut self, lease: LeaseRef, ttl: i64, left: i64, now: u64) {
         let is_checkpointed = left < ttl;
         self.set(lease, ttl, left, is_checkpointed, now);
     }
@@ -117,11 +117,11 @@ impl Deadlines {
     /// Restarts all deadlines from the remaining TTLs in the table.
     pub fn take_over(&mut self, table: &Table, now: u64) {
         for (id, lease) in table.iter() {
-            let which = Which {
+            let lease_ref = LeaseRef {
                 id,
                 granted: lease.granted,
             };
-            self.insert(which, lease.ttl, lease.seconds_left(), now);
+            self.insert(lease_ref, lease.ttl, lease.seconds_left(), now);
         }
     }
 
@@ -131,27 +131,27 @@ impl Deadlines {
     }
 
     /// Whether the lease has expired, so that it cannot be renewed.
-    pub fn is_ending(&self, lease: Which) -> bool {
+    pub fn is_expiring(&self, lease: LeaseRef) -> bool {
         let found = self.leases.get(&lease.id);
-        found.is_some_and(|d| d.granted == lease.granted && d.is_ending)
+        found.is_some_and(|d| d.granted == lease.granted && d.is_expiring)
     }
 
-    /// Resets a lease to its full TTL. `taken_back` is a checkpoint that has already been cleared through the log; a
+    /// Resets a lease to its full TTL. `cleared` is a checkpoint that has already been cleared through the log; a
     /// later one must be cleared too.
-    pub fn renew(&mut self, id: i64, taken_back: Option<Noted>, now: u64) -> Renewal {
+    pub fn renew(&mut self, id: i64, cleared: Option<CheckpointRef>, now: u64) -> Renewal {
         let Some(deadline) = self.leases.get(&id) else {
             return Renewal::Unknown;
         };
         let (ttl, checkpoints) = (deadline.ttl, deadline.checkpoints);
-        let lease = deadline.which(id);
-        let last = Noted {
+        let lease = deadline.lease_ref(id);
+        let last = CheckpointRef {
             lease,
             number: checkpoints,
         };
-        if deadline.is_ending || deadline.ends <= now {
+        if deadline.is_expiring || deadline.expires_at <= now {
             return Renewal::Ending;
         }
-        if deadline.is_checkpointed && taken_back != Some(last) {
+        if deadline.is_checkpointed && cleared != Some(last) {
             return Renewal::TakeBack(last);
         }
         self.set(lease, ttl, ttl, false, now);
@@ -165,55 +165,59 @@ impl Deadlines {
     /// Moves the deadline of a lease that has not run out to a full TTL from now, ahead of [`Deadlines::renew`]. This
     /// promises nothing, so its checkpoint stays.
     pub(super) fn extend(&mut self, id: i64, now: u64) {
-        let alive = |deadline: &&mut Deadline| !deadline.is_ending && deadline.ends > now;
+        let alive = |deadline: &&mut Deadline| !deadline.is_expiring && deadline.expires_at > now;
         if let Some(deadline) = self.leases.get_mut(&id).filter(alive) {
-            deadline.ends = deadline.ends.max(after(now, deadline.ttl));
+            deadline.expires_at = deadline.expires_at.max(after(now, deadline.ttl));
         }
     }
 
     /// Whole seconds a lease has left, rounded as etcd does (downwards), never below 0.
     pub fn seconds_left(&self, id: i64, now: u64) -> Option<i64> {
         let deadline = self.leases.get(&id)?;
-        Some((deadline.ends.saturating_sub(now) / 1000) as i64)
+        Some((deadline.expires_at.saturating_sub(now) / 1000) as i64)
     }
 
     /// Lease IDs in order of expiry.
-    pub fn by_end(&self) -> Vec<i64> {
-        let mut all: Vec<(u64, i64)> = self.leases.iter().map(|(id, d)| (d.ends, *id)).collect();
+    pub fn by_expiry(&self) -> Vec<i64> {
+        let mut all: Vec<(u64, i64)> = self
+            .leases
+            .iter()
+            .map(|(id, d)| (d.expires_at, *id))
+            .collect();
         all.sort_unstable();
         all.into_iter().map(|(_, id)| id).collect()
     }
 
     /// Returns up to `max` proposals that are due.
-    pub fn due(&mut self, now: u64, max: usize) -> Vec<Due> {
+    pub fn due(&mut self, now: u64, max: usize) -> Vec<DueProposal> {
         let mut due = Vec::new();
         while due.len() < max {
-            match self.looks.peek() {
+            match self.due_queue.peek() {
                 Some(Reverse((at, _))) if *at <= now => {}
                 _ => break,
             }
-            let Some(Reverse((at, id))) = self.looks.pop() else {
+            let Some(Reverse((at, id))) = self.due_queue.pop() else {
                 break;
             };
             let Some(deadline) = self.leases.get_mut(&id) else {
                 continue;
             };
-            if deadline.look != at || deadline.is_ending {
+            if deadline.due_at != at || deadline.is_expiring {
                 continue;
             }
-            if deadline.ends <= now {
-                deadline.is_ending = true;
-                due.push(Due::Expire(deadline.which(id)));
+            if deadline.expires_at <= now {
+                deadline.is_expiring = true;
+                due.push(DueProposal::Expire(deadline.lease_ref(id)));
                 continue;
             }
-            let left = deadline.ends - now;
+            let left = deadline.expires_at - now;
             deadline.is_checkpointed = true;
             deadline.checkpoints += 1;
-            deadline.look = next_look(now, deadline.ends);
-            self.looks.push(Reverse((deadline.look, id)));
+            deadline.due_at = next_due(now, deadline.expires_at);
+            self.due_queue.push(Reverse((deadline.due_at, id)));
             // Rounded up: a checkpoint must not make the lease shorter.
-            due.push(Due::Checkpoint(
-                deadline.which(id),
+            due.push(DueProposal::Checkpoint(
+                deadline.lease_ref(id),
                 left.div_ceil(1000) as i64,
             ));
         }
@@ -221,42 +225,42 @@ impl Deadlines {
     }
 
     /// Makes an expiry due again after its proposal failed.
-    pub fn retry(&mut self, lease: Which, now: u64) {
+    pub fn retry(&mut self, lease: LeaseRef, now: u64) {
         let found = self.leases.get_mut(&lease.id);
-        if let Some(deadline) = found.filter(|d| d.granted == lease.granted && d.is_ending) {
-            deadline.is_ending = false;
-            deadline.look = now;
-            self.looks.push(Reverse((now, lease.id)));
+        if let Some(deadline) = found.filter(|d| d.granted == lease.granted && d.is_expiring) {
+            deadline.is_expiring = false;
+            deadline.due_at = now;
+            self.due_queue.push(Reverse((now, lease.id)));
         }
     }
 
     #[cfg(test)]
-    pub(super) fn looks_len(&self) -> usize {
-        self.looks.len()
+    pub(super) fn due_queue_len(&self) -> usize {
+        self.due_queue.len()
     }
 
-    fn set(&mut self, lease: Which, ttl: i64, left: i64, is_checkpointed: bool, now: u64) {
-        let ends = after(now, left);
-        let look = next_look(now, ends);
+    fn set(&mut self, lease: LeaseRef, ttl: i64, left: i64, is_checkpointed: bool, now: u64) {
+        let expires_at = after(now, left);
+        let due_at = next_due(now, expires_at);
         self.leases.insert(
             lease.id,
             Deadline {
                 granted: lease.granted,
                 ttl,
-                ends,
-                look,
+                expires_at,
+                due_at,
                 is_checkpointed,
                 checkpoints: 0,
-                is_ending: false,
+                is_expiring: false,
             },
         );
-        self.looks.push(Reverse((look, lease.id)));
+        self.due_queue.push(Reverse((due_at, lease.id)));
         // Renewals leave stale heap entries, which would otherwise accumulate until their due times.
-        if self.looks.len() > 64 + 4 * self.leases.len() {
-            self.looks = self
+        if self.due_queue.len() > 64 + 4 * self.leases.len() {
+            self.due_queue = self
                 .leases
                 .iter()
-                .map(|(id, d)| Reverse((d.look, *id)))
+                .map(|(id, d)| Reverse((d.due_at, *id)))
                 .collect();
         }
     }
@@ -266,10 +270,10 @@ fn after(now: u64, seconds: i64) -> u64 {
     now.saturating_add((seconds.max(0) as u64).saturating_mul(1000))
 }
 
-fn next_look(now: u64, ends: u64) -> u64 {
-    let left = ends.saturating_sub(now);
+fn next_due(now: u64, expires_at: u64) -> u64 {
+    let left = expires_at.saturating_sub(now);
     if left <= CHECKPOINT_MIN_MS {
-        ends
+        expires_at
     } else {
         now + left / 2
     }

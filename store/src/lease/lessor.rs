@@ -9,7 +9,7 @@ use futures::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{Deadlines, Due, Renewal, Table, Which};
+use super::{Deadlines, DueProposal, LeaseRef, Renewal, Table};
 use crate::command::{Command, LeaseCheckpoint, LeaseLeft};
 use crate::metrics::Metrics;
 use crate::outcome::Reply;
@@ -80,7 +80,7 @@ impl Lessor {
     }
 
     /// A lease has been granted.
-    pub(crate) fn granted(&self, lease: Which, ttl: i64) {
+    pub(crate) fn granted(&self, lease: LeaseRef, ttl: i64) {
         self.metrics.lease.granted.inc();
         self.metrics.lease.ttl.observe(ttl as f64);
         let now = self.now();
@@ -111,8 +111,8 @@ impl Lessor {
     }
 
     /// Lease IDs in order of expiry.
-    pub fn by_end(&self) -> Vec<i64> {
-        self.deadlines.lock().by_end()
+    pub fn by_expiry(&self) -> Vec<i64> {
+        self.deadlines.lock().by_expiry()
     }
 
     /// Renews a lease and returns its TTL. An expired lease is not renewed; this waits for its revocation.
@@ -209,12 +209,12 @@ impl Lessor {
                 continue;
             }
             // Until all earlier entries are applied, the table may have a checkpoint that a previous leader cleared.
-            if !link.leads_with_all() {
+            if !link.is_caught_up_leader() {
                 continue;
             }
             let term = link.term();
             self.take_over(&state, term);
-            // What is proposed counts only in this term, so nothing waits for it in the next.
+            // These proposals are fenced by the term, so they are not awaited in the next one.
             tokio::select! {
                 () = self.propose_due(term, &proposer) => {}
                 _ = leader_term.changed() => {}
@@ -247,8 +247,8 @@ impl Lessor {
             let (mut leases, mut expiries) = (Vec::new(), Vec::new());
             for due in due {
                 match due {
-                    Due::Expire(lease) => expiries.push(self.expire(lease, term, proposer)),
-                    Due::Checkpoint(lease, seconds) => leases.push(lease.left(seconds)),
+                    DueProposal::Expire(lease) => expiries.push(self.expire(lease, term, proposer)),
+                    DueProposal::Checkpoint(lease, seconds) => leases.push(lease.left(seconds)),
                 }
             }
             let checkpoint = async move {
@@ -267,7 +267,7 @@ impl Lessor {
         }
     }
 
-    async fn expire(&self, lease: Which, term: u64, proposer: &Proposer) {
+    async fn expire(&self, lease: LeaseRef, term: u64, proposer: &Proposer) {
         let command = Command::LeaseExpire(lease.expire(term));
         match proposer.propose(&command).await {
             Ok(Ok(Reply::Fenced)) => {}
@@ -279,7 +279,7 @@ impl Lessor {
         }
     }
 
-    fn try_again(&self, lease: Which, error: &dyn std::error::Error) {
+    fn try_again(&self, lease: LeaseRef, error: &dyn std::error::Error) {
         let id = lease.id;
         tracing::warn!(lease = %format_args!("{id:x}"), %error, "failed to revoke lease");
         let next = self.now() + INTERVAL.as_millis() as u64;

@@ -1,17 +1,17 @@
 use bytes::Bytes;
 
-use super::{Deadlines, Due, Error, Noted, Renewal, TTL_MAX, Table, Which};
+use super::{CheckpointRef, Deadlines, DueProposal, Error, LeaseRef, Renewal, TTL_MAX, Table};
 
 fn key(text: &'static str) -> Bytes {
     Bytes::from_static(text.as_bytes())
 }
 
-fn lease(id: i64) -> Which {
-    Which { id, granted: 5 }
+fn lease(id: i64) -> LeaseRef {
+    LeaseRef { id, granted: 5 }
 }
 
-fn noted(number: u64) -> Noted {
-    Noted {
+fn checkpoint_ref(number: u64) -> CheckpointRef {
+    CheckpointRef {
         lease: lease(1),
         number,
     }
@@ -69,26 +69,26 @@ fn a_timely_renewal_needs_no_proposal() {
 fn a_lease_is_checkpointed_at_each_halving_and_then_expires() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 64, 64, 0);
-    let mut noted = Vec::new();
+    let mut checkpoint_ref = Vec::new();
     for now in 0..64_000 {
         for due in deadlines.due(now, 10) {
             match due {
-                Due::Checkpoint(which, left) if which == lease(1) => {
+                DueProposal::Checkpoint(lease_ref, left) if lease_ref == lease(1) => {
                     let exact = (64_000 - now) as i64;
                     assert!(left * 1000 >= exact, "a checkpoint made the lease shorter");
-                    noted.push(left);
+                    checkpoint_ref.push(left);
                 }
                 other => panic!("{other:?} after {now} ms of 64 s"),
             }
         }
     }
-    assert_eq!(noted, [32, 16, 8, 4, 2]);
-    assert_eq!(deadlines.due(64_000, 10), [Due::Expire(lease(1))]);
+    assert_eq!(checkpoint_ref, [32, 16, 8, 4, 2]);
+    assert_eq!(deadlines.due(64_000, 10), [DueProposal::Expire(lease(1))]);
     assert_eq!(deadlines.due(99_000, 10), [], "an end is proposed once");
-    assert!(deadlines.is_ending(lease(1)));
+    assert!(deadlines.is_expiring(lease(1)));
     assert_eq!(deadlines.renew(1, None, 99_000), Renewal::Ending);
     deadlines.retry(lease(1), 99_500);
-    assert_eq!(deadlines.due(99_500, 10), [Due::Expire(lease(1))]);
+    assert_eq!(deadlines.due(99_500, 10), [DueProposal::Expire(lease(1))]);
 }
 
 #[test]
@@ -98,11 +98,11 @@ fn renewing_a_checkpointed_lease_needs_a_log_entry() {
     assert_eq!(deadlines.due(31_000, 10).len(), 1);
     assert_eq!(
         deadlines.renew(1, None, 32_000),
-        Renewal::TakeBack(noted(1))
+        Renewal::TakeBack(checkpoint_ref(1))
     );
     assert_eq!(deadlines.seconds_left(1, 32_000), Some(28));
     assert_eq!(
-        deadlines.renew(1, Some(noted(1)), 32_000),
+        deadlines.renew(1, Some(checkpoint_ref(1)), 32_000),
         Renewal::Renewed(60)
     );
     assert_eq!(deadlines.renew(1, None, 32_000), Renewal::Renewed(60));
@@ -113,25 +113,34 @@ fn renewing_a_checkpointed_lease_needs_a_log_entry() {
 fn a_checkpoint_made_while_another_is_cleared_is_cleared_too() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 60, 60, 0);
-    assert_eq!(deadlines.due(30_000, 10), [Due::Checkpoint(lease(1), 30)]);
+    assert_eq!(
+        deadlines.due(30_000, 10),
+        [DueProposal::Checkpoint(lease(1), 30)]
+    );
     assert_eq!(
         deadlines.renew(1, None, 44_000),
-        Renewal::TakeBack(noted(1))
+        Renewal::TakeBack(checkpoint_ref(1))
     );
-    assert_eq!(deadlines.due(45_000, 10), [Due::Checkpoint(lease(1), 15)]);
     assert_eq!(
-        deadlines.renew(1, Some(noted(1)), 46_000),
-        Renewal::TakeBack(noted(2))
+        deadlines.due(45_000, 10),
+        [DueProposal::Checkpoint(lease(1), 15)]
+    );
+    assert_eq!(
+        deadlines.renew(1, Some(checkpoint_ref(1)), 46_000),
+        Renewal::TakeBack(checkpoint_ref(2))
     );
     // Another renewal wins; the next checkpoint is not the one that was cleared.
     assert_eq!(
-        deadlines.renew(1, Some(noted(2)), 47_000),
+        deadlines.renew(1, Some(checkpoint_ref(2)), 47_000),
         Renewal::Renewed(60)
     );
-    assert_eq!(deadlines.due(77_000, 10), [Due::Checkpoint(lease(1), 30)]);
     assert_eq!(
-        deadlines.renew(1, Some(noted(2)), 78_000),
-        Renewal::TakeBack(noted(3))
+        deadlines.due(77_000, 10),
+        [DueProposal::Checkpoint(lease(1), 30)]
+    );
+    assert_eq!(
+        deadlines.renew(1, Some(checkpoint_ref(2)), 78_000),
+        Renewal::TakeBack(checkpoint_ref(3))
     );
 }
 
@@ -139,20 +148,26 @@ fn a_checkpoint_made_while_another_is_cleared_is_cleared_too() {
 fn a_regranted_lease_is_not_expiring() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 10, 10, 0);
-    assert_eq!(deadlines.due(10_000, 10), [Due::Expire(lease(1))]);
+    assert_eq!(deadlines.due(10_000, 10), [DueProposal::Expire(lease(1))]);
     assert_eq!(deadlines.renew(2, None, 0), Renewal::Unknown);
     deadlines.remove(1);
-    assert!(!deadlines.is_ending(lease(1)));
-    let anew = Which { id: 1, granted: 6 };
-    deadlines.insert(anew, 10, 10, 10_000);
-    assert!(!deadlines.is_ending(anew));
+    assert!(!deadlines.is_expiring(lease(1)));
+    let regranted = LeaseRef { id: 1, granted: 6 };
+    deadlines.insert(regranted, 10, 10, 10_000);
+    assert!(!deadlines.is_expiring(regranted));
     deadlines.retry(lease(1), 10_500);
     assert_eq!(deadlines.due(10_600, 10), [], "the end of another");
-    assert_eq!(deadlines.due(15_000, 10), [Due::Checkpoint(anew, 5)]);
-    assert_eq!(deadlines.due(20_000, 10), [Due::Expire(anew)]);
-    assert!(!deadlines.is_ending(lease(1)), "another of that id is");
+    assert_eq!(
+        deadlines.due(15_000, 10),
+        [DueProposal::Checkpoint(regranted, 5)]
+    );
+    assert_eq!(deadlines.due(20_000, 10), [DueProposal::Expire(regranted)]);
+    assert!(!deadlines.is_expiring(lease(1)), "another of that id is");
     deadlines.retry(lease(1), 20_500);
-    assert!(deadlines.is_ending(anew), "only its own end is due again");
+    assert!(
+        deadlines.is_expiring(regranted),
+        "only its own end is due again"
+    );
 }
 
 #[test]
@@ -162,18 +177,21 @@ fn clearing_a_checkpoint_does_not_affect_a_regranted_lease() {
     assert_eq!(deadlines.due(30_000, 10).len(), 1);
     assert_eq!(
         deadlines.renew(1, None, 31_000),
-        Renewal::TakeBack(noted(1))
+        Renewal::TakeBack(checkpoint_ref(1))
     );
     // While the proposal is in flight, the lease is revoked, granted again, and ages.
-    let anew = Which { id: 1, granted: 6 };
+    let regranted = LeaseRef { id: 1, granted: 6 };
     deadlines.remove(1);
-    deadlines.insert(anew, 60, 60, 32_000);
-    assert_eq!(deadlines.due(62_000, 10), [Due::Checkpoint(anew, 30)]);
-    let own = Noted {
-        lease: anew,
+    deadlines.insert(regranted, 60, 60, 32_000);
+    assert_eq!(
+        deadlines.due(62_000, 10),
+        [DueProposal::Checkpoint(regranted, 30)]
+    );
+    let own = CheckpointRef {
+        lease: regranted,
         number: 1,
     };
-    let found = deadlines.renew(1, Some(noted(1)), 63_000);
+    let found = deadlines.renew(1, Some(checkpoint_ref(1)), 63_000);
     assert_eq!(found, Renewal::TakeBack(own));
 }
 
@@ -193,9 +211,12 @@ fn a_checkpoint_applies_only_to_its_grant() {
 fn a_new_leader_keeps_the_remaining_ttl() {
     let mut deadlines = Deadlines::default();
     deadlines.insert(lease(1), 60, 20, 5_000);
-    assert_eq!(deadlines.renew(1, None, 5_000), Renewal::TakeBack(noted(0)));
+    assert_eq!(
+        deadlines.renew(1, None, 5_000),
+        Renewal::TakeBack(checkpoint_ref(0))
+    );
     assert_eq!(deadlines.seconds_left(1, 5_000), Some(20));
-    assert_eq!(deadlines.due(25_000, 10), [Due::Expire(lease(1))]);
+    assert_eq!(deadlines.due(25_000, 10), [DueProposal::Expire(lease(1))]);
 }
 
 #[test]
@@ -207,7 +228,7 @@ fn renewals_do_not_grow_the_heap() {
     for now in 0..100_000 {
         deadlines.renew((now % 10) as i64, None, now);
     }
-    assert!(deadlines.looks_len() <= 64 + 4 * 10 + 1);
+    assert!(deadlines.due_queue_len() <= 64 + 4 * 10 + 1);
 }
 
 #[test]
@@ -216,9 +237,9 @@ fn leases_are_listed_by_expiry() {
     deadlines.insert(lease(5), 30, 30, 0);
     deadlines.insert(lease(6), 10, 10, 0);
     deadlines.insert(lease(7), 20, 20, 0);
-    assert_eq!(deadlines.by_end(), [6, 7, 5]);
+    assert_eq!(deadlines.by_expiry(), [6, 7, 5]);
     deadlines.remove(7);
-    assert_eq!(deadlines.by_end(), [6, 5]);
+    assert_eq!(deadlines.by_expiry(), [6, 5]);
 }
 
 #[test]

@@ -23,7 +23,7 @@ use crate::config::Rotation;
 /// The timestamp format in the names of rotated files.
 const TIME: &str = "%Y-%m-%dT%H-%M-%S%.3f";
 /// The suffix of compressed files.
-const PACKED: &str = ".gz";
+const COMPRESSED: &str = ".gz";
 
 /// A log file that is rotated when it reaches its size limit.
 pub(super) struct Rotating {
@@ -53,33 +53,33 @@ impl Rotating {
     pub(super) fn write(&mut self, line: &[u8]) -> io::Result<()> {
         let len = line.len() as u64;
         if self.size > 0 && self.size + len > self.rotation.bytes_max() {
-            self.put_away()?;
+            self.rotate()?;
         }
         self.file.write_all(line)?;
         self.size += len;
         Ok(())
     }
 
-    fn put_away(&mut self) -> io::Result<()> {
+    fn rotate(&mut self) -> io::Result<()> {
         let names = Names::of(&self.path);
         let zone = match self.rotation.local_time {
             true => TimeZone::system(),
             false => TimeZone::UTC,
         };
         let mut time = Timestamp::now();
-        let mut away = names.at(time.to_zoned(zone.clone()).datetime());
+        let mut rotated = names.at(time.to_zoned(zone.clone()).datetime());
         // Two rotations in one millisecond need distinct names.
-        while away.exists() {
+        while rotated.exists() {
             time += SignedDuration::from_millis(1);
-            away = names.at(time.to_zoned(zone.clone()).datetime());
+            rotated = names.at(time.to_zoned(zone.clone()).datetime());
         }
-        fs::rename(&self.path, &away)?;
+        fs::rename(&self.path, &rotated)?;
         self.file = append(&self.path)?;
         self.size = 0;
         let rotation = self.rotation;
         // Runs in the background; failures are retried at the next rotation.
-        let tidied = thread::Builder::new().spawn(move || tidy(&names, &rotation));
-        drop(tidied);
+        let cleanup = thread::Builder::new().spawn(move || clean_up(&names, &rotation));
+        drop(cleanup);
         Ok(())
     }
 }
@@ -116,7 +116,7 @@ impl Names {
 
     /// Parses the timestamp in a rotated file's name, compressed or not.
     fn time(&self, name: &str) -> Option<DateTime> {
-        let name = name.strip_suffix(PACKED).unwrap_or(name);
+        let name = name.strip_suffix(COMPRESSED).unwrap_or(name);
         let time = name.strip_prefix(&self.begin)?.strip_suffix(&self.end)?;
         DateTime::strptime(TIME, time).ok()
     }
@@ -140,7 +140,7 @@ impl Names {
 }
 
 /// Removes surplus and expired files, and compresses the rest if configured.
-fn tidy(names: &Names, rotation: &Rotation) {
+fn clean_up(names: &Names, rotation: &Rotation) {
     let Ok(files) = names.list() else {
         return;
     };
@@ -157,29 +157,29 @@ fn tidy(names: &Names, rotation: &Rotation) {
         if is_too_much || is_too_old {
             // It may be gone already.
             let _ = fs::remove_file(path);
-        } else if rotation.compress && !path.to_string_lossy().ends_with(PACKED) {
+        } else if rotation.compress && !path.to_string_lossy().ends_with(COMPRESSED) {
             // A file that cannot be compressed is kept as it is.
-            let _ = pack(path);
+            let _ = compress(path);
         }
     }
 }
 
-fn pack(path: &Path) -> io::Result<()> {
-    let packed = PathBuf::from(format!("{}{PACKED}", path.display()));
-    let written = write_packed(path, &packed);
+fn compress(path: &Path) -> io::Result<()> {
+    let compressed = PathBuf::from(format!("{}{COMPRESSED}", path.display()));
+    let written = write_compressed(path, &compressed);
     match written {
         Ok(()) => fs::remove_file(path),
         Err(error) => {
             // Removes the partial output.
-            let _ = fs::remove_file(&packed);
+            let _ = fs::remove_file(&compressed);
             Err(error)
         }
     }
 }
 
-fn write_packed(path: &Path, packed: &Path) -> io::Result<()> {
+fn write_compressed(path: &Path, compressed: &Path) -> io::Result<()> {
     let mut from = File::open(path)?;
-    let mut to = GzEncoder::new(File::create(packed)?, Compression::default());
+    let mut to = GzEncoder::new(File::create(compressed)?, Compression::default());
     io::copy(&mut from, &mut to)?;
     to.finish()?.sync_all()
 }

@@ -23,22 +23,22 @@ const NEW_TIMEOUT: Duration = Duration::from_secs(1);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The request ID of a command without a waiter.
-const NOBODY: u64 = 0;
+const NO_REQUEST_ID: u64 = 0;
 
 /// Queries the peers at these URLs for their cluster, with a timeout. Each response is passed to the callback as it
 /// arrives, until one is accepted. May block.
-pub type Ask<'a> = &'a dyn Fn(&[String], Duration, &mut dyn FnMut(Remote) -> ControlFlow<()>);
+pub type QueryPeer<'a> = &'a dyn Fn(&[String], Duration, &mut dyn FnMut(Remote) -> ControlFlow<()>);
 
 /// Determines the identity of a member without data.
 ///
 /// # Errors
 /// The flags are inconsistent, or contradict the peers' responses.
-pub(super) fn identity(config: &Config, ask: Ask<'_>) -> Result<Identity, Error> {
+pub(super) fn identity(config: &Config, query_peer: QueryPeer<'_>) -> Result<Identity, Error> {
     let initial = Initial::of(config)?;
     match config.initial_cluster_state {
         ClusterState::New => {
             let mut outcome = Ok(());
-            ask(&initial.others(), NEW_TIMEOUT, &mut |remote| {
+            query_peer(&initial.others(), NEW_TIMEOUT, &mut |remote| {
                 outcome = cluster::check_new(&initial, &remote);
                 ControlFlow::Break(())
             });
@@ -51,7 +51,7 @@ pub(super) fn identity(config: &Config, ask: Ask<'_>) -> Result<Identity, Error>
         }
         ClusterState::Existing => {
             let mut outcome = Err(JoinError::NoAnswer);
-            ask(&initial.others(), JOIN_TIMEOUT, &mut |remote| {
+            query_peer(&initial.others(), JOIN_TIMEOUT, &mut |remote| {
                 outcome = cluster::join(&initial, &remote, config.max_learners);
                 // A lagging peer may not know the new member yet, so try the others.
                 match outcome.is_ok() {
@@ -69,25 +69,25 @@ pub(super) fn identity(config: &Config, ask: Ask<'_>) -> Result<Identity, Error>
     }
 }
 
-/// Implements [`Ask`] over the peer transport. Must not be called on a runtime thread.
-pub(super) fn ask(
+/// Implements [`QueryPeer`] over the peer transport. Must not be called on a runtime thread.
+pub(super) fn query_peer(
     runtime: &Handle,
     dialer: &peer::Dialer,
     urls: &[String],
     timeout: Duration,
-    heard: &mut dyn FnMut(Remote) -> ControlFlow<()>,
+    responded: &mut dyn FnMut(Remote) -> ControlFlow<()>,
 ) {
-    let asking = urls.iter().filter_map(|url| {
+    let querying = urls.iter().filter_map(|url| {
         let parsed = Url::parse(url).ok()?;
         Some(async move { (url, peer::members(dialer, &parsed, timeout).await) })
     });
-    let mut asking: FuturesUnordered<_> = asking.collect();
+    let mut querying: FuturesUnordered<_> = querying.collect();
     let mut failures = Vec::new();
     runtime.block_on(async {
-        while let Some((url, answer)) = asking.next().await {
-            match answer {
-                Ok(answer) => {
-                    if heard(Remote::from(answer)).is_break() {
+        while let Some((url, response)) = querying.next().await {
+            match response {
+                Ok(response) => {
+                    if responded(Remote::from(response)).is_break() {
                         return;
                     }
                 }
@@ -100,7 +100,7 @@ pub(super) fn ask(
                 _ if timeout == NEW_TIMEOUT => {
                     tracing::debug!(address, %error, "failed to get cluster response");
                 }
-                peer::AskError::Dial(dial) => {
+                peer::RemoteClusterError::Dial(dial) => {
                     tracing::warn!(address, %error, remedy = dial.remedy(), "failed to get cluster response");
                 }
                 _ => tracing::warn!(address, %error, "failed to get cluster response"),
@@ -160,7 +160,9 @@ pub(super) fn force<'a>(
         let raft: Vec<raft::Change> = changes.iter().filter_map(MemberChange::for_raft).collect();
         let command = match changes {
             [] => bytes::Bytes::new(),
-            changes => Command::Membership(Membership::new(changes, i64::MAX)).encode(NOBODY),
+            changes => {
+                Command::Membership(Membership::new(changes, i64::MAX)).encode(NO_REQUEST_ID)
+            }
         };
         let index = kept + 1 + entries.len() as u64;
         entries.push(raft::change_entry(index, hard_state.term, &raft, command));

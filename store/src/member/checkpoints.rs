@@ -23,7 +23,7 @@ pub struct Checkpoints {
     /// Reads values that are only in the WAL.
     pub(super) values: Arc<dyn ValueSource>,
     /// The staging area of received snapshots.
-    pub(super) folder: Arc<DiskStaging>,
+    pub(super) staging: Arc<DiskStaging>,
     /// The checkpoint of the current state.
     pub(super) current: Mutex<PathBuf>,
 }
@@ -76,13 +76,13 @@ impl Snapshots for Checkpoints {
 
     fn installed(&self, received: &Received) {
         let replaced = std::mem::replace(&mut *self.current.lock(), received.path.clone());
-        let folder = self.folder.clone();
+        let staging = self.staging.clone();
         let removing = std::thread::Builder::new()
             .name("remove".into())
             .spawn(move || {
                 // Otherwise the next start removes it.
                 if await_closed(&replaced, CLOSE_TIMEOUT).is_ok() {
-                    folder.discard(&replaced);
+                    staging.discard(&replaced);
                 }
             });
         if let Err(error) = removing {
@@ -91,6 +91,6 @@ impl Snapshots for Checkpoints {
     }
 
     fn discard(&self, path: &Path) {
-        self.folder.discard(path);
+        self.staging.discard(path);
     }
 }

@@ -27,17 +27,17 @@ pub(super) async fn run(mode: AutoCompaction, state: Shared, proposer: Proposer,
             let step = period / SAMPLES_PER_PERIOD;
             // One sample for now, and one per step back to `retention`.
             let kept = (retention.as_nanos() / step.as_nanos().max(1)) as usize + 1;
-            let mut noted = VecDeque::with_capacity(kept);
+            let mut samples = VecDeque::with_capacity(kept);
             let mut last = None;
             let mut steps_since = SAMPLES_PER_PERIOD;
             loop {
-                noted.push_back(state.read().store.revision());
+                samples.push_back(state.read().store.revision());
                 tokio::time::sleep(step).await;
                 steps_since += 1;
-                if noted.len() < kept {
+                if samples.len() < kept {
                     continue;
                 }
-                let Some(revision) = noted.pop_front() else {
+                let Some(revision) = samples.pop_front() else {
                     continue;
                 };
                 if steps_since < SAMPLES_PER_PERIOD || last == Some(revision) {

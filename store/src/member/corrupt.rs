@@ -12,7 +12,7 @@ use tonic::Status;
 use super::Error;
 use crate::command::{Alarm, Command};
 use crate::config::Config;
-use crate::corrupt::{self, Answer, Fault, Peer, Verdict};
+use crate::corrupt::{self, Fault, Peer, PeerHash, Verdict};
 use crate::mvcc::{self, HashKv};
 use crate::read;
 use crate::rpc::Member;
@@ -45,7 +45,7 @@ pub(super) async fn initial(member: &Arc<Member>) -> Result<(), Error> {
     }
     let unreadable = |error: Status| Error::Unhashed(own, error.message().to_owned());
     let hash = member.hash_kv(0).await.map_err(unreadable)?;
-    let peers = ask(member, hash.hash_revision, INITIAL_CHECK_TIMEOUT).await;
+    let peers = fetch_hashes(member, hash.hash_revision, INITIAL_CHECK_TIMEOUT).await;
     for peer in &peers {
         if let Some(answer) = peer.answer
             && answer.compact_revision != hash.compact_revision
@@ -79,7 +79,7 @@ pub(super) async fn initial(member: &Arc<Member>) -> Result<(), Error> {
     Ok(())
 }
 
-fn warn_of(local: &str, hash: &HashKv, id: u64, answer: &Answer, message: &str) {
+fn warn_of(local: &str, hash: &HashKv, id: u64, answer: &PeerHash, message: &str) {
     tracing::warn!(
         "local-member-id" = local,
         "local-member-revision" = hash.hash_revision,
@@ -128,13 +128,13 @@ pub(super) fn watch(member: &Arc<Member>, config: &Config, tasks: &mut JoinSet<(
 }
 
 async fn periodic(member: &Member) -> Result<(), String> {
-    let told = |error: Status| error.message().to_owned();
-    let before = member.hash_kv(0).await.map_err(told)?;
-    let peers = ask(member, before.hash_revision, Duration::ZERO).await;
+    let describe_status = |error: Status| error.message().to_owned();
+    let before = member.hash_kv(0).await.map_err(describe_status)?;
+    let peers = fetch_hashes(member, before.hash_revision, Duration::ZERO).await;
     read::linearizable(&member.raft, member.limits.request_timeout)
         .await
         .map_err(|error| error.to_string())?;
-    let after = member.hash_kv(0).await.map_err(told)?;
+    let after = member.hash_kv(0).await.map_err(describe_status)?;
     let found = corrupt::periodic(member.identity.member_id, &before, &after, &peers);
     for (id, fault) in &found {
         tracing::warn!(
@@ -150,9 +150,9 @@ async fn periodic(member: &Member) -> Result<(), String> {
     if let Some((id, _)) = found.first() {
         raise(member, *id).await;
     }
-    let answered = peers.iter().filter(|peer| peer.answer.is_some()).count();
+    let responded = peers.iter().filter(|peer| peer.answer.is_some()).count();
     tracing::info!(
-        "number-of-peers-checked" = answered,
+        "number-of-peers-checked" = responded,
         "finished peer corruption check"
     );
     Ok(())
@@ -180,10 +180,10 @@ async fn compactions(member: &Member, checked: &mut i64) {
         "starting compact hash check"
     );
     let hashes = corrupt::unchecked(member.state.read().store.compaction_hashes(), *checked);
-    let mut looked_at = 0;
+    let mut compared = 0;
     for hash in hashes {
-        looked_at += 1;
-        let peers = ask(member, hash.hash_revision, Duration::ZERO).await;
+        compared += 1;
+        let peers = fetch_hashes(member, hash.hash_revision, Duration::ZERO).await;
         if peers.is_empty() {
             continue;
         }
@@ -241,7 +241,7 @@ async fn compactions(member: &Member, checked: &mut i64) {
         }
     }
     tracing::info!(
-        "number-of-hashes-checked" = looked_at,
+        "number-of-hashes-checked" = compared,
         "finished compaction hash check"
     );
 }
@@ -274,11 +274,11 @@ fn others(member: &Member) -> Vec<u64> {
 }
 
 /// Requests the hash at `revision` from all peers concurrently, retrying unconnected or lagging ones for `retry_for`.
-async fn ask(member: &Member, revision: i64, retry_for: Duration) -> Vec<Peer> {
+async fn fetch_hashes(member: &Member, revision: i64, retry_for: Duration) -> Vec<Peer> {
     let until = Instant::now() + retry_for;
-    let asking = others(member).into_iter().map(|id| async move {
+    let fetching = others(member).into_iter().map(|id| async move {
         loop {
-            let failed = match ask_one(member, id, revision).await {
+            let failed = match fetch_hash(member, id, revision).await {
                 Ok(answer) => {
                     let answer = Some(answer);
                     return Peer { id, answer };
@@ -296,19 +296,19 @@ async fn ask(member: &Member, revision: i64, retry_for: Duration) -> Vec<Peer> {
                 "remote-peer-id" = %format_args!("{id:x}"),
                 error = failed.message(),
                 "{}",
-                excuse(&failed)
+                failure_reason(&failed)
             );
             return Peer { id, answer: None };
         }
     });
-    futures::future::join_all(asking).await
+    futures::future::join_all(fetching).await
 }
 
-async fn ask_one(member: &Member, id: u64, revision: i64) -> Result<Answer, Status> {
-    let asking = member.others.hash_kv(id, revision);
-    let answer = tokio::time::timeout(member.limits.request_timeout, asking).await;
+async fn fetch_hash(member: &Member, id: u64, revision: i64) -> Result<PeerHash, Status> {
+    let fetching = member.others.hash_kv(id, revision);
+    let answer = tokio::time::timeout(member.limits.request_timeout, fetching).await;
     let answer = answer.map_err(|_| Status::deadline_exceeded("request timed out"))??;
-    Ok(Answer {
+    Ok(PeerHash {
         revision: answer.header.map_or(0, |header| header.revision),
         hash: answer.hash,
         compact_revision: answer.compact_revision,
@@ -319,7 +319,7 @@ fn is_slow(status: &Status) -> bool {
     status.message() == Status::from(mvcc::Error::Future).message()
 }
 
-fn excuse(status: &Status) -> &'static str {
+fn failure_reason(status: &Status) -> &'static str {
     if is_slow(status) {
         "cannot fetch hash from slow remote peer"
     } else if status.message() == Status::from(mvcc::Error::Compacted).message() {

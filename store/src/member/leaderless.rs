@@ -10,7 +10,7 @@ use crate::raft::Handle;
 const LEADERLESS_CHECKS: u32 = 3;
 
 /// Monitors the leader for as long as there are receivers.
-pub(super) async fn run(raft: Handle, election_timeout: Duration, told: watch::Sender<bool>) {
+pub(super) async fn run(raft: Handle, election_timeout: Duration, sender: watch::Sender<bool>) {
     let mut without = 0;
     loop {
         tokio::time::sleep(election_timeout).await;
@@ -19,6 +19,6 @@ pub(super) async fn run(raft: Handle, election_timeout: Duration, told: watch::S
             _ => 0,
         };
         let is_leaderless = without >= LEADERLESS_CHECKS;
-        told.send_if_modified(|known| std::mem::replace(known, is_leaderless) != is_leaderless);
+        sender.send_if_modified(|known| std::mem::replace(known, is_leaderless) != is_leaderless);
     }
 }

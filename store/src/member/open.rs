@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use prost::Message;
 
 use super::Error;
-use super::bootstrap::{self, Ask};
+use super::bootstrap::{self, QueryPeer};
 use super::checkpoints::{Checkpoints, read_meta};
 use crate::apply::{Identity, Meta, State};
 use crate::backend::{Backend, LazyBackend};
@@ -38,7 +38,11 @@ pub struct Opened {
 ///
 /// # Errors
 /// The directory is unusable, corrupt or another member's; or a new member cannot join the cluster with these flags.
-pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened, Error> {
+pub fn open(
+    config: &Config,
+    disk: Arc<dyn Disk>,
+    query_peer: QueryPeer<'_>,
+) -> Result<Opened, Error> {
     let directory = config.data_dir.join("member");
     disk.create_dir_all(&directory)
         .map_err(Error::io("create", &directory))?;
@@ -50,13 +54,13 @@ pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened
     };
     let (mut wal, mut summary, mut entries) = match read_log(&disk, &log_dir, &options) {
         Err(wal::Error::Empty { .. }) => {
-            let metadata = bootstrap::identity(config, ask)?.encode_to_vec();
+            let metadata = bootstrap::identity(config, query_peer)?.encode_to_vec();
             Wal::create(disk.clone(), &log_dir, &metadata, options.clone())?;
             read_log(&disk, &log_dir, &options)?
         }
         other => other?,
     };
-    datadir::note_log(&directory, config.wal_dir.as_deref())
+    datadir::record_wal_location(&directory, config.wal_dir.as_deref())
         .map_err(Error::io("record the WAL directory in", &directory))?;
     let identity =
         Identity::decode(summary.metadata.clone()).map_err(|source| Error::Identity {
@@ -66,7 +70,7 @@ pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened
     let sled = checkpoint(&directory, summary.snapshot.as_ref())?;
     let backend: Arc<dyn Backend> = Arc::new(LazyBackend::open(&sled)?);
     // A sparse copy gets its disk space back: the checkpoint's reserve above, then the log.
-    wal.look_for_space();
+    wal.check_space();
     let meta = read_meta(&*backend)?.unwrap_or_else(|| Meta::first(&identity));
     let applied = (meta.applied_index, meta.applied_term);
     if summary.last_index < applied.0 {
@@ -100,7 +104,7 @@ pub fn open(config: &Config, disk: Arc<dyn Disk>, ask: Ask<'_>) -> Result<Opened
     }
     let checkpoints = Checkpoints {
         values: Arc::new(wal.reader()),
-        folder: Arc::new(DiskStaging::new(&directory)),
+        staging: Arc::new(DiskStaging::new(&directory)),
         current: Mutex::new(sled.clone()),
     };
     let store = checkpoints.store(&sled, backend)?;

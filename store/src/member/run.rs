@@ -53,7 +53,7 @@ pub struct Running {
     /// The components that its services use.
     pub member: Arc<Member>,
     raft: raft::Handle,
-    desk: Arc<CombiningQueue<Task>>,
+    apply_queue: Arc<CombiningQueue<Task>>,
     driver: JoinHandle<()>,
     persister: JoinHandle<Result<(), crate::wal::Error>>,
     worker: JoinHandle<()>,
@@ -91,7 +91,7 @@ pub fn start(
     let space = Arc::new(Space::new(limits.quota_bytes, state.store.live_bytes()));
     let revision = Arc::new(AtomicI64::new(state.store.revision()));
     let state: Shared = Arc::new(RwLock::new(state));
-    let (desk, tasks) = CombiningQueue::new();
+    let (apply_queue, tasks) = CombiningQueue::new();
     let (members_sender, members) = watch::channel(state.read().members.clone());
     let settings = Settings {
         id: identity.member_id,
@@ -103,14 +103,14 @@ pub fn start(
     };
     let (failed_sender, failed) = tokio::sync::oneshot::channel();
     let writers = Threads::for_writers();
-    let answers = Responder::start(&tokio::runtime::Handle::current(), writers.clone());
+    let responder = Responder::start(&tokio::runtime::Handle::current(), writers.clone());
     let start = raft::Start {
         settings,
         tick: config.heartbeat_interval,
         wal,
-        desk: desk.clone(),
+        desk: apply_queue.clone(),
         outbox,
-        answers: answers.clone(),
+        answers: responder.clone(),
         metrics: metrics.clone(),
         failed: failed_sender,
     };
@@ -138,9 +138,9 @@ pub fn start(
     let worker = Worker {
         machine: Machine::new(state.clone(), replay_end, checkpoint_entries(config)),
         tasks,
-        desk: desk.clone(),
+        desk: apply_queue.clone(),
         raft: raft.clone(),
-        answers,
+        answers: responder,
         hub: hub.clone(),
         leases: leases.clone(),
         space: space.clone(),
@@ -178,7 +178,7 @@ pub fn start(
         leases,
         tokens,
         passwords: Arc::new(passwords),
-        hashing: Arc::new(Semaphore::new(hashing_at_once())),
+        hashing: Arc::new(Semaphore::new(hashing_concurrency())),
         space,
         compacting,
         metrics,
@@ -193,7 +193,7 @@ pub fn start(
     Ok(Running {
         member,
         raft,
-        desk,
+        apply_queue,
         driver: started.driver,
         persister: started.persister,
         worker,
@@ -296,7 +296,7 @@ impl Running {
         // A panic has already been reported.
         let _ = self.driver.join();
         let persisted = self.persister.join();
-        self.desk.push_and_wake(Task::Stop);
+        self.apply_queue.push_and_wake(Task::Stop);
         let _ = self.worker.join();
         match persisted {
             Ok(result) => Ok(result?),
@@ -365,7 +365,7 @@ fn no_random(directory: &Path) -> impl FnOnce(getrandom::Error) -> Error {
 }
 
 /// Concurrent password checks: half of the CPUs, so that password guessing cannot starve other requests.
-fn hashing_at_once() -> usize {
+fn hashing_concurrency() -> usize {
     let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
     (processors / 2).max(1)
 }
@@ -378,12 +378,12 @@ fn ticks(config: &Config, time: Duration) -> usize {
 
 fn background(member: &Arc<Member>, config: &Config) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
-    let keeper = member.clone();
+    let lessor = member.clone();
     tasks.spawn(async move {
-        let proposer = keeper.proposer.clone();
-        keeper
+        let proposer = lessor.proposer.clone();
+        lessor
             .leases
-            .run(keeper.state.clone(), proposer, keeper.raft.link())
+            .run(lessor.state.clone(), proposer, lessor.raft.link())
             .await;
     });
     let (id, space) = (member.identity.member_id, member.space.clone());

@@ -93,16 +93,20 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     if config.gates.enabled("SetMemberLocalAddr") {
         dialer = dialer.bound_to(&config.initial_advertise_peer_urls).await;
     }
-    let asker = dialer.clone();
+    let query_dialer = dialer.clone();
     let opened = tokio::task::spawn_blocking(move || {
-        open(&opening, Arc::new(Real::new()), &|urls, timeout, heard| {
-            bootstrap::ask(&runtime, &asker, urls, timeout, heard);
-        })
+        open(
+            &opening,
+            Arc::new(Real::new()),
+            &|urls, timeout, responded| {
+                bootstrap::query_peer(&runtime, &query_dialer, urls, timeout, responded);
+            },
+        )
     })
     .await??;
     metrics.server.set_id(opened.identity.member_id);
     metrics.server.set_features(&config.gates);
-    let folder = opened.checkpoints.folder.clone();
+    let staging = opened.checkpoints.staging.clone();
     let settings = peer::Settings {
         cluster_id: opened.identity.cluster_id,
         member_id: opened.identity.member_id,
@@ -121,14 +125,18 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     let is_hashing = Arc::new(AtomicBool::new(!is_checking));
     peers.start(Arc::new(Local {
         member: running.member.clone(),
-        inbox: Inbox::new(running.member.identity.cluster_id, folder),
+        inbox: Inbox::new(running.member.identity.cluster_id, staging),
         removed: removed.clone(),
         is_hashing: is_hashing.clone(),
     }));
     let (stop_peers, peers_stopped) = watch::channel(false);
     let serving_peers = serve_peers(&running, &config, &peers, bound_peers, peers_stopped);
     let connecting = tokio::spawn(connect(peers.clone(), running.members.clone()));
-    let hurrying = tokio::spawn(hurry(peers.clone(), running.member.clone(), config.clone()));
+    let advancing = tokio::spawn(advance_election_ticks(
+        peers.clone(),
+        running.member.clone(),
+        config.clone(),
+    ));
     let monitoring = tokio::spawn(health::run(
         running.member.clone(),
         peers.clone(),
@@ -177,7 +185,7 @@ pub async fn serve_embedded(given: Start, kv: oneshot::Sender<LocalKv>) -> Resul
     })
     .await?;
     connecting.abort();
-    hurrying.abort();
+    advancing.abort();
     peers.stop();
     // The listeners' task holds the receiver.
     let _ = stop_peers.send(true);
@@ -227,7 +235,7 @@ async fn connect(peers: Arc<Peers>, mut members: watch::Receiver<Members>) {
 
 /// Fast-forwards the election timer once enough peers are connected (`--initial-election-tick-advance`). As in etcd,
 /// two ticks remain for an existing leader's heartbeat to arrive.
-async fn hurry(peers: Arc<Peers>, member: Arc<Member>, config: Arc<Config>) {
+async fn advance_election_ticks(peers: Arc<Peers>, member: Arc<Member>, config: Arc<Config>) {
     if !config.initial_election_tick_advance {
         return;
     }

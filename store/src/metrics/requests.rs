@@ -28,7 +28,7 @@ pub struct Requests {
     /// Counters by version: unary calls, then streams.
     versions: RwLock<HashMap<Vec<u8>, [IntCounter; 2]>>,
     /// The total of completed requests; not exported.
-    answered: AtomicU64,
+    completed: AtomicU64,
 }
 
 fn label(success: bool) -> &'static str {
@@ -65,18 +65,18 @@ impl Requests {
             durations,
             by_version,
             versions: RwLock::default(),
-            answered: AtomicU64::new(0),
+            completed: AtomicU64::new(0),
         })
     }
 
     /// Returns the number of completed requests.
-    pub fn answered(&self) -> u64 {
-        self.answered.load(Ordering::Relaxed)
+    pub fn completed(&self) -> u64 {
+        self.completed.load(Ordering::Relaxed)
     }
 
     /// Records a completed request of this type, given its start time.
     pub fn observe(&self, name: &str, success: bool, began: Instant) {
-        self.answered.fetch_add(1, Ordering::Relaxed);
+        self.completed.fetch_add(1, Ordering::Relaxed);
         let seconds = began.elapsed().as_secs_f64();
         let frequent = FREQUENT.iter().position(|known| *known == name);
         match frequent.and_then(|at| self.frequent.get(at)) {
@@ -101,15 +101,15 @@ impl Requests {
             return;
         }
         let mut versions = self.versions.write();
-        let is_told = versions.len() < VERSIONS_MAX && version.len() <= VERSION_LETTERS_MAX;
+        let has_own_label = versions.len() < VERSIONS_MAX && version.len() <= VERSION_LETTERS_MAX;
         let name = match std::str::from_utf8(version) {
-            Ok(name) if is_told => name,
+            Ok(name) if has_own_label => name,
             _ => OTHERS,
         };
         let counters =
             ["unary", "stream"].map(|kind| self.by_version.with_label_values(&[kind, name]));
         counters[at].inc();
-        if is_told {
+        if has_own_label {
             versions.insert(version.to_vec(), counters);
         }
     }

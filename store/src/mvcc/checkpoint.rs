@@ -90,7 +90,7 @@ impl PendingCheckpoint {
         self.leaked.append(&mut self.token.lock());
         self.died.clear();
         self.token = Token::default();
-        slots.keep_off(&self.leaked);
+        slots.exclude(&self.leaked);
         (Arc::clone(&self.token), slots)
     }
 }
@@ -101,7 +101,7 @@ impl Store {
     /// is in progress.
     pub fn begin_checkpoint(&mut self, extra: Vec<(Bytes, Option<Bytes>)>) -> CheckpointJob {
         assert!(
-            !self.underway.is_running(),
+            !self.in_progress.is_running(),
             "a checkpoint is already in progress"
         );
         assert!(
@@ -115,7 +115,7 @@ impl Store {
             );
         }
         self.saved_at = self.recents.written_bytes();
-        let (token, slots) = self.underway.begin(self.chunks.slots.clone());
+        let (token, slots) = self.in_progress.begin(self.chunks.slots.clone());
         CheckpointJob {
             backend: Arc::clone(&self.backend),
             values: self.values.clone(),
@@ -139,14 +139,14 @@ impl Store {
             token,
         } = done;
         assert!(
-            Arc::ptr_eq(&self.underway.token, &token),
+            Arc::ptr_eq(&self.in_progress.token, &token),
             "only the checkpoint in progress can be finished"
         );
         token.lock().clear();
-        slots.abandon(std::mem::take(&mut self.underway.leaked));
+        slots.abandon(std::mem::take(&mut self.in_progress.leaked));
         self.chunks.publish(directory, slots);
         self.recents.checkpointed(revision);
-        for (rev, bytes) in std::mem::take(&mut self.underway.died) {
+        for (rev, bytes) in std::mem::take(&mut self.in_progress.died) {
             if rev.main <= revision {
                 self.chunks.kill(rev, bytes);
             }

@@ -23,7 +23,7 @@
 //!
 //! All numbers are LEB128. An entry's checksum covers all stored bytes after it. Tombstones have an empty value.
 
-mod earlier;
+mod legacy;
 mod values;
 
 pub(super) use self::values::{Head, Values, unpacked_len};

@@ -22,7 +22,7 @@ use crate::backend::{Backend, Blob, WHOLE};
 /// The capacity of the cache of value entries' heads, in bytes.
 const CACHE_BYTES_MAX: usize = 8 << 20;
 /// The approximate overhead of a cached head, which exceeds the head of a single large value.
-const KEEPING_BYTES: usize = 96;
+const CACHE_ENTRY_OVERHEAD: usize = 96;
 /// The bytes read for a head; few are longer.
 const HEAD_BYTES: usize = if cfg!(test) { 64 } else { 4 << 10 };
 
@@ -139,7 +139,7 @@ impl Slots {
     }
 
     /// Excludes `slots` from allocation until they are abandoned.
-    pub(super) fn keep_off(&mut self, slots: &BTreeSet<u32>) {
+    pub(super) fn exclude(&mut self, slots: &BTreeSet<u32>) {
         if let Some(last) = slots.last() {
             self.free.extend(self.end..=*last);
             self.end = self.end.max(last + 1);
@@ -174,7 +174,7 @@ struct Cache {
 
 impl Cache {
     fn cost(head: &Head) -> usize {
-        head.len() + KEEPING_BYTES
+        head.len() + CACHE_ENTRY_OVERHEAD
     }
 
     fn get(&self, slot: u32) -> Option<Head> {

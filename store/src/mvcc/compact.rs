@@ -72,7 +72,7 @@ impl Store {
             let len = all.len();
             versions.keep(dead, len)
         });
-        let checkpoint_running = self.underway.is_running();
+        let checkpoint_running = self.in_progress.is_running();
         for (rev, bytes) in gone {
             self.live_bytes -= bytes as u64;
             let recent = self.recents.kill(rev);
@@ -82,7 +82,7 @@ impl Store {
                 "there is no record of {rev:?} to remove"
             );
             if checkpoint_running {
-                self.underway.died.push((rev, bytes));
+                self.in_progress.died.push((rev, bytes));
             }
         }
     }

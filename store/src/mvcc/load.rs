@@ -16,7 +16,7 @@ use super::state::Store;
 use super::values::{Unread, ValueReader};
 
 /// A read of at least this fraction (a quarter) of a chunk shares its memory instead of copying values.
-const SHARE_PART: usize = 4;
+const SHARE_DIVISOR: usize = 4;
 
 impl Store {
     /// Loads the record of an index version.
@@ -97,7 +97,7 @@ impl Store {
             .iter()
             .map(|&(_, at)| hits[at].version.value_len())
             .sum();
-        let share = wanted * SHARE_PART >= chunk.bytes;
+        let share = wanted * SHARE_DIVISOR >= chunk.bytes;
         let revs = run[0].0..=run[run.len() - 1].0;
         let values = self.chunks.some_values(&*self.backend, chunk, revs)?;
         for &(_, at) in run {

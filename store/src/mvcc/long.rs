@@ -84,7 +84,7 @@ impl Store {
             _ => 0,
         };
         // Growing would copy them, and touch twice the pages.
-        let room = match query.fetch_limit() {
+        let capacity = match query.fetch_limit() {
             0 => count as usize,
             fetch => fetch.min(count as usize),
         };
@@ -95,8 +95,8 @@ impl Store {
             next: query.key.clone(),
             count,
             is_counted,
-            kvs: Vec::with_capacity(room),
-            wanted: Vec::with_capacity(room),
+            kvs: Vec::with_capacity(capacity),
+            wanted: Vec::with_capacity(capacity),
             loaded: 0,
             step: 0,
             unread: Unread::default(),

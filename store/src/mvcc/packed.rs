@@ -147,7 +147,7 @@ impl Packed {
 }
 
 /// The base against which a run's first WAL reference is delta-encoded.
-const NOWHERE: LogRef = LogRef {
+const BASE_LOCATION: LogRef = LogRef {
     segment: 0,
     offset: 0,
     len: 0,
@@ -156,11 +156,11 @@ const NOWHERE: LogRef = LogRef {
 fn put_run(out: &mut Vec<u8>, held: &mut Vec<Bytes>, run: &[Record]) {
     let mut last_rev = run[0].rev;
     let mut last_key: &[u8] = &[];
-    let mut last_place = NOWHERE;
+    let mut last_location = BASE_LOCATION;
     for record in run {
         let value_len = match &record.value {
             Value::Inline(value, _) => value.len(),
-            Value::Log(place) => place.len as usize,
+            Value::Log(location) => location.len as usize,
             Value::Dead => 0,
         };
         let header = Header {
@@ -183,30 +183,30 @@ fn put_run(out: &mut Vec<u8>, held: &mut Vec<Bytes>, run: &[Record]) {
                 out.push(HELD);
                 held.push(value.clone());
             }
-            Value::Inline(_, Some(place)) | Value::Log(place) => {
+            Value::Inline(_, Some(location)) | Value::Log(location) => {
                 assert!(
-                    place.len as usize == value_len && value_len > SMALL_VALUE_BYTES,
+                    location.len as usize == value_len && value_len > SMALL_VALUE_BYTES,
                     "a WAL reference has the length of its value"
                 );
-                put_place(out, last_place, *place);
-                last_place = *place;
+                put_location(out, last_location, *location);
+                last_location = *location;
             }
         }
     }
 }
 
-fn put_place(out: &mut Vec<u8>, last: LogRef, place: LogRef) {
-    if place.segment == last.segment {
+fn put_location(out: &mut Vec<u8>, last: LogRef, location: LogRef) {
+    if location.segment == last.segment {
         out.push(SAME_SEGMENT);
     } else {
         out.push(OTHER_SEGMENT);
-        put(out, place.segment);
+        put(out, location.segment);
     }
-    put_signed(out, place.offset.wrapping_sub(end(last)) as i64);
+    put_signed(out, location.offset.wrapping_sub(end(last)) as i64);
 }
 
-fn end(place: LogRef) -> u64 {
-    place.offset.wrapping_add(u64::from(place.len))
+fn end(location: LogRef) -> u64 {
+    location.offset.wrapping_add(u64::from(location.len))
 }
 
 /// Decodes records one by one.
@@ -218,7 +218,7 @@ pub(super) struct Iter<'a> {
     next_held: usize,
     header: Header,
     value: Found<'a>,
-    last_place: LogRef,
+    last_location: LogRef,
 }
 
 /// A record's decoded value.
@@ -242,7 +242,7 @@ impl<'a> Iter<'a> {
                 ..Header::default()
             },
             value: Found::Small(&[]),
-            last_place: NOWHERE,
+            last_location: BASE_LOCATION,
         }
     }
 
@@ -264,7 +264,7 @@ impl<'a> Iter<'a> {
         if self.next.is_multiple_of(RUN_RECORDS) {
             self.header.rev = self.packed.runs[self.next / RUN_RECORDS].first;
             self.header.key.clear();
-            self.last_place = NOWHERE;
+            self.last_location = BASE_LOCATION;
         }
         self.decode().expect("packed records are well-formed");
         self.next += 1;
@@ -284,16 +284,16 @@ impl<'a> Iter<'a> {
                 self.next_held += 1;
                 return Some(());
             }
-            SAME_SEGMENT => self.last_place.segment,
+            SAME_SEGMENT => self.last_location.segment,
             OTHER_SEGMENT => self.cursor.number()?,
             _ => return None,
         };
-        self.last_place = LogRef {
+        self.last_location = LogRef {
             segment,
-            offset: end(self.last_place).wrapping_add(self.cursor.signed()? as u64),
+            offset: end(self.last_location).wrapping_add(self.cursor.signed()? as u64),
             len: u32::try_from(len).ok()?,
         };
-        self.value = Found::Log(self.last_place);
+        self.value = Found::Log(self.last_location);
         Some(())
     }
 
@@ -309,7 +309,7 @@ impl<'a> Iter<'a> {
                     Value::Inline(value, None),
                 )
             }
-            Found::Log(place) => (Bytes::copy_from_slice(&header.key), Value::Log(place)),
+            Found::Log(location) => (Bytes::copy_from_slice(&header.key), Value::Log(location)),
             Found::Held(at) => {
                 let value = self.packed.held[at].clone();
                 (

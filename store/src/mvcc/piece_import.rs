@@ -31,7 +31,7 @@ pub enum PieceImportError {
     Store(#[from] Error),
 }
 
-fn refused(what: impl Into<String>) -> PieceImportError {
+fn rejected(what: impl Into<String>) -> PieceImportError {
     PieceImportError::Refused(what.into())
 }
 
@@ -42,7 +42,7 @@ pub struct PieceImporter {
     /// The revision of the last imported record; zero before the first.
     last: Revision,
     /// The revision up to which the lists of live revisions have been applied.
-    called: Revision,
+    listed: Revision,
     unflushed: usize,
 }
 
@@ -53,7 +53,7 @@ impl PieceImporter {
             backend,
             directory: Vec::new(),
             last: Revision::default(),
-            called: Revision::default(),
+            listed: Revision::default(),
             unflushed: 0,
         }
     }
@@ -68,7 +68,7 @@ impl PieceImporter {
     /// # Errors
     /// The records are corrupt or out of order, in which case nothing has changed; or they cannot be written.
     pub fn take(&mut self, piece: &Piece) -> Result<usize, PieceImportError> {
-        let mut chunk = check(piece, self.last).map_err(refused)?;
+        let mut chunk = check(piece, self.last).map_err(rejected)?;
         chunk.slot = self.directory.len() as u32;
         let write = |family, data: &Bytes| {
             let written = self.backend.put_blob(family, chunk.slot, data.clone());
@@ -88,13 +88,13 @@ impl PieceImporter {
     }
 
     /// Restarts the lists of live revisions from the first record.
-    pub fn begin_roll(&mut self) {
-        self.called = Revision::default();
+    pub fn begin_live_lists(&mut self) {
+        self.listed = Revision::default();
     }
 
     /// Whether the lists of live revisions have covered all imported records.
-    pub fn is_roll_complete(&self) -> bool {
-        self.called >= self.last
+    pub fn are_live_lists_complete(&self) -> bool {
+        self.listed >= self.last
     }
 
     /// Removes the records that a list of live revisions omits.
@@ -102,27 +102,27 @@ impl PieceImporter {
     /// # Errors
     /// The list is malformed or out of order, in which case nothing has changed; or imported records cannot be read
     /// back.
-    pub fn call(&mut self, roll: &LiveRevisions) -> Result<(), PieceImportError> {
-        let present =
-            decode(roll, self.called).ok_or_else(|| refused("malformed live revision list"))?;
-        if roll.upto <= self.called || roll.upto > self.last {
-            return Err(refused(format!(
+    pub fn retain_live(&mut self, live_list: &LiveRevisions) -> Result<(), PieceImportError> {
+        let present = decode(live_list, self.listed)
+            .ok_or_else(|| rejected("malformed live revision list"))?;
+        if live_list.upto <= self.listed || live_list.upto > self.last {
+            return Err(rejected(format!(
                 "live revision list up to {:?} does not follow the one up to {:?}",
-                roll.upto, self.called
+                live_list.upto, self.listed
             )));
         }
-        let from = self.called;
+        let from = self.listed;
         let first = self.directory.partition_point(|chunk| chunk.last <= from);
         let mut present = present.into_iter().peekable();
         for chunk in &mut self.directory[first..] {
-            if chunk.first > roll.upto {
+            if chunk.first > live_list.upto {
                 break;
             }
             let known: BTreeSet<Dead> = chunk.dead.iter().copied().collect();
             let mut gone = Vec::new();
             let mut bytes = 0;
             let visit = |header: &Header| {
-                if header.rev <= from || header.rev > roll.upto {
+                if header.rev <= from || header.rev > live_list.upto {
                     return;
                 }
                 while present.next_if(|rev| *rev < header.rev).is_some() {}
@@ -139,7 +139,7 @@ impl PieceImporter {
                 chunk.dead_bytes += bytes;
             }
         }
-        self.called = roll.upto;
+        self.listed = live_list.upto;
         Ok(())
     }
 
@@ -155,7 +155,7 @@ impl PieceImporter {
         extra: Vec<(Bytes, Bytes)>,
     ) -> Result<(), PieceImportError> {
         if revision < self.last.main.max(1) || compacted > revision || compacted < -1 {
-            return Err(refused(format!(
+            return Err(rejected(format!(
                 "revision {revision} and compact revision {compacted} are inconsistent with {:?}",
                 self.last
             )));
@@ -192,14 +192,14 @@ fn check(piece: &Piece, last: Revision) -> Result<Chunk, String> {
         dead_bytes: 0,
         dead: Arc::default(),
     };
-    let mut wrong = None;
+    let mut invalid = None;
     chunk::read_headers(&piece.headers, |header| {
-        if wrong.is_none() {
-            wrong = add(&mut chunk, header, &values).err();
+        if invalid.is_none() {
+            invalid = add(&mut chunk, header, &values).err();
         }
     })
     .map_err(|what| format!("headers: {what}"))?;
-    match wrong {
+    match invalid {
         Some(what) => Err(what),
         None if chunk.records == 0 => Err("a piece without a record".to_owned()),
         None if chunk.records != chunk::count(&piece.values) => {
@@ -236,19 +236,19 @@ fn add(chunk: &mut Chunk, header: &Header, values: &Values) -> Result<(), String
 }
 
 /// Decodes a list of live revisions, which must ascend from after `from`.
-fn decode(roll: &LiveRevisions, from: Revision) -> Option<Vec<Revision>> {
-    let mut cursor = Cursor::new(&roll.present);
+fn decode(live_list: &LiveRevisions, from: Revision) -> Option<Vec<Revision>> {
+    let mut cursor = Cursor::new(&live_list.present);
     let count = cursor.size()?;
-    let mut places = Vec::with_capacity(count.min(cursor.len()));
+    let mut revisions = Vec::with_capacity(count.min(cursor.len()));
     let mut last = Revision::default();
     for _ in 0..count {
         let rev = chunk::take_rev(&mut cursor, last)?;
-        let follows = rev > from && (rev > last || places.is_empty()) && rev <= roll.upto;
+        let follows = rev > from && (rev > last || revisions.is_empty()) && rev <= live_list.upto;
         if !follows {
             return None;
         }
-        places.push(rev);
+        revisions.push(rev);
         last = rev;
     }
-    cursor.is_empty().then_some(places)
+    cursor.is_empty().then_some(revisions)
 }

@@ -3,13 +3,13 @@
 //! Records are immutable and ordered by revision, so a receiver that has them up to some revision can get the rest from
 //! a later view, even another member's. Records missing from the later view were compacted meanwhile, and the receiver
 //! must learn of that: if it got only the newer records, a key whose tombstone was compacted would stay alive. So the
-//! sender first sends *rolls* ([`LiveRevisions`]), which list the earlier records that still exist.
+//! sender first sends *live lists* ([`LiveRevisions`]) of the earlier records that still exist.
 //!
 //! ```text
 //! chunks of the view:   [a b - d] [e f g h] [i - - l]      records in memory:  [m n o]
 //! after = f:             ------------ | =========================================>
-//!   rolls, up to f:      a b d e f    |
-//!   pieces behind f:                  [g h] [i l m n o] ...  whole chunks go as they are
+//!   live lists, up to f: a b d e f    |
+//!   pieces after f:                   [g h] [i l m n o] ...  whole chunks go as they are
 //! ```
 
 use bytes::Bytes;
@@ -25,9 +25,9 @@ use super::varint::put;
 use crate::backend::{Backend, Blob};
 
 /// The approximate length of one list of live revisions; each takes one or two bytes.
-const ROLL_RECORDS: usize = if cfg!(test) { 7 } else { 32 << 10 };
+const LIVE_LIST_RECORDS: usize = if cfg!(test) { 7 } else { 32 << 10 };
 /// A chunk below this fraction of the target size is merged with others.
-const SMALL_PART: usize = 4;
+const SMALL_DIVISOR: usize = 4;
 
 /// A run of records, as the two entries of a chunk (drawn in `chunk.rs`).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,15 +70,15 @@ pub struct Pieces {
     /// The next chunk to emit.
     next: usize,
     /// The revision after which the in-memory records resume.
-    shown: Revision,
+    emitted: Revision,
     builder: Builder,
     /// A chunk to emit unchanged after the builder's records, with its last revision.
     whole: Option<(Piece, Revision)>,
     /// The last record of the last piece.
     reached: Revision,
     /// The next chunk to list, and the revision after which the in-memory records resume.
-    next_called: usize,
-    called: Revision,
+    next_listed: usize,
+    listed: Revision,
 }
 
 impl Pieces {
@@ -88,12 +88,12 @@ impl Pieces {
             next: view.directory.partition_point(|chunk| chunk.last <= after),
             job: view,
             after,
-            shown: after,
+            emitted: after,
             builder: Builder::default(),
             whole: None,
             reached: after,
-            next_called: 0,
-            called: Revision::default(),
+            next_listed: 0,
+            listed: Revision::default(),
         }
     }
 
@@ -108,25 +108,25 @@ impl Pieces {
     }
 
     /// Returns the next list of live revisions; `None` once the resume revision is reached.
-    pub fn next_roll(&mut self) -> Result<Option<LiveRevisions>, Error> {
-        if self.called >= self.after {
+    pub fn next_live_list(&mut self) -> Result<Option<LiveRevisions>, Error> {
+        if self.listed >= self.after {
             return Ok(None);
         }
         let mut present = Vec::new();
-        while present.len() < ROLL_RECORDS
-            && let Some(chunk) = self.job.directory.get(self.next_called)
+        while present.len() < LIVE_LIST_RECORDS
+            && let Some(chunk) = self.job.directory.get(self.next_listed)
             && chunk.first <= self.after
         {
-            live_places(chunk, &*self.job.backend, &mut present)?;
-            self.next_called += 1;
+            live_revisions(chunk, &*self.job.backend, &mut present)?;
+            self.next_listed += 1;
         }
         present.retain(|rev| *rev <= self.after);
-        let from = present.last().copied().unwrap_or(self.called);
-        let mut more = present.len() >= ROLL_RECORDS;
+        let from = present.last().copied().unwrap_or(self.listed);
+        let mut more = present.len() >= LIVE_LIST_RECORDS;
         if !more {
             let recent = self.job.sealed.after(from);
             for record in recent.take_while(|record| record.rev <= self.after) {
-                if present.len() >= ROLL_RECORDS {
+                if present.len() >= LIVE_LIST_RECORDS {
                     more = true;
                     break;
                 }
@@ -136,9 +136,9 @@ impl Pieces {
             }
         }
         let last = present.last().copied();
-        self.called = last.filter(|_| more).unwrap_or(self.after);
+        self.listed = last.filter(|_| more).unwrap_or(self.after);
         Ok(Some(LiveRevisions {
-            upto: self.called,
+            upto: self.listed,
             present: encode(&present),
         }))
     }
@@ -183,7 +183,7 @@ impl Pieces {
     /// A run of the records in memory.
     fn recent_piece(&mut self) -> Result<Option<Piece>, Error> {
         let mut values = ValueReader::new(self.job.values.as_deref());
-        for record in self.job.sealed.after(self.shown) {
+        for record in self.job.sealed.after(self.emitted) {
             if !record.is_dead() {
                 let value = values.read(&record)?;
                 let header = header_of(&record, value.len());
@@ -192,13 +192,13 @@ impl Pieces {
                 }
                 self.builder.push(&header, &value);
             }
-            self.shown = record.rev;
+            self.emitted = record.rev;
         }
         Ok(self.built())
     }
 
     fn goes_whole(&self, chunk: &Chunk) -> bool {
-        let is_small = chunk.bytes * SMALL_PART < self.job.chunk_bytes;
+        let is_small = chunk.bytes * SMALL_DIVISOR < self.job.chunk_bytes;
         chunk.dead.is_empty() && chunk.first > self.after && !is_small
     }
 
@@ -230,10 +230,10 @@ fn whole(chunk: &Chunk, backend: &dyn Backend) -> Result<Piece, Error> {
 }
 
 /// Adds the revisions of a chunk's live records.
-fn live_places(
+fn live_revisions(
     chunk: &Chunk,
     backend: &dyn Backend,
-    places: &mut Vec<Revision>,
+    revisions: &mut Vec<Revision>,
 ) -> Result<(), Error> {
     if chunk.is_dead() {
         return Ok(());
@@ -242,18 +242,18 @@ fn live_places(
     dead.sort_unstable();
     let visit = |header: &Header| {
         if dead.binary_search(&chunk.dead_form(header.rev)).is_err() {
-            places.push(header.rev);
+            revisions.push(header.rev);
         }
     };
     chunk::read_headers(&chunk.headers(backend)?, visit)
         .map_err(|detail| chunk.damaged(format!("headers: {detail}")))
 }
 
-fn encode(places: &[Revision]) -> Bytes {
-    let mut out = Vec::with_capacity(4 + 2 * places.len());
-    put(&mut out, places.len() as u64);
+fn encode(revisions: &[Revision]) -> Bytes {
+    let mut out = Vec::with_capacity(4 + 2 * revisions.len());
+    put(&mut out, revisions.len() as u64);
     let mut last = Revision::default();
-    for rev in places {
+    for rev in revisions {
         chunk::put_rev(&mut out, last, *rev);
         last = *rev;
     }

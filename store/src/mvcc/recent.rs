@@ -48,12 +48,12 @@ pub trait ValueSource: Send + Sync {
 /// Reads values from a [`ValueSource`], fastest in WAL order.
 pub trait ValueCursor: Send {
     /// The bytes of a value, verified.
-    fn read(&mut self, place: LogRef) -> std::io::Result<Bytes>;
+    fn read(&mut self, location: LogRef) -> std::io::Result<Bytes>;
 
     /// Reads a value only if that cannot block on the disk, and otherwise returns `None`. The values up to `last`, in
     /// the same segment, will be read next.
-    fn read_ready(&mut self, place: LogRef, last: LogRef) -> std::io::Result<Option<Bytes>> {
-        let _ = (place, last);
+    fn read_ready(&mut self, location: LogRef, last: LogRef) -> std::io::Result<Option<Bytes>> {
+        let _ = (location, last);
         Ok(None)
     }
 }
@@ -160,9 +160,9 @@ impl Block {
 fn find(records: &[Record], rev: Revision) -> Option<usize> {
     // Most transactions have one record, so its index can be guessed.
     let first = records.first()?.rev.main;
-    let place = usize::try_from(rev.main - first).ok()?;
-    match records.get(place) {
-        Some(record) if record.rev == rev => Some(place),
+    let guess = usize::try_from(rev.main - first).ok()?;
+    match records.get(guess) {
+        Some(record) if record.rev == rev => Some(guess),
         _ => records.binary_search_by_key(&rev, |record| record.rev).ok(),
     }
 }

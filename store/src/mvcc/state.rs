@@ -66,7 +66,7 @@ pub struct Store {
     pub(super) live_bytes: u64,
     /// Set while a compaction has keys left to visit.
     pub(super) compaction: Option<Progress>,
-    pub(super) underway: PendingCheckpoint,
+    pub(super) in_progress: PendingCheckpoint,
     /// Can be upgraded while an export is running.
     pub(super) exporting: Weak<()>,
     /// The value of [`Recents::written_bytes`] when the last checkpoint began.
@@ -101,7 +101,7 @@ impl Store {
             live_bytes,
             // Resumes an unfinished compaction.
             compaction: (compacted > 0).then(Progress::default),
-            underway: PendingCheckpoint::default(),
+            in_progress: PendingCheckpoint::default(),
             exporting: Weak::new(),
             saved_at: 0,
             removed: 0,

@@ -55,7 +55,7 @@ pub struct ExportJob {
 impl Store {
     /// Takes a consistent view of all records; returns `None` while a checkpoint is in progress.
     pub fn begin_export(&mut self) -> Option<ExportJob> {
-        if self.underway.is_running() {
+        if self.in_progress.is_running() {
             return None;
         }
         let token = self.exporting.upgrade().unwrap_or_default();

@@ -33,18 +33,18 @@ impl<'a> ValueReader<'a> {
     pub(super) fn read(&mut self, record: &Record) -> Result<Bytes, Error> {
         match &record.value {
             Value::Inline(value, _) => Ok(value.clone()),
-            Value::Log(place) => self.read_at(*place, record.rev.main),
+            Value::Log(location) => self.read_at(*location, record.rev.main),
             Value::Dead => panic!("{NOT_DEAD}: {:?}", record.rev),
         }
     }
 
-    fn read_at(&mut self, place: LogRef, revision: i64) -> Result<Bytes, Error> {
+    fn read_at(&mut self, location: LogRef, revision: i64) -> Result<Bytes, Error> {
         let source = self.source;
         let cursor = self.cursor.get_or_insert_with(|| {
             let source = source.expect("values move to the log only if it can be read");
             source.cursor()
         });
-        let value = cursor.read(place);
+        let value = cursor.read(location);
         value.map_err(|source| Error::Log { revision, source })
     }
 }
@@ -68,9 +68,9 @@ impl Unread {
     ) -> Bytes {
         match &mut record.value {
             Value::Inline(value, _) => std::mem::take(value),
-            Value::Log(place) => {
+            Value::Log(location) => {
                 self.source = self.source.take().or_else(|| source.cloned());
-                self.values.push((*place, at, record.rev.main));
+                self.values.push((*location, at, record.rev.main));
                 Bytes::new()
             }
             Value::Dead => panic!("{NOT_DEAD}: {:?}", record.rev),
@@ -79,14 +79,14 @@ impl Unread {
 
     /// The number of 4 KiB pages that the values span, assuming that none is shared.
     pub fn pages(&self) -> usize {
-        let pages = |(place, ..): &(LogRef, usize, i64)| place.len as usize / PAGE_BYTES + 1;
+        let pages = |(location, ..): &(LogRef, usize, i64)| location.len as usize / PAGE_BYTES + 1;
         self.values.iter().map(pages).sum()
     }
 
     /// Remaps the pairs' indexes.
-    pub(super) fn moved(&mut self, place: impl Fn(usize) -> usize) {
+    pub(super) fn moved(&mut self, location: impl Fn(usize) -> usize) {
         for (_, at, _) in &mut self.values {
-            *at = place(*at);
+            *at = location(*at);
         }
     }
 
@@ -99,11 +99,11 @@ impl Unread {
         let values = std::mem::take(&mut self.values);
         for run in values.chunk_by(|(one, ..), (next, ..)| is_near(*one, *next)) {
             let (last, ..) = run[run.len() - 1];
-            for &(place, at, revision) in run {
-                match cursor.read_ready(place, last) {
+            for &(location, at, revision) in run {
+                match cursor.read_ready(location, last) {
                     Ok(Some(value)) => kvs[at].value = value,
                     // An error recurs when the remaining values are read.
-                    Ok(None) | Err(_) => self.values.push((place, at, revision)),
+                    Ok(None) | Err(_) => self.values.push((location, at, revision)),
                 }
             }
         }
@@ -111,8 +111,8 @@ impl Unread {
 
     /// Sorts into WAL order.
     fn sort(&mut self) {
-        let place = |(place, ..): &(LogRef, usize, i64)| (place.segment, place.offset);
-        self.values.sort_unstable_by_key(place);
+        let location = |(location, ..): &(LogRef, usize, i64)| (location.segment, location.offset);
+        self.values.sort_unstable_by_key(location);
     }
 
     /// Reads the values in WAL order.
@@ -122,8 +122,8 @@ impl Unread {
     pub fn read_into(mut self, kvs: &mut [KeyValue]) -> Result<(), Error> {
         self.sort();
         let mut reader = ValueReader::new(self.source.as_deref());
-        for (place, at, revision) in self.values {
-            kvs[at].value = reader.read_at(place, revision)?;
+        for (location, at, revision) in self.values {
+            kvs[at].value = reader.read_at(location, revision)?;
         }
         Ok(())
     }

@@ -28,7 +28,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::dial::{DialError, Protocol};
-use super::greeting::Greeting;
+use super::handshake::Handshake;
 use super::kind::Kind;
 use super::peers::Shared;
 use super::server;
@@ -94,7 +94,7 @@ async fn accept(
     mut request: Request<Body>,
 ) -> (StatusCode, HeaderMap) {
     let requested = || {
-        let from = Greeting::read(request.headers()).ok()?.from;
+        let from = Handshake::read(request.headers()).ok()?.from;
         let token = request.headers().get(TOKEN)?.to_str().ok()?.parse().ok()?;
         shared.callbacks.waiting.lock().remove(&(from, token))
     };
@@ -143,7 +143,7 @@ async fn try_serve(shared: &Shared, peer: u64, url: &Url, token: u64) -> Result<
     headers.extend(upgrade_headers());
     headers.insert(TOKEN, token.into());
     headers.extend(HeaderValue::from_str(&url.authority).map(|host| (HOST, host)));
-    Greeting::new(settings, shared.own_urls(), peer, Kind::Control).write(headers);
+    Handshake::new(settings, shared.own_urls(), peer, Kind::Control).write(headers);
     let upgrading = async move { hyper::upgrade::on(sender.send_request(request).await?).await };
     let (socket, ()) = tokio::try_join!(upgrading, connection.with_upgrades())?;
 

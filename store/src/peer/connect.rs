@@ -8,7 +8,7 @@ use futures::future::{Either, select};
 use tokio::time::timeout;
 
 use super::dial::{Connection, DialError, handshake};
-use super::greeting::Greeting;
+use super::handshake::Handshake;
 use super::kind::Kind;
 use super::link::Link;
 use super::notices;
@@ -34,17 +34,17 @@ pub(super) async fn connect(
 ) -> Result<Connection, DialError> {
     let settings = &shared.settings;
     let timeouts = settings.timeouts();
-    let greeting = || Some(Greeting::new(settings, shared.own_urls(), link.id, kind));
+    let metadata = || Some(Handshake::new(settings, shared.own_urls(), link.id, kind));
     let object = format!("member {:x} at {url}", link.id);
     let log_callback = |cause: &dyn std::fmt::Display| {
         let cause = format!("{cause}; using connections that the peer opens");
         shared.failures.warn("dial peer", &object, cause);
     };
-    let mut dialling = pin!(settings.dialer.dial(url, timeouts, greeting(), executor()));
+    let mut dialling = pin!(settings.dialer.dial(url, timeouts, metadata(), executor()));
     let callback = pin!(async {
         let socket = timeout(timeouts.read, shared.callbacks.request(link.id));
         let socket = socket.await.ok()??;
-        handshake(socket, url, timeouts, greeting(), executor())
+        handshake(socket, url, timeouts, metadata(), executor())
             .await
             .ok()
     });

@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 use tokio_util::either::Either;
 use tonic::body::Body;
 
-use super::greeting::Greeting;
+use super::handshake::Handshake;
 use super::server::{PONG_TIMEOUT, ping_interval};
 use crate::config::Url;
 use crate::idle_timeout::IdleTimeout;
@@ -93,7 +93,7 @@ pub enum DialError {
 impl DialError {
     /// Whether the peer's process seems to be down: the connection is refused, or a proxy accepts it and closes it at
     /// once.
-    pub(super) fn is_nobody(&self) -> bool {
+    pub(super) fn is_peer_down(&self) -> bool {
         match self {
             Self::Socket {
                 network, source, ..
@@ -169,7 +169,7 @@ pub type Client = PeerClient<Caller>;
 #[derive(Clone)]
 pub struct Caller {
     requests: http2::SendRequest<Body>,
-    greeting: Option<Arc<Greeting>>,
+    metadata: Option<Arc<Handshake>>,
 }
 
 impl tower::Service<Request<Body>> for Caller {
@@ -182,8 +182,8 @@ impl tower::Service<Request<Body>> for Caller {
     }
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        if let Some(greeting) = &self.greeting {
-            greeting.write(request.headers_mut());
+        if let Some(metadata) = &self.metadata {
+            metadata.write(request.headers_mut());
         }
         Box::pin(self.requests.send_request(request))
     }
@@ -240,11 +240,11 @@ impl Dialer {
         &self,
         url: &Url,
         timeouts: Timeouts,
-        greeting: Option<Greeting>,
+        metadata: Option<Handshake>,
         executor: InlineExecutor,
     ) -> Result<Connection, DialError> {
         let socket = self.open(url, Protocol::Http2, timeouts.dial).await?;
-        handshake(socket, url, timeouts, greeting, executor).await
+        handshake(socket, url, timeouts, metadata, executor).await
     }
 
     /// Opens a socket, with TLS if the URL requires it.
@@ -303,7 +303,7 @@ pub(super) async fn handshake(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     url: &Url,
     timeouts: Timeouts,
-    greeting: Option<Greeting>,
+    metadata: Option<Handshake>,
     executor: InlineExecutor,
 ) -> Result<Connection, DialError> {
     let address = url.authority.clone();
@@ -339,7 +339,7 @@ pub(super) async fn handshake(
     }
     let caller = Caller {
         requests,
-        greeting: greeting.map(Arc::new),
+        metadata: metadata.map(Arc::new),
     };
     let client = PeerClient::with_origin(caller.clone(), origin(url));
     Ok(Connection {

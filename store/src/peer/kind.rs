@@ -46,7 +46,7 @@ impl Kind {
     }
 
     /// The value in the handshake metadata.
-    pub(super) fn word(self) -> &'static str {
+    pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Control => "control",
             Self::Append => "append",
@@ -54,9 +54,9 @@ impl Kind {
         }
     }
 
-    /// Parses [`Self::word`]; the default is the control stream.
-    pub(super) fn from_word(word: Option<&str>) -> Self {
-        match word {
+    /// Parses [`Self::as_str`]; the default is the control stream.
+    pub(super) fn parse(as_str: Option<&str>) -> Self {
+        match as_str {
             Some("append") => Self::Append,
             Some("bulk") => Self::Bulk,
             _ => Self::Control,

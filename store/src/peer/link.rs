@@ -33,7 +33,7 @@ pub(super) struct Link {
     /// The peer's URLs; one is used until it fails.
     pub(super) urls: watch::Sender<Arc<[Url]>>,
     /// Notified when the peer opens a stream, which ends the reconnect backoff.
-    pub(super) heard: watch::Sender<()>,
+    pub(super) peer_connected: watch::Sender<()>,
     /// What the peer last reported of its disk, while it is connected.
     pub(super) disk: watch::Sender<DiskState>,
     pub(super) renewals: Arc<Renewals>,
@@ -58,7 +58,7 @@ impl Link {
             bulk: Queue::new(APPEND_BYTES_MAX),
             has_notices: watch::Sender::new(false),
             urls: watch::Sender::new(urls),
-            heard: watch::Sender::new(()),
+            peer_connected: watch::Sender::new(()),
             disk: watch::Sender::default(),
             renewals: Arc::default(),
             status: Status::new(

@@ -70,7 +70,7 @@ pub trait Local: Send + Sync + 'static {
     /// Renews leases. Leader only.
     fn renew(&self, ids: Vec<i64>) -> BoxFuture<'_, Result<LeaseRenewResponse, Status>> {
         let _ = ids;
-        not_offered()
+        not_implemented()
     }
 
     /// Returns a lease's remaining TTL. Leader only.
@@ -79,7 +79,7 @@ pub trait Local: Send + Sync + 'static {
         request: pb::LeaseTimeToLiveRequest,
     ) -> BoxFuture<'_, Result<pb::LeaseTimeToLiveResponse, Status>> {
         let _ = request;
-        not_offered()
+        not_implemented()
     }
 
     /// Promotes a learner. Leader only, since only it knows whether the learner is in sync.
@@ -88,7 +88,7 @@ pub trait Local: Send + Sync + 'static {
         request: pb::MemberPromoteRequest,
     ) -> BoxFuture<'_, Result<pb::MemberPromoteResponse, Status>> {
         let _ = request;
-        not_offered()
+        not_implemented()
     }
 
     /// Hashes this member's keys.
@@ -97,7 +97,7 @@ pub trait Local: Send + Sync + 'static {
         request: pb::HashKvRequest,
     ) -> BoxFuture<'_, Result<pb::HashKvResponse, Status>> {
         let _ = request;
-        not_offered()
+        not_implemented()
     }
 
     /// The members as this one knows them.
@@ -115,6 +115,6 @@ fn unimplemented() -> Status {
     Status::unimplemented("not implemented by this member")
 }
 
-fn not_offered<T: Send + 'static>() -> BoxFuture<'static, Result<T, Status>> {
+fn not_implemented<T: Send + 'static>() -> BoxFuture<'static, Result<T, Status>> {
     Box::pin(std::future::ready(Err(unimplemented())))
 }

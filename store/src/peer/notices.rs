@@ -35,12 +35,12 @@ impl notices_server::Notices for Service {
         &self,
         request: Request<NoticesRequest>,
     ) -> Result<Response<Self::SubscribeStream>, Status> {
-        let (greeting, _) = self.caller(&request)?;
+        let (handshake, _) = self.caller(&request)?;
         let shared = self.shared();
         let mut disk = shared.disk.subscribe();
         disk.mark_changed();
-        let requests = match greeting.kind {
-            Kind::Control => shared.callbacks.subscribe(greeting.from),
+        let requests = match handshake.kind {
+            Kind::Control => shared.callbacks.subscribe(handshake.from),
             Kind::Append | Kind::Bulk => tokio::sync::mpsc::channel(1).1,
         };
         let notices = stream::unfold((disk, requests), async |(mut disk, mut requests)| {

@@ -19,10 +19,10 @@ use super::Local;
 use super::callback::{self, Callbacks};
 use super::dial::{Client, Dialer, MESSAGE_BYTES_MAX, Timeouts};
 use super::kind::Kind;
-use super::lane::Lane;
 use super::link::Link;
 use super::service::{Inbounds, Service};
 use super::snapshot;
+use super::stream_writer::StreamWriter;
 use crate::config::Url;
 use crate::metrics::{Latency, Metrics};
 use crate::raft::Outbox;
@@ -124,7 +124,7 @@ struct Entry {
     /// The URLs of its latest handshake. A member that lags behind a change of them, or replays the log from before
     /// the change, could otherwise never respond, and so never learn of the change.
     claimed: Vec<String>,
-    lanes: [AbortHandle; 3],
+    writers: [AbortHandle; 3],
 }
 
 impl Entry {
@@ -145,8 +145,8 @@ fn parse<'a>(urls: impl IntoIterator<Item = &'a String>) -> Arc<[Url]> {
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        for lane in &self.lanes {
-            lane.abort();
+        for writer in &self.writers {
+            writer.abort();
         }
         self.link.end_transfer();
     }
@@ -281,17 +281,17 @@ impl Peers {
     /// As [`Peers::renew`], for several leases.
     pub(crate) async fn renew_all(&self, leader: u64, ids: Vec<i64>) -> Result<Vec<i64>, Status> {
         let link = self.links.read().get(&leader).map(|e| e.link.clone());
-        let link = link.ok_or_else(unreached)?;
-        let client = link.client().ok_or_else(unreached)?;
+        let link = link.ok_or_else(unreachable_error)?;
+        let client = link.client().ok_or_else(unreachable_error)?;
         link.renewals.renew(client, ids).await
     }
 
     /// Called when a peer opens a stream to this member.
-    pub(super) fn heard(&self, id: u64, urls: &[String]) {
+    pub(super) fn peer_connected(&self, id: u64, urls: &[String]) {
         if let Some(entry) = self.links.write().get_mut(&id) {
             entry.claimed = urls.to_vec();
             entry.link.set_urls(entry.all_urls());
-            entry.link.heard.send_replace(());
+            entry.link.peer_connected.send_replace(());
             return;
         }
         // This member has not yet applied the change that added the sender, but needs a link to respond.
@@ -332,21 +332,21 @@ impl Peers {
             "updated remote peer"
         } else {
             let link = Arc::new(Link::new(own, id, parse(urls), &self.shared.metrics));
-            let lanes = [Kind::Control, Kind::Append, Kind::Bulk].map(|kind| {
+            let writers = [Kind::Control, Kind::Append, Kind::Bulk].map(|kind| {
                 // Messages sent before the stream's task first runs are queued.
                 link.queue(kind).open();
-                let lane = Lane {
+                let writer = StreamWriter {
                     shared: self.shared.clone(),
                     link: link.clone(),
                     kind,
                 };
-                let apart = match kind {
+                let dedicated = match kind {
                     Kind::Control | Kind::Bulk => None,
                     Kind::Append => self.entries.start(),
                 };
-                apart
+                dedicated
                     .unwrap_or(&self.runtime)
-                    .spawn(lane.run())
+                    .spawn(writer.run())
                     .abort_handle()
             });
             let entry = Entry {
@@ -354,7 +354,7 @@ impl Peers {
                 is_remote,
                 urls: urls.to_vec(),
                 claimed: if is_remote { urls.to_vec() } else { Vec::new() },
-                lanes,
+                writers,
             };
             links.insert(id, entry);
             "added remote peer"
@@ -386,7 +386,7 @@ impl Peers {
 }
 
 /// The error that a client gets for an unreachable peer.
-fn unreached() -> Status {
+fn unreachable_error() -> Status {
     Status::unavailable("etcdserver: request timed out, possibly due to connection lost")
 }
 

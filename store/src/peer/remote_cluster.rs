@@ -11,7 +11,7 @@ use crate::inline_executor::InlineExecutor;
 
 /// Why a request to a remote cluster failed.
 #[derive(Debug, thiserror::Error)]
-pub enum AskError {
+pub enum RemoteClusterError {
     /// The peer could not be reached.
     #[error(transparent)]
     Dial(#[from] DialError),
@@ -31,20 +31,20 @@ pub async fn members(
     dialer: &Dialer,
     url: &Url,
     timeout: Duration,
-) -> Result<MembersResponse, AskError> {
+) -> Result<MembersResponse, RemoteClusterError> {
     let timeouts = Timeouts {
         dial: timeout,
         // The timeout of the whole request fires first.
         read: timeout * 2,
         write: timeout * 2,
     };
-    let asking = async {
+    let request = async {
         let mut connection = dialer
             .dial(url, timeouts, None, InlineExecutor::default())
             .await?;
-        let answer = connection.client.members(MembersRequest {}).await;
-        Ok(answer.map_err(AskError::Status)?.into_inner())
+        let response = connection.client.members(MembersRequest {}).await;
+        Ok(response.map_err(RemoteClusterError::Status)?.into_inner())
     };
-    let answer = tokio::time::timeout(timeout, asking).await;
-    answer.unwrap_or(Err(AskError::Timeout(timeout)))
+    let response = tokio::time::timeout(timeout, request).await;
+    response.unwrap_or(Err(RemoteClusterError::Timeout(timeout)))
 }

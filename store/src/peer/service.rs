@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::greeting::{Greeting, Refusal};
+use super::handshake::{Handshake, Rejection};
 use super::kind::Kind;
 use super::peers::Shared;
 use super::{Local, Peers, snapshot};
@@ -28,13 +28,13 @@ use crate::threads::Threads;
 use crate::version;
 
 /// Rejections that are remembered, so that each is logged once.
-const REFUSALS_MAX: usize = 64;
+const REJECTIONS_MAX: usize = 64;
 
 /// The inbound streams: one per peer and kind. A new one ends its predecessor.
 #[derive(Default)]
 pub(super) struct Inbounds {
     open: Mutex<HashMap<(u64, Kind), oneshot::Sender<()>>>,
-    refused: Mutex<HashSet<(u64, Refusal)>>,
+    rejected: Mutex<HashSet<(u64, Rejection)>>,
 }
 
 impl Inbounds {
@@ -42,7 +42,7 @@ impl Inbounds {
     fn begin(&self, from: u64, kind: Kind) -> oneshot::Receiver<()> {
         let (sender, over) = oneshot::channel();
         self.open.lock().insert((from, kind), sender);
-        self.refused.lock().retain(|(id, _)| *id != from);
+        self.rejected.lock().retain(|(id, _)| *id != from);
         over
     }
 
@@ -56,12 +56,12 @@ impl Inbounds {
     }
 
     /// Whether this rejection has not been logged yet.
-    fn is_new_refusal(&self, from: u64, refusal: Refusal) -> bool {
-        let mut refused = self.refused.lock();
-        if refused.len() >= REFUSALS_MAX {
-            refused.clear();
+    fn is_new_rejection(&self, from: u64, rejection: Rejection) -> bool {
+        let mut rejected = self.rejected.lock();
+        if rejected.len() >= REJECTIONS_MAX {
+            rejected.clear();
         }
-        refused.insert((from, refusal))
+        rejected.insert((from, rejection))
     }
 }
 
@@ -88,64 +88,68 @@ impl Service {
     pub(super) fn caller<T>(
         &self,
         request: &Request<T>,
-    ) -> Result<(Greeting, Arc<dyn Local>), Status> {
+    ) -> Result<(Handshake, Arc<dyn Local>), Status> {
         let own = &self.peers.shared.settings;
         let local = self.local()?;
-        let greeting = Greeting::read(request.metadata().as_ref());
-        let greeting = greeting.map_err(|refusal| refusal.status(own))?;
-        let checked = greeting.check(own, local.is_removed(greeting.from));
-        if let Err(refusal) = checked {
-            if self.peers.inbounds.is_new_refusal(greeting.from, refusal) {
-                self.log(refusal, &greeting);
+        let handshake = Handshake::read(request.metadata().as_ref());
+        let handshake = handshake.map_err(|rejection| rejection.status(own))?;
+        let checked = handshake.check(own, local.is_removed(handshake.from));
+        if let Err(rejection) = checked {
+            if self
+                .peers
+                .inbounds
+                .is_new_rejection(handshake.from, rejection)
+            {
+                self.log(rejection, &handshake);
             }
-            return Err(refusal.status(own));
+            return Err(rejection.status(own));
         }
-        Ok((greeting, local))
+        Ok((handshake, local))
     }
 
-    fn log(&self, refusal: Refusal, greeting: &Greeting) {
+    fn log(&self, rejection: Rejection, handshake: &Handshake) {
         let own = &self.peers.shared.settings;
         let id = format!("{:x}", own.member_id);
         let cluster = format!("{:x}", own.cluster_id);
-        let from = format!("{:x}", greeting.from);
-        let theirs = greeting.version.as_str();
-        match refusal {
-            Refusal::ClusterIdMismatch => tracing::warn!(
+        let from = format!("{:x}", handshake.from);
+        let theirs = handshake.version.as_str();
+        match rejection {
+            Rejection::ClusterIdMismatch => tracing::warn!(
                 "local-member-id" = id,
                 "local-member-cluster-id" = cluster,
                 "local-member-server-version" = version::SERVER,
                 "local-member-server-minimum-cluster-version" = version::MIN_CLUSTER,
                 "remote-peer-server-name" = from,
                 "remote-peer-server-version" = theirs,
-                "remote-peer-server-minimum-cluster-version" = greeting.min_cluster,
-                "remote-peer-cluster-id" = %format_args!("{:x}", greeting.cluster_id),
+                "remote-peer-server-minimum-cluster-version" = handshake.min_cluster,
+                "remote-peer-cluster-id" = %format_args!("{:x}", handshake.cluster_id),
                 "request cluster ID mismatch"
             ),
-            Refusal::IncompatibleVersion => tracing::warn!(
+            Rejection::IncompatibleVersion => tracing::warn!(
                 "local-member-id" = id,
                 "local-member-cluster-id" = cluster,
                 "local-member-server-version" = version::SERVER,
                 "local-member-server-minimum-cluster-version" = version::MIN_CLUSTER,
                 "remote-peer-server-name" = from,
                 "remote-peer-server-version" = theirs,
-                "remote-peer-server-minimum-cluster-version" = greeting.min_cluster,
+                "remote-peer-server-minimum-cluster-version" = handshake.min_cluster,
                 "failed version compatibility check"
             ),
-            Refusal::Removed => tracing::warn!(
+            Rejection::Removed => tracing::warn!(
                 "local-member-id" = id,
                 "remote-peer-id-stream-handler" = id,
                 "remote-peer-id-from" = from,
                 "rejected stream from remote peer because it was removed"
             ),
-            Refusal::ToMismatch => tracing::warn!(
+            Rejection::ToMismatch => tracing::warn!(
                 "local-member-id" = id,
                 "remote-peer-id-stream-handler" = id,
-                "remote-peer-id-header" = %format_args!("{:x}", greeting.to),
+                "remote-peer-id-header" = %format_args!("{:x}", handshake.to),
                 "remote-peer-id-from" = from,
                 "cluster-id" = cluster,
                 "ignored streaming request; ID mismatch"
             ),
-            Refusal::InvalidFrom => tracing::warn!(
+            Rejection::InvalidFrom => tracing::warn!(
                 "local-member-id" = id,
                 "remote-peer-id-from" = from,
                 "failed to parse path into ID"
@@ -162,16 +166,16 @@ impl peer_server::Peer for Service {
         &self,
         request: Request<Streaming<MessageBatch>>,
     ) -> Result<Response<Inbound>, Status> {
-        let (greeting, local) = self.caller(&request)?;
-        let over = self.peers.inbounds.begin(greeting.from, greeting.kind);
+        let (handshake, local) = self.caller(&request)?;
+        let over = self.peers.inbounds.begin(handshake.from, handshake.kind);
         tracing::info!(
-            "stream-reader-type" = greeting.kind.name(),
-            "local-member-id" = %format_args!("{:x}", greeting.to),
-            "remote-peer-id" = %format_args!("{:x}", greeting.from),
+            "stream-reader-type" = handshake.kind.name(),
+            "local-member-id" = %format_args!("{:x}", handshake.to),
+            "remote-peer-id" = %format_args!("{:x}", handshake.from),
             "established TCP streaming connection with remote peer"
         );
-        self.peers.heard(greeting.from, &greeting.urls);
-        let from = greeting.from;
+        self.peers.peer_connected(handshake.from, &handshake.urls);
+        let from = handshake.from;
         let received = self.peers.shared.metrics.peer.received_bytes(from);
         Ok(Response::new(Inbound {
             from,
@@ -189,11 +193,11 @@ impl peer_server::Peer for Service {
         &self,
         request: Request<Streaming<SnapshotFrame>>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
-        let (greeting, local) = self.caller(&request)?;
-        self.peers.heard(greeting.from, &greeting.urls);
+        let (handshake, local) = self.caller(&request)?;
+        self.peers.peer_connected(handshake.from, &handshake.urls);
         let metrics = self.peers.shared.metrics.clone();
-        let answers = snapshot::receive(greeting.from, local, request.into_inner(), metrics);
-        Ok(Response::new(answers))
+        let responses = snapshot::receive(handshake.from, local, request.into_inner(), metrics);
+        Ok(Response::new(responses))
     }
 
     async fn lease_renew(
@@ -279,10 +283,10 @@ impl Inbound {
         Poll::Ready(None)
     }
 
-    fn hand_on(&self, messages: Vec<Bytes>) {
+    fn deliver(&self, messages: Vec<Bytes>) {
         let bytes: usize = messages.iter().map(Bytes::len).sum();
         self.received.inc_by(bytes as u64);
-        match self.entries.are_here() {
+        match self.entries.is_current() {
             true => self.local.step_and_stay(self.from, messages),
             false => self.local.step(self.from, messages),
         }
@@ -291,7 +295,7 @@ impl Inbound {
     /// The status with which this side ends a stream.
     fn end(&self) -> Status {
         if self.local.is_removed(self.from) {
-            return Status::permission_denied(Refusal::Removed.to_string());
+            return Status::permission_denied(Rejection::Removed.to_string());
         }
         Status::cancelled("closed TCP streaming connection with remote peer")
     }
@@ -313,7 +317,7 @@ impl Stream for Inbound {
         let mut messages = Vec::new();
         let next = this.poll_batches(context, &mut messages);
         if !messages.is_empty() {
-            this.hand_on(messages);
+            this.deliver(messages);
         }
         next
     }

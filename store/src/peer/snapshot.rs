@@ -131,13 +131,13 @@ async fn transfer(
         sent_bytes.inc_by(frame.len() as u64);
         SnapshotFrame { frame }
     });
-    let answers = connection.client.snapshot(frames).await;
-    let mut answers = answers.map_err(remote)?.into_inner();
+    let responses = connection.client.snapshot(frames).await;
+    let mut responses = responses.map_err(remote)?.into_inner();
     let to = link.id;
     let sending = tokio::task::spawn_blocking(move || {
         local.send_snapshot(to, message, Frames { outgoing, incoming })
     });
-    let ended = pass_on(&mut answers, arriving).await;
+    let ended = forward(&mut responses, arriving).await;
     let sent = sending
         .await
         .map_err(|error| SendError::Local(error.to_string()))?;
@@ -151,7 +151,7 @@ fn remote(status: Status) -> SendError {
 }
 
 /// Forwards frames to the thread, until either side closes.
-async fn pass_on(
+async fn forward(
     frames: &mut Streaming<SnapshotFrame>,
     thread: mpsc::Sender<Bytes>,
 ) -> Result<(), Status> {
@@ -173,7 +173,7 @@ pub(super) fn receive(
     mut frames: Streaming<SnapshotFrame>,
     metrics: Arc<Metrics>,
 ) -> ReceiverStream<Result<SnapshotFrame, Status>> {
-    let (answers, answering) = mpsc::channel(FRAMES_MAX);
+    let (responses, responding) = mpsc::channel(FRAMES_MAX);
     let (outgoing, mut leaving) = mpsc::channel::<Bytes>(FRAMES_MAX);
     let (arriving, incoming) = mpsc::channel(FRAMES_MAX);
     let peer_metrics = metrics.peer.snapshots_from(from);
@@ -202,7 +202,7 @@ pub(super) fn receive(
         let writing = async {
             while let Some(frame) = leaving.recv().await {
                 // The inbound stream reports a disconnected sender.
-                let _ = answers.send(Ok(SnapshotFrame { frame })).await;
+                let _ = responses.send(Ok(SnapshotFrame { frame })).await;
             }
         };
         // The thread ends the response by dropping its sender, even if frames still arrive.
@@ -235,9 +235,9 @@ pub(super) fn receive(
                     error,
                     "failed to save incoming database snapshot"
                 );
-                let _ = answers.send(Err(Status::aborted(error))).await;
+                let _ = responses.send(Err(Status::aborted(error))).await;
             }
         }
     });
-    ReceiverStream::new(answering)
+    ReceiverStream::new(responding)
 }

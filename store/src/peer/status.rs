@@ -6,14 +6,14 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use prometheus::{IntCounter, IntGauge};
 
-use super::greeting::Refusal;
+use super::handshake::Rejection;
 
 /// Whether a peer is active, and what has been logged about it.
 pub(super) struct Status {
     id: u64,
     active_since: Mutex<Option<Instant>>,
     /// The last rejection logged, so that retries do not repeat it.
-    refused: Mutex<Option<(Refusal, String)>>,
+    rejected: Mutex<Option<(Rejection, String)>>,
     /// Whether messages were dropped since the peer last became active.
     has_dropped: AtomicBool,
     active: IntGauge,
@@ -25,7 +25,7 @@ impl Status {
         Self {
             id,
             active_since: Mutex::new(None),
-            refused: Mutex::new(None),
+            rejected: Mutex::new(None),
             has_dropped: AtomicBool::new(false),
             active,
             disconnected,
@@ -38,7 +38,7 @@ impl Status {
     }
 
     pub(super) fn activate(&self) {
-        self.refused.lock().take();
+        self.rejected.lock().take();
         let mut since = self.active_since.lock();
         if since.is_none() {
             *since = Some(Instant::now());
@@ -65,9 +65,9 @@ impl Status {
     }
 
     /// Whether this rejection has not been logged yet.
-    pub(super) fn is_new_refusal(&self, refusal: Refusal, cluster_id: &str) -> bool {
-        let mut last = self.refused.lock();
-        let now = Some((refusal, cluster_id.to_owned()));
+    pub(super) fn is_new_rejection(&self, rejection: Rejection, cluster_id: &str) -> bool {
+        let mut last = self.rejected.lock();
+        let now = Some((rejection, cluster_id.to_owned()));
         let is_new = *last != now;
         *last = now;
         is_new

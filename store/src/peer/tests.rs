@@ -56,7 +56,7 @@ struct Record {
 struct Member {
     id: AtomicU64,
     record: Mutex<Record>,
-    gone: Mutex<Vec<u64>>,
+    removed_ids: Mutex<Vec<u64>>,
     /// If set, stepping log entries blocks until the sender is dropped.
     gate: Mutex<Option<std::sync::mpsc::Receiver<()>>>,
     /// If set, the next inline WAL write blocks until the sender is dropped.
@@ -103,16 +103,19 @@ impl Local for Member {
 
     /// Waits for the receiver's position, then sends one 1 MiB frame per byte of `message`.
     fn send_snapshot(&self, to: u64, message: Bytes, mut frames: Frames) -> Result<(), String> {
-        let first = frames.incoming.blocking_recv().ok_or("no position came")?;
+        let first = frames
+            .incoming
+            .blocking_recv()
+            .ok_or("no position received")?;
         if first != format!("position of {to}") {
-            return Err("an odd position came".into());
+            return Err("unexpected position".into());
         }
         for number in 0..message.len() {
             let frame = vec![number as u8; 1024 * 1024].into();
             frames
                 .outgoing
                 .blocking_send(frame)
-                .map_err(|_| "the way is gone")?;
+                .map_err(|_| "channel closed")?;
         }
         Ok(())
     }
@@ -123,14 +126,14 @@ impl Local for Member {
         frames
             .outgoing
             .blocking_send(position)
-            .map_err(|_| "the way is gone")?;
+            .map_err(|_| "channel closed")?;
         if let Some(gate) = self.stuck.lock().take() {
             let _ = gate.recv();
         }
         let mut received = Vec::new();
         while let Some(frame) = frames.incoming.blocking_recv() {
             if frame[0] == 13 {
-                return Err("an unlucky frame came".into());
+                return Err("injected failure".into());
             }
             received.push(frame);
         }
@@ -186,7 +189,7 @@ impl Local for Member {
                 is_learner: true,
                 ..Default::default()
             }],
-            removed: self.gone.lock().clone(),
+            removed: self.removed_ids.lock().clone(),
             ..Default::default()
         })
     }
@@ -196,7 +199,7 @@ impl Local for Member {
     }
 
     fn is_removed(&self, id: u64) -> bool {
-        self.gone.lock().contains(&id)
+        self.removed_ids.lock().contains(&id)
     }
 
     fn removed(&self) {
@@ -274,7 +277,7 @@ impl Node {
         format!("http://{}", self.address)
     }
 
-    fn knows(&self, others: &[&Node]) {
+    fn set_peers(&self, others: &[&Node]) {
         let own = (self.id, vec![self.url()]);
         let others = others.iter().map(|node| (node.id, vec![node.url()]));
         let members: Vec<_> = std::iter::once(own).chain(others).collect();
@@ -305,8 +308,8 @@ async fn pair() -> (Node, Node) {
 
 /// Waits for the append streams too: an attempt to open one may be restarted, which drops its queue.
 async fn connected(a: Node, b: Node) -> (Node, Node) {
-    a.knows(&[&b]);
-    b.knows(&[&a]);
+    a.set_peers(&[&b]);
+    b.set_peers(&[&a]);
     until("the streams are established", || {
         a.peers.has_streams_to(b.id) && b.peers.has_streams_to(a.id)
     })
@@ -363,7 +366,7 @@ async fn messages_keep_their_order_and_travel_in_batches() {
     tokio::task::spawn_blocking(|| sender.join().unwrap())
         .await
         .unwrap();
-    until("all came", || b.received() == 2 * COUNT as usize).await;
+    until("all messages arrive", || b.received() == 2 * COUNT as usize).await;
     let all: Vec<u64> = (0..COUNT).collect();
     assert_eq!(numbers(&b, 3), all);
     assert_eq!(numbers(&b, 8), all);
@@ -391,9 +394,9 @@ async fn a_message_may_exceed_the_grpc_and_queue_limits() {
     // Larger than the queue, too.
     const LEN: usize = 40 * 1024 * 1024;
     a.peers.send(2, vec![append(1, 10), append(2, LEN)]);
-    until("it came", || b.received() == 2).await;
+    until("the message arrives", || b.received() == 2).await;
     a.peers.send(2, vec![append(3, 10)]);
-    until("more came", || b.received() == 3).await;
+    until("the next message arrives", || b.received() == 3).await;
     assert_eq!(numbers(&b, 3), [1, 2, 3]);
     assert_eq!(b.member.record.lock().messages[1].1.len(), LEN);
     a.stop().await;
@@ -424,9 +427,9 @@ async fn a_restarted_peer_is_reconnected() {
     .await;
     assert!(a.metric(r#"etcd_network_peer_sent_failures_total{To="2"}"#) > 0.0);
     let b = Node::start(CLUSTER, 2, port);
-    b.knows(&[&a]);
+    b.set_peers(&[&a]);
     until("it is reached again", || a.peers.active_since(2).is_some()).await;
-    until("messages come", || {
+    until("messages arrive", || {
         a.peers.send(2, vec![append(1, 10), heartbeat(2)]);
         !numbers(&b, 3).is_empty() && !numbers(&b, 8).is_empty()
     })
@@ -448,7 +451,7 @@ async fn an_inbound_stream_ends_the_backoff() {
     })
     .await;
     let b = Node::start(CLUSTER, 2, listener);
-    b.knows(&[&a]);
+    b.set_peers(&[&a]);
     until("a reaches b", || a.peers.active_since(2).is_some()).await;
     a.stop().await;
     b.stop().await;
@@ -467,7 +470,7 @@ async fn another_url_is_tried_when_one_fails() {
     a.peers
         .set_members(&[(1, vec![a.url()]), (2, vec![b.url()])]);
     a.peers.send(2, vec![heartbeat(1)]);
-    until("it came", || b.received() == 1).await;
+    until("the message arrives", || b.received() == 1).await;
     a.stop().await;
     b.stop().await;
 }
@@ -477,7 +480,7 @@ async fn a_member_that_lags_behind_a_move_uses_the_url_of_the_handshake() {
     let (a, b) = (Node::start(CLUSTER, 1, 0), Node::start(CLUSTER, 2, 0));
     let old = vec!["http://127.0.0.1:0".to_owned()];
     a.peers.set_members(&[(1, vec![a.url()]), (2, old.clone())]);
-    b.knows(&[&a]);
+    b.set_peers(&[&a]);
     until("a reaches b", || a.peers.active_since(2).is_some()).await;
     // It replays further changes that still have the old URL.
     a.peers.set_members(&[(1, vec![a.url()]), (2, old)]);
@@ -495,7 +498,7 @@ async fn a_member_that_replays_an_old_url_keeps_the_url_of_the_handshake() {
     let (a, b) = pair().await;
     let old = vec!["http://127.0.0.1:0".to_owned()];
     a.peers.set_members(&[(1, vec![a.url()]), (2, old)]);
-    // Lets the lanes see the change.
+    // Lets the stream writers see the change.
     tokio::task::yield_now().await;
     until("b receives a message", || {
         a.peers.send(2, vec![heartbeat(1)]);
@@ -512,7 +515,7 @@ async fn a_peer_may_change_its_url() {
     let moved = Node::start(CLUSTER, 2, 0);
     a.peers
         .set_members(&[(1, vec![a.url()]), (2, vec![moved.url()])]);
-    until("messages go where it is now", || {
+    until("messages reach the new URL", || {
         a.peers.send(2, vec![append(1, 10), heartbeat(1)]);
         !numbers(&moved, 3).is_empty() && !numbers(&moved, 8).is_empty()
     })
@@ -532,39 +535,39 @@ async fn foreign_misdirected_and_removed_peers_are_rejected() {
     let a = Node::start(CLUSTER, 1, 0);
     let stranger = Node::start(0xc2, 2, 0);
     let misled = Node::start(CLUSTER, 3, 0);
-    let gone = Node::start(CLUSTER, 4, 0);
-    a.member.gone.lock().push(4);
-    stranger.knows(&[&a]);
-    gone.knows(&[&a]);
+    let removed_ids = Node::start(CLUSTER, 4, 0);
+    a.member.removed_ids.lock().push(4);
+    stranger.set_peers(&[&a]);
+    removed_ids.set_peers(&[&a]);
     // It expects member 9 at the URL of member 1.
     misled
         .peers
         .set_members(&[(3, vec![misled.url()]), (9, vec![a.url()])]);
-    until("the removed one is told", || {
-        gone.member.record.lock().removed > 0
+    until("the removed member is notified", || {
+        removed_ids.member.record.lock().removed > 0
     })
     .await;
     until("all are refused", || {
-        [&stranger, &misled, &gone]
+        [&stranger, &misled, &removed_ids]
             .iter()
             .all(|node| !node.member.record.lock().unreachable.is_empty())
     })
     .await;
-    for (node, to) in [(&stranger, 1), (&misled, 9), (&gone, 1)] {
+    for (node, to) in [(&stranger, 1), (&misled, 9), (&removed_ids, 1)] {
         node.peers.send(to, vec![append(1, 10), heartbeat(1)]);
         assert!(node.peers.active_since(to).is_none());
         assert!(node.peers.client(to).is_none());
     }
     // Retries deliver no messages either.
-    for node in [&stranger, &misled, &gone] {
+    for node in [&stranger, &misled, &removed_ids] {
         let tried = || node.member.record.lock().unreachable.len();
         let before = tried();
         until("it has tried again", || tried() >= before + 4).await;
     }
     assert_eq!(a.received(), 0);
     // The removal is reported once, despite retries.
-    assert_eq!(gone.member.record.lock().removed, 1);
-    for node in [a, stranger, misled, gone] {
+    assert_eq!(removed_ids.member.record.lock().removed, 1);
+    for node in [a, stranger, misled, removed_ids] {
         node.stop().await;
     }
 }
@@ -572,10 +575,10 @@ async fn foreign_misdirected_and_removed_peers_are_rejected() {
 #[tokio::test]
 async fn streams_of_a_removed_member_end() {
     let (a, b) = pair().await;
-    a.member.gone.lock().push(2);
+    a.member.removed_ids.lock().push(2);
     a.peers.set_members(&[(1, vec![a.url()])]);
     assert!(a.peers.active_since(2).is_none());
-    until("the removed one is told", || {
+    until("the removed member is notified", || {
         b.member.record.lock().removed > 0
     })
     .await;
@@ -596,21 +599,21 @@ async fn streams_of_a_removed_member_end() {
 async fn an_unknown_member_of_the_cluster_gets_a_link() {
     // a lags behind and does not know b, which has joined since.
     let (a, b) = (Node::start(CLUSTER, 1, 0), Node::start(CLUSTER, 2, 0));
-    a.knows(&[]);
-    b.knows(&[&a]);
+    a.set_peers(&[]);
+    b.set_peers(&[&a]);
     until("a finds the way back", || a.peers.active_since(2).is_some()).await;
     // A membership change that omits the remote keeps it; its removal does not.
-    a.knows(&[]);
+    a.set_peers(&[]);
     assert!(a.peers.active_since(2).is_some());
-    a.member.gone.lock().push(2);
-    a.knows(&[]);
+    a.member.removed_ids.lock().push(2);
+    a.set_peers(&[]);
     assert!(a.peers.active_since(2).is_none());
     a.stop().await;
     b.stop().await;
 }
 
 /// A member that takes connections and never reads from them, as a stopped process does.
-async fn deaf() -> (TcpListener, String) {
+async fn silent_listener() -> (TcpListener, String) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     (listener, url)
@@ -618,12 +621,17 @@ async fn deaf() -> (TcpListener, String) {
 
 #[tokio::test]
 async fn a_silent_peer_times_out() {
-    let (deaf, url) = deaf().await;
+    let (silent_listener, url) = silent_listener().await;
     let a = Node::with_short_timeouts(1);
     a.peers.set_members(&[(1, vec![a.url()]), (2, vec![url])]);
-    let first = deaf.accept().await.unwrap();
+    let first = silent_listener.accept().await.unwrap();
     // The connection times out and is redialled, though its socket stays open.
-    let both = async { (deaf.accept().await.unwrap(), deaf.accept().await.unwrap()) };
+    let both = async {
+        (
+            silent_listener.accept().await.unwrap(),
+            silent_listener.accept().await.unwrap(),
+        )
+    };
     tokio::time::timeout(DEADLINE, both).await.unwrap();
     assert!(a.peers.active_since(2).is_none());
     assert!(!a.member.record.lock().unreachable.is_empty());
@@ -649,19 +657,19 @@ async fn garbage_on_the_port_is_harmless() {
         let mut socket = TcpStream::connect(a.address).await.unwrap();
         socket.write_all(request).await.unwrap();
         socket.shutdown().await.unwrap();
-        let mut answer = Vec::new();
-        let _ = tokio::time::timeout(DEADLINE, socket.read_to_end(&mut answer))
+        let mut response = Vec::new();
+        let _ = tokio::time::timeout(DEADLINE, socket.read_to_end(&mut response))
             .await
             .unwrap();
     }
     // A call without handshake metadata.
     let url = crate::config::Url::parse(&a.url()).unwrap();
     let timeouts = settings(CLUSTER, 7, LONG_TIMEOUT).timeouts();
-    let nobody = Dialer::default()
+    let anonymous = Dialer::default()
         .dial(&url, timeouts, None, InlineExecutor::default())
         .await
         .unwrap();
-    let status = nobody
+    let status = anonymous
         .client
         .clone()
         .messages(futures::stream::pending())
@@ -672,7 +680,7 @@ async fn garbage_on_the_port_is_harmless() {
         (Code::InvalidArgument, "invalid from")
     );
     b.peers.send(1, vec![append(5, 10)]);
-    until("members go on", || numbers(&a, 3) == [5]).await;
+    until("peers still communicate", || numbers(&a, 3) == [5]).await;
     a.stop().await;
     b.stop().await;
 }
@@ -692,7 +700,7 @@ async fn heartbeats_pass_log_entries_that_are_stuck() {
     assert!(a.member.record.lock().unreachable.contains(&2));
     assert!(numbers(&b, 3).is_empty());
     a.peers.send(2, vec![heartbeat(1)]);
-    until("the heartbeat came", || numbers(&b, 8) == [1]).await;
+    until("the heartbeat arrives", || numbers(&b, 8) == [1]).await;
     assert!(numbers(&b, 3).is_empty());
     drop(release);
     until("entries flow again", || {
@@ -700,8 +708,8 @@ async fn heartbeats_pass_log_entries_that_are_stuck() {
         numbers(&b, 3).contains(&COUNT)
     })
     .await;
-    let came = numbers(&b, 3);
-    assert!(came.is_sorted(), "{came:?}");
+    let received = numbers(&b, 3);
+    assert!(received.is_sorted(), "{received:?}");
     a.stop().await;
     b.stop().await;
 }
@@ -712,14 +720,14 @@ async fn a_blocked_append_thread_does_not_delay_heartbeats() {
     let (a, b) = pair().await;
     let (release, disk) = std::sync::mpsc::channel::<()>();
     *b.member.disk.lock() = Some(disk);
-    until("entries come on their own thread", || {
+    until("entries arrive on the append thread", || {
         a.peers.send(2, vec![append(0, 10)]);
         b.member.disk.lock().is_none()
     })
     .await;
     a.peers.send(2, vec![append(1, 10), heartbeat(1)]);
     b.peers.send(1, vec![heartbeat(2)]);
-    until("heartbeats came", || {
+    until("heartbeats arrive", || {
         numbers(&b, 8) == [1] && numbers(&a, 8) == [2]
     })
     .await;
@@ -743,7 +751,7 @@ async fn a_peer_that_stops_reading_is_redialled() {
         a.peers.send(2, vec![append(n, 1024 * 1024)]);
     }
     a.member.record.lock().unreachable.clear();
-    until("it is given up", || {
+    until("the stream times out", || {
         !a.member.record.lock().unreachable.is_empty()
     })
     .await;
@@ -762,12 +770,12 @@ async fn members_call_each_other() {
     let (a, b) = pair().await;
     let mut client = a.peers.client(2).unwrap();
     let request = pb::LeaseTimeToLiveRequest { id: 3, keys: true };
-    let answer = client
+    let response = client
         .lease_time_to_live(request)
         .await
         .unwrap()
         .into_inner();
-    assert_eq!((answer.id, answer.ttl, answer.keys.len()), (3, 5, 1));
+    assert_eq!((response.id, response.ttl, response.keys.len()), (3, 5, 1));
     let request = pb::MemberPromoteRequest { id: 4 };
     let status = client.promote(request).await.unwrap_err();
     assert_eq!(status.code(), Code::FailedPrecondition);
@@ -787,10 +795,13 @@ async fn members_call_each_other() {
         ("3.7.1", "3.7.0")
     );
     // A removed member's calls are rejected.
-    b.member.gone.lock().push(1);
+    b.member.removed_ids.lock().push(1);
     let request = pb::LeaseTimeToLiveRequest { id: 3, keys: true };
     let status = client.lease_time_to_live(request).await.unwrap_err();
-    assert_eq!(Refusal::of(&status), Some((Refusal::Removed, "c1".into())));
+    assert_eq!(
+        Rejection::of(&status),
+        Some((Rejection::Removed, "c1".into()))
+    );
     a.stop().await;
     b.stop().await;
 }
@@ -798,30 +809,30 @@ async fn members_call_each_other() {
 #[tokio::test]
 async fn a_joining_member_can_fetch_the_member_list() {
     let a = Node::start(CLUSTER, 1, 0);
-    a.member.gone.lock().push(5);
+    a.member.removed_ids.lock().push(5);
     let url = crate::config::Url::parse(&a.url()).unwrap();
-    let answer = super::members(&Dialer::default(), &url, DEADLINE)
+    let response = super::members(&Dialer::default(), &url, DEADLINE)
         .await
         .unwrap();
     assert_eq!(
-        (answer.cluster_id, answer.member_id, answer.removed),
+        (response.cluster_id, response.member_id, response.removed),
         (CLUSTER, 1, vec![5])
     );
     assert_eq!(
-        (answer.members[0].id, answer.members[0].is_learner),
+        (response.members[0].id, response.members[0].is_learner),
         (9, true)
     );
     a.stop().await;
     let error = super::members(&Dialer::default(), &url, DEADLINE)
         .await
         .unwrap_err();
-    assert!(matches!(error, AskError::Dial(_)), "{error}");
-    let (_deaf, url) = deaf().await;
+    assert!(matches!(error, RemoteClusterError::Dial(_)), "{error}");
+    let (_silent_listener, url) = silent_listener().await;
     let url = crate::config::Url::parse(&url).unwrap();
     let error = super::members(&Dialer::default(), &url, Duration::from_millis(50))
         .await
         .unwrap_err();
-    assert!(matches!(error, AskError::Timeout(_)), "{error}");
+    assert!(matches!(error, RemoteClusterError::Timeout(_)), "{error}");
 }
 
 #[tokio::test]
@@ -830,7 +841,7 @@ async fn concurrent_renewals_are_batched() {
     let renew = |id| a.peers.renew(2, id);
     b.member.holds_renewals.send_replace(true);
     let release = async {
-        until("the first call came", || {
+        until("the first call arrives", || {
             !b.member.record.lock().renewals.is_empty()
         })
         .await;
@@ -910,7 +921,7 @@ async fn a_snapshot_ends_with_its_receiver() {
     let (release, gate) = std::sync::mpsc::channel::<()>();
     *b.member.stuck.lock() = Some(gate);
     a.peers.send_snapshot(2, Bytes::from_static(&[0; 200]));
-    until("it is under way", || {
+    until("the transfer starts", || {
         a.metric(r#"etcd_network_peer_sent_bytes_total{To="2"}"#) > 2e6
     })
     .await;

@@ -16,7 +16,7 @@ pub const PROPOSALS_MAX: usize = 65_536;
 pub const PROPOSAL_BYTES_MAX: usize = crate::raft::driver::PROPOSAL_BYTES_MAX;
 /// Both limits divided by this are reserved for commands other than key writes, so that puts cannot starve lease
 /// operations and compaction.
-const PARTS: usize = 16;
+const RESERVE_DIVISOR: usize = 16;
 
 /// Counts the proposals in flight and their bytes.
 pub(super) struct Backlog {
@@ -44,7 +44,9 @@ impl Backlog {
     /// Admits a command of this size, if the limits allow.
     pub(super) fn admit(&self, command: &Command, bytes: usize) -> Option<Admitted<'_>> {
         let bound = |all: usize| match command {
-            Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_) => all - all / PARTS,
+            Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_) => {
+                all - all / RESERVE_DIVISOR
+            }
             _ => all,
         };
         let others = self.count.fetch_add(1, Ordering::Relaxed);

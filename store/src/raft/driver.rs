@@ -80,12 +80,12 @@ pub struct Driver {
     /// The followers that were sent an empty append since the last tick.
     probed: Vec<u64>,
     /// The highest commit index sent to followers with entries.
-    commit_told: u64,
+    commit_sent: u64,
     /// The index of the last entry that another member forwarded.
     foreign_last: u64,
     hard_state: HardState,
     /// The number of the last `Ready`.
-    given: u64,
+    last_ready: u64,
     /// The last job that changes the term or vote, until it is persisted.
     voting: Option<u64>,
     /// Messages to be sent when the job of that number is persisted.
@@ -106,8 +106,8 @@ pub struct Driver {
     disk: Disk,
     vanished: LeaderFailure,
     /// The term of the last entry passed to the state machine.
-    handed_term: u64,
-    standing: Option<LeaderStatus>,
+    emitted_term: u64,
+    leader_status: Option<LeaderStatus>,
     /// Once this is set the member takes no part any more: it could help to elect a leader that lacks committed entries.
     lost_log: Option<LostLog>,
     #[cfg(feature = "planted-bugs")]
@@ -153,10 +153,10 @@ impl Driver {
             forwarded_reads: Vec::new(),
             quorum: Quorum::default(),
             probed: Vec::new(),
-            commit_told: 0,
+            commit_sent: 0,
             foreign_last: 0,
             hard_state,
-            given: 0,
+            last_ready: 0,
             voting: None,
             held_back: VecDeque::new(),
             changing: VecDeque::new(),
@@ -168,8 +168,8 @@ impl Driver {
             held_ticks: 0,
             disk: Disk::default(),
             vanished: LeaderFailure::new(settings.election_ticks),
-            handed_term: boot.applied.1,
-            standing: None,
+            emitted_term: boot.applied.1,
+            leader_status: None,
             lost_log: None,
             #[cfg(feature = "planted-bugs")]
             campaigns_before_sync: false,
@@ -187,22 +187,22 @@ impl Driver {
         let mut actions = Actions::default();
         for event in events {
             if self.lost_log.is_none() {
-                self.take_in(event, &mut actions);
+                self.handle_event(event, &mut actions);
             }
         }
         self.propose(&mut actions);
-        self.ask_for_reads();
+        self.request_read_index();
         while self.raw.has_ready() {
             self.ready(&mut actions);
         }
-        if self.is_commit_untold() && self.foreign_last > self.commit_told {
+        if self.is_commit_untold() && self.foreign_last > self.commit_sent {
             // A follower's client waits for this commit index.
             self.quiet();
             while self.raw.has_ready() {
                 self.ready(&mut actions);
             }
         }
-        self.note_standing(&mut actions);
+        self.update_leader_status(&mut actions);
         actions.is_commit_untold = self.is_commit_untold();
         actions.is_gathering_reads = self.reads.is_gathering();
         actions
@@ -223,7 +223,7 @@ impl Driver {
         self.lost_log
     }
 
-    fn take_in(&mut self, event: Event, actions: &mut Actions) {
+    fn handle_event(&mut self, event: Event, actions: &mut Actions) {
         match event {
             Event::Propose { data, waiter } => self.proposals.add(data, waiter),
             Event::Change {
@@ -278,11 +278,11 @@ impl Driver {
             self.raw.tick();
         }
         // Raft resets `recent_active` every election timeout, so a single check is not enough.
-        self.held_ticks = match self.is_bringing_up() {
+        self.held_ticks = match self.has_follower_catching_up() {
             true => self.election_ticks,
             false => self.held_ticks.saturating_sub(1),
         };
-        self.proposals.forget_the_gone();
+        self.proposals.drop_abandoned();
         self.resend_proposals(actions);
         self.reads.tick();
         self.quorum.reset();
@@ -296,7 +296,7 @@ impl Driver {
     fn ready(&mut self, actions: &mut Actions) {
         let mut ready = self.raw.ready();
         let number = ready.number();
-        self.given = number;
+        self.last_ready = number;
         let own = (self.hard_state.term, self.hard_state.vote);
         if ready.hs().is_some_and(|hs| (hs.term, hs.vote) != own) {
             self.voting = Some(number);
@@ -306,7 +306,7 @@ impl Driver {
             None => self.send(ready.take_messages(), actions),
         }
         for state in ready.take_read_states() {
-            if let Some(waiters) = self.reads.answered(&state.request_ctx) {
+            if let Some(waiters) = self.reads.confirmed(&state.request_ctx) {
                 actions.reads.push(ReadReady {
                     index: state.index,
                     waiters,
@@ -314,7 +314,7 @@ impl Driver {
             }
         }
         let snapshot = self.take_snapshot(ready.snapshot(), number);
-        self.hand_out(ready.take_committed_entries(), actions);
+        self.emit_committed(ready.take_committed_entries(), actions);
         if let Some(hard_state) = ready.hs() {
             self.hard_state = hard_state.clone();
             self.raw.mut_store().set_hard_state(hard_state.clone());
@@ -332,7 +332,9 @@ impl Driver {
             let bytes = entries.iter().map(|entry| entry.data.len()).sum();
             self.disk.submitted(number, bytes);
         }
-        let (promises, others) = held_back.into_iter().partition::<Vec<_>, _>(is_promise);
+        let (promises, others) = held_back
+            .into_iter()
+            .partition::<Vec<_>, _>(needs_durability);
         self.send(others, actions);
         if !promises.is_empty() {
             self.held_back.push_back((number, promises));
@@ -372,7 +374,7 @@ impl Driver {
         }
     }
 
-    fn hand_out(&mut self, entries: Vec<Entry>, actions: &mut Actions) {
+    fn emit_committed(&mut self, entries: Vec<Entry>, actions: &mut Actions) {
         for entry in entries {
             let (kind, data, position) = match entry.get_entry_type() {
                 EntryType::EntryNormal => {
@@ -391,8 +393,8 @@ impl Driver {
                 }
             };
             let waiter = self.proposals.settle(command::request_id(&data));
-            if entry.term > self.handed_term {
-                self.handed_term = entry.term;
+            if entry.term > self.emitted_term {
+                self.emitted_term = entry.term;
                 self.proposals.passed(entry.term);
             }
             actions.apply.push(Committed {
@@ -406,7 +408,7 @@ impl Driver {
         }
     }
 
-    fn note_standing(&mut self, actions: &mut Actions) {
+    fn update_leader_status(&mut self, actions: &mut Actions) {
         let raft = &self.raw.raft;
         let now = LeaderStatus {
             term: raft.term,
@@ -414,17 +416,17 @@ impl Driver {
             is_leader: raft.state == StateRole::Leader,
             is_sole_voter: self.conf.is_sole_voter(raft.id),
         };
-        if self.standing == Some(now) {
+        if self.leader_status == Some(now) {
             return;
         }
         let is_new_leader = |old: LeaderStatus| (old.leader, old.term) != (now.leader, now.term);
-        if self.standing.is_some_and(is_new_leader) {
-            self.reads.ask_again();
+        if self.leader_status.is_some_and(is_new_leader) {
+            self.reads.retry();
         }
         if now.leader != raft::INVALID_ID {
             self.vanished.settled();
         }
-        self.standing = Some(now);
+        self.leader_status = Some(now);
         actions.standing = Some(now);
     }
 
@@ -433,7 +435,7 @@ impl Driver {
             let to = message.to;
             if message.get_msg_type() == MessageType::MsgAppend {
                 actions.appends.sent += 1;
-                self.commit_told = self.commit_told.max(message.commit);
+                self.commit_sent = self.commit_sent.max(message.commit);
             }
             let bytes = convert::message_to_bytes(&message);
             match message.get_msg_type() {
@@ -451,7 +453,7 @@ impl Driver {
 }
 
 /// Whether the message depends on durable state: it acknowledges entries or casts a vote.
-fn is_promise(message: &Message) -> bool {
+fn needs_durability(message: &Message) -> bool {
     matches!(
         message.get_msg_type(),
         MessageType::MsgAppendResponse

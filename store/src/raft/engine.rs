@@ -227,7 +227,7 @@ pub(super) struct Rounds {
     pub(super) log: Arc<CombiningQueue<Job>>,
     pub(super) apply_queue: Arc<CombiningQueue<Task>>,
     pub(super) outbox: Arc<dyn Outbox>,
-    pub(super) answers: Responder,
+    pub(super) responder: Responder,
     pub(super) link: Arc<Link>,
     /// `--heartbeat-interval`.
     pub(super) tick: Duration,
@@ -235,7 +235,7 @@ pub(super) struct Rounds {
     /// When the commit index is broadcast, unless new entries carry it first.
     pub(super) quiet_at: Option<Instant>,
     /// Whether that was set since the thread last went to sleep.
-    pub(super) was_untold: bool,
+    pub(super) was_commit_unsent: bool,
     /// The end of the reads' batching delay.
     pub(super) gathering_until: Option<Instant>,
     /// Until when the thread sleeps.
@@ -264,7 +264,7 @@ impl Rounds {
         let now = Instant::now();
         self.thread_until = self.due();
         // While commits keep arriving, the thread polls instead of being woken for each.
-        if std::mem::take(&mut self.was_untold) {
+        if std::mem::take(&mut self.was_commit_unsent) {
             self.thread_until = self.thread_until.min(now + QUIET);
         }
         self.thread_until.saturating_duration_since(now)
@@ -293,7 +293,7 @@ impl Rounds {
     fn round(&mut self, events: Vec<Event>) -> bool {
         let actions = self.driver.handle(events);
         self.quiet_at = actions.is_commit_untold.then(|| Instant::now() + QUIET);
-        self.was_untold |= actions.is_commit_untold;
+        self.was_commit_unsent |= actions.is_commit_untold;
         if actions.is_gathering_reads && self.gathering_until.is_none() {
             self.gathering_until = Some(Instant::now() + GATHER);
         }
@@ -304,11 +304,11 @@ impl Rounds {
         if let Some(lost) = self.driver.lost_log() {
             self.link.set_lost_log(lost);
         }
-        if let Some(standing) = actions.standing {
-            self.link.set_standing(standing);
+        if let Some(status) = actions.standing {
+            self.link.set_leader_status(status);
             tracing::info!(
-                term = standing.term,
-                leader = %format_args!("{:x}", standing.leader),
+                term = status.term,
+                leader = %format_args!("{:x}", status.leader),
                 "raft leader status changed"
             );
         }
@@ -343,7 +343,7 @@ impl Rounds {
         }
         for read in actions.reads {
             if read.index <= self.link.applied_index() {
-                self.answers.reads(read.waiters);
+                self.responder.reads(read.waiters);
                 continue;
             }
             let task = Task::Read {

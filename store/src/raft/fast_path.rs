@@ -15,10 +15,10 @@ use crate::metrics::Metrics;
 
 /// Load is low if a write has at most this many entries, and at most this many requests completed since the previous
 /// one.
-const CALM_BATCH_MAX: u64 = 4;
+const LOW_LOAD_BATCH_MAX: u64 = 4;
 /// Number of consecutive calm writes after which a client counts as alone. Under load, too, small batches occur between
 /// large ones.
-const CALM_STREAK_MIN: u32 = 16;
+const LOW_LOAD_STREAK_MIN: u32 = 16;
 /// After a slower append, writes move to the WAL thread.
 const INLINE_LATENCY_MAX: Duration = Duration::from_millis(1);
 
@@ -27,9 +27,9 @@ pub(super) struct FastPath {
     link: Arc<Link>,
     metrics: Arc<Metrics>,
     /// The count of completed requests at the last write.
-    answered: AtomicU64,
+    completed: AtomicU64,
     /// Consecutive fast writes under low load.
-    calm: AtomicU32,
+    low_load_streak: AtomicU32,
     /// Whether the last write was fast.
     was_quick: AtomicBool,
 }
@@ -39,31 +39,36 @@ impl FastPath {
         Self {
             link,
             metrics,
-            answered: AtomicU64::new(0),
-            calm: AtomicU32::new(0),
+            completed: AtomicU64::new(0),
+            low_load_streak: AtomicU32::new(0),
             was_quick: AtomicBool::new(false),
         }
     }
 
     /// Records a write's entry count and latency. Never called concurrently.
     pub(super) fn wrote(&self, entries: usize, took: Duration) {
-        let answered = self.metrics.requests.answered();
-        let before = self.answered.swap(answered, Ordering::Relaxed);
-        let is_calm = entries as u64 <= CALM_BATCH_MAX
-            && answered - before <= CALM_BATCH_MAX
+        let completed = self.metrics.requests.completed();
+        let before = self.completed.swap(completed, Ordering::Relaxed);
+        let is_low_load = entries as u64 <= LOW_LOAD_BATCH_MAX
+            && completed - before <= LOW_LOAD_BATCH_MAX
             && took <= INLINE_LATENCY_MAX;
-        let calm = match is_calm {
-            true => self.calm.load(Ordering::Relaxed).saturating_add(1),
+        let low_load_streak = match is_low_load {
+            true => self
+                .low_load_streak
+                .load(Ordering::Relaxed)
+                .saturating_add(1),
             false => 0,
         };
-        self.calm.store(calm, Ordering::Relaxed);
+        self.low_load_streak
+            .store(low_load_streak, Ordering::Relaxed);
         self.was_quick
             .store(took <= INLINE_LATENCY_MAX, Ordering::Relaxed);
     }
 
     /// Whether the WAL should be written inline.
     pub(super) fn should_write_inline(&self) -> bool {
-        self.calm.load(Ordering::Relaxed) >= CALM_STREAK_MIN && self.link.is_sole_voter()
+        self.low_load_streak.load(Ordering::Relaxed) >= LOW_LOAD_STREAK_MIN
+            && self.link.is_sole_voter()
     }
 
     /// Whether the WAL should be written on the append streams' thread. A leader sends its entries on that thread, and

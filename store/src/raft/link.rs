@@ -95,14 +95,14 @@ impl Link {
 
     /// Returns whether this member is the leader and has applied an entry of its own term, and so everything
     /// acknowledged in earlier terms.
-    pub fn leads_with_all(&self) -> bool {
+    pub fn is_caught_up_leader(&self) -> bool {
         self.is_leader() && self.applied_term.load(Ordering::Acquire) == self.term()
     }
 
     /// Returns whether local reads are linearizable without ReadIndex: this member is the sole voter, leads, and has
     /// applied an entry of its own term, hence all before it. Every write acknowledged since was applied first.
     pub fn reads_are_linearizable(&self) -> bool {
-        self.is_sole_voter() && self.leads_with_all()
+        self.is_sole_voter() && self.is_caught_up_leader()
     }
 
     /// Subscribes to the newest term in which a leader was known. It changes after [`Link::leader`].
@@ -151,19 +151,19 @@ impl Link {
         self.last_index.fetch_max(index, Ordering::Relaxed);
     }
 
-    pub(super) fn set_standing(&self, standing: LeaderStatus) {
-        if standing.leader != 0 && standing.leader != self.leader() {
+    pub(super) fn set_leader_status(&self, status: LeaderStatus) {
+        if status.leader != 0 && status.leader != self.leader() {
             *self.leader_since.lock() = Some(Instant::now());
             self.leader_changes.fetch_add(1, Ordering::Relaxed);
         }
-        self.term.store(standing.term, Ordering::Release);
-        self.leader.store(standing.leader, Ordering::Relaxed);
-        self.is_leader.store(standing.is_leader, Ordering::Release);
+        self.term.store(status.term, Ordering::Release);
+        self.leader.store(status.leader, Ordering::Relaxed);
+        self.is_leader.store(status.is_leader, Ordering::Release);
         self.is_sole_voter
-            .store(standing.is_sole_voter, Ordering::Release);
-        if standing.leader != 0 {
+            .store(status.is_sole_voter, Ordering::Release);
+        if status.leader != 0 {
             self.leader_term
-                .send_if_modified(|term| std::mem::replace(term, standing.term) != standing.term);
+                .send_if_modified(|term| std::mem::replace(term, status.term) != status.term);
         }
     }
 }

@@ -112,7 +112,7 @@ pub(super) struct Persister {
     /// The time of the last write.
     pub(super) wrote: Instant,
     /// The batch that failed on a full disk.
-    pub(super) refused: Option<Gathered>,
+    pub(super) rejected: Option<Gathered>,
     /// When a slow append was last logged.
     pub(super) warned: Option<Instant>,
 }
@@ -127,7 +127,7 @@ impl Consumer for Persister {
     }
 
     fn look_after(&mut self) -> Duration {
-        if self.refused.is_some() {
+        if self.rejected.is_some() {
             return RETRY_INTERVAL;
         }
         let idle = self.wrote.elapsed();
@@ -135,8 +135,8 @@ impl Consumer for Persister {
             return IDLE_INTERVAL - idle;
         }
         // Nothing is proposed while the disk is full, so no append would detect free space.
-        self.wal.look_for_space();
-        self.note_space();
+        self.wal.check_space();
+        self.update_disk_full();
         IDLE_INTERVAL
     }
 }
@@ -149,7 +149,7 @@ impl Persister {
                 let is_stop = |job: &Job| matches!(job, Job::Stop);
                 let stops = gathered.stop || self.taken.iter().any(is_stop);
                 // The WAL thread retries after its backoff, even if this attempt ran inline.
-                self.refused = Some(gathered);
+                self.rejected = Some(gathered);
                 return Ok(!stops);
             }
             if let Some(before) = gathered.cut_before {
@@ -164,8 +164,8 @@ impl Persister {
     }
 
     fn next(&mut self) -> Option<Gathered> {
-        let refused = self.refused.take();
-        refused.or_else(|| (!self.taken.is_empty()).then(|| gather(&mut self.taken)))
+        let rejected = self.rejected.take();
+        rejected.or_else(|| (!self.taken.is_empty()).then(|| gather(&mut self.taken)))
     }
 
     /// False when the disk is full.
@@ -192,7 +192,7 @@ impl Persister {
         disk.wal_write_bytes.add(bytes as i64);
         disk.wal_fsync.observe(took.as_secs_f64());
         self.warn_if_slow(took, bytes);
-        self.note_space();
+        self.update_disk_full();
         let indexes = batch.entries.iter().map(|entry| entry.index);
         let positions = indexes.zip(positions).collect();
         if let Some(number) = gathered.number {
@@ -214,7 +214,7 @@ impl Persister {
         }
     }
 
-    fn note_space(&self) {
+    fn update_disk_full(&self) {
         let is_low = self.wal.space_is_low();
         self.is_full.store(is_low, Ordering::Relaxed);
     }

@@ -1,7 +1,7 @@
 //! The driver alone: events in, actions out.
 
+mod cluster;
 mod faults;
-mod several;
 mod threads;
 
 use bytes::Bytes;
@@ -40,7 +40,7 @@ fn alone() -> Boot {
 }
 
 fn persisted(job: &PersistJob) -> Event {
-    let place = |entry: &wal::Entry| {
+    let wal_position = |entry: &wal::Entry| {
         let position = wal::Position {
             segment: 0,
             offset: 512 * entry.index,
@@ -50,7 +50,7 @@ fn persisted(job: &PersistJob) -> Event {
     };
     Event::Persisted {
         number: job.number,
-        positions: job.entries.iter().map(place).collect(),
+        positions: job.entries.iter().map(wal_position).collect(),
     }
 }
 
@@ -109,8 +109,8 @@ fn a_sole_voter_sends_learners_nothing_before_its_vote_is_durable() {
     let (vote, entry) = (&elected.persist[0], &proposed.persist[0]);
     assert_eq!((vote.hard_state.term, vote.hard_state.vote), (1, ID));
     // From here on it need not wait for its own disk.
-    let sworn = driver.handle([persisted(vote)]);
-    assert!(!sworn.messages.is_empty() && sworn.messages.iter().all(|(to, _)| *to == 8));
+    let after_vote = driver.handle([persisted(vote)]);
+    assert!(!after_vote.messages.is_empty() && after_vote.messages.iter().all(|(to, _)| *to == 8));
     assert!(entry.number > vote.number);
     assert!(!driver.handle([Event::Tick]).messages.is_empty());
 }
@@ -167,10 +167,7 @@ fn nothing_is_applied_before_it_is_persisted() {
     // Persisting the first job commits only the first entry.
     let freed = driver.handle([persisted(&actions.persist[0])]);
     assert_eq!(freed.apply.iter().map(|c| c.index).collect::<Vec<_>>(), [2]);
-    assert!(
-        freed.apply[0].waiter.is_some(),
-        "nobody is told of the outcome"
-    );
+    assert!(freed.apply[0].waiter.is_some(), "the waiter is missing");
     let freed = driver.handle([persisted(&later.persist[0])]);
     assert_eq!(freed.apply.iter().map(|c| c.index).collect::<Vec<_>>(), [3]);
 }
@@ -197,7 +194,7 @@ fn without_a_leader_a_proposal_waits_for_as_long_as_its_proposer() {
     let (hasty, gone) = proposal(2);
     drop(gone);
     driver.handle([patient, hasty, Event::Tick]);
-    assert!(outcome.try_recv().is_err(), "answered without a leader");
+    assert!(outcome.try_recv().is_err(), "completed without a leader");
     // A leader appears.
     let heartbeat = raft::eraftpb::Message {
         msg_type: raft::eraftpb::MessageType::MsgHeartbeat,
@@ -218,7 +215,7 @@ fn without_a_leader_a_proposal_waits_for_as_long_as_its_proposer() {
     assert_eq!(
         forwarded[0].1.entries.len(),
         1,
-        "only what is still awaited is passed on"
+        "only proposals with a waiter are forwarded"
     );
 }
 
@@ -236,7 +233,7 @@ fn a_stalled_disk_eventually_rejects_proposals() {
     padded.resize(8 << 20, 0);
     let data = Bytes::from(padded);
     let mut jobs = Vec::new();
-    let mut refused = None;
+    let mut rejected = None;
     for number in 0..=UNCOMMITTED_BYTES_MAX >> 23 {
         let (waiter, mut outcome) = oneshot::channel();
         let data = data.clone();
@@ -245,19 +242,16 @@ fn a_stalled_disk_eventually_rejects_proposals() {
         if let Ok(Err(error)) = outcome.try_recv()
             && error == super::ProposeError::TooManyRequests
         {
-            refused = Some(number);
+            rejected = Some(number);
             break;
         }
     }
-    assert!(refused.is_some_and(|n| n > 32), "refused: {refused:?}");
+    assert!(rejected.is_some_and(|n| n > 32), "refused: {rejected:?}");
     // Committed entries no longer count towards the limit.
     driver.handle([persisted(jobs.last().unwrap())]);
     let (event, mut outcome) = proposal(2);
     driver.handle([event]);
-    assert!(
-        outcome.try_recv().is_err(),
-        "refused although there is room"
-    );
+    assert!(outcome.try_recv().is_err(), "rejected below the limit");
 }
 
 #[test]
@@ -267,7 +261,7 @@ fn reads_wait_for_an_entry_of_the_leaders_own_term() {
     let start = driver.handle([Event::Campaign, Event::Read(waiter)]);
     assert!(
         start.reads.is_empty(),
-        "a new leader does not know yet what is committed"
+        "a new leader does not know the commit index yet"
     );
     let actions = driver.handle([persisted(start.persist.last().unwrap())]);
     let (another, _ready2) = oneshot::channel();

@@ -65,9 +65,9 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         settings,
         tick,
         wal,
-        desk,
+        desk: apply_queue,
         outbox,
-        answers,
+        answers: responder,
         metrics,
         failed,
     } = start;
@@ -75,7 +75,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
     link.set_applied(boot.applied.0, boot.applied.1);
     let (log, jobs) = CombiningQueue::new();
     let fast_path = FastPath::new(link.clone(), metrics.clone());
-    let (engine, inbox) = Engine::new(log.clone(), fast_path, desk.clone());
+    let (engine, inbox) = Engine::new(log.clone(), fast_path, apply_queue.clone());
     let engine = Arc::new(engine);
     let driver =
         Driver::new(settings, boot, Some(Arc::new(wal.reader()))).map_err(std::io::Error::other)?;
@@ -89,7 +89,7 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         error: error.clone(),
         taken: VecDeque::new(),
         wrote: Instant::now(),
-        refused: None,
+        rejected: None,
         warned: None,
     };
     let at = log.clone();
@@ -118,14 +118,14 @@ pub fn start(start: Start, boot: &Boot) -> std::io::Result<Started> {
         driver,
         inbox,
         log,
-        apply_queue: desk,
+        apply_queue,
         outbox,
-        answers,
+        responder,
         link,
         tick,
         next_tick: now + tick,
         quiet_at: None,
-        was_untold: false,
+        was_commit_unsent: false,
         gathering_until: None,
         thread_until: now,
     };

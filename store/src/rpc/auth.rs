@@ -24,8 +24,9 @@ impl pb::auth_server::Auth for Service {
         request: Request<pb::AuthStatusRequest>,
     ) -> Result<Response<pb::AuthStatusResponse>, Status> {
         let by = self.0.credentials(&request);
-        let look = |state: &State, _: &Caller| Ok((state.auth.is_enabled(), state.auth.revision()));
-        let (header, (enabled, auth_revision)) = self.0.look(&by, look).await?;
+        let read_tables =
+            |state: &State, _: &Caller| Ok((state.auth.is_enabled(), state.auth.revision()));
+        let (header, (enabled, auth_revision)) = self.0.read_tables(&by, read_tables).await?;
         Ok(Response::new(pb::AuthStatusResponse {
             header,
             enabled,
@@ -79,8 +80,8 @@ impl pb::auth_server::Auth for Service {
     ) -> Result<Response<pb::AuthUserGetResponse>, Status> {
         let by = self.0.credentials(&request);
         let name = request.into_inner().name;
-        let look = |state: &State, caller: &Caller| state.auth.roles_of(caller, &name);
-        let (header, roles) = self.0.look(&by, look).await?;
+        let read_tables = |state: &State, caller: &Caller| state.auth.roles_of(caller, &name);
+        let (header, roles) = self.0.read_tables(&by, read_tables).await?;
         Ok(Response::new(pb::AuthUserGetResponse { header, roles }))
     }
 
@@ -89,8 +90,8 @@ impl pb::auth_server::Auth for Service {
         request: Request<pb::AuthUserListRequest>,
     ) -> Result<Response<pb::AuthUserListResponse>, Status> {
         let by = self.0.credentials(&request);
-        let look = |state: &State, caller: &Caller| state.auth.list_users(caller);
-        let (header, users) = self.0.look(&by, look).await?;
+        let read_tables = |state: &State, caller: &Caller| state.auth.list_users(caller);
+        let (header, users) = self.0.read_tables(&by, read_tables).await?;
         Ok(Response::new(pb::AuthUserListResponse { header, users }))
     }
 
@@ -100,8 +101,8 @@ impl pb::auth_server::Auth for Service {
     ) -> Result<Response<pb::AuthRoleGetResponse>, Status> {
         let by = self.0.credentials(&request);
         let role = request.into_inner().role;
-        let look = |state: &State, caller: &Caller| state.auth.permissions_of(caller, &role);
-        let (header, perm) = self.0.look(&by, look).await?;
+        let read_tables = |state: &State, caller: &Caller| state.auth.permissions_of(caller, &role);
+        let (header, perm) = self.0.read_tables(&by, read_tables).await?;
         Ok(Response::new(pb::AuthRoleGetResponse { header, perm }))
     }
 
@@ -110,8 +111,8 @@ impl pb::auth_server::Auth for Service {
         request: Request<pb::AuthRoleListRequest>,
     ) -> Result<Response<pb::AuthRoleListResponse>, Status> {
         let by = self.0.credentials(&request);
-        let look = |state: &State, caller: &Caller| state.auth.list_roles(caller);
-        let (header, roles) = self.0.look(&by, look).await?;
+        let read_tables = |state: &State, caller: &Caller| state.auth.list_roles(caller);
+        let (header, roles) = self.0.read_tables(&by, read_tables).await?;
         Ok(Response::new(pb::AuthRoleListResponse { header, roles }))
     }
 
@@ -220,15 +221,15 @@ impl Member {
     }
 
     /// Reads the auth tables.
-    async fn look<T>(
+    async fn read_tables<T>(
         &self,
         by: &Credentials,
-        look: impl FnOnce(&State, &Caller) -> Result<T, Error>,
+        read_tables: impl FnOnce(&State, &Caller) -> Result<T, Error>,
     ) -> Result<(Header, T), Status> {
         self.linearizable().await?;
         let caller = self.caller(by).await?;
         let state = self.state.read();
-        let seen = look(&state, &caller)?;
+        let seen = read_tables(&state, &caller)?;
         Ok((self.header(state.store.revision()), seen))
     }
 
@@ -263,8 +264,11 @@ impl Member {
             user: user.to_owned(),
             letters: letters(),
         });
-        let nobody = Credentials::default();
-        match self.propose(&nobody, Command::Auth(assign.into())).await? {
+        let anonymous = Credentials::default();
+        match self
+            .propose(&anonymous, Command::Auth(assign.into()))
+            .await?
+        {
             Reply::Token(revision, token) => Ok((revision, token)),
             other => mismatched(&other),
         }
@@ -278,7 +282,7 @@ impl Member {
         }
         let password = request.password.clone();
         let check = move |passwords: &Passwords| passwords.check(&password, &hashed);
-        match self.slowly(check).await? {
+        match self.run_bcrypt(check).await? {
             true => Ok(revision),
             false => Err(Error::Failed.into()),
         }
@@ -286,12 +290,12 @@ impl Member {
 
     async fn hash(&self, password: String) -> Result<String, Status> {
         Ok(self
-            .slowly(move |passwords: &Passwords| passwords.hash(&password))
+            .run_bcrypt(move |passwords: &Passwords| passwords.hash(&password))
             .await??)
     }
 
     /// Runs bcrypt on the blocking pool, with bounded concurrency so that it cannot starve other requests.
-    pub(crate) async fn slowly<T: Send + 'static>(
+    pub(crate) async fn run_bcrypt<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Passwords) -> T + Send + 'static,
     ) -> Result<T, Status> {

@@ -21,10 +21,10 @@ pub struct CommonName(pub Arc<str>);
 
 /// The credentials of a request. They are not read while auth is disabled.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Credentials(Option<Box<Shown>>);
+pub(super) struct Credentials(Option<Box<Presented>>);
 
 #[derive(Clone, Debug)]
-enum Shown {
+enum Presented {
     /// A token, which takes precedence over a certificate.
     Token(String),
     /// The common name of a certificate.
@@ -41,11 +41,11 @@ impl Member {
         if let Some(token) = TOKEN.iter().find_map(|name| metadata.get(*name)) {
             let token = String::from_utf8_lossy(token.as_bytes());
             let token = token.strip_prefix(BEARER).unwrap_or(&token);
-            return Credentials(Some(Box::new(Shown::Token(token.to_owned()))));
+            return Credentials(Some(Box::new(Presented::Token(token.to_owned()))));
         }
         let name = request.extensions().get::<CommonName>();
         let name = name.filter(|_| !metadata.contains_key(GATEWAY));
-        Credentials(name.map(|name| Box::new(Shown::Name(name.0.clone()))))
+        Credentials(name.map(|name| Box::new(Presented::Name(name.0.clone()))))
     }
 
     /// Resolves credentials to a caller.
@@ -56,12 +56,12 @@ impl Member {
         match &by.0 {
             None => Ok(Caller::default()),
             // Boxed, to keep the future of anonymous requests small.
-            Some(shown) => Box::pin(self.find_out(shown)).await,
+            Some(presented) => Box::pin(self.identify(presented)).await,
         }
     }
 
-    async fn find_out(&self, shown: &Shown) -> Result<Caller, Status> {
-        if let Shown::Token(token) = shown {
+    async fn identify(&self, presented: &Presented) -> Result<Caller, Status> {
+        if let Presented::Token(token) = presented {
             // Another member may have issued the token in an entry that is not yet applied here.
             let applied = self.raft.link().applied_index();
             if assigned_at(token).is_some_and(|index| index > applied) {
@@ -75,9 +75,9 @@ impl Member {
             }
             state.auth.revision()
         };
-        match shown {
-            Shown::Token(token) => Ok(self.tokens.caller(token, revision, Instant::now())?),
-            Shown::Name(name) => Ok(Caller {
+        match presented {
+            Presented::Token(token) => Ok(self.tokens.caller(token, revision, Instant::now())?),
+            Presented::Name(name) => Ok(Caller {
                 user: name.to_string(),
                 revision,
             }),

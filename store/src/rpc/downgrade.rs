@@ -19,10 +19,10 @@ impl Member {
         };
         match action {
             DowngradeAction::Validate => {
-                self.may_go_down_to(&request.version).await?;
+                self.validate_downgrade(&request.version).await?;
             }
             DowngradeAction::Enable => {
-                let target = self.may_go_down_to(&request.version).await;
+                let target = self.validate_downgrade(&request.version).await;
                 let target = target.inspect_err(|error| {
                     tracing::warn!(error = error.message(), "reject downgrade request");
                 })?;
@@ -47,10 +47,10 @@ impl Member {
         })
     }
 
-    async fn may_go_down_to(&self, version: &str) -> Result<Version, Status> {
+    async fn validate_downgrade(&self, version: &str) -> Result<Version, Status> {
         let target = Version::parse(version).ok_or_else(status::wrong_downgrade_version_format)?;
         self.linearizable().await?;
-        self.state.read().versions.may_go_down_to(target)?;
+        self.state.read().versions.validate_downgrade(target)?;
         Ok(target)
     }
 

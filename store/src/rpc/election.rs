@@ -20,7 +20,7 @@ use super::{Member, status};
 use crate::watch::{Spec, Stream, Update};
 
 /// The capacity of an Observe stream's response queue.
-const ANSWERS_MAX: usize = 4;
+const RESPONSES_MAX: usize = 4;
 
 pub(super) struct Service(pub(super) Arc<Member>);
 
@@ -32,7 +32,7 @@ impl election::election_server::Election for Service {
     ) -> Result<Response<election::CampaignResponse>, Status> {
         let by = self.0.credentials(&request);
         let response = self
-            .stand(&by, request.into_inner())
+            .enqueue_candidate(&by, request.into_inner())
             .await
             .map_err(without_code)?;
         Ok(Response::new(response))
@@ -81,7 +81,7 @@ impl election::election_server::Election for Service {
     ) -> Result<Response<Self::ObserveStream>, Status> {
         let by = self.0.credentials(&request);
         let prefix = prefix(&request.into_inner().name);
-        let (sender, receiver) = mpsc::channel(ANSWERS_MAX);
+        let (sender, receiver) = mpsc::channel(RESPONSES_MAX);
         let observer = Observer {
             by,
             member: self.0.clone(),
@@ -120,7 +120,7 @@ impl election::election_server::Election for Service {
 }
 
 impl Service {
-    async fn stand(
+    async fn enqueue_candidate(
         &self,
         by: &Credentials,
         request: election::CampaignRequest,
@@ -163,7 +163,9 @@ impl Service {
             }
         }
         let waiting = Waiting::new(member, by, own.clone(), rev);
-        member.older_are_gone(by, &prefix, rev - 1).await?;
+        member
+            .wait_for_older_deletions(by, &prefix, rev - 1)
+            .await?;
         waiting.end();
         let leader = election::LeaderKey {
             name: request.name,

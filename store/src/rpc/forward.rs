@@ -13,7 +13,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 impl Member {
     /// Runs `local` if this member leads and `remote` with the leader's ID otherwise, until one has an outcome or the
     /// request times out. An attempt is canceled when another leader is elected, so it must be safe to repeat.
-    pub(super) async fn at_the_leader<T, Local, Remote>(
+    pub(super) async fn on_leader<T, Local, Remote>(
         &self,
         local: impl Fn() -> Local,
         remote: impl Fn(u64) -> Remote,

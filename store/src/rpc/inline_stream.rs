@@ -16,7 +16,7 @@ use tonic::Status;
 use crate::poll_gate::PollGate;
 
 struct Slot<T> {
-    answer: Option<Result<T, Status>>,
+    response: Option<Result<T, Status>>,
     /// Whether the producer is waiting with the next response.
     is_awaited: bool,
 }
@@ -26,7 +26,7 @@ pub(super) struct InlineStream<T> {
     session: Option<BoxFuture<'static, ()>>,
     /// Skips redundant polls: the transport polls until the stream is pending, and again after sending.
     gate: PollGate,
-    place: Arc<Mutex<Slot<T>>>,
+    slot: Arc<Mutex<Slot<T>>>,
 }
 
 /// The handle through which a session sends its responses.
@@ -38,14 +38,14 @@ impl<T: Send + 'static> InlineStream<T> {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let place = Arc::new(Mutex::new(Slot {
-            answer: None,
+        let slot = Arc::new(Mutex::new(Slot {
+            response: None,
             is_awaited: false,
         }));
         Self {
-            session: Some(session(Outbox(place.clone())).boxed()),
+            session: Some(session(Outbox(slot.clone())).boxed()),
             gate: PollGate::default(),
-            place,
+            slot,
         }
     }
 }
@@ -53,15 +53,15 @@ impl<T: Send + 'static> InlineStream<T> {
 impl<T> Outbox<T> {
     /// Waits until the previous response was taken. No wakeup is needed, since the stream polls the producer before it
     /// checks for more.
-    pub(super) async fn send(&self, answer: Result<T, Status>) {
-        let mut answer = Some(answer);
+    pub(super) async fn send(&self, response: Result<T, Status>) {
+        let mut response = Some(response);
         poll_fn(|_| {
-            let mut place = self.0.lock();
-            place.is_awaited = place.answer.is_some();
-            if place.is_awaited {
+            let mut slot = self.0.lock();
+            slot.is_awaited = slot.response.is_some();
+            if slot.is_awaited {
                 return Poll::Pending;
             }
-            place.answer = answer.take();
+            slot.response = response.take();
             Poll::Ready(())
         })
         .await;
@@ -81,13 +81,13 @@ impl<T> Stream for InlineStream<T> {
         {
             this.session = None;
         }
-        let mut place = this.place.lock();
-        if place.is_awaited {
+        let mut slot = this.slot.lock();
+        if slot.is_awaited {
             this.gate.force_next_poll();
         }
-        match place.answer.take() {
+        match slot.response.take() {
             None if this.session.is_some() => Poll::Pending,
-            answer => Poll::Ready(answer),
+            response => Poll::Ready(response),
         }
     }
 }

@@ -14,7 +14,7 @@ use tonic::{Request, Response, Status};
 use super::credentials::Credentials;
 use super::long::Long;
 use super::memory_budget::MemoryPermit;
-use super::range::{self, Answer};
+use super::range::{self, RangeRead};
 use super::{Member, check, mismatched};
 use crate::apply::{Reply, execute_readonly, is_readonly, is_serializable, permit};
 use crate::auth::Caller;
@@ -41,7 +41,7 @@ impl pb::kv_server::Kv for Service {
         let is_compressed = request.metadata().contains_key(ACCEPT_ENCODING);
         let request = request.into_inner();
         if !request.serializable {
-            self.0.refuse_learner()?;
+            self.0.reject_on_learner()?;
         }
         check::range(&request)?;
         let began = Instant::now();
@@ -50,7 +50,8 @@ impl pb::kv_server::Kv for Service {
             true => self.0.range(&by, &query, request.serializable).await,
             false => {
                 let member = self.0.clone();
-                apart(async move { member.range(&by, &query, request.serializable).await }).await
+                spawn_scoped(async move { member.range(&by, &query, request.serializable).await })
+                    .await
             }
         };
         let requests = &self.0.metrics.requests;
@@ -64,13 +65,13 @@ impl pb::kv_server::Kv for Service {
             true => Err(response),
             false => Long::new(response),
         };
-        let mut answer = Response::new(pb::RangeResponse::default());
+        let mut streamed = Response::new(pb::RangeResponse::default());
         match long {
-            Ok(long) => drop(answer.extensions_mut().insert(long)),
-            Err(response) => *answer.get_mut() = response,
+            Ok(long) => drop(streamed.extensions_mut().insert(long)),
+            Err(response) => *streamed.get_mut() = response,
         }
-        answer.extensions_mut().insert(held);
-        Ok(answer)
+        streamed.extensions_mut().insert(held);
+        Ok(streamed)
     }
 
     type RangeStreamStream = ReceiverStream<Result<pb::RangeStreamResponse, Status>>;
@@ -81,7 +82,7 @@ impl pb::kv_server::Kv for Service {
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
         let by = self.0.credentials(&request);
         let request = request.into_inner();
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         check::range_stream(&request)?;
         if !request.serializable {
             self.0.linearizable().await?;
@@ -104,7 +105,7 @@ impl pb::kv_server::Kv for Service {
     ) -> Result<Response<pb::PutResponse>, Status> {
         let by = self.0.credentials(&request);
         let request = request.into_inner();
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         check::put(&request)?;
         match self.0.propose(&by, Command::Put(request)).await? {
             Reply::Put(mut response) => {
@@ -121,7 +122,7 @@ impl pb::kv_server::Kv for Service {
     ) -> Result<Response<pb::DeleteRangeResponse>, Status> {
         let by = self.0.credentials(&request);
         let request = request.into_inner();
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         check::delete_range(&request)?;
         match self.0.propose(&by, Command::DeleteRange(request)).await? {
             Reply::DeleteRange(mut response) => {
@@ -138,7 +139,7 @@ impl pb::kv_server::Kv for Service {
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let by = self.0.credentials(&request);
         let request = request.into_inner();
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         check::txn(&request, self.0.limits.txn_ops_max)?;
         if is_readonly(&request) {
             let began = Instant::now();
@@ -162,7 +163,7 @@ impl pb::kv_server::Kv for Service {
     ) -> Result<Response<pb::CompactionResponse>, Status> {
         let by = self.0.credentials(&request);
         let request = request.into_inner();
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         self.0.require_root(&by).await?;
         let physical = request.physical;
         let reply = self.0.propose(&by, Command::Compact(request)).await?;
@@ -193,7 +194,7 @@ impl Member {
         let began = Instant::now();
         let read = range::read(&self.state, &caller, query, &self.room).await;
         self.metrics.requests.observe_range(read.is_ok(), began);
-        let Answer {
+        let RangeRead {
             result,
             revision,
             held,
@@ -231,7 +232,7 @@ impl Member {
 
 /// Runs slow work in its own task, so that it does not block the connection's other requests. Aborted when this future
 /// is dropped.
-async fn apart<T: Send + 'static>(
+async fn spawn_scoped<T: Send + 'static>(
     work: impl Future<Output = Result<T, Status>> + Send + 'static,
 ) -> Result<T, Status> {
     let mut task = JoinSet::new();
@@ -257,8 +258,8 @@ async fn stream_range(
         limit => limit,
     };
     query.limit = total.min(STREAM_FIRST_PAIRS);
-    let answer = range::read(&member.state, caller, &query, &member.room).await?;
-    let (first, pinned) = (answer.result, answer.revision);
+    let streamed = range::read(&member.state, caller, &query, &member.room).await?;
+    let (first, pinned) = (streamed.result, streamed.revision);
     if query.revision <= 0 {
         query.revision = pinned;
     }

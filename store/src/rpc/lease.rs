@@ -81,7 +81,7 @@ impl pb::lease_server::Lease for Service {
     ) -> Result<Response<pb::LeaseLeasesResponse>, Status> {
         let by = self.0.credentials(&request);
         let caller = self.0.require_user(&by).await?;
-        let leases = self.0.leases.by_end();
+        let leases = self.0.leases.by_expiry();
         {
             let state = self.0.state.read();
             let mut ids = leases.iter();

@@ -36,7 +36,7 @@ impl Member {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        self.at_the_leader(
+        self.on_leader(
             || self.renew_all_here(ids),
             |leader| self.others.renew_all(leader, ids.to_vec()),
         )
@@ -48,7 +48,7 @@ impl Member {
         &self,
         request: &pb::LeaseTimeToLiveRequest,
     ) -> Result<pb::LeaseTimeToLiveResponse, Status> {
-        self.at_the_leader(
+        self.on_leader(
             || self.time_to_live_here(request),
             |leader| self.others.time_to_live(leader, *request),
         )

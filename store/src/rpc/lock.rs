@@ -94,7 +94,9 @@ impl Service {
             });
         }
         let waiting = Waiting::new(member, by, own.clone(), created);
-        member.older_are_gone(by, &prefix, created - 1).await?;
+        member
+            .wait_for_older_deletions(by, &prefix, created - 1)
+            .await?;
         waiting.end();
         let query = RangeQuery {
             key: own.clone(),

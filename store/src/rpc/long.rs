@@ -32,17 +32,17 @@ const PIECE_BYTES: usize = 256 * 1024;
 /// A large Range response, attached as an extension of the HTTP response.
 #[derive(Clone, Debug)]
 pub(super) struct Long {
-    answer: RangeResponse,
+    response: RangeResponse,
     /// Bytes of the message.
     len: u32,
 }
 
 impl Long {
     /// Returns the response unchanged if it exceeds gRPC's message size, for tonic to reject.
-    pub(super) fn new(answer: RangeResponse) -> Result<Self, RangeResponse> {
-        match u32::try_from(answer.encoded_len()) {
-            Ok(len) => Ok(Self { answer, len }),
-            Err(_) => Err(answer),
+    pub(super) fn new(response: RangeResponse) -> Result<Self, RangeResponse> {
+        match u32::try_from(response.encoded_len()) {
+            Ok(len) => Ok(Self { response, len }),
+            Err(_) => Err(response),
         }
     }
 
@@ -53,7 +53,7 @@ impl Long {
             kvs,
             more,
             count,
-        } = self.answer;
+        } = self.response;
         let first = RangeResponse {
             header,
             ..RangeResponse::default()

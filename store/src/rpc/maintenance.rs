@@ -42,7 +42,7 @@ impl pb::maintenance_server::Maintenance for Service {
             Ok(AlarmAction::Get) => drop(self.0.require_user(&by).await?),
             _ => self.0.require_root(&by).await?,
         }
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         let mut response = match action {
             Ok(AlarmAction::Activate | AlarmAction::Deactivate) => {
                 let command = Command::Alarm(Alarm {
@@ -106,7 +106,7 @@ impl pb::maintenance_server::Maintenance for Service {
         request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
         self.0.require_root(&self.0.credentials(&request)).await?;
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         // Space is released continuously, so there is nothing to defragment.
         let _timer = self.0.metrics.disk.backend_defrag.start_timer();
         Ok(Response::new(pb::DefragmentResponse { header: None }))
@@ -117,7 +117,7 @@ impl pb::maintenance_server::Maintenance for Service {
         request: Request<pb::HashRequest>,
     ) -> Result<Response<pb::HashResponse>, Status> {
         self.0.require_root(&self.0.credentials(&request)).await?;
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         let hash = self.0.hash_kv(0).await?;
         Ok(Response::new(pb::HashResponse {
             header: self.0.header_now(),
@@ -130,7 +130,7 @@ impl pb::maintenance_server::Maintenance for Service {
         request: Request<pb::HashKvRequest>,
     ) -> Result<Response<pb::HashKvResponse>, Status> {
         self.0.require_root(&self.0.credentials(&request)).await?;
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         let hash = self.0.hash_kv(request.into_inner().revision).await?;
         Ok(Response::new(pb::HashKvResponse {
             header: self.0.header_now(),
@@ -163,7 +163,7 @@ impl pb::maintenance_server::Maintenance for Service {
         request: Request<pb::MoveLeaderRequest>,
     ) -> Result<Response<pb::MoveLeaderResponse>, Status> {
         self.0.require_root(&self.0.credentials(&request)).await?;
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         self.0.move_leader(request.into_inner().target_id).await?;
         Ok(Response::new(pb::MoveLeaderResponse { header: None }))
     }
@@ -173,7 +173,7 @@ impl pb::maintenance_server::Maintenance for Service {
         request: Request<pb::DowngradeRequest>,
     ) -> Result<Response<pb::DowngradeResponse>, Status> {
         self.0.require_root(&self.0.credentials(&request)).await?;
-        self.0.refuse_learner()?;
+        self.0.reject_on_learner()?;
         let response = self.0.downgrade(&request.into_inner()).await?;
         Ok(Response::new(response))
     }

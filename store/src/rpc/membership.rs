@@ -23,7 +23,7 @@ impl Member {
     ) -> Result<(u64, Vec<pb::Member>), Status> {
         let peer_urls = checked(peer_urls)?;
         let id = id::added_member_id(&peer_urls, clock::unix().as_secs() as i64);
-        self.strictly(|view| view.may_add(is_learner))?;
+        self.strict_check(|view| view.may_add(is_learner))?;
         let member = cluster::Member {
             id,
             peer_urls,
@@ -36,7 +36,7 @@ impl Member {
 
     /// Removes a member permanently.
     pub(crate) async fn remove_member(&self, id: u64) -> Result<Vec<pb::Member>, Status> {
-        self.strictly(|view| view.may_remove(id))?;
+        self.strict_check(|view| view.may_remove(id))?;
         self.change_members(MemberChange::Remove(id)).await
     }
 
@@ -60,7 +60,7 @@ impl Member {
         let link = self.raft.link();
         let term = link.term();
         let was_learner = self.members.borrow().get(id).is_some_and(|m| m.is_learner);
-        let promoting = self.at_the_leader(
+        let promoting = self.on_leader(
             || self.promote_here(id),
             |leader| self.others.promote(leader, id),
         );
@@ -103,14 +103,14 @@ impl Member {
                 "rejecting promote learner: learner is not ready"
             );
         })?;
-        self.strictly(|view| view.may_promote())?;
+        self.strict_check(|view| view.may_promote())?;
         self.change_members(MemberChange::Promote(id)).await
     }
 
     /// Runs a check if `--strict-reconfig-check` is enabled.
-    fn strictly(
+    fn strict_check(
         &self,
-        ask: impl FnOnce(&View<'_>) -> Result<(), cluster::Error>,
+        check: impl FnOnce(&View<'_>) -> Result<(), cluster::Error>,
     ) -> Result<(), cluster::Error> {
         if !self.limits.strict_reconfig_check {
             return Ok(());
@@ -125,7 +125,7 @@ impl Member {
                 Some(now.saturating_duration_since(since))
             },
         };
-        ask(&view).inspect_err(|error| {
+        check(&view).inspect_err(|error| {
             tracing::warn!(
                 "local-member-id" = %format_args!("{:x}", view.own),
                 %error,

@@ -12,7 +12,7 @@ use super::{Member, leaderless, status};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Learners {
     /// Learners reject every call of the service.
-    Refused,
+    Rejected,
     /// Each handler decides for itself.
     PerCall,
 }
@@ -32,8 +32,8 @@ impl Check {
 
 impl Interceptor for Check {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        if self.learners == Learners::Refused {
-            self.member.refuse_learner()?;
+        if self.learners == Learners::Rejected {
+            self.member.reject_on_learner()?;
         }
         let metadata = request.metadata();
         if let Some(version) = metadata.get("client-api-version")

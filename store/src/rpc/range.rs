@@ -12,7 +12,7 @@ use crate::mvcc::{LongRange, RangeQuery, RangeResult, Unread};
 const CACHED_READ_PAGES_MAX: usize = 64;
 
 /// The result of a range read.
-pub(super) struct Answer {
+pub(super) struct RangeRead {
     pub(super) result: RangeResult,
     /// The store's revision that it was read at.
     pub(super) revision: i64,
@@ -27,7 +27,7 @@ pub(super) async fn read(
     caller: &Caller,
     query: &RangeQuery,
     budget: &MemoryBudget,
-) -> Result<Answer, Status> {
+) -> Result<RangeRead, Status> {
     let mut long = match begin(state, caller, query)? {
         Begun::Whole(result, unread, revision) => {
             let (result, revision) = match completed(result, unread).await {
@@ -35,7 +35,7 @@ pub(super) async fn read(
                 None => again(state, caller, query)?,
             };
             let held = budget.take(size(&result)).await?;
-            return Ok(Answer {
+            return Ok(RangeRead {
                 result,
                 revision,
                 held,
@@ -53,7 +53,7 @@ pub(super) async fn read(
     }
     state.read().auth.is_current(caller)?;
     let (result, revision) = long.finish();
-    Ok(Answer {
+    Ok(RangeRead {
         result,
         revision,
         held,

@@ -186,7 +186,7 @@ impl Member {
     }
 
     /// Waits until all keys with this prefix that were created up to `revision` are gone.
-    pub(super) async fn older_are_gone(
+    pub(super) async fn wait_for_older_deletions(
         self: &Arc<Self>,
         by: &Credentials,
         prefix: &Bytes,
@@ -204,13 +204,13 @@ impl Member {
             };
             match self.first_of(by, query).await? {
                 (None, _) => return Ok(()),
-                (Some(kv), read_at) => self.is_gone(kv.key, read_at).await?,
+                (Some(kv), read_at) => self.wait_for_deletion(kv.key, read_at).await?,
             }
         }
     }
 
     /// Waits until the key is deleted at or after `revision`.
-    async fn is_gone(self: &Arc<Self>, key: Bytes, revision: i64) -> Result<(), Status> {
+    async fn wait_for_deletion(self: &Arc<Self>, key: Bytes, revision: i64) -> Result<(), Status> {
         let spec = Spec {
             key,
             start_revision: revision,

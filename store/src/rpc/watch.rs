@@ -27,7 +27,7 @@ use crate::watch::{Spec, Stream, Update};
 const NO_WATCH: i64 = -1;
 /// Progress intervals get random jitter of up to the interval divided by this, so that streams that start together do
 /// not report together.
-const JITTER_PART: u64 = 10;
+const JITTER_DIVISOR: u64 = 10;
 
 pub(super) struct Service(pub(super) Arc<Member>);
 
@@ -58,7 +58,7 @@ impl encoded::watch_server::Watch for Service {
 
 /// A watch's delivery options.
 #[derive(Clone, Copy)]
-struct Manner {
+struct WatchOptions {
     fragment: bool,
     progress: bool,
     /// Nothing was sent since the last progress report was due.
@@ -70,12 +70,12 @@ struct Session {
     by: Credentials,
     member: Arc<Member>,
     stream: Stream,
-    watches: HashMap<i64, Manner>,
+    watches: HashMap<i64, WatchOptions>,
     outbox: Outbox<WatchResponse>,
 }
 
 /// A session's inputs other than events.
-enum Rare {
+enum Control {
     /// The client's next request; `None` after a half-close.
     Request(Option<Result<pb::WatchRequest, Status>>),
     ProgressDue,
@@ -89,23 +89,23 @@ impl Session {
         let mut is_open = true;
         let mut gate = PollGate::default();
         loop {
-            let rare = poll_fn(|context| {
+            let control = poll_fn(|context| {
                 gate.poll(context, |context| match progress.poll_tick(context) {
-                    Poll::Ready(_) => Poll::Ready(Rare::ProgressDue),
+                    Poll::Ready(_) => Poll::Ready(Control::ProgressDue),
                     Poll::Pending if is_open => {
-                        requests.poll_next_unpin(context).map(Rare::Request)
+                        requests.poll_next_unpin(context).map(Control::Request)
                     }
                     Poll::Pending => Poll::Pending,
                 })
             });
             tokio::select! {
-                rare = rare => match rare {
-                    Rare::Request(Some(Ok(request))) => self.requested(request).await,
+                control = control => match control {
+                    Control::Request(Some(Ok(request))) => self.requested(request).await,
                     // A client that half-closes may keep receiving.
-                    Rare::Request(None) => is_open = false,
+                    Control::Request(None) => is_open = false,
                     // The client has disconnected.
-                    Rare::Request(Some(Err(_))) => return,
-                    Rare::ProgressDue => self.report_progress().await,
+                    Control::Request(Some(Err(_))) => return,
+                    Control::ProgressDue => self.report_progress().await,
                 },
                 update = self.stream.next() => match update {
                     Ok(update) => self.updated(update).await,
@@ -119,7 +119,7 @@ impl Session {
         match request.request_union {
             Some(RequestUnion::CreateRequest(request)) => self.create(request).await,
             Some(RequestUnion::CancelRequest(request)) => self.cancel(request.watch_id).await,
-            Some(RequestUnion::ProgressRequest(_)) => self.progress_asked().await,
+            Some(RequestUnion::ProgressRequest(_)) => self.progress_requested().await,
             // etcd ignores an empty request.
             None => {}
         }
@@ -127,26 +127,26 @@ impl Session {
 
     async fn create(&mut self, request: pb::WatchCreateRequest) {
         if request.start_revision < 0 {
-            return self.refuse(status::compacted().message().to_owned()).await;
+            return self.reject(status::compacted().message().to_owned()).await;
         }
-        let manner = Manner {
+        let options = WatchOptions {
             fragment: request.fragment,
             progress: request.progress_notify,
             is_quiet: true,
         };
         let id = request.watch_id;
         let spec = spec(request);
-        if let Err(refused) = self.may_watch(&spec).await {
+        if let Err(rejected) = self.may_watch(&spec).await {
             // etcd reports the whole error here, in grpc-go's format.
-            let (code, text) = (refused.code(), refused.message());
+            let (code, text) = (rejected.code(), rejected.message());
             return self
-                .refuse(format!("rpc error: code = {code:?} desc = {text}"))
+                .reject(format!("rpc error: code = {code:?} desc = {text}"))
                 .await;
         }
         match self.stream.create(id, spec) {
-            Err(error) => self.refuse(error.to_string()).await,
+            Err(error) => self.reject(error.to_string()).await,
             Ok((watch_id, revision)) => {
-                self.watches.insert(watch_id, manner);
+                self.watches.insert(watch_id, options);
                 let header = self.member.header(revision);
                 self.send(pb::WatchResponse {
                     header,
@@ -165,7 +165,7 @@ impl Session {
         Ok(state.auth.may_read(&caller, &spec.key, &spec.range_end)?)
     }
 
-    async fn refuse(&mut self, cancel_reason: String) {
+    async fn reject(&mut self, cancel_reason: String) {
         self.send(pb::WatchResponse {
             header: self.member.header_now(),
             watch_id: NO_WATCH,
@@ -193,7 +193,7 @@ impl Session {
     }
 
     /// Handles a progress request. Pending events are sent first, so that the notification covers them.
-    async fn progress_asked(&mut self) {
+    async fn progress_requested(&mut self) {
         while let Ok(Some(update)) = self.stream.try_next().await {
             self.updated(update).await;
         }
@@ -216,7 +216,7 @@ impl Session {
         }
         self.watches
             .values_mut()
-            .for_each(|manner| manner.is_quiet = true);
+            .for_each(|options| options.is_quiet = true);
     }
 
     async fn send_progress(&mut self, watch_id: i64, revision: i64) {
@@ -252,11 +252,11 @@ impl Session {
                 revision,
                 events,
             } => {
-                let Some(manner) = self.watches.get_mut(&watch_id) else {
+                let Some(options) = self.watches.get_mut(&watch_id) else {
                     return;
                 };
-                manner.is_quiet = false;
-                let fragment = manner.fragment;
+                options.is_quiet = false;
+                let fragment = options.fragment;
                 let header = self.member.header(revision);
                 let head = pb::WatchResponse {
                     header,
@@ -329,7 +329,7 @@ fn fragments(response: WatchResponse, bytes_max: usize) -> Vec<WatchResponse> {
 }
 
 fn jittered(interval: Duration) -> Duration {
-    let part = interval.as_millis() as u64 / JITTER_PART;
+    let part = interval.as_millis() as u64 / JITTER_DIVISOR;
     let random = getrandom::u64().unwrap_or(0);
     interval + Duration::from_millis(random.checked_rem(part).unwrap_or(0))
 }

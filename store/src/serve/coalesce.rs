@@ -93,7 +93,7 @@ impl<S: AsyncWrite + Unpin> Coalesce<S> {
     }
 
     /// Whether a flush should yield first.
-    fn lets_others_go_first(&mut self) -> bool {
+    fn should_yield(&mut self) -> bool {
         match self.flush {
             Flush::None if self.held.is_empty() => return false,
             Flush::None if self.skips > 0 && self.is_quiet() => self.skips -= 1,
@@ -144,7 +144,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Coalesce<S> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.lets_others_go_first() {
+        if self.should_yield() {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }

@@ -13,7 +13,7 @@ use super::slow::Slow;
 use super::sniff::{Protocol, SNIFF_TIMEOUT, protocol};
 use super::socket::Socket;
 use super::{
-    ARRIVING_BYTES_MAX, CONNECTION_WINDOW_BYTES, Options, STREAM_WINDOW_BYTES, Services, lanes,
+    ARRIVING_BYTES_MAX, CONNECTION_WINDOW_BYTES, Options, STREAM_WINDOW_BYTES, Services, placement,
     stopped,
 };
 use crate::gateway::websocket::{self, Handover};
@@ -57,7 +57,7 @@ const HEADER_BYTES_MAX: u32 = 1024 * 1024;
 const SEND_BUFFER_BYTES: usize = 1024 * 1024;
 
 /// Long-lived streams, which only the client ends.
-const LASTING: [&str; 4] = [
+const LONG_LIVED: [&str; 4] = [
     "/etcdserverpb.Watch/Watch",
     "/etcdserverpb.Lease/LeaseKeepAlive",
     "/v3electionpb.Election/Observe",
@@ -75,19 +75,19 @@ const STREAMING_REQUESTS: [&str; 4] = [
 type RequestBody = http_body_util::Either<Incoming, Buffered>;
 
 /// State shared by all connections.
-pub(super) struct Front {
+pub(super) struct Frontend {
     grpc: axum::Router,
     services: Services,
     options: Options,
     stop: watch::Receiver<bool>,
     /// Whether each request's headers are logged.
-    tells_headers: bool,
+    logs_headers: bool,
     /// Requests without a response yet; a stream counts until its response starts.
     in_flight: Arc<AtomicUsize>,
     arriving: ReceiveBudget,
 }
 
-impl Front {
+impl Frontend {
     pub(super) fn new(services: Services, options: Options, stop: watch::Receiver<bool>) -> Self {
         let grpc = services.routes.clone().prepare().into_axum_router();
         Self {
@@ -96,7 +96,7 @@ impl Front {
             services,
             options,
             stop,
-            tells_headers: godebug::is_asked_for(),
+            logs_headers: godebug::is_enabled(),
             in_flight: Arc::default(),
         }
     }
@@ -110,9 +110,9 @@ impl Front {
     }
 
     /// Returns the client certificate's Common Name, if certificates authenticate users.
-    fn shown(&self, socket: &Socket) -> Option<CommonName> {
+    fn common_name(&self, socket: &Socket) -> Option<CommonName> {
         match socket {
-            Either::Right(stream) if self.options.names_users => {
+            Either::Right(stream) if self.options.authenticates_users => {
                 tls::Server::common_name(stream).map(|name| CommonName(name.into()))
             }
             _ => None,
@@ -120,23 +120,23 @@ impl Front {
     }
 
     /// Handles one request.
-    async fn answer(
+    async fn handle(
         &self,
         mut request: Request<RequestBody>,
         traffic: Traffic,
-        shown: Option<CommonName>,
+        common_name: Option<CommonName>,
         remote: Option<SocketAddr>,
     ) -> Response<Measured> {
         // Members of etcd do not speak HTTP/2 to each other.
-        if self.tells_headers && traffic != Traffic::Peer {
+        if self.logs_headers && traffic != Traffic::Peer {
             godebug::log_headers(&request);
         }
-        if let Some(name) = shown {
+        if let Some(name) = common_name {
             request.extensions_mut().insert(name);
         }
         match traffic {
             Traffic::Both | Traffic::Grpc if reject::is_grpc(&request) => {
-                self.answer_grpc(request, remote).await
+                self.handle_grpc(request, remote).await
             }
             Traffic::Grpc => plain(reject::no_grpc(request.headers())),
             Traffic::Both if reject::looks_like_grpc(&request) => {
@@ -159,13 +159,13 @@ impl Front {
         }
     }
 
-    async fn answer_grpc(
+    async fn handle_grpc(
         &self,
         mut request: Request<RequestBody>,
         remote: Option<SocketAddr>,
     ) -> Response<Measured> {
         let kind = reject::echoed(request.headers());
-        if let Some(response) = reject::refused(&request) {
+        if let Some(response) = reject::rejected(&request) {
             return plain(of_kind(response, kind));
         }
         compress_alike(request.headers_mut());
@@ -197,7 +197,7 @@ impl Front {
         if let Some(meter) = &mut meter
             && let Some(code) = outcome(response.headers())
         {
-            meter.note(code);
+            meter.record(code);
         }
         if response
             .headers()
@@ -209,7 +209,7 @@ impl Front {
             response.headers_mut().insert(GRPC_MESSAGE, text);
         }
         let held = response.extensions_mut().remove::<MemoryPermit>();
-        let stop = LASTING.contains(&uri.path()).then(|| self.stop.clone());
+        let stop = LONG_LIVED.contains(&uri.path()).then(|| self.stop.clone());
         of_kind(response, kind).map(|body| Measured::new(body, meter).until(stop).holding(held))
     }
 }
@@ -271,7 +271,7 @@ async fn call(router: &axum::Router, request: Request<Body>) -> Response<Body> {
 /// Serves one connection until it ends, or gracefully after the stop.
 pub(super) async fn serve(
     mut socket: Socket,
-    front: Arc<Front>,
+    frontend: Arc<Frontend>,
     traffic: Traffic,
     mut stop: watch::Receiver<bool>,
 ) {
@@ -282,15 +282,15 @@ pub(super) async fn serve(
     let Ok((protocol, start)) = sniffed else {
         return;
     };
-    let in_flight = front.in_flight.clone();
-    let options = front.options.clone();
-    let shown = front.shown(&socket);
+    let in_flight = frontend.in_flight.clone();
+    let options = frontend.options.clone();
+    let common_name = frontend.common_name(&socket);
     let plain = match &socket {
         Either::Left(plain) => plain,
         Either::Right(stream) => stream.get_ref().0,
     };
-    let (remote, lane) = (plain.remote(), plain.lane().clone());
-    let (shared, seat) = (front.clone(), lane.clone());
+    let (remote, placement) = (plain.remote(), plain.placement().clone());
+    let (shared, shared_placement) = (frontend.clone(), placement.clone());
     let handover = matches!(protocol, Protocol::Http1).then(Handover::default);
     let offered = handover.clone();
     let read_ahead = ReadAhead::default();
@@ -307,16 +307,16 @@ pub(super) async fn serve(
         {
             request.extensions_mut().insert(handover.clone());
         }
-        let (front, shown) = (Arc::clone(&shared), shown.clone());
-        let in_flight = front.in_flight.load(Ordering::Relaxed);
+        let (frontend, common_name) = (Arc::clone(&shared), common_name.clone());
+        let in_flight = frontend.in_flight.load(Ordering::Relaxed);
         match traffic {
-            Traffic::Peer if peer::brings_entries(&request) => seat.leave(),
+            Traffic::Peer if peer::brings_entries(&request) => shared_placement.request_move(),
             Traffic::Peer => {}
-            _ => seat.began(request.uri().path(), in_flight),
+            _ => shared_placement.began(request.uri().path(), in_flight),
         }
         async move {
-            let _under_way = InFlight::new(&front.in_flight);
-            Ok::<_, Infallible>(front.answer(request, traffic, shown, remote).await)
+            let _under_way = InFlight::new(&frontend.in_flight);
+            Ok::<_, Infallible>(frontend.handle(request, traffic, common_name, remote).await)
         }
     });
     match protocol {
@@ -330,7 +330,7 @@ pub(super) async fn serve(
                 .header_read_timeout(SNIFF_TIMEOUT);
             builder.title_case_headers(true);
             let connection = builder.serve_connection(io, service).with_upgrades();
-            attend(connection, |open| open.graceful_shutdown(), stop.clone()).await;
+            drive(connection, |open| open.graceful_shutdown(), stop.clone()).await;
             if let Some(session) = handover.as_ref().and_then(Handover::take) {
                 tokio::select! {
                     () = session => {}
@@ -348,23 +348,23 @@ pub(super) async fn serve(
             let mut builder = http2::Builder::new(executor.clone());
             peer::server::configure(&mut builder, read_timeout);
             let connection = builder.serve_connection(io, service);
-            let attended = attend(connection, |open| open.graceful_shutdown(), stop);
-            lanes::run(executor.run(attended), lane, &front.services.apart).await;
+            let attended = drive(connection, |open| open.graceful_shutdown(), stop);
+            placement::run(executor.run(attended), placement, &frontend.services.apart).await;
         }
         Protocol::Http2 => {
             let socket = Coalesce::new(Lenient::new(socket, start), in_flight);
             let io = TokioIo::new(read_ahead.socket(socket));
             let requests = RequestExecutor::default();
             let connection = http2(&options, requests.clone()).serve_connection(io, service);
-            let attended = attend(connection, |open| open.graceful_shutdown(), stop);
+            let attended = drive(connection, |open| open.graceful_shutdown(), stop);
             let connection = requests.executor.run(read_ahead.run(attended));
-            lanes::run(connection, lane, &front.services.apart).await;
+            placement::run(connection, placement, &frontend.services.apart).await;
         }
     }
 }
 
 /// Runs a connection, shutting it down gracefully on stop.
-async fn attend<C: Future<Output = hyper::Result<()>>>(
+async fn drive<C: Future<Output = hyper::Result<()>>>(
     connection: C,
     shut_down: impl FnOnce(Pin<&mut C>),
     mut stop: watch::Receiver<bool>,

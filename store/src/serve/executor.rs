@@ -10,26 +10,26 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use crate::inline_executor::InlineExecutor;
 
 /// This many requests run inside the connection's task; further ones are spawned, and so can use more threads.
-const PARTS_MAX: usize = 16;
+const INLINE_MAX: usize = 16;
 
 /// An executor for the requests of one connection. Clones share it.
 #[derive(Clone, Default)]
 pub(super) struct RequestExecutor {
     pub(super) executor: InlineExecutor,
-    parts: Arc<AtomicUsize>,
+    inline_count: Arc<AtomicUsize>,
 }
 
 impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for RequestExecutor {
     fn execute(&self, request: F) {
-        if self.parts.load(Ordering::Relaxed) >= PARTS_MAX {
+        if self.inline_count.load(Ordering::Relaxed) >= INLINE_MAX {
             tokio::spawn(request);
             return;
         }
-        let parts = self.parts.clone();
-        parts.fetch_add(1, Ordering::Relaxed);
+        let inline_count = self.inline_count.clone();
+        inline_count.fetch_add(1, Ordering::Relaxed);
         self.executor.execute(async move {
             request.await;
-            parts.fetch_sub(1, Ordering::Relaxed);
+            inline_count.fetch_sub(1, Ordering::Relaxed);
         });
     }
 }

@@ -9,9 +9,9 @@ use std::io::Write as _;
 use http::{Request, Version};
 
 /// Returns whether `GODEBUG` enables HTTP/2 debugging.
-pub(super) fn is_asked_for() -> bool {
-    let asked = std::env::var("GODEBUG").unwrap_or_default();
-    asked.split(',').any(|setting| setting == "http2debug=2")
+pub(super) fn is_enabled() -> bool {
+    let settings = std::env::var("GODEBUG").unwrap_or_default();
+    settings.split(',').any(|setting| setting == "http2debug=2")
 }
 
 /// Prints a request's header fields.

@@ -49,7 +49,7 @@ impl Guard {
             },
         };
         let remote = socket.remote();
-        match self.shake(server, socket).await {
+        match self.accept_tls(server, socket).await {
             Ok(stream) => Some(Either::Right(Box::new(stream))),
             Err(error) => {
                 self.log_rejection(remote, &error);
@@ -58,7 +58,11 @@ impl Guard {
         }
     }
 
-    async fn shake(&self, server: &Server, socket: Plain) -> Result<ServerStream<Plain>, Rejected> {
+    async fn accept_tls(
+        &self,
+        server: &Server,
+        socket: Plain,
+    ) -> Result<ServerStream<Plain>, Rejected> {
         let remote = socket.remote().map(|address| address.ip());
         let stream = server.accept(socket).await?;
         if let (true, Some(remote)) = (self.checks_address, remote) {

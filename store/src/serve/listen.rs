@@ -19,7 +19,7 @@ const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The address cannot be listened on.
-    #[error("listen tcp {address}: {step}: {}", words(.why))]
+    #[error("listen tcp {address}: {step}: {}", os_error(.why))]
     Listen {
         /// The address as Go shows it.
         address: String,
@@ -29,7 +29,7 @@ pub enum Error {
         why: io::Error,
     },
     /// The Unix socket cannot be listened on.
-    #[error("listen unix {}: {step}: {}", .path.display(), words(.why))]
+    #[error("listen unix {}: {step}: {}", .path.display(), os_error(.why))]
     Unix {
         /// Path of the socket.
         path: PathBuf,
@@ -57,7 +57,7 @@ pub enum Error {
 }
 
 /// Formats an OS error as Go does.
-fn words(error: &io::Error) -> String {
+fn os_error(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::AddrInUse => "address already in use".into(),
         io::ErrorKind::AddrNotAvailable => "cannot assign requested address".into(),
@@ -420,11 +420,11 @@ fn open_tcp(authority: &str, reuses_port: bool) -> Result<Listener, Error> {
         let address = address.to_owned();
         move |why| Error::Listen { address, step, why }
     };
-    let asked = resolve(authority).map_err(fail("lookup", authority))?;
-    let shown = asked.to_string();
-    let listener = match dual_stack(asked, reuses_port) {
+    let requested = resolve(authority).map_err(fail("lookup", authority))?;
+    let shown = requested.to_string();
+    let listener = match dual_stack(requested, reuses_port) {
         Some(listener) => Ok(listener),
-        None => listen(asked, reuses_port),
+        None => listen(requested, reuses_port),
     };
     let listener = listener.map_err(fail("bind", &shown))?;
     let listener = TcpListener::from_std(listener).map_err(fail("listen", &shown))?;
@@ -449,12 +449,12 @@ fn resolve(authority: &str) -> io::Result<SocketAddr> {
 }
 
 /// `0.0.0.0` means every address, those of IPv6 too, where the machine has it.
-fn dual_stack(asked: SocketAddr, reuses_port: bool) -> Option<std::net::TcpListener> {
-    if asked.ip() != IpAddr::V4(Ipv4Addr::UNSPECIFIED) {
+fn dual_stack(requested: SocketAddr, reuses_port: bool) -> Option<std::net::TcpListener> {
+    if requested.ip() != IpAddr::V4(Ipv4Addr::UNSPECIFIED) {
         return None;
     }
     listen(
-        SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), asked.port()),
+        SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), requested.port()),
         reuses_port,
     )
     .ok()

@@ -40,7 +40,7 @@ async fn measure(State(metrics): State<Arc<Metrics>>, request: Request, next: Ne
     });
     let response = next.run(request).await;
     if let Some(code) = outcome(response.headers()) {
-        meter.note(code);
+        meter.record(code);
     }
     response.map(|body| Body::new(Measured::new(body, Some(meter))))
 }

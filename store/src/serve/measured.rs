@@ -40,7 +40,7 @@ pub(super) struct Meter {
     call: Arc<Call>,
     bytes: IntCounter,
     scan: Scan,
-    noted: bool,
+    is_recorded: bool,
     slow: Option<Slow>,
     span: Option<spans::Call>,
 }
@@ -59,13 +59,13 @@ impl Meter {
             span,
             bytes,
             scan: Scan::new(usize::MAX),
-            noted: false,
+            is_recorded: false,
         }
     }
 
-    pub(super) fn note(&mut self, code: Code) {
-        if !self.noted {
-            self.noted = true;
+    pub(super) fn record(&mut self, code: Code) {
+        if !self.is_recorded {
+            self.is_recorded = true;
             self.call.handled(code);
             if let Some(mut span) = self.span.take() {
                 span.ended(code.number());
@@ -90,7 +90,7 @@ impl Meter {
 
 impl Drop for Meter {
     fn drop(&mut self) {
-        self.note(Code::CANCELED);
+        self.record(Code::CANCELED);
     }
 }
 
@@ -200,10 +200,10 @@ impl Body for Measured {
                     if let Some(data) = frame.data_ref() {
                         meter.data(data);
                     } else if let Some(trailers) = frame.trailers_ref() {
-                        meter.note(outcome(trailers).unwrap_or(Code::UNKNOWN));
+                        meter.record(outcome(trailers).unwrap_or(Code::UNKNOWN));
                     }
                 }
-                Some(Err(_)) | None => meter.note(Code::UNKNOWN),
+                Some(Err(_)) | None => meter.record(Code::UNKNOWN),
             }
         }
         Poll::Ready(frame)

@@ -30,7 +30,7 @@ pub(super) fn looks_like_grpc<B>(request: &Request<B>) -> bool {
 pub(super) fn no_grpc(headers: &HeaderMap) -> Response<Body> {
     let kind = kind(headers).unwrap_or_default();
     let text = format!("invalid gRPC request content-type {kind:?}");
-    refusal(
+    rejection(
         StatusCode::UNSUPPORTED_MEDIA_TYPE,
         Code::InvalidArgument,
         text,
@@ -38,18 +38,18 @@ pub(super) fn no_grpc(headers: &HeaderMap) -> Response<Body> {
 }
 
 /// Returns the error response for a call whose headers are invalid.
-pub(super) fn refused<B>(request: &Request<B>) -> Option<Response<Body>> {
+pub(super) fn rejected<B>(request: &Request<B>) -> Option<Response<Body>> {
     let timeout = request.headers().get(GRPC_TIMEOUT);
     let timeout = timeout.map(|value| duration(&String::from_utf8_lossy(value.as_bytes())));
     if let Some(Err(error)) = &timeout {
         let text = format!("malformed grpc-timeout: {error}");
-        return Some(refusal(StatusCode::BAD_REQUEST, Code::Internal, text));
+        return Some(rejection(StatusCode::BAD_REQUEST, Code::Internal, text));
     }
     let method = request.method();
     if method != Method::POST {
         let text =
             format!("Received a HEADERS frame with :method \"{method}\" which should be POST");
-        return Some(refusal(
+        return Some(rejection(
             StatusCode::METHOD_NOT_ALLOWED,
             Code::Internal,
             text,
@@ -58,7 +58,7 @@ pub(super) fn refused<B>(request: &Request<B>) -> Option<Response<Body>> {
     let is_over = matches!(timeout, Some(Ok(Duration::ZERO)));
     is_over.then(|| {
         let text = "context deadline exceeded".to_owned();
-        refusal(StatusCode::OK, Code::DeadlineExceeded, text)
+        rejection(StatusCode::OK, Code::DeadlineExceeded, text)
     })
 }
 
@@ -71,7 +71,7 @@ pub(super) fn echoed(headers: &HeaderMap) -> Option<HeaderValue> {
     HeaderValue::from_str(&format!("{GRPC}+{subtype}")).ok()
 }
 
-fn refusal(status: StatusCode, code: Code, text: String) -> Response<Body> {
+fn rejection(status: StatusCode, code: Code, text: String) -> Response<Body> {
     let mut response = Status::new(code, text).into_http();
     *response.status_mut() = status;
     response

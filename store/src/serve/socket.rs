@@ -12,13 +12,13 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_util::either::Either;
 
-use super::lanes::Lane;
+use super::placement::Placement;
 
 /// An unencrypted socket, which re-registers with the new runtime when its connection moves.
 #[derive(Debug)]
 pub(super) struct Plain {
     stream: Either<TcpStream, UnixStream>,
-    lane: Arc<Lane>,
+    placement: Arc<Placement>,
 }
 
 /// A socket after the optional TLS handshake.
@@ -29,13 +29,13 @@ const HANDSHAKE: u8 = 22;
 
 impl Plain {
     pub(super) fn new(stream: Either<TcpStream, UnixStream>) -> Self {
-        let lane = Arc::default();
-        Self { stream, lane }
+        let placement = Arc::default();
+        Self { stream, placement }
     }
 
     /// Which runtime its connection runs on.
-    pub(super) fn lane(&self) -> &Arc<Lane> {
-        &self.lane
+    pub(super) fn placement(&self) -> &Arc<Placement> {
+        &self.placement
     }
 
     /// The remote address; `None` for a Unix socket.
@@ -61,7 +61,7 @@ impl Plain {
 
     /// Returns the stream, registered with the current runtime.
     fn here(&mut self) -> Pin<&mut Either<TcpStream, UnixStream>> {
-        if self.lane.takes_socket() {
+        if self.placement.takes_socket() {
             match again(&self.stream) {
                 Ok(stream) => self.stream = stream,
                 // The socket still works, with wakeups through the old runtime.

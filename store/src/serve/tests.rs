@@ -110,9 +110,9 @@ impl Served {
         let mut socket = TcpStream::connect(self.addresses[at]).await.unwrap();
         let text = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
         socket.write_all(text.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        let _ = socket.read_to_string(&mut answer).await;
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
+        let mut read_response = String::new();
+        let _ = socket.read_to_string(&mut read_response).await;
+        let (head, body) = read_response.split_once("\r\n\r\n").unwrap_or_default();
         (
             head.lines().next().unwrap_or_default().to_owned(),
             body.to_owned(),
@@ -128,7 +128,7 @@ impl Served {
     }
 }
 
-fn asking(service: String) -> HealthCheckRequest {
+fn check_request(service: String) -> HealthCheckRequest {
     HealthCheckRequest { service }
 }
 
@@ -138,7 +138,7 @@ async fn one_port_speaks_grpc_and_http() {
     let mut client = served.client().await;
     assert_eq!(
         client
-            .check(asking("abc".into()))
+            .check(check_request("abc".into()))
             .await
             .unwrap()
             .into_inner()
@@ -158,12 +158,12 @@ async fn the_largest_message_passes_and_a_larger_one_fails_with_gos_text() {
     let mut client = served.client().await;
     // Field tag and length take four bytes.
     let fits = client
-        .check(asking("x".repeat(2_097_152 - 4)))
+        .check(check_request("x".repeat(2_097_152 - 4)))
         .await
         .unwrap();
     assert_eq!(fits.into_inner().status, 2_097_148);
     let error = client
-        .check(asking("x".repeat(2_097_152 - 3)))
+        .check(check_request("x".repeat(2_097_152 - 3)))
         .await
         .unwrap_err();
     assert_eq!(error.code(), Code::ResourceExhausted);
@@ -173,13 +173,13 @@ async fn the_largest_message_passes_and_a_larger_one_fails_with_gos_text() {
     );
     // Far too much, in many frames, must not harm the connection either.
     let error = client
-        .check(asking("x".repeat(12_000_000)))
+        .check(check_request("x".repeat(12_000_000)))
         .await
         .unwrap_err();
     assert_eq!(error.code(), Code::ResourceExhausted, "{error}");
     assert_eq!(
         client
-            .check(asking("abc".into()))
+            .check(check_request("abc".into()))
             .await
             .unwrap()
             .into_inner()
@@ -205,7 +205,7 @@ async fn the_error_names_an_unknown_method() {
         let codec = tonic_prost::ProstCodec::<HealthCheckRequest, HealthCheckResponse>::default();
         let path = http::uri::PathAndQuery::from_static(path);
         let error = grpc
-            .unary(Request::new(asking("a".into())), path, codec)
+            .unary(Request::new(check_request("a".into())), path, codec)
             .await
             .unwrap_err();
         assert_eq!((error.code(), error.message()), (Code::Unimplemented, text));
@@ -216,10 +216,13 @@ async fn the_error_names_an_unknown_method() {
 async fn calls_are_counted_by_outcome() {
     let served = Served::small();
     let mut client = served.client().await;
-    client.check(asking("abc".into())).await.unwrap();
-    client.check(asking("fail".into())).await.unwrap_err();
+    client.check(check_request("abc".into())).await.unwrap();
     client
-        .check(asking("x".repeat(3_000_000)))
+        .check(check_request("fail".into()))
+        .await
+        .unwrap_err();
+    client
+        .check(check_request("x".repeat(3_000_000)))
         .await
         .unwrap_err();
     let labels = r#"grpc_method="Check",grpc_service="grpc.health.v1.Health",grpc_type="unary"}"#;
@@ -248,7 +251,11 @@ async fn calls_are_counted_by_outcome() {
 async fn shutdown_ends_long_lived_streams_and_closes_the_port() {
     let served = Served::start(&config(&[]), Duration::from_secs(60));
     let mut client = served.client().await;
-    let mut stream = client.watch(asking("a".into())).await.unwrap().into_inner();
+    let mut stream = client
+        .watch(check_request("a".into()))
+        .await
+        .unwrap()
+        .into_inner();
     assert_eq!(stream.message().await.unwrap().unwrap().status, 1);
     let started = std::time::Instant::now();
     served.stop.send(true).unwrap();
@@ -287,14 +294,16 @@ async fn a_stop_does_not_wait_for_a_handshake() {
     served.stop.send(true).unwrap();
     // A handshake has 10 s.
     let ended = tokio::time::timeout(Duration::from_secs(5), served.task).await;
-    ended.expect("the stop waits for who says nothing").unwrap();
+    ended
+        .expect("shutdown must not wait for a silent client")
+        .unwrap();
 }
 
 #[tokio::test]
 async fn a_stop_lets_a_request_finish() {
     let served = Served::small();
     let mut client = served.client().await;
-    client.check(asking("a".into())).await.unwrap();
+    client.check(check_request("a".into())).await.unwrap();
     served.stop.send(true).unwrap();
     // No request is open, so shutdown does not wait for its grace period.
     let ended = tokio::time::timeout(Duration::from_secs(3), served.task).await;
@@ -325,7 +334,7 @@ async fn http_may_have_a_port_of_its_own() {
         served
             .client()
             .await
-            .check(asking("a".into()))
+            .check(check_request("a".into()))
             .await
             .unwrap()
             .into_inner()
@@ -391,7 +400,7 @@ async fn an_old_client_with_an_invalid_authority_is_served() {
         frame(&mut out, 1, 4, stream, &encoder.encode(pairs));
         frame(&mut out, 0, 1, stream, b"\0\0\0\0\x05\x0a\x03abc");
         socket.write_all(&out).await.unwrap();
-        let data = answer(&mut socket, stream).await;
+        let data = read_response(&mut socket, stream).await;
         assert_eq!(data, b"\0\0\0\0\x02\x08\x03", "stream {stream}");
     }
 }
@@ -404,7 +413,7 @@ fn frame(out: &mut BytesMut, kind: u8, flags: u8, stream: u32, payload: &[u8]) {
 }
 
 /// Reads frames until the stream ends; returns its data.
-async fn answer(socket: &mut TcpStream, wanted: u32) -> Vec<u8> {
+async fn read_response(socket: &mut TcpStream, wanted: u32) -> Vec<u8> {
     let mut data = Vec::new();
     loop {
         let mut header = [0; 9];

@@ -5,7 +5,7 @@ use proto::etcdserverpb::AlarmMember;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Member;
-use crate::v2::Kept;
+use crate::v2::Persisted;
 
 /// Everything a backup holds besides the records of keys.
 ///
@@ -39,7 +39,7 @@ pub struct Description {
     /// Users, roles, and whether authentication is enabled.
     pub auth: Auth,
     /// The v2 keyspace, if it was ever written.
-    pub v2: Option<Kept>,
+    pub v2: Option<Persisted>,
 }
 
 /// The Raft configuration. Its JSON is what etcd stores under `confState`.

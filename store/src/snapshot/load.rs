@@ -34,22 +34,24 @@ pub(super) fn records(
 
 /// Validates a record that follows `last`, and returns its pair; `None` for the keyless marker of a revision bump.
 fn checked(file: &Path, record: &Record, last: Revision) -> Result<Option<KeyValue>, Error> {
-    let wrong = |what: &str| content(file, "key", record.bucket_key(), what);
-    let pair = record.decode().map_err(|error| wrong(&error.to_string()))?;
+    let invalid = |what: &str| content(file, "key", record.bucket_key(), what);
+    let pair = record
+        .decode()
+        .map_err(|error| invalid(&error.to_string()))?;
     if pair.key.is_empty() && !record.tombstone {
         return Ok(None);
     }
     if record.main < 1 || (record.main, record.sub) <= (last.main, last.sub) {
-        return Err(wrong(
+        return Err(invalid(
             "revision does not follow that of the previous record",
         ));
     }
     if u32::try_from(record.sub).is_err() || u32::try_from(pair.value.len()).is_err() {
-        return Err(wrong("revision or size is out of range"));
+        return Err(invalid("revision or size is out of range"));
     }
     let begins = (1..=record.main).contains(&pair.create_revision) && pair.version > 0;
     if !record.tombstone && !begins {
-        return Err(wrong("create revision or version is not valid"));
+        return Err(invalid("create revision or version is not valid"));
     }
     Ok(Some(pair))
 }

@@ -56,7 +56,7 @@ pub struct Rebuilt {
 pub fn rebuild(
     base: Option<&Path>,
     directories: &[PathBuf],
-    moment: Moment,
+    point: Moment,
     target: &Path,
 ) -> Result<Rebuilt, Error> {
     let (meta, store) = match base {
@@ -74,7 +74,7 @@ pub fn rebuild(
         .restore(store)
         .map_err(|why| Error::State(why.to_string()))?;
     let mut reader = Reader::open(directories, state.applied.0)?;
-    advance(&mut state, &mut reader, moment)?;
+    advance(&mut state, &mut reader, point)?;
     let rebuilt = Rebuilt {
         revision: state.store.revision(),
         index: state.applied.0,
@@ -84,12 +84,12 @@ pub fn rebuild(
 }
 
 /// Applies commands up to the restore point.
-fn advance(state: &mut State, reader: &mut Reader, moment: Moment) -> Result<(), Error> {
+fn advance(state: &mut State, reader: &mut Reader, point: Moment) -> Result<(), Error> {
     let base = state.applied.0;
     let mut effects = Effects::new();
     loop {
         let revision = state.store.revision();
-        if let Moment::Revision(wanted) = moment {
+        if let Moment::Revision(wanted) = point {
             if revision == wanted {
                 return Ok(());
             }
@@ -100,20 +100,20 @@ fn advance(state: &mut State, reader: &mut Reader, moment: Moment) -> Result<(),
             }
         }
         let Some(entry) = reader.next_entry()? else {
-            return match moment {
+            return match point {
                 Moment::Revision(wanted) => Err(Error::Moment(format!(
                     "the archive ends at revision {revision}, before revision {wanted}"
                 ))),
                 Moment::Last | Moment::Time(_) => Ok(()),
             };
         };
-        if matches!(moment, Moment::Time(end) if entry.time > end) {
+        if matches!(point, Moment::Time(end) if entry.time > end) {
             return Ok(());
         }
         let index = entry.index;
         let unknown = || Error::Moment(format!("entry {index} was written by a newer release"));
         let committed = entry.committed().ok_or_else(unknown)?;
-        know_lease(state, &committed, base);
+        recover_grant_index(state, &committed, base);
         execute(state, &committed, &mut effects);
         effects.clear();
         while !state.store.compact_step(usize::MAX) {}
@@ -122,11 +122,11 @@ fn advance(state: &mut State, reader: &mut Reader, moment: Moment) -> Result<(),
 
 /// Recovers a lease's grant index, which a backup lacks, from its expiry command. That refers to the backup's lease if
 /// the grant precedes the backup.
-fn know_lease(state: &mut State, committed: &Committed, base: u64) {
+fn recover_grant_index(state: &mut State, committed: &Committed, base: u64) {
     if let Ok((_, Command::LeaseExpire(expiry))) = Command::decode(&committed.data)
         && expiry.granted <= base
     {
-        state.leases.know(expiry.id, expiry.granted);
+        state.leases.set_grant_index(expiry.id, expiry.granted);
     }
 }
 
@@ -152,9 +152,9 @@ fn meta(description: &Description) -> Meta {
 
 /// Writes a state as a backup.
 fn write(state: State, target: &Path) -> Result<(), Error> {
-    let place = target.parent().unwrap_or(Path::new("."));
+    let location = target.parent().unwrap_or(Path::new("."));
     let shared = Arc::new(RwLock::new(state));
-    let mut spool = take(&shared, place)?;
+    let mut spool = take(&shared, location)?;
     let mut options = File::options();
     options.write(true).create(true).truncate(true).mode(0o600);
     let mut file = options.open(target).map_err(Error::io("create", target))?;

@@ -81,7 +81,7 @@ impl Restore<'_> {
             self.fill_checkpoint(&import, &backend)?
         };
         let _log_parents = match self.wal_dir {
-            Some(wal) => Some(self.fill_log_apart(staging.path(), wal)?),
+            Some(wal) => Some(self.fill_separate_wal(staging.path(), wal)?),
             None => {
                 self.fill_log(&staging.path().join("wal"))?;
                 None
@@ -105,8 +105,8 @@ impl Restore<'_> {
     }
 
     /// Writes the log to `wal`, which may be on another file system, and records that in `member`.
-    fn fill_log_apart(&self, member: &Path, wal: &Path) -> Result<Created, Error> {
-        datadir::note_log(member, Some(wal)).map_err(Error::io("write in", member))?;
+    fn fill_separate_wal(&self, member: &Path, wal: &Path) -> Result<Created, Error> {
+        datadir::record_wal_location(member, Some(wal)).map_err(Error::io("write in", member))?;
         let parents = Created::dir(parent(wal))?;
         let staging = staging_in(parent(wal))?;
         let log = staging.path().join("wal");
@@ -133,8 +133,8 @@ impl Restore<'_> {
             return Ok(load::revisions(description, last));
         }
         let compacted = load::compacted(description);
-        let leap = i64::try_from(self.bump_revision).ok();
-        let bumped = leap.and_then(|leap| last.max(compacted.unwrap_or(1)).checked_add(leap));
+        let bump = i64::try_from(self.bump_revision).ok();
+        let bumped = bump.and_then(|bump| last.max(compacted.unwrap_or(1)).checked_add(bump));
         let bumped = bumped.ok_or(Error::BumpTooLarge(self.bump_revision))?;
         Ok((bumped, bumped))
     }

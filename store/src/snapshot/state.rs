@@ -83,6 +83,6 @@ fn describe(state: &State, job: &ExportJob) -> Description {
             users: state.auth.users().cloned().collect(),
             roles: state.auth.roles().cloned().collect(),
         },
-        v2: v2::Kept::of(&state.v2),
+        v2: v2::Persisted::of(&state.v2),
     }
 }

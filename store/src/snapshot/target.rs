@@ -87,13 +87,13 @@ impl Target {
     }
 }
 
-/// A private temporary directory in `place`.
-pub(super) fn staging_in(place: &Path) -> Result<TempDir, Error> {
+/// A private temporary directory in `location`.
+pub(super) fn staging_in(location: &Path) -> Result<TempDir, Error> {
     tempfile::Builder::new()
         .prefix(STAGING)
         .permissions(Permissions::from_mode(0o700))
-        .tempdir_in(place)
-        .map_err(Error::io("create a directory in", place))
+        .tempdir_in(location)
+        .map_err(Error::io("create a directory in", location))
 }
 
 fn names(dir: &Path) -> io::Result<Vec<String>> {

@@ -11,11 +11,11 @@ use super::*;
 use crate::cluster::Member;
 use crate::v2;
 
-fn keys_of_api_2() -> v2::Kept {
+fn v2_keys() -> v2::Persisted {
     let mut store = v2::Store::default();
     let put = v2::Request::new(v2::Method::Put, "/1/k", 0);
     store.execute(&put).unwrap();
-    v2::Kept::of(&store).unwrap()
+    v2::Persisted::of(&store).unwrap()
 }
 
 pub(super) fn description() -> Description {
@@ -71,7 +71,7 @@ pub(super) fn description() -> Description {
                 ..Role::default()
             }],
         },
-        v2: Some(keys_of_api_2()),
+        v2: Some(v2_keys()),
     }
 }
 

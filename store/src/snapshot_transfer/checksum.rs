@@ -5,7 +5,7 @@ use sha2::{Digest, Sha256};
 use crate::mvcc::{LiveRevisions, Piece};
 
 const PIECE: u8 = 1;
-const ROLL: u8 = 2;
+const LIVE_LIST: u8 = 2;
 
 /// The checksum of the records sent or received; see [`super`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -21,9 +21,12 @@ impl TransferChecksum {
         self.add(&[&[PIECE], &length, &piece.headers, &piece.values]);
     }
 
-    pub(super) fn add_roll(&mut self, roll: &LiveRevisions) {
-        let (main, sub) = (roll.upto.main.to_le_bytes(), roll.upto.sub.to_le_bytes());
-        self.add(&[&[ROLL], &main, &sub, &roll.present]);
+    pub(super) fn add_live_list(&mut self, live_list: &LiveRevisions) {
+        let (main, sub) = (
+            live_list.upto.main.to_le_bytes(),
+            live_list.upto.sub.to_le_bytes(),
+        );
+        self.add(&[&[LIVE_LIST], &main, &sub, &live_list.present]);
     }
 
     fn add(&mut self, parts: &[&[u8]]) {

@@ -79,7 +79,7 @@ impl Error {
     }
 
     /// Whether the data received so far is still valid.
-    pub(super) fn leaves_data_sound(&self) -> bool {
+    pub(super) fn keeps_data_valid(&self) -> bool {
         match self {
             Self::Mismatch { .. } => false,
             Self::Store(mvcc::Error::Backend(backend::Error::Full { .. })) => true,

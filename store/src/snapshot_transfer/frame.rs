@@ -30,7 +30,7 @@ pub(super) enum Frame {
     #[prost(message, tag = "3")]
     View(ViewHeader),
     #[prost(message, tag = "4")]
-    Roll(LiveRevisions),
+    LiveList(LiveRevisions),
     #[prost(message, tag = "5")]
     Piece(Piece),
     #[prost(message, tag = "6")]
@@ -87,7 +87,7 @@ pub(super) struct ViewHeader {
     pub(super) is_compacting: bool,
     /// Whether lists of live revisions precede the records.
     #[prost(bool, tag = "6")]
-    pub(super) calls_roll: bool,
+    pub(super) lists_live_revisions: bool,
 }
 
 impl ViewHeader {
@@ -178,7 +178,7 @@ impl Frame {
             Self::Hello(_) => "hello",
             Self::Position(_) => "position",
             Self::View(_) => "view",
-            Self::Roll(_) => "roll",
+            Self::LiveList(_) => "roll",
             Self::Piece(_) => "piece",
             Self::End(_) => "end",
             Self::Verdict(_) => "verdict",

@@ -15,10 +15,10 @@ pub struct Inbox {
 }
 
 impl Inbox {
-    /// Creates an empty inbox for a member of this cluster, which stages snapshots in `site`.
-    pub fn new(cluster_id: u64, site: Arc<dyn Staging>) -> Self {
+    /// Creates an empty inbox for a member of this cluster, which stages snapshots in `staging`.
+    pub fn new(cluster_id: u64, staging: Arc<dyn Staging>) -> Self {
         Self {
-            incoming: Arc::new(Mutex::new(Incoming::new(cluster_id, site))),
+            incoming: Arc::new(Mutex::new(Incoming::new(cluster_id, staging))),
             turn: watch::Sender::new(0),
         }
     }

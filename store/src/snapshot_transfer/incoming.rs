@@ -13,6 +13,9 @@ use super::{Error, Staging, frame};
 use crate::apply::{META_KEY, Meta};
 use crate::mvcc::{LiveRevisions, Piece, PieceImportError, PieceImporter, Revision};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_snapshot_transfer_incoming::*;
+
 /// A received snapshot. It is durable, and takes effect once the WAL records its index.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Received {
@@ -24,13 +27,13 @@ pub struct Received {
     pub term: u64,
     /// The checkpoint metadata, which is also in the backend.
     pub meta: Meta,
-    /// Where it lies; see [`Staging::publish`].
+    /// Its path; see [`Staging::publish`].
     pub path: PathBuf,
 }
 
 /// The result of handling a frame.
 #[derive(Debug, PartialEq)]
-pub enum Heard {
+pub enum FrameOutcome {
     /// No reply is needed.
     Nothing,
     /// Send this frame in reply.
@@ -43,7 +46,7 @@ pub enum Heard {
 enum Stage {
     Hello,
     View,
-    Roll(ViewHeader),
+    LiveList(ViewHeader),
     Pieces(ViewHeader),
     Over,
 }
@@ -51,31 +54,31 @@ enum Stage {
 /// The receiver's state, which persists across streams.
 pub struct Incoming {
     cluster_id: u64,
-    site: Arc<dyn Staging>,
-    intake: Option<PieceImporter>,
-    tally: TransferChecksum,
+    staging: Arc<dyn Staging>,
+    importer: Option<PieceImporter>,
+    checksum: TransferChecksum,
     /// As in [`Position`].
     index: u64,
     settled: Option<i64>,
     stage: Stage,
     /// The number of frames received, and sent, on this stream.
-    heard: u64,
+    frames_received: u64,
     sent: u64,
     message: Bytes,
 }
 
 impl Incoming {
     /// Creates a receiver without data.
-    pub fn new(cluster_id: u64, site: Arc<dyn Staging>) -> Self {
+    pub fn new(cluster_id: u64, staging: Arc<dyn Staging>) -> Self {
         Self {
             cluster_id,
-            site,
-            intake: None,
-            tally: TransferChecksum::default(),
+            staging,
+            importer: None,
+            checksum: TransferChecksum::default(),
             index: 0,
             settled: None,
             stage: Stage::Hello,
-            heard: 0,
+            frames_received: 0,
             sent: 0,
             message: Bytes::new(),
         }
@@ -84,23 +87,23 @@ impl Incoming {
     /// Starts a new stream; any previous one must have ended.
     pub fn begin(&mut self) {
         self.stage = Stage::Hello;
-        (self.heard, self.sent) = (0, 0);
+        (self.frames_received, self.sent) = (0, 0);
     }
 
     /// The revision of the last received record; zero before the first.
     pub fn position(&self) -> Revision {
-        self.intake
+        self.importer
             .as_ref()
             .map_or(Revision::default(), PieceImporter::last)
     }
 
     /// Discards the received data.
     pub fn abandon(&mut self) {
-        self.intake = None;
-        self.tally = TransferChecksum::default();
+        self.importer = None;
+        self.checksum = TransferChecksum::default();
         (self.index, self.settled) = (0, None);
         self.stage = Stage::Over;
-        self.site.abandon();
+        self.staging.abandon();
     }
 
     /// Handles a frame from the sender.
@@ -108,16 +111,16 @@ impl Incoming {
     /// # Errors
     /// The stream has failed; [`Incoming::refusal`] builds the frame for the sender. Received data is kept if it is
     /// still valid.
-    pub fn hear(&mut self, frame: Bytes) -> Result<Heard, Error> {
+    pub fn handle_frame(&mut self, frame: Bytes) -> Result<FrameOutcome, Error> {
         let stage = std::mem::replace(&mut self.stage, Stage::Over);
-        let heard = self.step(stage, frame);
-        if heard
+        let frames_received = self.step(stage, frame);
+        if frames_received
             .as_ref()
-            .is_err_and(|error| !error.leaves_data_sound())
+            .is_err_and(|error| !error.keeps_data_valid())
         {
             self.abandon();
         }
-        heard
+        frames_received
     }
 
     /// Returns the frame that reports an error to the sender.
@@ -126,16 +129,20 @@ impl Incoming {
         self.frame(Frame::Verdict(Verdict { error }))
     }
 
-    fn step(&mut self, stage: Stage, frame: Bytes) -> Result<Heard, Error> {
-        let number = self.heard;
+    fn step(&mut self, stage: Stage, frame: Bytes) -> Result<FrameOutcome, Error> {
+        let number = self.frames_received;
         let frame = Frame::open(frame, number)?;
-        self.heard += 1;
+        self.frames_received += 1;
         match (stage, frame) {
-            (Stage::Hello, Frame::Hello(hello)) => return self.hello(hello).map(Heard::Reply),
-            (Stage::View | Stage::Roll(_) | Stage::Pieces(_), Frame::View(header)) => {
+            (Stage::Hello, Frame::Hello(hello)) => {
+                return self.hello(hello).map(FrameOutcome::Reply);
+            }
+            (Stage::View | Stage::LiveList(_) | Stage::Pieces(_), Frame::View(header)) => {
                 self.view(header, number)?;
             }
-            (Stage::Roll(header), Frame::Roll(roll)) => self.roll(header, roll, number)?,
+            (Stage::LiveList(header), Frame::LiveList(live_list)) => {
+                self.live_list(header, live_list, number)?
+            }
             (Stage::Pieces(header), Frame::Piece(piece)) => self.piece(header, piece, number)?,
             (Stage::Pieces(header), Frame::End(end)) => return self.end(&header, end),
             (_, frame) => {
@@ -143,7 +150,7 @@ impl Incoming {
                 return Err(Error::Frame { number, what });
             }
         }
-        Ok(Heard::Nothing)
+        Ok(FrameOutcome::Nothing)
     }
 
     fn hello(&mut self, hello: Hello) -> Result<Bytes, Error> {
@@ -153,8 +160,8 @@ impl Incoming {
         if hello.cluster_id != self.cluster_id {
             return Err(Error::OtherCluster);
         }
-        if self.intake.is_none() {
-            self.intake = Some(PieceImporter::new(self.site.begin()?));
+        if self.importer.is_none() {
+            self.importer = Some(PieceImporter::new(self.staging.begin()?));
         }
         self.message = hello.message;
         self.stage = Stage::View;
@@ -162,8 +169,8 @@ impl Incoming {
         Ok(self.frame(Frame::Position(Position {
             main: last.main,
             sub: last.sub,
-            records: self.tally.records,
-            hash: self.tally.hash.to_vec().into(),
+            records: self.checksum.records,
+            hash: self.checksum.hash.to_vec().into(),
             index: self.index,
             settled: self.settled,
         })))
@@ -171,7 +178,7 @@ impl Incoming {
 
     fn view(&mut self, header: ViewHeader, number: u64) -> Result<(), Error> {
         let last = self.position();
-        let needs_roll = last != Revision::default() && self.settled != Some(header.compacted);
+        let needs_live_list = last != Revision::default() && self.settled != Some(header.compacted);
         let wrong = if header.index < self.index || header.index == 0 {
             Some(format!(
                 "view is at entry {}, older than {}",
@@ -179,7 +186,7 @@ impl Incoming {
             ))
         } else if header.revision < last.main.max(1) {
             Some(format!("revision {} is before {last:?}", header.revision))
-        } else if needs_roll && !header.calls_roll {
+        } else if needs_live_list && !header.lists_live_revisions {
             Some("the live revision list must be sent first".to_owned())
         } else {
             None
@@ -188,10 +195,10 @@ impl Incoming {
             return Err(Error::Frame { number, what });
         }
         self.index = header.index;
-        if header.calls_roll {
-            self.intake().begin_roll();
-            self.stage = Stage::Roll(header);
-            self.end_roll();
+        if header.lists_live_revisions {
+            self.importer().begin_live_lists();
+            self.stage = Stage::LiveList(header);
+            self.end_live_list();
         } else {
             self.settled = header.settled();
             self.stage = Stage::Pieces(header);
@@ -199,32 +206,34 @@ impl Incoming {
         Ok(())
     }
 
-    fn roll(
+    fn live_list(
         &mut self,
         header: ViewHeader,
-        roll: frame::LiveRevisions,
+        live_list: frame::LiveRevisions,
         number: u64,
     ) -> Result<(), Error> {
-        let roll = LiveRevisions {
+        let live_list = LiveRevisions {
             upto: Revision {
-                main: roll.main,
-                sub: roll.sub,
+                main: live_list.main,
+                sub: live_list.sub,
             },
-            present: roll.present,
+            present: live_list.present,
         };
-        self.intake().call(&roll).map_err(at(number))?;
-        self.tally.add_roll(&roll);
-        self.stage = Stage::Roll(header);
-        self.end_roll();
+        self.importer()
+            .retain_live(&live_list)
+            .map_err(at(number))?;
+        self.checksum.add_live_list(&live_list);
+        self.stage = Stage::LiveList(header);
+        self.end_live_list();
         Ok(())
     }
 
     /// Switches to records once the lists of live revisions are complete.
-    fn end_roll(&mut self) {
-        let is_complete = self.intake().is_roll_complete();
+    fn end_live_list(&mut self) {
+        let is_complete = self.importer().are_live_lists_complete();
         let stage = std::mem::replace(&mut self.stage, Stage::Over);
         self.stage = match stage {
-            Stage::Roll(header) if is_complete => {
+            Stage::LiveList(header) if is_complete => {
                 self.settled = header.settled();
                 Stage::Pieces(header)
             }
@@ -237,20 +246,20 @@ impl Incoming {
             headers: piece.headers,
             values: piece.values,
         };
-        let records = self.intake().take(&piece).map_err(at(number))?;
-        self.tally.add_piece(&piece, records);
+        let records = self.importer().take(&piece).map_err(at(number))?;
+        self.checksum.add_piece(&piece, records);
         self.stage = Stage::Pieces(header);
         Ok(())
     }
 
-    fn end(&mut self, header: &ViewHeader, end: frame::End) -> Result<Heard, Error> {
+    fn end(&mut self, header: &ViewHeader, end: frame::End) -> Result<FrameOutcome, Error> {
         let mismatch = |what, ours: String, theirs: String| Error::Mismatch { what, ours, theirs };
-        if end.records != self.tally.records {
-            let (ours, theirs) = (self.tally.records.to_string(), end.records.to_string());
+        if end.records != self.checksum.records {
+            let (ours, theirs) = (self.checksum.records.to_string(), end.records.to_string());
             return Err(mismatch("records", ours, theirs));
         }
-        if end.hash != self.tally.hash[..] {
-            let (ours, theirs) = (hex(&self.tally.hash), hex(&end.hash));
+        if end.hash != self.checksum.hash[..] {
+            let (ours, theirs) = (hex(&self.checksum.hash), hex(&end.hash));
             return Err(mismatch("hash", ours, theirs));
         }
         let meta = Meta::decode(end.meta.clone())
@@ -259,18 +268,18 @@ impl Incoming {
             let ours = format!("entry {}", meta.applied_index);
             return Err(mismatch("state", ours, format!("entry {}", header.index)));
         }
-        let intake = self
-            .intake
+        let importer = self
+            .importer
             .take()
             .expect("a stream has an importer after its hello frame");
         let extra = vec![(Bytes::from_static(META_KEY), end.meta)];
-        intake
+        importer
             .finish(header.revision, header.compacted, extra)
             .map_err(|error| match error {
                 PieceImportError::Store(error) => Error::Store(error),
                 PieceImportError::Refused(what) => mismatch("revisions", what, "others".into()),
             })?;
-        let path = self.site.publish(header.index)?;
+        let path = self.staging.publish(header.index)?;
         let received = Received {
             message: std::mem::take(&mut self.message),
             index: header.index,
@@ -279,14 +288,14 @@ impl Incoming {
             path,
         };
         // The next transfer starts from scratch.
-        self.tally = TransferChecksum::default();
+        self.checksum = TransferChecksum::default();
         (self.index, self.settled) = (0, None);
         let verdict = self.frame(Frame::Verdict(Verdict::default()));
-        Ok(Heard::Received(Box::new(received), verdict))
+        Ok(FrameOutcome::Received(Box::new(received), verdict))
     }
 
-    fn intake(&mut self) -> &mut PieceImporter {
-        self.intake
+    fn importer(&mut self) -> &mut PieceImporter {
+        self.importer
             .as_mut()
             .expect("a stream has an importer after its hello frame")
     }

@@ -18,7 +18,7 @@ pub struct MemoryStaging {
 
 #[derive(Default)]
 struct Inner {
-    underway: Option<Arc<MemoryBackend>>,
+    in_progress: Option<Arc<MemoryBackend>>,
     published: BTreeMap<PathBuf, Arc<MemoryBackend>>,
 }
 
@@ -45,7 +45,7 @@ impl MemoryStaging {
 impl Staging for MemoryStaging {
     fn begin(&self) -> Result<Arc<dyn Backend>, Error> {
         let backend = Arc::new(MemoryBackend::new());
-        self.inner.lock().underway = Some(backend.clone());
+        self.inner.lock().in_progress = Some(backend.clone());
         Ok(backend)
     }
 
@@ -55,14 +55,14 @@ impl Staging for MemoryStaging {
         if inner.published.contains_key(&path) {
             return Err(Error::Exists(path));
         }
-        let backend = inner.underway.take();
+        let backend = inner.in_progress.take();
         let backend = backend.expect("publish is called only after begin");
         inner.published.insert(path.clone(), backend);
         Ok(path)
     }
 
     fn abandon(&self) {
-        self.inner.lock().underway = None;
+        self.inner.lock().in_progress = None;
     }
 
     fn discard(&self, path: &Path) {

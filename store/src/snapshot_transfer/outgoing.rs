@@ -59,7 +59,7 @@ enum Stage {
     Position,
     /// A view is needed; holds the number of failed attempts.
     View(u32),
-    Roll(Box<Sending>),
+    LiveList(Box<Sending>),
     Pieces(Box<Sending>),
     End(ViewHeader, Bytes),
     Verdict(ViewHeader),
@@ -74,7 +74,7 @@ pub struct Outgoing {
     stage: Stage,
     /// The number of frames sent, and received.
     sent: u64,
-    heard: u64,
+    frames_received: u64,
     bytes: u64,
     /// See [`Outgoing::unpacked_len`].
     unpacked_len: usize,
@@ -84,7 +84,7 @@ pub struct Outgoing {
     behind: u64,
     /// The receiver's position once it has processed all sent frames.
     reached: Revision,
-    tally: TransferChecksum,
+    checksum: TransferChecksum,
     records_before: u64,
     /// As in [`Position`].
     index: u64,
@@ -100,14 +100,14 @@ impl Outgoing {
             greeting,
             stage: Stage::Hello,
             sent: 0,
-            heard: 0,
+            frames_received: 0,
             bytes: 0,
             unpacked_len: 0,
             views: 0,
             rounds: 0,
             behind: u64::MAX,
             reached: Revision::default(),
-            tally: TransferChecksum::default(),
+            checksum: TransferChecksum::default(),
             records_before: 0,
             index: 0,
             settled: None,
@@ -118,10 +118,10 @@ impl Outgoing {
     ///
     /// # Errors
     /// The transfer has failed.
-    pub fn hear(&mut self, frame: Bytes) -> Result<(), Error> {
-        let frame = Frame::open(frame, self.heard)?;
-        let number = self.heard;
-        self.heard += 1;
+    pub fn handle_frame(&mut self, frame: Bytes) -> Result<(), Error> {
+        let frame = Frame::open(frame, self.frames_received)?;
+        let number = self.frames_received;
+        self.frames_received += 1;
         let stage = std::mem::replace(&mut self.stage, Stage::Hello);
         self.stage = match (stage, frame) {
             (_, Frame::Verdict(verdict)) if !verdict.error.is_empty() => {
@@ -149,7 +149,7 @@ impl Outgoing {
             main: position.main,
             sub: position.sub,
         };
-        self.tally = TransferChecksum {
+        self.checksum = TransferChecksum {
             records: position.records,
             hash,
         };
@@ -176,31 +176,31 @@ impl Outgoing {
                         message: self.greeting.message.clone(),
                     })));
                 }
-                Stage::View(refused) => {
-                    let Some(sending) = self.view(refused) else {
-                        self.stage = Stage::View(refused.saturating_add(1));
+                Stage::View(denied) => {
+                    let Some(sending) = self.view(denied) else {
+                        self.stage = Stage::View(denied.saturating_add(1));
                         return Ok(Turn::Busy);
                     };
                     let header = sending.header.clone();
-                    if !header.calls_roll {
+                    if !header.lists_live_revisions {
                         // The receiver adopts this on the view's header, even if the view is abandoned next.
                         self.settled = header.settled();
                     }
-                    self.stage = Stage::Roll(Box::new(sending));
+                    self.stage = Stage::LiveList(Box::new(sending));
                     return Ok(self.frame(Frame::View(header)));
                 }
-                Stage::Roll(mut sending) => {
-                    let roll = match sending.header.calls_roll {
-                        true => sending.pieces.next_roll()?,
+                Stage::LiveList(mut sending) => {
+                    let live_list = match sending.header.lists_live_revisions {
+                        true => sending.pieces.next_live_list()?,
                         false => None,
                     };
-                    if let Some(roll) = roll {
-                        self.stage = Stage::Roll(sending);
-                        self.tally.add_roll(&roll);
-                        return Ok(self.frame(Frame::Roll(frame::LiveRevisions {
-                            main: roll.upto.main,
-                            sub: roll.upto.sub,
-                            present: roll.present,
+                    if let Some(live_list) = live_list {
+                        self.stage = Stage::LiveList(sending);
+                        self.checksum.add_live_list(&live_list);
+                        return Ok(self.frame(Frame::LiveList(frame::LiveRevisions {
+                            main: live_list.upto.main,
+                            sub: live_list.upto.sub,
+                            present: live_list.present,
                         })));
                     }
                     self.settled = sending.header.settled();
@@ -210,7 +210,7 @@ impl Outgoing {
                     if let Some(piece) = sending.pieces.next_piece()? {
                         self.reached = sending.pieces.reached();
                         self.stage = Stage::Pieces(sending);
-                        self.tally.add_piece(&piece, piece.records());
+                        self.checksum.add_piece(&piece, piece.records());
                         let unpacked_len = piece.unpacked_len();
                         let turn = self.frame(Frame::Piece(frame::Piece {
                             headers: piece.headers,
@@ -229,8 +229,8 @@ impl Outgoing {
                     self.stage = Stage::Verdict(header);
                     return Ok(self.frame(Frame::End(frame::End {
                         meta,
-                        records: self.tally.records,
-                        hash: self.tally.hash.to_vec().into(),
+                        records: self.checksum.records,
+                        hash: self.checksum.hash.to_vec().into(),
                     })));
                 }
                 Stage::Done(header) => {
@@ -253,7 +253,7 @@ impl Outgoing {
 
     /// Releases the view if it has blocked checkpoints for too long. Call this periodically while sending is blocked.
     pub fn yield_view(&mut self) {
-        if let Stage::Roll(sending) | Stage::Pieces(sending) = &self.stage
+        if let Stage::LiveList(sending) | Stage::Pieces(sending) = &self.stage
             && sending.pieces.view().written_since() >= self.options.view_bytes_max
         {
             self.stage = Stage::View(0);
@@ -261,12 +261,12 @@ impl Outgoing {
     }
 
     /// Takes a view at least as new as any that the receiver has seen.
-    fn view(&mut self, refused: u32) -> Option<Sending> {
+    fn view(&mut self, denied: u32) -> Option<Sending> {
         // A new leader may have applied less than the old one, and at index 0 there is nothing to send.
         if self.source.applied() < self.index.max(1) {
             return None;
         }
-        let is_urgent = refused >= self.options.patience;
+        let is_urgent = denied >= self.options.patience;
         let due_bytes = self.options.view_bytes_max;
         let View {
             index,
@@ -284,7 +284,7 @@ impl Outgoing {
             revision: records.revision(),
             compacted,
             is_compacting: records.is_compacting(),
-            calls_roll: !is_first && self.settled != Some(compacted),
+            lists_live_revisions: !is_first && self.settled != Some(compacted),
         };
         Some(Sending {
             pieces: Pieces::new(records, self.reached),
@@ -308,7 +308,7 @@ impl Outgoing {
             index: header.index,
             term: header.term,
             bytes: self.bytes,
-            records: (self.tally.records, self.records_before),
+            records: (self.checksum.records, self.records_before),
             views: self.views,
         }
     }

@@ -6,13 +6,13 @@ use bytes::Bytes;
 use tokio::sync::{OwnedMutexGuard, mpsc, watch};
 use tokio::time::timeout;
 
-use super::incoming::{Heard, Incoming};
+use super::incoming::{FrameOutcome, Incoming};
 use super::{Error, Inbox, Received, background};
 
 /// The timeout for an older transfer to end, which takes at most one write and one flush.
-const HAND_OVER: Duration = Duration::from_secs(30);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The idle timeout. A sender may have to wait for its own checkpoint.
-const STALL: Duration = Duration::from_secs(120);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Receives a snapshot into the inbox, resuming where the last transfer stopped. Returns when it is durable; the caller
 /// then offers it to Raft.
@@ -30,8 +30,8 @@ pub async fn receive(
         mine = *turn;
     });
     let turn = inbox.turn.subscribe();
-    let incoming = timeout(HAND_OVER, inbox.incoming.clone().lock_owned());
-    let incoming = incoming.await.map_err(|_| Error::Busy(HAND_OVER))?;
+    let incoming = timeout(HANDOVER_TIMEOUT, inbox.incoming.clone().lock_owned());
+    let incoming = incoming.await.map_err(|_| Error::Busy(HANDOVER_TIMEOUT))?;
     background::run("catchup-receive", move || {
         pump(incoming, (turn, mine), frames_in, frames_out)
     })
@@ -46,20 +46,20 @@ async fn pump(
 ) -> Result<Received, Error> {
     incoming.begin();
     loop {
-        let heard = tokio::select! {
+        let outcome = tokio::select! {
             biased;
             _ = turn.wait_for(|turn| *turn != mine) => Err(Error::Superseded),
-            frame = timeout(STALL, frames_in.recv()) => match frame {
-                Ok(Some(frame)) => incoming.hear(frame),
+            frame = timeout(IDLE_TIMEOUT, frames_in.recv()) => match frame {
+                Ok(Some(frame)) => incoming.handle_frame(frame),
                 Ok(None) => Err(Error::Broken),
-                Err(_) => Err(Error::Stalled(STALL)),
+                Err(_) => Err(Error::Stalled(IDLE_TIMEOUT)),
             }
         };
-        match heard {
-            Ok(Heard::Nothing) => {}
+        match outcome {
+            Ok(FrameOutcome::Nothing) => {}
             // A disconnected sender is detected at the next receive.
-            Ok(Heard::Reply(reply)) => drop(frames_out.send(reply).await),
-            Ok(Heard::Received(received, verdict)) => {
+            Ok(FrameOutcome::Reply(reply)) => drop(frames_out.send(reply).await),
+            Ok(FrameOutcome::Received(received, verdict)) => {
                 let _ = frames_out.send(verdict).await;
                 return Ok(*received);
             }

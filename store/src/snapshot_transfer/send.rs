@@ -53,17 +53,17 @@ impl Sender {
     async fn run(mut self) -> Result<Sent, Error> {
         loop {
             while let Ok(frame) = self.frames_in.try_recv() {
-                self.outgoing.hear(frame)?;
+                self.outgoing.handle_frame(frame)?;
             }
             match self.outgoing.turn()? {
                 Turn::Frame(frame) => self.frame(frame).await?,
                 Turn::Listen => {
                     let frame = timeout(self.options.stall, self.frames_in.recv()).await;
                     let frame = frame.map_err(|_| Error::Stalled(self.options.stall))?;
-                    self.outgoing.hear(frame.ok_or(Error::Broken)?)?;
+                    self.outgoing.handle_frame(frame.ok_or(Error::Broken)?)?;
                 }
                 Turn::Busy => match timeout(self.options.retry, self.frames_in.recv()).await {
-                    Ok(Some(frame)) => self.outgoing.hear(frame)?,
+                    Ok(Some(frame)) => self.outgoing.handle_frame(frame)?,
                     Ok(None) => return Err(Error::Broken),
                     Err(_) => {}
                 },
@@ -84,9 +84,9 @@ impl Sender {
             tokio::select! {
                 permit = frames_out.reserve() => match permit {
                     Ok(permit) => break permit,
-                    Err(_) => return Err(self.last_words()),
+                    Err(_) => return Err(self.receiver_error()),
                 },
-                Some(frame) = self.frames_in.recv() => self.outgoing.hear(frame)?,
+                Some(frame) = self.frames_in.recv() => self.outgoing.handle_frame(frame)?,
                 () = sleep(POLL_INTERVAL) => {
                     self.outgoing.yield_view();
                     if Instant::now() > deadline {
@@ -101,9 +101,9 @@ impl Sender {
     }
 
     /// Returns the receiver's error, if it sent one before disconnecting.
-    fn last_words(&mut self) -> Error {
+    fn receiver_error(&mut self) -> Error {
         while let Ok(frame) = self.frames_in.try_recv() {
-            if let Err(error) = self.outgoing.hear(frame) {
+            if let Err(error) = self.outgoing.handle_frame(frame) {
                 return error;
             }
         }
@@ -118,7 +118,7 @@ struct RateLimiter {
     /// When the next frame may go.
     next: Instant,
     /// When the member's load was last sampled, and its applied index then.
-    looked: Instant,
+    sampled_at: Instant,
     applied: u64,
     is_busy: bool,
 }
@@ -131,7 +131,7 @@ impl RateLimiter {
             source,
             options: options.clone(),
             next: now,
-            looked: now,
+            sampled_at: now,
             // Assumed until the first sample.
             is_busy: true,
         }
@@ -139,7 +139,7 @@ impl RateLimiter {
 
     /// Waits for the time that these bytes take at the current rate.
     async fn sent(&mut self, bytes: usize) {
-        self.look();
+        self.sample_load();
         let now = Instant::now();
         let earliest = now.checked_sub(SLACK).unwrap_or(now);
         let bytes_per_second = match self.is_busy {
@@ -153,8 +153,8 @@ impl RateLimiter {
         }
     }
 
-    fn look(&mut self) {
-        let elapsed = self.looked.elapsed();
+    fn sample_load(&mut self) {
+        let elapsed = self.sampled_at.elapsed();
         if elapsed < POLL_INTERVAL {
             return;
         }
@@ -162,6 +162,6 @@ impl RateLimiter {
         let entries = applied.saturating_sub(self.applied) as f64;
         self.is_busy = entries >= self.options.busy_entries as f64 * elapsed.as_secs_f64();
         self.applied = applied;
-        self.looked = Instant::now();
+        self.sampled_at = Instant::now();
     }
 }

@@ -1,8 +1,8 @@
 //! End-to-end tests of snapshot transfers between two members' states.
 
 mod ends;
-mod folder;
 mod protocol;
+mod staging;
 
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ impl Member {
         let state = &mut *self.state.write();
         while let Some(command) = history.get(state.applied.0 as usize) {
             let entry = Bytes::new();
-            let place = EntryContext {
+            let context = EntryContext {
                 index: state.applied.0 + 1,
                 term: TERM,
                 entry: &entry,
@@ -67,7 +67,7 @@ impl Member {
                 caller: &crate::auth::Caller::default(),
             };
             // A command that fails does so on all members.
-            let _ = apply::apply(state, place, command.clone(), &mut Vec::new());
+            let _ = apply::apply(state, context, command.clone(), &mut Vec::new());
             state.applied = (state.applied.0 + 1, TERM);
         }
     }
@@ -175,7 +175,7 @@ fn alarm(is_raised: bool) -> Command {
 /// Asserts that two states are equal: now, after physical compaction, and after a restart.
 fn assert_same(ours: State, theirs: State, what: &str) {
     let (mut ours, mut theirs) = (ours, theirs);
-    let picture = |state: &State| {
+    let dump = |state: &State| {
         let store = &state.store;
         let (first, last) = (store.compact_revision().max(1), store.revision());
         // Each revision costs a full scan, so long histories are sampled.
@@ -191,11 +191,11 @@ fn assert_same(ours: State, theirs: State, what: &str) {
         let leased: Vec<_> = meta.leases.iter().map(|l| (l.id, keys(l.id))).collect();
         (store.revision(), store.key_count(), hashes, meta, leased)
     };
-    assert_eq!(picture(&ours), picture(&theirs), "{what}");
+    assert_eq!(dump(&ours), dump(&theirs), "{what}");
     for state in [&mut ours, &mut theirs] {
         while !state.store.compact_step(100) {}
     }
-    assert_eq!(picture(&ours), picture(&theirs), "{what}, cleaned");
+    assert_eq!(dump(&ours), dump(&theirs), "{what}, cleaned");
     assert_eq!(ours.store.live_bytes(), theirs.store.live_bytes(), "{what}");
 }
 
@@ -207,12 +207,12 @@ fn replayed(history: &[Command], count: usize) -> State {
 }
 
 fn owned(member: Member) -> State {
-    let state = Arc::into_inner(member.state).expect("nobody else has the state");
+    let state = Arc::into_inner(member.state).expect("the state is no longer shared");
     state.into_inner()
 }
 
-fn open(site: &MemoryStaging, received: &Received) -> State {
-    let backend = site.backend(&received.path).unwrap();
+fn open(staging: &MemoryStaging, received: &Received) -> State {
+    let backend = staging.backend(&received.path).unwrap();
     let store = Store::open(backend, mvcc::Options::default()).unwrap();
     received.meta.clone().restore(store).unwrap()
 }

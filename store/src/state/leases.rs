@@ -59,7 +59,7 @@ pub struct Table {
 
 impl Table {
     /// Sets the grant index of a lease from a backup, unless it is already known.
-    pub fn know(&mut self, id: i64, granted: u64) {
+    pub fn set_grant_index(&mut self, id: i64, granted: u64) {
         if let Some(lease) = self.leases.get_mut(&id)
             && lease.granted == 0
         {

@@ -43,7 +43,7 @@ pub enum Code {
 
 impl Code {
     /// etcd's number, its text, and the HTTP status.
-    const fn told(self) -> (u16, &'static str, u16) {
+    const fn details(self) -> (u16, &'static str, u16) {
         match self {
             Code::KeyNotFound => (100, "Key not found", 404),
             Code::TestFailed => (101, "Compare failed", 412),
@@ -72,13 +72,13 @@ impl Code {
     /// Returns the HTTP status for this code.
     #[must_use]
     pub const fn status(self) -> u16 {
-        self.told().2
+        self.details().2
     }
 }
 
 /// An error of the v2 API.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{} ({cause})", code.told().1)]
+#[error("{} ({cause})", code.details().1)]
 pub struct Error {
     /// The v2 error code.
     pub code: Code,
@@ -112,7 +112,7 @@ impl Serialize for Error {
             cause: &'a str,
             index: u64,
         }
-        let (code, message, _) = self.code.told();
+        let (code, message, _) = self.code.details();
         let (cause, index) = (self.cause.as_str(), self.index);
         ErrorJson {
             code,

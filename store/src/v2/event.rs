@@ -43,7 +43,7 @@ impl Action {
 
 /// A node as returned to clients (etcd's `NodeExtern`).
 #[derive(Clone, PartialEq, Message)]
-pub struct Shown {
+pub struct NodeExtern {
     /// Its path in the tree.
     #[prost(string, tag = "1")]
     pub key: String,
@@ -61,7 +61,7 @@ pub struct Shown {
     pub ttl: i64,
     /// A directory's children, sorted by name, without hidden ones.
     #[prost(message, repeated, tag = "6")]
-    pub nodes: Vec<Shown>,
+    pub nodes: Vec<NodeExtern>,
     /// The index of its last change.
     #[prost(uint64, tag = "7")]
     pub modified: u64,
@@ -78,10 +78,10 @@ pub struct Event {
     action: i32,
     /// The node after the change.
     #[prost(message, required, tag = "2")]
-    pub node: Shown,
+    pub node: NodeExtern,
     /// The node before the change.
     #[prost(message, optional, tag = "3")]
-    pub previous: Option<Shown>,
+    pub previous: Option<NodeExtern>,
     /// The store's index when the event was returned.
     #[prost(uint64, tag = "4")]
     pub at: u64,
@@ -91,7 +91,7 @@ pub struct Event {
 }
 
 impl Event {
-    pub(super) fn new(action: Action, node: Shown, previous: Option<Shown>) -> Self {
+    pub(super) fn new(action: Action, node: NodeExtern, previous: Option<NodeExtern>) -> Self {
         Self {
             action: action.into(),
             at: node.modified,

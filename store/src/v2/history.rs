@@ -55,17 +55,17 @@ impl History {
             return Err(Error::new(Code::EventIndexCleared, cause, at));
         }
         let skipped = usize::try_from(from - first).unwrap_or(usize::MAX);
-        let is_told = |event: &&Arc<Event>| {
+        let matches = |event: &&Arc<Event>| {
             let changed = &event.node.key;
-            let went = event
+            let was_removed = event
                 .previous
                 .as_ref()
                 .filter(|_| event.removes_directory());
             !event.is_refresh
                 && (changed == key
                     || recursive && changed.starts_with(&path::below(key))
-                    || went.is_some_and(|went| key.starts_with(&went.key)))
+                    || was_removed.is_some_and(|was_removed| key.starts_with(&was_removed.key)))
         };
-        Ok(self.events.iter().skip(skipped).find(is_told).cloned())
+        Ok(self.events.iter().skip(skipped).find(matches).cloned())
     }
 }

@@ -9,13 +9,13 @@ use super::{Event, Stats, Store};
 
 /// The persisted v2 store. Watchers do not survive a restart.
 #[derive(Clone, PartialEq, Message)]
-pub struct Kept {
+pub struct Persisted {
     /// The index of the last change.
     #[prost(uint64, tag = "1")]
     index: u64,
     /// Files and directories.
     #[prost(message, repeated, tag = "2")]
-    nodes: Vec<KeptNode>,
+    nodes: Vec<PersistedNode>,
     /// The last events.
     #[prost(message, repeated, tag = "3")]
     events: Vec<Event>,
@@ -25,7 +25,7 @@ pub struct Kept {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct KeptNode {
+struct PersistedNode {
     #[prost(string, tag = "1")]
     path: String,
     /// `None` for a directory.
@@ -39,14 +39,14 @@ struct KeptNode {
     expires: i64,
 }
 
-impl Kept {
+impl Persisted {
     /// Captures a store; `None` if it was never written.
     #[must_use]
     pub fn of(store: &Store) -> Option<Self> {
         if store.index == FIRST_INDEX {
             return None;
         }
-        let nodes = store.tree.iter().map(|(path, node)| KeptNode {
+        let nodes = store.tree.iter().map(|(path, node)| PersistedNode {
             path: path.to_owned(),
             value: node.value.clone(),
             created: node.created,

@@ -6,9 +6,9 @@ use parking_lot::Mutex;
 
 use super::history::History;
 use super::stats::Reads;
-use super::tree::{Node, Tree, sensible};
+use super::tree::{Node, Tree, normalize_expiry};
 use super::watchers::{WatchSpec, Watchers};
-use super::{Action, Code, Error, Event, Method, Request, Shown, Stats, Watching, path};
+use super::{Action, Code, Error, Event, Method, NodeExtern, Request, Stats, Watching, path};
 
 /// The initial index: that of a new one-member etcd, which has stored its member and cluster version in the same tree.
 /// Scripts rely on it being above 1.
@@ -76,8 +76,8 @@ impl Store {
     pub fn get(&self, path: &str, recursive: bool, now: i64) -> Result<Event, Error> {
         let found = self.tree.get(path, self.index);
         self.reads.count(found.is_ok());
-        let shown = self.tree.show(path, found?, recursive, now);
-        let mut event = Event::new(Action::Get, shown, None);
+        let external = self.tree.to_extern(path, found?, recursive, now);
+        let mut event = Event::new(Action::Get, external, None);
         event.at = self.index;
         Ok(event)
     }
@@ -158,13 +158,13 @@ impl Store {
                 false => request.path.clone(),
             };
             store.writable(&path)?;
-            store.make_way(&path)?;
+            store.create_ancestors(&path)?;
             if store.tree.find(&path).is_some() {
-                return Err(store.refused(Code::NodeExist, path));
+                return Err(store.error(Code::NodeExist, path));
             }
             let change = Change::of(request, &path, request.value.clone());
             let event = store.make(Action::Create, change, None);
-            Ok(store.happened(event, &[]))
+            Ok(store.publish(event, &[]))
         })
     }
 
@@ -175,12 +175,12 @@ impl Store {
             Err(error) if error.code == Code::KeyNotFound && !request.refresh => None,
             Err(error) => return Err(error),
         };
-        let previous = found.map(|node| node.show(path, request.time));
+        let previous = found.map(|node| node.to_extern(path, request.time));
         let old = found.and_then(|node| node.value.clone());
         self.writable(path)?;
-        self.make_way(path)?;
+        self.create_ancestors(path)?;
         if previous.as_ref().is_some_and(|previous| previous.dir) {
-            return Err(self.refused(Code::NotFile, path));
+            return Err(self.error(Code::NotFile, path));
         }
         let value = match request.refresh {
             true => old.unwrap_or_default(),
@@ -189,7 +189,7 @@ impl Store {
         let change = Change::of(request, path, value);
         let mut event = self.make(Action::Set, change, previous);
         event.is_refresh = request.refresh;
-        Ok(self.happened(event, &[]))
+        Ok(self.publish(event, &[]))
     }
 
     fn update(&mut self, request: &Request) -> Result<Event, Error> {
@@ -197,7 +197,7 @@ impl Store {
         self.writable(path)?;
         let node = self.tree.get(path, self.index)?.clone();
         if node.is_dir() && !request.value.is_empty() {
-            return Err(self.refused(Code::NotFile, path));
+            return Err(self.error(Code::NotFile, path));
         }
         Ok(self.rewrite(Action::Update, request, node))
     }
@@ -211,7 +211,7 @@ impl Store {
     /// Updates an existing node with a request's value and expiration.
     fn rewrite(&mut self, action: Action, request: &Request, mut node: Node) -> Event {
         let path = request.path.as_str();
-        let previous = node.show(path, request.time);
+        let previous = node.to_extern(path, request.time);
         self.index += 1;
         if let Some(value) = node.value.as_mut() {
             if !request.refresh {
@@ -220,13 +220,13 @@ impl Store {
             node.modified = self.index;
         }
         node.expires = request.expires;
-        let mut shown = node.show(path, request.time);
+        let mut external = node.to_extern(path, request.time);
         // A directory's modified index does not change, but the event reports the new one.
-        shown.modified = self.index;
+        external.modified = self.index;
         self.tree.put(path.to_owned(), node);
-        let mut event = Event::new(action, shown, Some(previous));
+        let mut event = Event::new(action, external, Some(previous));
         event.is_refresh = request.refresh;
-        self.happened(event, &[])
+        self.publish(event, &[])
     }
 
     fn delete(&mut self, request: &Request) -> Result<Event, Error> {
@@ -235,58 +235,58 @@ impl Store {
         let node = self.tree.get(path, self.index)?;
         if node.is_dir() {
             if !request.dir && !request.recursive {
-                return Err(self.refused(Code::NotFile, path));
+                return Err(self.error(Code::NotFile, path));
             }
             if !request.recursive && !self.tree.is_empty(path) {
-                return Err(self.refused(Code::DirNotEmpty, path));
+                return Err(self.error(Code::DirNotEmpty, path));
             }
         }
-        Ok(self.take_away(Action::Delete, path, request.time))
+        Ok(self.remove_node(Action::Delete, path, request.time))
     }
 
     fn delete_compared(&mut self, request: &Request) -> Result<Event, Error> {
         self.compared(request)?;
-        Ok(self.take_away(Action::CompareAndDelete, &request.path, request.time))
+        Ok(self.remove_node(Action::CompareAndDelete, &request.path, request.time))
     }
 
     /// Removes all nodes that have expired by `until`.
     fn expire(&mut self, until: i64) {
         while let Some(path) = self.tree.due(until) {
-            self.take_away(Action::Expire, &path, until);
+            self.remove_node(Action::Expire, &path, until);
             self.stats.count(Action::Expire, true);
         }
     }
 
-    fn take_away(&mut self, action: Action, path: &str, time: i64) -> Event {
+    fn remove_node(&mut self, action: Action, path: &str, time: i64) -> Event {
         self.index += 1;
-        let previous = self.tree.find(path).map(|node| node.show(path, time));
-        let shown = Shown {
+        let previous = self.tree.find(path).map(|node| node.to_extern(path, time));
+        let external = NodeExtern {
             key: path.to_owned(),
             dir: previous.as_ref().is_some_and(|previous| previous.dir),
             modified: self.index,
             created: previous.as_ref().map_or(0, |previous| previous.created),
-            ..Shown::default()
+            ..NodeExtern::default()
         };
         let removed = self.tree.remove(path);
-        self.happened(Event::new(action, shown, previous), &removed)
+        self.publish(Event::new(action, external, previous), &removed)
     }
 
     /// Inserts a new node, and returns the event.
-    fn make(&mut self, action: Action, change: Change<'_>, previous: Option<Shown>) -> Event {
+    fn make(&mut self, action: Action, change: Change<'_>, previous: Option<NodeExtern>) -> Event {
         self.index += 1;
         let node = Node {
             value: change.value,
             created: self.index,
             modified: self.index,
-            expires: sensible(change.expires),
+            expires: normalize_expiry(change.expires),
         };
-        let shown = node.show(change.path, change.time);
+        let external = node.to_extern(change.path, change.time);
         self.tree.put(change.path.to_owned(), node);
-        Event::new(action, shown, previous)
+        Event::new(action, external, previous)
     }
 
     /// Adds an event to the history and notifies watchers.
-    fn happened(&mut self, event: Event, removed: &[String]) -> Event {
+    fn publish(&mut self, event: Event, removed: &[String]) -> Event {
         let shared = Arc::new(event.clone());
         if !event.is_refresh {
             self.watchers.lock().broadcast(&shared, removed);
@@ -295,8 +295,8 @@ impl Store {
         event
     }
 
-    fn make_way(&mut self, to: &str) -> Result<(), Error> {
-        let made = self.tree.make_way(to, self.index);
+    fn create_ancestors(&mut self, to: &str) -> Result<(), Error> {
+        let made = self.tree.create_ancestors(to, self.index);
         // etcd also counts this as a failed set, whatever the operation.
         made.inspect_err(|_| self.stats.count(Action::Set, false))
     }
@@ -305,7 +305,7 @@ impl Store {
     fn compared(&self, request: &Request) -> Result<&Node, Error> {
         let node = self.tree.get(&request.path, self.index)?;
         let Some(value) = &node.value else {
-            return Err(self.refused(Code::NotFile, &*request.path));
+            return Err(self.error(Code::NotFile, &*request.path));
         };
         let (wanted, at) = (&request.prev_value, request.prev_index);
         let is_value = wanted.is_empty() || wanted == value;
@@ -317,17 +317,17 @@ impl Store {
             (false, true) => format!("[{wanted} != {value}]"),
             (false, false) => format!("[{wanted} != {value}] [{at} != {modified}]"),
         };
-        Err(self.refused(Code::TestFailed, cause))
+        Err(self.error(Code::TestFailed, cause))
     }
 
     fn writable(&self, path: &str) -> Result<(), Error> {
         match Tree::is_fixed(path) {
-            true => Err(self.refused(Code::RootReadOnly, "/")),
+            true => Err(self.error(Code::RootReadOnly, "/")),
             false => Ok(()),
         }
     }
 
-    fn refused(&self, code: Code, cause: impl Into<String>) -> Error {
+    fn error(&self, code: Code, cause: impl Into<String>) -> Error {
         Error::new(code, cause, self.index)
     }
 }

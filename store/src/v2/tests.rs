@@ -111,11 +111,11 @@ async fn slow_and_dropped_watchers_are_removed() {
         set(&mut store, "/k", &number.to_string());
     }
     assert_eq!(store.stats().watchers, 0);
-    let mut told = 0;
+    let mut received = 0;
     while stream.next().await.is_some() {
-        told += 1;
+        received += 1;
     }
-    assert_eq!(told, 100);
+    assert_eq!(received, 100);
 }
 
 #[tokio::test]
@@ -201,10 +201,10 @@ proptest! {
             let is_sync = request.method() == Method::Sync;
             prop_assert!(is_sync && is_done || steps == u64::from(is_done));
             prop_assert_eq!(store.history.iter().count() as u64 + 3, store.index());
-            if at == requests.len() / 2 && let Some(kept) = Kept::of(&store) {
+            if at == requests.len() / 2 && let Some(kept) = Persisted::of(&store) {
                 let bytes = kept.encode_to_vec();
-                store = Kept::decode(bytes.as_slice()).unwrap().restore();
-                prop_assert_eq!(Kept::of(&store), Some(kept));
+                store = Persisted::decode(bytes.as_slice()).unwrap().restore();
+                prop_assert_eq!(Persisted::of(&store), Some(kept));
             }
         }
         for (path, _) in store.tree.iter().filter(|(path, _)| *path != "/") {

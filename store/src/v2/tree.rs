@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use super::{Code, Error, KEYS, Shown, path};
+use super::{Code, Error, KEYS, NodeExtern, path};
 
 /// Read-only directories that always exist. etcd stores its members in the first.
 const FIXED: [&str; 3] = ["/", "/0", KEYS];
@@ -28,9 +28,9 @@ impl Node {
     }
 
     /// Returns the node as clients see it at `now`, without children.
-    pub(super) fn show(&self, path: &str, now: i64) -> Shown {
+    pub(super) fn to_extern(&self, path: &str, now: i64) -> NodeExtern {
         let expires = (self.expires != 0).then_some(self.expires);
-        Shown {
+        NodeExtern {
             key: path.to_owned(),
             value: self.value.clone(),
             dir: self.is_dir(),
@@ -50,7 +50,7 @@ fn ttl(expires: i64, now: i64) -> i64 {
 }
 
 /// Normalizes an expiration time: JavaScript's zero time means never.
-pub(super) fn sensible(expires: i64) -> i64 {
+pub(super) fn normalize_expiry(expires: i64) -> i64 {
     if expires < EXPIRES_MIN { 0 } else { expires }
 }
 
@@ -132,7 +132,7 @@ impl Tree {
     ///
     /// # Errors
     /// An ancestor is a file; `index` is the store's.
-    pub(super) fn make_way(&mut self, to: &str, index: u64) -> Result<(), Error> {
+    pub(super) fn create_ancestors(&mut self, to: &str, index: u64) -> Result<(), Error> {
         for step in path::steps(to).filter(|step| *step != to) {
             match self.nodes.get(step) {
                 Some(node) if node.is_dir() => {}
@@ -184,19 +184,25 @@ impl Tree {
     }
 
     /// Returns a node with its children, or all descendants if `recursive`, except hidden ones.
-    pub(super) fn show(&self, path: &str, node: &Node, recursive: bool, now: i64) -> Shown {
-        let mut shown = node.show(path, now);
+    pub(super) fn to_extern(
+        &self,
+        path: &str,
+        node: &Node,
+        recursive: bool,
+        now: i64,
+    ) -> NodeExtern {
+        let mut external = node.to_extern(path, now);
         if node.is_dir() {
             let children = self.children(path);
             let seen = children.filter(|(path, _)| !path::is_hidden(path));
-            shown.nodes = seen
+            external.nodes = seen
                 .map(|(path, child)| match recursive {
-                    true => self.show(path, child, true, now),
-                    false => child.show(path, now),
+                    true => self.to_extern(path, child, true, now),
+                    false => child.to_extern(path, now),
                 })
                 .collect();
         }
-        shown
+        external
     }
 
     fn all_below(&self, path: &str) -> impl Iterator<Item = &str> {

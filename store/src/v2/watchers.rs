@@ -31,22 +31,22 @@ struct Watcher {
 
 impl Watcher {
     /// Sends the event if it matches. A watcher with a full queue is dropped.
-    fn notify(&self, event: &Arc<Event>, at_its_key: bool, is_removed: bool) -> Option<Fate> {
-        let is_told = self.spec.recursive || at_its_key || is_removed;
-        if !is_told || event.index() < self.spec.since {
+    fn notify(&self, event: &Arc<Event>, at_its_key: bool, is_removed: bool) -> Option<Retention> {
+        let matches = self.spec.recursive || at_its_key || is_removed;
+        if !matches || event.index() < self.spec.since {
             return None;
         }
         match self.events.try_send(event.clone()) {
-            Ok(()) if self.spec.stream => Some(Fate::Stays),
-            _ => Some(Fate::Goes),
+            Ok(()) if self.spec.stream => Some(Retention::Keep),
+            _ => Some(Retention::Remove),
         }
     }
 }
 
 #[derive(PartialEq, Eq)]
-enum Fate {
-    Stays,
-    Goes,
+enum Retention {
+    Keep,
+    Remove,
 }
 
 /// All watchers, by path.
@@ -63,17 +63,17 @@ pub struct Watching {
     pub began: u64,
     /// Whether the watch continues after its first event.
     pub is_stream: bool,
-    seat: Seat,
+    registration: Registration,
 }
 
 /// A watcher's registration, or the sender that keeps an unregistered one's stream open.
-enum Seat {
+enum Registration {
     Registered {
         watchers: Arc<Mutex<Watchers>>,
         key: String,
         id: u64,
     },
-    Apart {
+    Unregistered {
         _open: mpsc::Sender<Arc<Event>>,
     },
 }
@@ -88,7 +88,7 @@ impl Watching {
             events,
             began,
             is_stream,
-            seat: Seat::Apart { _open: sender },
+            registration: Registration::Unregistered { _open: sender },
         }
     }
 
@@ -102,7 +102,7 @@ impl Watching {
             events,
             began,
             is_stream,
-            seat: Seat::Registered { watchers, key, id },
+            registration: Registration::Registered { watchers, key, id },
         }
     }
 
@@ -114,7 +114,7 @@ impl Watching {
 
 impl Drop for Watching {
     fn drop(&mut self) {
-        if let Seat::Registered { watchers, key, id } = &self.seat {
+        if let Registration::Registered { watchers, key, id } = &self.registration {
             watchers.lock().remove(key, *id);
         }
     }
@@ -168,7 +168,7 @@ impl Watchers {
         let at_its_key = event.node.key == at;
         if at_its_key || !path::is_hidden_from(at, &event.node.key) {
             watchers.retain(|watcher| {
-                watcher.notify(event, at_its_key, is_removed) != Some(Fate::Goes)
+                watcher.notify(event, at_its_key, is_removed) != Some(Retention::Remove)
             });
         }
         if watchers.is_empty() {

@@ -36,21 +36,21 @@ struct Window {
 
 impl Window {
     /// Returns the buffered bytes from an entry's first sector on, if they contain it.
-    fn sectors(&self, segment: u64, place: EntryLocation) -> Option<&[u8]> {
-        let from = place.start().checked_sub(self.start)?;
+    fn sectors(&self, segment: u64, location: EntryLocation) -> Option<&[u8]> {
+        let from = location.start().checked_sub(self.start)?;
         let held = self.buffer.as_slice();
         let held = held.get(usize::try_from(from).ok()?..)?;
-        (self.segment == segment && held.len() >= place.sectors * SECTOR).then_some(held)
+        (self.segment == segment && held.len() >= location.sectors * SECTOR).then_some(held)
     }
 
     /// Fills the buffer with `read`, from an entry's first sector on. It is empty after an error.
     fn fill(
         &mut self,
         segment: u64,
-        place: EntryLocation,
+        location: EntryLocation,
         read: impl FnOnce(&mut [u8], u64) -> io::Result<usize>,
     ) -> io::Result<()> {
-        (self.segment, self.start) = (segment, place.start());
+        (self.segment, self.start) = (segment, location.start());
         let read = read(self.buffer.as_mut_slice(), self.start);
         if read.is_err() {
             self.buffer.reset(0);
@@ -74,18 +74,19 @@ impl Cursor {
     /// As those of [`Reader::read`].
     pub fn read(&mut self, position: Position) -> Result<Bytes, Error> {
         let segment = position.segment;
-        let place = self.reader.place(position)?;
-        if let Some(raw) = self.window.sectors(segment, place) {
-            return self.reader.take(raw, position, place);
+        let location = self.reader.location(position)?;
+        if let Some(raw) = self.window.sectors(segment, location) {
+            return self.reader.take(raw, position, location);
         }
         let (last, next) = self.next;
         // Two entries may share a sector.
-        let is_next = last == segment && place.end() > next && place.start() < next + NEAR_BYTES;
-        self.next = (segment, place.end().saturating_sub(SECTOR as u64));
+        let is_next =
+            last == segment && location.end() > next && location.start() < next + NEAR_BYTES;
+        self.next = (segment, location.end().saturating_sub(SECTOR as u64));
         if is_next {
-            self.fill(segment, place)?;
-            if let Some(raw) = self.window.sectors(segment, place) {
-                return self.reader.take(raw, position, place);
+            self.fill(segment, location)?;
+            if let Some(raw) = self.window.sectors(segment, location) {
+                return self.reader.take(raw, position, location);
             }
         }
         self.reader.read(position)
@@ -102,13 +103,13 @@ impl Cursor {
         last: Position,
     ) -> Result<Option<Bytes>, Error> {
         let segment = position.segment;
-        let place = self.reader.place(position)?;
-        if self.window.sectors(segment, place).is_none() {
+        let location = self.reader.location(position)?;
+        if self.window.sectors(segment, location).is_none() {
             let open = self.reader.open(segment)?;
-            let len = self.reader.place(last)?.end().max(place.end()) - place.start();
-            open.fetch(place.start(), len);
+            let len = self.reader.location(last)?.end().max(location.end()) - location.start();
+            open.fetch(location.start(), len);
             self.window.buffer.reset_anywhere(len as usize);
-            let read = self.window.fill(segment, place, |buffer, start| {
+            let read = self.window.fill(segment, location, |buffer, start| {
                 open.file.read_ready(buffer, start)
             });
             match read {
@@ -116,19 +117,19 @@ impl Cursor {
                 read => read.map_err(|source| self.reader.failed(segment, source))?,
             }
         }
-        let raw = self.window.sectors(segment, place);
-        let data = raw.map(|raw| self.reader.take(raw, position, place));
+        let raw = self.window.sectors(segment, location);
+        let data = raw.map(|raw| self.reader.take(raw, position, location));
         data.transpose()
     }
 
     /// Fills the window with written data, from an entry's first sector on.
-    fn fill(&mut self, segment: u64, place: EntryLocation) -> Result<(), Error> {
+    fn fill(&mut self, segment: u64, location: EntryLocation) -> Result<(), Error> {
         let open = self.reader.open(segment)?;
-        let start = place.start();
+        let start = location.start();
         let len = open.end().saturating_sub(start).min(WINDOW_BYTES);
         self.next = (segment, start + len);
         self.window.buffer.reset(len as usize);
-        let read = self.window.fill(segment, place, |buffer, start| {
+        let read = self.window.fill(segment, location, |buffer, start| {
             open.file.read_at(buffer, start)
         });
         read.map_err(|source| self.reader.failed(segment, source))

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use super::ahead::Ahead;
 use super::error::Error;
 use super::frame::{self, Builder, PAYLOAD_BYTES_MAX};
+use super::readahead::Readahead;
 use super::reader::{Files, Reader};
 use super::record::{Body, FORMAT, Record};
 use super::replay::{self, State, Visit};
@@ -157,7 +157,7 @@ impl Wal {
             .iter()
             .filter(|segment| !segment.is_empty())
             .map(|segment| {
-                let open = Ahead::new(segment.file.clone(), segment.size);
+                let open = Readahead::new(segment.file.clone(), segment.size);
                 open.written(segment.end.tail);
                 (segment.number, Arc::new(open))
             })
@@ -232,8 +232,8 @@ impl Wal {
     ///
     /// Entries after the last snapshot mark are always kept, and so is the current segment.
     pub fn cut(&mut self, before_index: u64) -> Result<usize, Error> {
-        let behind_mark = self.snapshot.as_ref().map_or(0, |mark| mark.index) + 1;
-        let bound = before_index.min(behind_mark);
+        let after_mark = self.snapshot.as_ref().map_or(0, |mark| mark.index) + 1;
+        let bound = before_index.min(after_mark);
         let mut removed = 0;
         while let Some((&number, &last_index)) = self.last_indexes.first_key_value()
             && number != self.current.number
@@ -267,7 +267,7 @@ impl Wal {
     }
 
     /// Retries preallocation: for when appends have stopped for lack of space, and after opening a sparse copy.
-    pub fn look_for_space(&mut self) {
+    pub fn check_space(&mut self) {
         if self.stopped.is_none() {
             self.reserve_spare();
         }
@@ -280,26 +280,26 @@ impl Wal {
 
     /// The span after `batch`, if the batch keeps the log's order.
     fn check(&self, batch: &Batch, body: &Body<'_>) -> Result<Span, Error> {
-        let refuse = |reason| Error::Order { reason };
+        let reject = |reason| Error::Order { reason };
         let mut span = self.span.clone();
         if let Some(mark) = &batch.snapshot {
             if mark.index == 0 {
-                return Err(refuse("a snapshot mark needs an index".to_owned()));
+                return Err(reject("a snapshot mark needs an index".to_owned()));
             }
-            span.mark(mark).map_err(refuse)?;
+            span.mark(mark).map_err(reject)?;
         }
         for entry in &batch.entries {
-            span.entry(entry.index, entry.term).map_err(refuse)?;
+            span.entry(entry.index, entry.term).map_err(reject)?;
         }
         let commit = batch.hard_state.unwrap_or(self.hard_state).commit;
         if commit > span.last() {
-            return Err(refuse(format!(
+            return Err(reject(format!(
                 "commit index {commit} is beyond the last entry {}",
                 span.last()
             )));
         }
         if body.len > PAYLOAD_BYTES_MAX {
-            return Err(refuse(format!("payload exceeds {PAYLOAD_BYTES_MAX} bytes")));
+            return Err(reject(format!("payload exceeds {PAYLOAD_BYTES_MAX} bytes")));
         }
         Ok(span)
     }
@@ -387,7 +387,7 @@ impl Wal {
         self.files
             .write()
             .entry(segment.number)
-            .or_insert_with(|| Arc::new(Ahead::new(segment.file.clone(), segment.size)))
+            .or_insert_with(|| Arc::new(Readahead::new(segment.file.clone(), segment.size)))
             .written(end);
         self.current = Writable {
             tail: end,
@@ -426,7 +426,7 @@ impl Wal {
     fn reserve_spare(&mut self) {
         self.is_sparse = self.is_sparse && !self.fill_holes();
         let size = self.options.segment_bytes;
-        if self.is_sparse || self.spare.is_some() || !self.has_room_for(size) {
+        if self.is_sparse || self.spare.is_some() || !self.has_space_for(size) {
             return;
         }
         self.spare = segment::reserve(&*self.disk, &self.dir, self.current.number + 1, size).ok();
@@ -444,7 +444,7 @@ impl Wal {
                 Ok(0) => true,
                 // A failed allocation would keep all the space that it got.
                 Ok(bytes) => {
-                    self.has_room_for(bytes) && segment.file.allocate(0, segment.size).is_ok()
+                    self.has_space_for(bytes) && segment.file.allocate(0, segment.size).is_ok()
                 }
                 Err(_) => false,
             })
@@ -455,7 +455,7 @@ impl Wal {
     }
 
     /// Where free space cannot be queried, the allocation itself decides.
-    fn has_room_for(&self, bytes: u64) -> bool {
+    fn has_space_for(&self, bytes: u64) -> bool {
         let free = self.disk.free_bytes(&self.dir);
         free.ok().is_none_or(|free| free >= bytes)
     }
@@ -482,7 +482,7 @@ impl Wal {
                 .is_ok_and(|bytes| bytes > 0)
         };
         let is_sparse = self.writable().any(has_holes);
-        // The checkpoint of a sparse copy needs its own reserve first, so the holes wait for `look_for_space`.
+        // The checkpoint of a sparse copy needs its own reserve first, so the holes wait for `check_space`.
         self.is_sparse = is_sparse;
         if !is_sparse {
             self.reserve_spare();

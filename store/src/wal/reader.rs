@@ -7,15 +7,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use super::ahead::Ahead;
 use super::cursor::Cursor;
 use super::error::Error;
+use super::readahead::Readahead;
 use super::sector::{self, BODY, Sector};
 use super::{Position, segment};
 use crate::disk::SECTOR;
 
 /// The open files of a log's segments, by number.
-pub(super) type Files = Arc<RwLock<BTreeMap<u64, Arc<Ahead>>>>;
+pub(super) type Files = Arc<RwLock<BTreeMap<u64, Arc<Readahead>>>>;
 
 /// Reads entries of a log, while it is written, from any thread. Clones are cheap.
 #[derive(Clone)]
@@ -31,13 +31,13 @@ impl Reader {
     /// Every sector read is checked. Fails with [`Error::Gone`] if the segment was cut since.
     pub fn read(&self, position: Position) -> Result<Bytes, Error> {
         let open = self.open(position.segment)?;
-        let place = self.place(position)?;
-        let mut raw = vec![0; place.sectors * SECTOR];
-        open.fetch(place.start(), raw.len() as u64);
+        let location = self.location(position)?;
+        let mut raw = vec![0; location.sectors * SECTOR];
+        open.fetch(location.start(), raw.len() as u64);
         open.file
-            .read_cached(&mut raw, place.start())
+            .read_cached(&mut raw, location.start())
             .map_err(|source| self.failed(position.segment, source))?;
-        self.take(&raw, position, place)
+        self.take(&raw, position, location)
     }
 
     /// Returns a cursor for sequential reads.
@@ -45,7 +45,7 @@ impl Reader {
         Cursor::new(self.clone())
     }
 
-    pub(super) fn open(&self, segment: u64) -> Result<Arc<Ahead>, Error> {
+    pub(super) fn open(&self, segment: u64) -> Result<Arc<Readahead>, Error> {
         let open = self.files.read().get(&segment).cloned();
         open.ok_or(Error::Gone { segment })
     }
@@ -59,7 +59,7 @@ impl Reader {
     }
 
     /// Returns the sectors that contain a position.
-    pub(super) fn place(&self, position: Position) -> Result<EntryLocation, Error> {
+    pub(super) fn location(&self, position: Position) -> Result<EntryLocation, Error> {
         let Position {
             segment,
             offset,
@@ -84,12 +84,14 @@ impl Reader {
         &self,
         raw: &[u8],
         position: Position,
-        place: EntryLocation,
+        location: EntryLocation,
     ) -> Result<Bytes, Error> {
         let len = position.len as usize;
         let mut data = Vec::with_capacity(len);
-        let mut skip = place.skip;
-        for (number, sector) in (place.first..).zip(raw.chunks_exact(SECTOR).take(place.sectors)) {
+        let mut skip = location.skip;
+        for (number, sector) in
+            (location.first..).zip(raw.chunks_exact(SECTOR).take(location.sectors))
+        {
             let Sector::Valid(_, body) = sector::inspect(sector, position.segment, number) else {
                 let (path, at) = (self.path(position.segment), number * SECTOR as u64);
                 return Err(Error::corrupt(&path, at, "sector checksum mismatch"));

@@ -66,7 +66,7 @@ pub(super) fn read(
         if let Some(before) = segments.last()
             && (before.is_empty() || before.end.torn.is_some())
         {
-            check_behind_end(before, &read)?;
+            check_after_end(before, &read)?;
         }
         segments.push(read);
     }
@@ -85,16 +85,16 @@ fn read_segment(
     let file: Arc<dyn DiskFile> = disk.open(&path).map_err(Error::io("open", &path))?.into();
     let size = file.size().map_err(Error::io("open", &path))?;
     let mut last_index = 0;
-    let place = SegmentFile {
+    let segment_file = SegmentFile {
         file: &*file,
         path: &path,
         segment: number,
         size,
     };
-    let end = scan::frames(place, &mut |frame| {
+    let end = scan::frames(segment_file, &mut |frame| {
         let mut reading = Reading {
             state: &mut *state,
-            place,
+            segment_file,
             frame: &frame,
             last_index: &mut last_index,
         };
@@ -120,7 +120,7 @@ fn read_segment(
 }
 
 /// Only one blank segment, the spare, may follow the end of the log.
-fn check_behind_end(before: &Segment, found: &Segment) -> Result<(), Error> {
+fn check_after_end(before: &Segment, found: &Segment) -> Result<(), Error> {
     let reason = match (&before.end.torn, before.is_empty()) {
         (Some(_), _) => "an incomplete frame is not the last one of the log",
         (None, true) if found.is_empty() && found.end.torn.is_none() => {
@@ -173,7 +173,7 @@ impl State {
 /// One frame being read.
 struct Reading<'a> {
     state: &'a mut State,
-    place: SegmentFile<'a>,
+    segment_file: SegmentFile<'a>,
     frame: &'a Frame<'a>,
     last_index: &'a mut u64,
 }
@@ -222,15 +222,15 @@ impl Reading<'_> {
         };
         if format != FORMAT {
             return Err(Error::Format {
-                file: self.place.path.to_owned(),
+                file: self.segment_file.path.to_owned(),
                 found: format,
                 known: FORMAT,
             });
         }
-        if segment_bytes != self.place.size {
+        if segment_bytes != self.segment_file.size {
             return Err(self.damage(format!(
                 "the file has {} bytes, it was created with {segment_bytes}",
-                self.place.size
+                self.segment_file.size
             )));
         }
         let Record::Metadata(found) = self.decode(left)? else {
@@ -280,7 +280,7 @@ impl Reading<'_> {
         *self.last_index = (*self.last_index).max(entry.index);
         let at = sector::physical(HEADER + data_end - entry.data.len());
         let position = Position {
-            segment: self.place.segment,
+            segment: self.segment_file.segment,
             offset: self.frame.offset + at as u64,
             len: entry.data.len() as u32,
         };
@@ -309,6 +309,6 @@ impl Reading<'_> {
     }
 
     fn damage(&self, reason: impl Into<String>) -> Error {
-        Error::corrupt(self.place.path, self.frame.offset, reason)
+        Error::corrupt(self.segment_file.path, self.frame.offset, reason)
     }
 }

@@ -58,20 +58,20 @@ pub(super) struct Torn {
 
 /// Calls `visit` for each frame of the segment, in order.
 pub(super) fn frames(
-    place: SegmentFile<'_>,
+    segment_file: SegmentFile<'_>,
     visit: &mut dyn FnMut(Frame<'_>) -> Result<(), Error>,
 ) -> Result<End, Error> {
-    let mut window = Window::new(place);
+    let mut window = Window::new(segment_file);
     let mut payload = Vec::new();
     let mut offset = 0;
-    while offset < place.size {
+    while offset < segment_file.size {
         let Sector::Valid(Kind::First, body) = window.inspect(offset)? else {
             break;
         };
         let (sequence, length) = frame::header(body);
         let extent = frame::disk_bytes(length);
-        if offset + extent > place.size {
-            return Err(place.damage(offset, "frame extends past the end of the file"));
+        if offset + extent > segment_file.size {
+            return Err(segment_file.damage(offset, "frame extends past the end of the file"));
         }
         payload.clear();
         payload.extend_from_slice(&body[HEADER..]);
@@ -83,7 +83,7 @@ pub(super) fn frames(
             at += SECTOR as u64;
         }
         if at < offset + extent {
-            return rest(place, &mut window, offset, Some((sequence, extent)));
+            return rest(segment_file, &mut window, offset, Some((sequence, extent)));
         }
         visit(Frame {
             sequence,
@@ -92,34 +92,34 @@ pub(super) fn frames(
         })?;
         offset += extent;
     }
-    rest(place, &mut window, offset, None)
+    rest(segment_file, &mut window, offset, None)
 }
 
 /// Classifies the data after the last complete frame. `header` is that of an incomplete frame there.
 fn rest(
-    place: SegmentFile<'_>,
+    segment_file: SegmentFile<'_>,
     window: &mut Window<'_>,
     tail: u64,
     header: Option<(u64, u64)>,
 ) -> Result<End, Error> {
     let mut until = None;
     let mut at = tail;
-    while let Some(data) = place
+    while let Some(data) = segment_file
         .file
         .next_data(at)
-        .map_err(Error::io("read", place.path))?
+        .map_err(Error::io("read", segment_file.path))?
     {
         at = at.max(data / SECTOR as u64 * SECTOR as u64);
         let window_end = window.end_of_window_at(at)?;
         while at < window_end {
             match window.inspect(at)? {
                 Sector::Blank => {}
-                Sector::Damaged => return Err(place.damage(at, "sector checksum mismatch")),
+                Sector::Damaged => return Err(segment_file.damage(at, "sector checksum mismatch")),
                 Sector::Valid(Kind::First, _) if at != tail => {
-                    return Err(place.damage(tail, "frame is missing before a later frame"));
+                    return Err(segment_file.damage(tail, "frame is missing before a later frame"));
                 }
                 Sector::Valid(Kind::Next, _) if at == tail => {
-                    return Err(place.damage(tail, "frame is missing its first sector"));
+                    return Err(segment_file.damage(tail, "frame is missing its first sector"));
                 }
                 Sector::Valid(..) => until = Some(at + SECTOR as u64),
             }
@@ -128,7 +128,7 @@ fn rest(
     }
     let within = header.is_none_or(|(_, extent)| until.is_none_or(|until| until <= tail + extent));
     if !within {
-        return Err(place.damage(tail, "frame continues past its declared length"));
+        return Err(segment_file.damage(tail, "frame continues past its declared length"));
     }
     Ok(End {
         tail,
@@ -147,7 +147,7 @@ impl SegmentFile<'_> {
 
 /// Sectors of a file, read in large pieces.
 struct Window<'a> {
-    place: SegmentFile<'a>,
+    segment_file: SegmentFile<'a>,
     bytes: AlignedBuffer,
     /// How much to read next.
     wanted: usize,
@@ -156,9 +156,9 @@ struct Window<'a> {
 }
 
 impl<'a> Window<'a> {
-    fn new(place: SegmentFile<'a>) -> Window<'a> {
+    fn new(segment_file: SegmentFile<'a>) -> Window<'a> {
         Window {
-            place,
+            segment_file,
             bytes: AlignedBuffer::new(),
             wanted: WINDOW_BYTES_MIN,
             start: 0,
@@ -173,7 +173,7 @@ impl<'a> Window<'a> {
         let sector = &self.bytes.as_slice()[within..within + SECTOR];
         Ok(sector::inspect(
             sector,
-            self.place.segment,
+            self.segment_file.segment,
             offset / SECTOR as u64,
         ))
     }
@@ -188,16 +188,16 @@ impl<'a> Window<'a> {
         if (self.start..self.start + self.filled as u64).contains(&offset) {
             return Ok(());
         }
-        let left = self.place.size.saturating_sub(offset);
+        let left = self.segment_file.size.saturating_sub(offset);
         let wanted = (left.min(self.wanted as u64) as usize)
             .next_multiple_of(SECTOR)
             .max(SECTOR);
         // Zero-filled, so that a sector cut off by the end of the file is padded.
         self.bytes.reset(wanted);
-        self.place
+        self.segment_file
             .file
             .read_at(self.bytes.as_mut_slice(), offset)
-            .map_err(Error::io("read", self.place.path))?;
+            .map_err(Error::io("read", self.segment_file.path))?;
         self.wanted = (self.wanted * 2).min(WINDOW_BYTES_MAX);
         self.start = offset;
         self.filled = wanted;

@@ -57,10 +57,10 @@ pub(super) fn inspect(sector: &[u8], segment: u64, number: u64) -> Sector<'_> {
 }
 
 fn checksum(sector: &[u8], segment: u64, number: u64) -> u32 {
-    let mut place = [0; 16];
-    place[..8].copy_from_slice(&segment.to_le_bytes());
-    place[8..].copy_from_slice(&number.to_le_bytes());
-    crc32c::crc32c_append(crc32c::crc32c(&place), &sector[4..])
+    let mut location = [0; 16];
+    location[..8].copy_from_slice(&segment.to_le_bytes());
+    location[8..].copy_from_slice(&number.to_le_bytes());
+    crc32c::crc32c_append(crc32c::crc32c(&location), &sector[4..])
 }
 
 /// Converts byte `at` of a frame to its on-disk offset from the frame's start.

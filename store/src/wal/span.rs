@@ -53,7 +53,7 @@ impl Span {
         self.last
     }
 
-    /// Ends the reading of a log; the error says which entry it lacks.
+    /// Finishes replay. The error names a missing entry.
     pub(super) fn settle(&mut self) -> Result<(), String> {
         if self.floating && self.runs.is_empty() {
             self.first = self.base + 1;
@@ -68,7 +68,7 @@ impl Span {
         Ok(())
     }
 
-    /// Takes the next entry; the error says which rule it breaks.
+    /// Adds the next entry. The error names the violated rule.
     pub(super) fn entry(&mut self, index: u64, term: u64) -> Result<Effect, String> {
         if index == u64::MAX {
             return Err("entry index overflows".to_owned());
@@ -115,7 +115,7 @@ impl Span {
         Ok(effect)
     }
 
-    /// Takes a snapshot mark; the error says which rule it breaks.
+    /// Adds a snapshot mark. The error names the violated rule.
     pub(super) fn mark(&mut self, mark: &SnapshotMark) -> Result<Effect, String> {
         if mark.index == u64::MAX {
             return Err("snapshot mark index overflows".to_owned());

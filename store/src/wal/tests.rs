@@ -4,7 +4,7 @@ mod crash;
 mod cursor;
 mod full;
 mod garbage;
-mod life;
+mod lifecycle;
 mod order;
 mod real;
 mod rot;

@@ -48,7 +48,7 @@ impl Change {
     ///
     /// # Errors
     /// That pair could not be read.
-    pub(super) fn told(
+    pub(super) fn encoded(
         &self,
         wants_previous: bool,
         state: &Shared,
@@ -56,8 +56,8 @@ impl Change {
         let Some(kv) = self.event.kv.as_ref().filter(|_| wants_previous) else {
             return Ok(self.form(&self.plain, None));
         };
-        if let Some(told) = self.with_previous.get() {
-            return Ok(told.clone());
+        if let Some(encoded) = self.with_previous.get() {
+            return Ok(encoded.clone());
         }
         let is_new = self.event.r#type() == EventType::Put && kv.create_revision == kv.mod_revision;
         let previous = match self.event.prev_kv.clone() {

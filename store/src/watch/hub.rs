@@ -16,7 +16,7 @@ use crate::metrics::Metrics;
 use crate::state::Shared;
 
 /// A synced watcher.
-pub(super) struct Member {
+pub(super) struct Watcher {
     pub(super) serial: u64,
     pub(super) watch_id: i64,
     pub(super) spec: Spec,
@@ -26,15 +26,15 @@ pub(super) struct Member {
 }
 
 /// The watchers of one key or range, by their serial numbers.
-type Members = BTreeMap<u64, Arc<Member>>;
+type Watchers = BTreeMap<u64, Arc<Watcher>>;
 
 #[derive(Default)]
 struct Inner {
     /// The newest revision whose events have been delivered.
     published: i64,
     next_serial: u64,
-    exact: HashMap<Bytes, Members>,
-    ranges: Ranges<Members>,
+    exact: HashMap<Bytes, Watchers>,
+    ranges: Ranges<Watchers>,
 }
 
 /// Delivers published events to synced watchers.
@@ -47,9 +47,9 @@ pub struct Hub {
 /// The state of a new watcher.
 pub(super) enum Joined {
     /// The hub delivers to it.
-    Synced(Arc<Member>),
+    Synced(Arc<Watcher>),
     /// It is unsynced, and must first read the history up to this revision.
-    Behind(i64),
+    Unsynced(i64),
 }
 
 impl Hub {
@@ -102,8 +102,10 @@ impl Hub {
         let mut inner = self.inner.lock();
         let from = inner.published + 1;
         inner.published = revision;
-        for member in inner.members() {
-            member.mailbox.lag(member.watch_id, from.max(member.from));
+        for watcher in inner.watchers() {
+            watcher
+                .mailbox
+                .lag(watcher.watch_id, from.max(watcher.from));
         }
         (inner.exact, inner.ranges) = Default::default();
     }
@@ -118,50 +120,52 @@ impl Hub {
     ) -> Joined {
         let mut inner = self.inner.lock();
         if from <= inner.published {
-            return Joined::Behind(inner.published);
+            return Joined::Unsynced(inner.published);
         }
         inner.next_serial += 1;
-        let member = Arc::new(Member {
+        let watcher = Arc::new(Watcher {
             serial: inner.next_serial,
             watch_id,
             spec: spec.clone(),
             from,
             mailbox: mailbox.clone(),
         });
-        inner.members_of(spec).insert(member.serial, member.clone());
-        Joined::Synced(member)
+        inner
+            .watchers_of(spec)
+            .insert(watcher.serial, watcher.clone());
+        Joined::Synced(watcher)
     }
 
     /// Number of synced watchers.
     #[cfg(test)]
-    pub(super) fn members_len(&self) -> usize {
-        self.inner.lock().members().count()
+    pub(super) fn watchers_len(&self) -> usize {
+        self.inner.lock().watchers().count()
     }
 
     /// Unregisters a watcher.
-    pub(super) fn leave(&self, member: &Arc<Member>) {
-        self.inner.lock().remove(member);
+    pub(super) fn leave(&self, watcher: &Arc<Watcher>) {
+        self.inner.lock().remove(watcher);
     }
 }
 
 impl Inner {
-    fn members(&self) -> impl Iterator<Item = &Arc<Member>> {
+    fn watchers(&self) -> impl Iterator<Item = &Arc<Watcher>> {
         let all = self.ranges.items().chain(self.exact.values());
-        all.flat_map(Members::values)
+        all.flat_map(Watchers::values)
     }
 
-    fn members_of(&mut self, spec: &Spec) -> &mut Members {
+    fn watchers_of(&mut self, spec: &Spec) -> &mut Watchers {
         match Range::of(&spec.key, &spec.range_end) {
             None => self.exact.entry(spec.key.clone()).or_default(),
             Some(range) => self.ranges.entry(&range),
         }
     }
 
-    fn remove(&mut self, member: &Member) {
-        let spec = &member.spec;
-        let members = self.members_of(spec);
-        members.remove(&member.serial);
-        if !members.is_empty() {
+    fn remove(&mut self, watcher: &Watcher) {
+        let spec = &watcher.spec;
+        let watchers = self.watchers_of(spec);
+        watchers.remove(&watcher.serial);
+        if !watchers.is_empty() {
             return;
         }
         match Range::of(&spec.key, &spec.range_end) {
@@ -171,53 +175,54 @@ impl Inner {
     }
 
     /// Delivers one revision. Returns the watchers whose mailbox was full, which are now unsynced.
-    fn deliver(&self, revision: i64, events: Vec<Event>) -> Vec<Arc<Member>> {
+    fn deliver(&self, revision: i64, events: Vec<Event>) -> Vec<Arc<Watcher>> {
         let mut late = Vec::new();
-        let mut post = |member: &Arc<Member>, changes: Changes| {
+        let mut post = |watcher: &Arc<Watcher>, changes: Changes| {
             let delivery = Delivery {
-                watch_id: member.watch_id,
+                watch_id: watcher.watch_id,
                 revision,
                 changes,
             };
-            if !member.mailbox.deliver(delivery) {
-                late.push(member.clone());
+            if !watcher.mailbox.deliver(delivery) {
+                late.push(watcher.clone());
             }
         };
         let share = |event| Arc::new(Change::new(event));
         let changes: Changes = events.into_iter().map(share).collect();
         if let [change] = &*changes {
-            self.for_each_concerned(revision, change, |member| post(member, changes.clone()));
+            self.for_each_matching(revision, change, |watcher| post(watcher, changes.clone()));
             return late;
         }
         // A revision is delivered whole, so its events are gathered per watcher first.
-        let mut gathered: HashMap<u64, (Arc<Member>, Vec<Arc<Change>>)> = HashMap::new();
+        let mut gathered: HashMap<u64, (Arc<Watcher>, Vec<Arc<Change>>)> = HashMap::new();
         for change in changes.iter() {
-            self.for_each_concerned(revision, change, |member| {
+            self.for_each_matching(revision, change, |watcher| {
                 let (_, own) = gathered
-                    .entry(member.serial)
-                    .or_insert_with(|| (member.clone(), Vec::new()));
+                    .entry(watcher.serial)
+                    .or_insert_with(|| (watcher.clone(), Vec::new()));
                 own.push(change.clone());
             });
         }
-        for (member, own) in gathered.into_values() {
-            post(&member, own.into());
+        for (watcher, own) in gathered.into_values() {
+            post(&watcher, own.into());
         }
         late
     }
 
-    fn for_each_concerned(
+    fn for_each_matching(
         &self,
         revision: i64,
         change: &Change,
-        mut visit: impl FnMut(&Arc<Member>),
+        mut visit: impl FnMut(&Arc<Watcher>),
     ) {
         let Some(key) = change.key() else { return };
         let event = change.event();
-        let wanted = |member: &&Arc<Member>| revision >= member.from && member.spec.wants(event);
+        let wanted =
+            |watcher: &&Arc<Watcher>| revision >= watcher.from && watcher.spec.wants(event);
         let mut visit_all =
-            |members: &Members| members.values().filter(wanted).for_each(&mut visit);
-        if let Some(members) = self.exact.get(key) {
-            visit_all(members);
+            |watchers: &Watchers| watchers.values().filter(wanted).for_each(&mut visit);
+        if let Some(watchers) = self.exact.get(key) {
+            visit_all(watchers);
         }
         self.ranges.containing(key, &mut visit_all);
     }

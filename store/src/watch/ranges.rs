@@ -36,7 +36,7 @@ impl Range {
 }
 
 impl End {
-    fn is_behind(&self, key: &[u8]) -> bool {
+    fn is_after(&self, key: &[u8]) -> bool {
         match self {
             Self::At(end) => key < end.as_ref(),
             Self::Open => true,
@@ -131,12 +131,12 @@ impl<T> Node<T> {
 }
 
 fn search<T>(tree: &Tree<T>, key: &[u8], visit: &mut impl FnMut(&T)) {
-    let Some(node) = tree.as_ref().filter(|node| node.reach.is_behind(key)) else {
+    let Some(node) = tree.as_ref().filter(|node| node.reach.is_after(key)) else {
         return;
     };
     search(&node.left, key, visit);
     if node.range.start.as_ref() <= key {
-        if node.range.end.is_behind(key) {
+        if node.range.end.is_after(key) {
             visit(&node.item);
         }
         search(&node.right, key, visit);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use proto::encoded::Event;
 
 use super::change::Change;
-use super::hub::{Hub, Joined, Member};
+use super::hub::{Hub, Joined, Watcher};
 use super::mailbox::{Delivery, Mail, Mailbox};
 use crate::mvcc;
 
@@ -66,7 +66,7 @@ pub enum Update {
 }
 
 enum Phase {
-    Synced(Arc<Member>),
+    Synced(Arc<Watcher>),
     Lagging {
         from: i64,
     },
@@ -177,9 +177,9 @@ impl Stream {
         ids.iter()
             .all(|id| match self.watches.get(id) {
                 Some(Watch {
-                    phase: Phase::Synced(member),
+                    phase: Phase::Synced(watcher),
                     spec,
-                }) => published >= spec.start_revision && published + 1 >= member.from,
+                }) => published >= spec.start_revision && published + 1 >= watcher.from,
                 _ => false,
             })
             .then_some(published)
@@ -245,7 +245,7 @@ impl Stream {
         loop {
             for change in delivery.changes.iter() {
                 bytes += change.size();
-                events.push(change.told(watch.spec.prev_kv, self.hub.state())?);
+                events.push(change.encoded(watch.spec.prev_kv, self.hub.state())?);
             }
             if bytes >= JOINED_BYTES {
                 break;
@@ -286,12 +286,12 @@ impl Stream {
             return Ok(None);
         };
         let to = match self.hub.join(id, &watch.spec, from, &self.mailbox) {
-            Joined::Synced(member) => {
-                watch.phase = Phase::Synced(member);
+            Joined::Synced(watcher) => {
+                watch.phase = Phase::Synced(watcher);
                 self.hub.metrics().watch.slow_watchers.dec();
                 return Ok(None);
             }
-            Joined::Behind(published) => published,
+            Joined::Unsynced(published) => published,
         };
         let state = self.hub.state().read();
         let store = &state.store;
@@ -314,8 +314,9 @@ impl Stream {
         let revision = store.revision();
         drop(state);
         let wanted = history.events.into_iter().filter(|event| spec.wants(event));
-        let told = wanted.map(|event| Change::new(event).told(spec.prev_kv, self.hub.state()));
-        let events = told.collect::<Result<Vec<Event>, _>>()?;
+        let encoded =
+            wanted.map(|event| Change::new(event).encoded(spec.prev_kv, self.hub.state()));
+        let events = encoded.collect::<Result<Vec<Event>, _>>()?;
         watch.phase = Phase::Lagging {
             from: history.next_revision,
         };
@@ -331,8 +332,8 @@ impl Stream {
 
     fn enter(&mut self, id: i64, spec: Spec, from: i64) -> Watch {
         let phase = match self.hub.join(id, &spec, from, &self.mailbox) {
-            Joined::Synced(member) => Phase::Synced(member),
-            Joined::Behind(_) => {
+            Joined::Synced(watcher) => Phase::Synced(watcher),
+            Joined::Unsynced(_) => {
                 self.hub.metrics().watch.slow_watchers.inc();
                 self.lagging.push_back(id);
                 Phase::Lagging { from }
@@ -343,7 +344,7 @@ impl Stream {
 
     fn forget(&self, watch: &Watch) {
         match &watch.phase {
-            Phase::Synced(member) => self.hub.leave(member),
+            Phase::Synced(watcher) => self.hub.leave(watcher),
             Phase::Lagging { .. } => self.hub.metrics().watch.slow_watchers.dec(),
             Phase::Compacted => {}
         }

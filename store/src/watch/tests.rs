@@ -101,7 +101,7 @@ impl Fixture {
         let mut effects = Vec::new();
         let mut state = self.state.write();
         let entry = Bytes::new();
-        let place = EntryContext {
+        let context = EntryContext {
             index: 1,
             term: 1,
             entry: &entry,
@@ -109,7 +109,7 @@ impl Fixture {
             caller: &crate::auth::Caller::default(),
         };
         for command in commands {
-            apply::apply(&mut state, place, command, &mut effects).unwrap();
+            apply::apply(&mut state, context, command, &mut effects).unwrap();
         }
         let events = effects.into_iter().filter_map(|effect| match effect {
             Effect::Events(revision, events) => Some((revision, events)),
@@ -127,7 +127,10 @@ impl Fixture {
     fn await_revision(&self, revision: i64) {
         let deadline = Instant::now() + TIMEOUT;
         while self.state.read().store.revision() < revision {
-            assert!(Instant::now() < deadline, "revision {revision} never came");
+            assert!(
+                Instant::now() < deadline,
+                "revision {revision} was never written"
+            );
             std::thread::yield_now();
         }
     }
@@ -186,13 +189,13 @@ fn assert_whole(updates: &[Update], per_revision: usize) {
         else {
             panic!("{update:?}");
         };
-        assert_eq!(events.len() % per_revision, 0, "a revision came in parts");
+        assert_eq!(events.len() % per_revision, 0, "a revision was split");
         for group in events.chunks(per_revision) {
             let mains: HashSet<i64> = group
                 .iter()
                 .map(|e| e.decode().kv.unwrap().mod_revision)
                 .collect();
-            assert_eq!(mains.len(), 1, "a revision came in parts");
+            assert_eq!(mains.len(), 1, "a revision was split");
             let main = group[0].decode().kv.unwrap().mod_revision;
             assert!(main > last && main <= *revision, "{main} after {last}");
             last = main;
@@ -259,9 +262,9 @@ async fn filters_hold_live_and_in_history() {
     late.create(1, no_put(from(1, range("a", "")))).unwrap();
     late.create(2, no_delete(from(1, range("a", "")))).unwrap();
     for stream in [&mut live, &mut late] {
-        let mut told = texts(&drain(stream).await);
-        told.sort();
-        assert_eq!(told, ["1:a-3", "2:a=2", "2:a=4"]);
+        let mut received = texts(&drain(stream).await);
+        received.sort();
+        assert_eq!(received, ["1:a-3", "2:a=2", "2:a=4"]);
     }
 }
 
@@ -324,7 +327,7 @@ async fn the_previous_pair_is_looked_up_once_for_all() {
     fixture.run(vec![put("a", b"2")]);
     for (number, stream) in streams.iter_mut().enumerate() {
         let Some(Update::Events { events, .. }) = stream.try_next().await.unwrap() else {
-            panic!("watcher {number} is told nothing");
+            panic!("watcher {number} got no event");
         };
         assert_eq!(events[0].decode().prev_kv.unwrap().value, "1");
         if number == 0 {
@@ -358,8 +361,8 @@ async fn a_watch_begins_at_its_start_revision() {
         );
     }
     fixture.run(vec![put("a", b""), put("a", b"")]);
-    let mut told = texts(&drain(&mut stream).await);
-    told.sort();
+    let mut received = texts(&drain(&mut stream).await);
+    received.sort();
     let expected = [
         "1:compacted 4",
         "2:a=4",
@@ -376,7 +379,7 @@ async fn a_watch_begins_at_its_start_revision() {
         "7:a=7",
         "7:a=8",
     ];
-    assert_eq!(told, expected);
+    assert_eq!(received, expected);
     let again = stream.create(1, from(0, range("a", "")));
     assert_eq!(again, Err(CreateError::DuplicateId), "it keeps its id");
     assert_eq!(stream.progress(), None, "nor may the stream report");
@@ -400,18 +403,22 @@ async fn overflowed_events_are_read_from_history_once() {
         for _ in 0..count {
             fixture.run(vec![put("a", value)]);
         }
-        assert_eq!(fixture.hub.members_len(), 1, "{what}: none lags");
-        assert_eq!(stream.progress(), None, "{what}: it has not been told yet");
+        assert_eq!(fixture.hub.watchers_len(), 1, "{what}: none lags");
+        assert_eq!(stream.progress(), None, "{what}: events are still pending");
         fixture.run(vec![put("x", b"")]);
         let updates = drain(&mut stream).await;
-        let told = texts(&updates);
+        let received = texts(&updates);
         let last = count as i64 + 1;
         let expected: Vec<String> = (2..=last).map(|r| format!("1:a={r}")).collect();
-        let of_first: Vec<&String> = told.iter().filter(|t| t.starts_with("1:")).collect();
+        let of_first: Vec<&String> = received.iter().filter(|t| t.starts_with("1:")).collect();
         assert_eq!(of_first, expected.iter().collect::<Vec<_>>(), "{what}");
-        assert_eq!(told.len(), count + 1, "{what}");
+        assert_eq!(received.len(), count + 1, "{what}");
         assert_eq!(stream.progress(), Some(last + 1), "{what}");
-        assert_eq!(fixture.hub.members_len(), 2, "{what}: it did not come back");
+        assert_eq!(
+            fixture.hub.watchers_len(),
+            2,
+            "{what}: the watcher did not resync"
+        );
         assert_eq!(fixture.slow(), 0, "{what}");
     }
 }
@@ -440,7 +447,7 @@ fn events_arrive_once_and_in_order_during_concurrent_writes() {
                 }
             }
         });
-        assert_eq!(fixture.hub.members_len(), 0, "seed {seed}");
+        assert_eq!(fixture.hub.watchers_len(), 0, "seed {seed}");
     }
 }
 
@@ -466,15 +473,15 @@ fn watch_all(fixture: &Fixture, seed: u64, last: i64) {
             };
             for pair in events.chunks(2) {
                 let kvs: Vec<_> = pair.iter().map(|e| e.decode().kv.unwrap()).collect();
-                let told: Vec<(&[u8], i64)> =
+                let received: Vec<(&[u8], i64)> =
                     kvs.iter().map(|kv| (&*kv.key, kv.mod_revision)).collect();
-                assert_eq!(told, [(&b"a"[..], next), (b"b", next)], "seed {seed}");
+                assert_eq!(received, [(&b"a"[..], next), (b"b", next)], "seed {seed}");
                 next += 1;
             }
         }
         assert!(stream.try_next().await.unwrap().is_none(), "seed {seed}");
-        if let Some(told) = stream.progress() {
-            assert_eq!(told, last, "seed {seed}");
+        if let Some(received) = stream.progress() {
+            assert_eq!(received, last, "seed {seed}");
         }
     });
 }
@@ -501,9 +508,9 @@ async fn a_canceled_watch_gets_no_events_and_frees_its_id() {
     );
     assert_eq!(stream.progress(), Some(created));
     fixture.run(vec![put("a", b""), put("b", b"")]);
-    let told = texts(&drain(&mut stream).await);
-    assert_eq!(told, [format!("7:b={}", created + 2)]);
-    assert_eq!(fixture.hub.members_len(), 1);
+    let received = texts(&drain(&mut stream).await);
+    assert_eq!(received, [format!("7:b={}", created + 2)]);
+    assert_eq!(fixture.hub.watchers_len(), 1);
 }
 
 #[tokio::test]
@@ -549,7 +556,7 @@ async fn progress_is_reported_only_after_all_events() {
     stream.create(3, from(5, range("a", ""))).unwrap();
     assert_eq!(stream.progress(), None, "it begins later");
     let batch = fixture.apply(vec![put("b", b""), put("a", b"")]);
-    assert_eq!(stream.progress_of(&[1]), Some(3), "nobody was told yet");
+    assert_eq!(stream.progress_of(&[1]), Some(3), "not published yet");
     stream.create(4, range("a", "")).unwrap();
     assert_eq!(
         stream.progress_of(&[4]),
@@ -557,7 +564,7 @@ async fn progress_is_reported_only_after_all_events() {
         "a report below the revision that the watch was created at"
     );
     fixture.hub.publish(batch);
-    assert_eq!(stream.progress_of(&[1]), None, "not told yet");
+    assert_eq!(stream.progress_of(&[1]), None, "not delivered yet");
     assert_eq!(drain(&mut stream).await.len(), 3, "watches 1, 2 and 3");
     assert_eq!(stream.progress(), Some(5));
     assert_eq!(stream.progress_of(&[1, 99]), None, "no such watch");
@@ -571,17 +578,17 @@ async fn many_watchers_of_a_range_are_added_and_removed() {
         stream.create(0, range("a", "b")).unwrap();
         stream.create(0, range("a", "")).unwrap();
     }
-    assert_eq!(fixture.hub.members_len(), 400);
+    assert_eq!(fixture.hub.watchers_len(), 400);
     fixture.run(vec![put("a", b"")]);
     for stream in &mut streams {
-        let mut told = texts(&drain(stream).await);
-        told.sort();
-        assert_eq!(told, ["0:a=2", "1:a=2"]);
+        let mut received = texts(&drain(stream).await);
+        received.sort();
+        assert_eq!(received, ["0:a=2", "1:a=2"]);
     }
     streams.truncate(50);
-    assert_eq!(fixture.hub.members_len(), 100);
+    assert_eq!(fixture.hub.watchers_len(), 100);
     streams.clear();
-    assert_eq!(fixture.hub.members_len(), 0);
+    assert_eq!(fixture.hub.watchers_len(), 0);
     assert_eq!(fixture.metrics.watch.watchers.get(), 0);
     assert_eq!(fixture.metrics.watch.streams.get(), 0);
 }

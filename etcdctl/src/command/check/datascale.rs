@@ -6,7 +6,7 @@ use dial::Target;
 use indicatif::ProgressBar;
 
 use super::load::{Shape, Workload, run as load};
-use super::{chosen, compact, defragment, delete, flags, is_free};
+use super::{check_prefix_is_empty, chosen, compact, defragment, delete, flags};
 use crate::exit::{self, Done, Failure};
 use crate::flag::{Flag, Parsed};
 use crate::session::{Context, Session};
@@ -44,7 +44,7 @@ fn run(session: &mut Session<'_>, mut parsed: Parsed) -> Done {
     let (count, clients) = LOADS[chosen(&parsed)?];
     let mut context = session.connect(&mut parsed)?;
     let prefix = parsed.text("prefix").to_vec();
-    is_free(&mut context, &prefix, |prefix| {
+    check_prefix_is_empty(&mut context, &prefix, |prefix| {
         format!("etcdctl del --prefix {prefix} first")
     })?;
     let before = memory(&mut context, "before")?;

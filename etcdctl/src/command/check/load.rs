@@ -53,7 +53,7 @@ pub(super) fn run(
         let mut tasks = JoinSet::new();
         for _ in 0..clients {
             let puts = Puts {
-                client: template.apart(),
+                client: template.independent(),
                 due: Arc::clone(&due),
                 seed: Arc::clone(&seed),
                 shape: shape.clone(),
@@ -88,9 +88,9 @@ async fn fill(due: &Semaphore, clients: usize, workload: Workload) {
             Workload::Rate(_, time) => return sleep_until(began + time).await,
             Workload::Count(count) => count,
         };
-        let room = clients.saturating_sub(due.available_permits());
-        let more = wanted.saturating_sub(given).min(room as u64);
-        due.add_permits(usize::try_from(more).unwrap_or(room));
+        let capacity = clients.saturating_sub(due.available_permits());
+        let more = wanted.saturating_sub(given).min(capacity as u64);
+        due.add_permits(usize::try_from(more).unwrap_or(capacity));
         given += more;
         if matches!(workload, Workload::Count(count) if given == count)
             && due.available_permits() == 0
@@ -120,8 +120,10 @@ impl Puts {
                 ..Default::default()
             };
             let began = Instant::now();
-            let mut unheard = io::sink();
-            let put = self.client.unary(&method::PUT, request, None, &mut unheard);
+            let mut unlogged = io::sink();
+            let put = self
+                .client
+                .unary(&method::PUT, request, None, &mut unlogged);
             outcomes.push(match put.await {
                 Ok(_) => Ok(began.elapsed()),
                 Err(why) => Err(status::text(&why)),

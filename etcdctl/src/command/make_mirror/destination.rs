@@ -45,7 +45,7 @@ impl Destination {
                 success: ops.map(|request| pb::RequestOp { request }).collect(),
                 failure: Vec::new(),
             };
-            let reply = self.client.until_answered(&method::TXN, request, stderr);
+            let reply = self.client.unary_with_retry(&method::TXN, request, stderr);
             match reply.await {
                 Ok(reply) => {
                     self.revision = reply.header.map_or(0, |header| header.revision);

@@ -16,11 +16,11 @@ fn conditions_on_leases_work() {
 #[test]
 fn unknown_operators_are_rejected() {
     let why = compare::parse(br#"mod("k") ~ "1""#).unwrap_err();
-    let sentence = r#"malformed comparison: mod("k") ~ "1" (unknown operator ~)"#;
-    assert_eq!(why.to_string(), sentence);
+    let message = r#"malformed comparison: mod("k") ~ "1" (unknown operator ~)"#;
+    assert_eq!(why.to_string(), message);
     assert!(matches!(
         why,
-        Failure::Said {
+        Failure::Message {
             code: exit::INVALID_INPUT,
             ..
         }

@@ -80,7 +80,7 @@ impl Action {
     }
 
     /// Sets the form content type, without a body.
-    pub(super) fn formless(mut self) -> Self {
+    pub(super) fn empty_form(mut self) -> Self {
         self.content_type = Some("application/x-www-form-urlencoded");
         self
     }

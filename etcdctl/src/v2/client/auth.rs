@@ -137,7 +137,7 @@ fn role_json(out: Out<'_>, name: &[u8], change: Option<RoleChange<'_>>) -> io::R
             Change::Revoke => "revoke",
         };
         let path = [change.path];
-        let paths = |is_meant: bool| if is_meant { &path[..] } else { &[] };
+        let paths = |is_set: bool| if is_set { &path[..] } else { &[] };
         permissions_json(object.key(key)?, paths(change.read), paths(change.write))?;
     }
     object.end()
@@ -154,17 +154,17 @@ fn permissions_json(out: Out<'_>, read: &[&[u8]], write: &[&[u8]]) -> io::Result
 }
 
 /// Checks a response that reports only success or failure.
-pub(crate) fn done(answer: &HttpResponse) -> Result<(), Error> {
-    check(answer, &[StatusCode::OK, StatusCode::CREATED])
+pub(crate) fn done(response: &HttpResponse) -> Result<(), Error> {
+    check(response, &[StatusCode::OK, StatusCode::CREATED])
 }
 
-fn check(answer: &HttpResponse, wanted: &[StatusCode]) -> Result<(), Error> {
-    let outcome = answer.expect(wanted);
-    outcome.map_err(|_| members::refused(answer))
+fn check(response: &HttpResponse, wanted: &[StatusCode]) -> Result<(), Error> {
+    let outcome = response.expect(wanted);
+    outcome.map_err(|_| members::request_failed(response))
 }
 
 /// The names of all users.
-pub(crate) fn user_names(answer: &HttpResponse) -> Result<Vec<String>, Error> {
+pub(crate) fn user_names(response: &HttpResponse) -> Result<Vec<String>, Error> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Entry {
@@ -177,26 +177,26 @@ pub(crate) fn user_names(answer: &HttpResponse) -> Result<Vec<String>, Error> {
         #[serde(deserialize_with = "or_default")]
         users: Vec<Entry>,
     }
-    check(answer, &[StatusCode::OK])?;
-    let users: Users = answer.json()?;
+    check(response, &[StatusCode::OK])?;
+    let users: Users = response.json()?;
     Ok(users.users.into_iter().map(|entry| entry.user).collect())
 }
 
 /// The names of all roles.
-pub(crate) fn role_names(answer: &HttpResponse) -> Result<Vec<String>, Error> {
+pub(crate) fn role_names(response: &HttpResponse) -> Result<Vec<String>, Error> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Roles {
         #[serde(deserialize_with = "or_default")]
         roles: Vec<Role>,
     }
-    answer.expect(&[StatusCode::OK])?;
-    let roles: Roles = answer.json()?;
+    response.expect(&[StatusCode::OK])?;
+    let roles: Roles = response.json()?;
     Ok(roles.roles.into_iter().map(|role| role.name).collect())
 }
 
 /// Decodes a user, whose roles are either names or objects.
-pub(crate) fn user(answer: &HttpResponse) -> Result<User, Error> {
+pub(crate) fn user(response: &HttpResponse) -> Result<User, Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
     enum Either {
@@ -211,8 +211,8 @@ pub(crate) fn user(answer: &HttpResponse) -> Result<User, Error> {
         #[serde(deserialize_with = "or_default")]
         roles: Vec<Either>,
     }
-    check(answer, &[StatusCode::OK])?;
-    let whole: Whole = answer.json()?;
+    check(response, &[StatusCode::OK])?;
+    let whole: Whole = response.json()?;
     let mut roles = Vec::new();
     let mut wholes = Vec::new();
     for role in whole.roles {
@@ -233,7 +233,7 @@ pub(crate) fn user(answer: &HttpResponse) -> Result<User, Error> {
 }
 
 /// Parses a role from a response.
-pub(crate) fn role(answer: &HttpResponse) -> Result<Role, Error> {
-    check(answer, &[StatusCode::OK])?;
-    answer.json()
+pub(crate) fn role(response: &HttpResponse) -> Result<Role, Error> {
+    check(response, &[StatusCode::OK])?;
+    response.json()
 }

@@ -24,7 +24,7 @@ pub(crate) struct ApiError {
 #[derive(Debug)]
 pub(crate) enum Error {
     /// The server rejected a request of the keys API.
-    Refused(ApiError),
+    Rejected(ApiError),
     /// All endpoints failed.
     Cluster(Vec<Error>),
     /// The connection failed or was lost.
@@ -55,11 +55,11 @@ impl Error {
     }
 
     /// Whether all causes are connection errors.
-    pub(crate) fn is_of_connection(&self) -> bool {
+    pub(crate) fn is_connection_error(&self) -> bool {
         match self {
-            Self::Cluster(errors) => errors.iter().all(Self::is_of_connection),
+            Self::Cluster(errors) => errors.iter().all(Self::is_connection_error),
             Self::Connection(_) | Self::Deadline => true,
-            Self::Refused(_)
+            Self::Rejected(_)
             | Self::NoEndpoints
             | Self::Empty
             | Self::NotServed(_)
@@ -71,7 +71,7 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(ApiError {
+            Self::Rejected(ApiError {
                 code,
                 message,
                 cause,

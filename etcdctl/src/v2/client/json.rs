@@ -20,10 +20,10 @@ pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     // As in Go, the whole input is validated before any of it is decoded.
     let checked = serde_json::from_slice::<IgnoredAny>(body);
     let read = checked.and_then(|_| serde_json::from_slice(body));
-    read.map_err(|why| Error::Other(words(body, &why)))
+    read.map_err(|why| Error::Other(go_message(body, &why)))
 }
 
-fn words(body: &[u8], why: &serde_json::Error) -> String {
+fn go_message(body: &[u8], why: &serde_json::Error) -> String {
     let text = why.to_string();
     match why.classify() {
         Category::Eof => "unexpected end of JSON input".to_owned(),
@@ -35,11 +35,11 @@ fn words(body: &[u8], why: &serde_json::Error) -> String {
             let byte = body.get(at).copied().unwrap_or_default();
             let shown = quote([byte]);
             let shown = shown.trim_matches('"');
-            let place = match text.starts_with("trailing characters") {
+            let position = match text.starts_with("trailing characters") {
                 true => "after top-level value",
                 false => "looking for beginning of value",
             };
-            format!("invalid character '{shown}' {place}")
+            format!("invalid character '{shown}' {position}")
         }
     }
 }

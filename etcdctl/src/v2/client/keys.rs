@@ -45,7 +45,7 @@ pub(crate) fn get(key: &[u8], recursive: bool, sorted: bool, quorum: bool) -> Ac
 /// Writes a key, or makes a directory.
 pub(crate) fn set(key: &[u8], set: &Set) -> Action {
     let mut action = Action::key(Method::PUT, key);
-    let mut form = life(set.ttl);
+    let mut form = ttl_field(set.ttl);
     match &set.value {
         None => action = action.with("dir", "true"),
         Some(value) => {
@@ -70,14 +70,14 @@ pub(crate) fn set(key: &[u8], set: &Set) -> Action {
 
 /// Creates an in-order key in a directory.
 pub(crate) fn create_in_order(dir: &[u8], value: &[u8], ttl: i64) -> Action {
-    let mut form = life(ttl);
+    let mut form = ttl_field(ttl);
     form.push(("value", value.to_vec()));
     Action::key(Method::POST, dir).form(&form)
 }
 
 /// Removes a key or a directory.
 pub(crate) fn delete(key: &[u8], delete: &Delete) -> Action {
-    let mut action = Action::key(Method::DELETE, key).formless();
+    let mut action = Action::key(Method::DELETE, key).empty_form();
     if !delete.prev_value.is_empty() {
         action = action.with("prevValue", delete.prev_value.clone());
     }
@@ -102,7 +102,7 @@ pub(crate) fn wait(key: &[u8], recursive: bool, index: u64) -> Action {
 }
 
 /// Encodes a TTL as a form field. As in Go, it passes through 64-bit nanoseconds.
-fn life(ttl: i64) -> Vec<(&'static str, Vec<u8>)> {
+fn ttl_field(ttl: i64) -> Vec<(&'static str, Vec<u8>)> {
     const SECOND: i64 = 1_000_000_000;
     let nanos = ttl.wrapping_mul(SECOND);
     match nanos > 0 {
@@ -151,17 +151,17 @@ pub(crate) struct Response {
 }
 
 /// Decodes a response of the keys API.
-pub(crate) fn response(answer: &HttpResponse) -> Result<Response, Error> {
-    if !matches!(answer.status, StatusCode::OK | StatusCode::CREATED) {
-        let refusal = serde_json::from_slice(&answer.body);
-        return Err(refusal.map_or_else(|_| Error::invalid_json(), Error::Refused));
+pub(crate) fn response(http_response: &HttpResponse) -> Result<Response, Error> {
+    if !matches!(http_response.status, StatusCode::OK | StatusCode::CREATED) {
+        let rejection = serde_json::from_slice(&http_response.body);
+        return Err(rejection.map_or_else(|_| Error::invalid_json(), Error::Rejected));
     }
-    if answer.body.is_empty() {
+    if http_response.body.is_empty() {
         return Err(Error::Empty);
     }
-    let response = serde_json::from_slice(&answer.body);
+    let response = serde_json::from_slice(&http_response.body);
     let mut response: Response = response.map_err(|_| Error::invalid_json())?;
-    let index = answer.headers.get("x-etcd-index");
+    let index = http_response.headers.get("x-etcd-index");
     if let Some(index) = index.filter(|index| !index.is_empty()) {
         let number = gocompat::strconv::parse_uint(index.as_bytes(), 10);
         response.index = number.map_err(|error| Error::Other(error.to_string()))?;

@@ -45,9 +45,9 @@ pub(crate) fn list() -> Action {
 }
 
 /// Decodes the response to [`list`].
-pub(crate) fn listed(answer: &HttpResponse) -> Result<Vec<Member>, Error> {
-    answer.expect(&[StatusCode::OK])?;
-    let members: Members = answer.json()?;
+pub(crate) fn decode_list(response: &HttpResponse) -> Result<Vec<Member>, Error> {
+    response.expect(&[StatusCode::OK])?;
+    let members: Members = response.json()?;
     Ok(members.members)
 }
 
@@ -57,9 +57,9 @@ pub(crate) fn leader() -> Action {
 }
 
 /// Decodes the response to [`leader`].
-pub(crate) fn led(answer: &HttpResponse) -> Result<Member, Error> {
-    answer.expect(&[StatusCode::OK])?;
-    answer.json()
+pub(crate) fn decode_leader(response: &HttpResponse) -> Result<Member, Error> {
+    response.expect(&[StatusCode::OK])?;
+    response.json()
 }
 
 /// Adds a member with this peer URL.
@@ -69,11 +69,11 @@ pub(crate) fn add(url: &str) -> Result<Action, Error> {
 }
 
 /// Decodes the response to [`add`].
-pub(crate) fn added(answer: &HttpResponse) -> Result<Member, Error> {
-    answer.expect(&[StatusCode::CREATED, StatusCode::CONFLICT])?;
-    match answer.status {
-        StatusCode::CREATED => answer.json(),
-        _ => Err(refused(answer)),
+pub(crate) fn added(response: &HttpResponse) -> Result<Member, Error> {
+    response.expect(&[StatusCode::CREATED, StatusCode::CONFLICT])?;
+    match response.status {
+        StatusCode::CREATED => response.json(),
+        _ => Err(request_failed(response)),
     }
 }
 
@@ -84,12 +84,12 @@ pub(crate) fn update(id: &[u8], urls: &[&str]) -> Result<Action, Error> {
 }
 
 /// Checks the response to [`update`].
-pub(crate) fn updated(answer: &HttpResponse) -> Result<(), Error> {
+pub(crate) fn updated(response: &HttpResponse) -> Result<(), Error> {
     let (done, missing) = (StatusCode::NO_CONTENT, StatusCode::NOT_FOUND);
-    answer.expect(&[done, missing, StatusCode::CONFLICT])?;
-    match answer.status {
+    response.expect(&[done, missing, StatusCode::CONFLICT])?;
+    match response.status {
         StatusCode::NO_CONTENT => Ok(()),
-        _ => Err(refused(answer)),
+        _ => Err(request_failed(response)),
     }
 }
 
@@ -99,13 +99,13 @@ pub(crate) fn remove(id: &[u8]) -> Action {
 }
 
 /// Checks the response to [`remove`].
-pub(crate) fn removed(answer: &HttpResponse) -> Result<(), Error> {
-    answer.expect(&[StatusCode::NO_CONTENT, StatusCode::GONE])
+pub(crate) fn removed(response: &HttpResponse) -> Result<(), Error> {
+    response.expect(&[StatusCode::NO_CONTENT, StatusCode::GONE])
 }
 
-pub(super) fn refused(answer: &HttpResponse) -> Error {
-    match answer.json::<ApiError>() {
-        Ok(refusal) => Error::Other(refusal.message),
+pub(super) fn request_failed(response: &HttpResponse) -> Error {
+    match response.json::<ApiError>() {
+        Ok(rejection) => Error::Other(rejection.message),
         Err(why) => why,
     }
 }

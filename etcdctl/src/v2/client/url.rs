@@ -111,8 +111,8 @@ impl fmt::Display for Url {
         if !self.opaque.is_empty() {
             out.write_str(&self.opaque)?;
         } else {
-            let has_place = !self.host.is_empty() || self.user.is_some();
-            if has_place || (!self.scheme.is_empty() && !self.path.is_empty()) {
+            let has_location = !self.host.is_empty() || self.user.is_some();
+            if has_location || (!self.scheme.is_empty() && !self.path.is_empty()) {
                 out.write_str("//")?;
             }
             if let Some(user) = &self.user {

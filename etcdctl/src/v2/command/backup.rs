@@ -34,9 +34,9 @@ pub(super) const COMMAND: Command = Command::new(
 
 fn run(session: &mut Session<'_>) -> Done {
     let path = |name| PathBuf::from(OsStr::from_bytes(&session.flags.text(name)));
-    let apart = |name| Some(path(name)).filter(|path| !path.as_os_str().is_empty());
+    let separate = |name| Some(path(name)).filter(|path| !path.as_os_str().is_empty());
     let (data_dir, backup_dir) = (path("data-dir"), path("backup-dir"));
-    let (wal_dir, backup_wal_dir) = (apart("wal-dir"), apart("backup-wal-dir"));
+    let (wal_dir, backup_wal_dir) = (separate("wal-dir"), separate("backup-wal-dir"));
     let copy = Copy {
         data_dir: &data_dir,
         wal_dir: wal_dir.as_deref(),

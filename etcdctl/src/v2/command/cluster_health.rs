@@ -32,15 +32,15 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 fn run(session: &mut Session<'_>) -> Done {
     let mut client = session.client()?;
     session.show_endpoints(&client)?;
-    let answer = session.request(&mut client, &members::list(), None);
-    let members = match answer.and_then(|answer| members::listed(&answer)) {
+    let response = session.request(&mut client, &members::list(), None);
+    let members = match response.and_then(|response| members::decode_list(&response)) {
         Ok(members) => members,
         Err(why) => {
             writeln!(
                 session.io.stdout,
                 "cluster may be unhealthy: failed to list members"
             )?;
-            return fault::refused(session.io, SERVER, &why);
+            return fault::request_failed(session.io, SERVER, &why);
         }
     };
     if !session.flags.switch("forever") {
@@ -95,7 +95,7 @@ async fn is_healthy(io: &mut Io, client: &mut Client, member: &Member) -> Result
         return Ok(false);
     }
     for url in urls {
-        match ask(client, url).await {
+        match fetch_health(client, url).await {
             Ok(is_healthy) => {
                 let word = if is_healthy { "healthy" } else { "unhealthy" };
                 writeln!(
@@ -118,13 +118,13 @@ async fn is_healthy(io: &mut Io, client: &mut Client, member: &Member) -> Result
     Ok(false)
 }
 
-async fn ask(client: &mut Client, url: &str) -> Result<bool, Error> {
+async fn fetch_health(client: &mut Client, url: &str) -> Result<bool, Error> {
     let url = format!("{url}/health");
-    let answer = client.get(&url).await.map_err(|why| {
+    let response = client.get(&url).await.map_err(|why| {
         let url = quote(url.as_bytes());
         Error::Other(format!("Get {url}: {why}"))
     })?;
-    let health: Value = answer.json()?;
+    let health: Value = response.json()?;
     let health = &health["health"];
     Ok(health == "true" || health == &Value::Bool(true))
 }

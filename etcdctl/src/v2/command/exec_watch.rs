@@ -57,7 +57,7 @@ fn run(session: &mut Session<'_>) -> Done {
         match session.runtime.block_on(next) {
             Step::Interrupted => return Ok(()),
             Step::Ended(output) => copy(session.io, output)?,
-            Step::Change(Err(why)) => return fault::refused(session.io, SERVER, &why),
+            Step::Change(Err(why)) => return fault::request_failed(session.io, SERVER, &why),
             Step::Change(Ok(response)) if response.node.dir => {
                 let key = &response.node.key;
                 writeln!(session.io.stderr, "Ignored dir {key} change")?;

@@ -30,7 +30,7 @@ fn run(session: &mut Session<'_>) -> Done {
     let key = session.key()?;
     let flags = &session.flags;
     let action = keys::get(&key, false, flags.switch("sort"), flags.switch("quorum"));
-    let response = session.ask(&mut client, action)?;
+    let response = session.keys_request(&mut client, action)?;
     if response.node.dir {
         writeln!(session.io.stderr, "{}: is a directory", response.node.key)?;
         return Err(Failure::Silent(BAD_ARGS));

@@ -34,7 +34,7 @@ fn run(session: &mut Session<'_>) -> Done {
         flags.switch("sort"),
         flags.switch("quorum"),
     );
-    let response = session.ask(&mut client, action)?;
+    let response = session.keys_request(&mut client, action)?;
     let format = session.format();
     if format != "simple" {
         return print::response(session.io, &format, &response);

@@ -54,7 +54,7 @@ fn members(
     deadline: Instant,
 ) -> Result<Vec<Member>, Error> {
     let action = Ok(members::list());
-    session.exchange(client, deadline, action, members::listed)
+    session.exchange(client, deadline, action, members::decode_list)
 }
 
 fn list(session: &mut Session<'_>) -> Done {
@@ -64,7 +64,7 @@ fn list(session: &mut Session<'_>) -> Done {
     let all = members(session, &mut client, deadline);
     let all = session.accept(all)?;
     let action = Ok(members::leader());
-    let leader = session.exchange(&mut client, deadline, action, members::led);
+    let leader = session.exchange(&mut client, deadline, action, members::decode_leader);
     let leader = match leader {
         Ok(leader) => leader,
         Err(why) => return fault::plain(session.io, &format!("Failed to get leader:  {why}")),

@@ -39,7 +39,7 @@ fn run(session: &mut Session<'_>, prev_exist: Option<bool>) -> Done {
         prev_exist,
         ..Set::default()
     };
-    let response = session.ask(&mut client, keys::set(&key, &set))?;
+    let response = session.keys_request(&mut client, keys::set(&key, &set))?;
     let format = session.format();
     match format.as_str() {
         "simple" => Ok(()),

@@ -55,7 +55,7 @@ pub(super) const RMDIR: Command = Command::new(
 fn run(session: &mut Session<'_>, delete: &Delete) -> Done {
     let mut client = session.connect()?;
     let key = session.key()?;
-    let response = session.ask(&mut client, keys::delete(&key, delete))?;
+    let response = session.keys_request(&mut client, keys::delete(&key, delete))?;
     let format = session.format();
     if response.node.dir && format == "simple" {
         return Ok(());

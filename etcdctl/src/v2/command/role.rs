@@ -57,7 +57,7 @@ fn client_and_name(session: &mut Session<'_>) -> Result<(Client, Vec<u8>), Failu
     Ok((session.connect_for_auth()?, name))
 }
 
-fn say(session: &mut Session<'_>, name: &[u8], what: &str) -> Done {
+fn print_line(session: &mut Session<'_>, name: &[u8], what: &str) -> Done {
     let line = [b"Role ", name, b" ", what.as_bytes(), b"\n"].concat();
     Ok(session.io.stdout.write_all(&line)?)
 }
@@ -84,15 +84,15 @@ fn add(session: &mut Session<'_>) -> Done {
     let deadline = session.deadline();
     let before = session.exchange(&mut client, deadline, read_role(&name), auth::role);
     if before.is_ok() {
-        say_exists(session, &name)?;
+        print_exists(session, &name)?;
     }
     let action = auth::put_role(&name, None);
     let outcome = session.exchange(&mut client, deadline, action, auth::done);
     session.accept(outcome)?;
-    say(session, &name, "created")
+    print_line(session, &name, "created")
 }
 
-fn say_exists(session: &mut Session<'_>, name: &[u8]) -> Done {
+fn print_exists(session: &mut Session<'_>, name: &[u8]) -> Done {
     let name = lossy(name);
     fault::plain(session.io, &format!("Role {name} already exists"))
 }
@@ -103,7 +103,7 @@ fn remove(session: &mut Session<'_>) -> Done {
     let action = Ok(auth::one(Method::DELETE, "roles", &name));
     let outcome = session.exchange(&mut client, deadline, action, auth::done);
     session.accept(outcome)?;
-    say(session, &name, "removed")
+    print_line(session, &name, "removed")
 }
 
 fn change(session: &mut Session<'_>, change: Change) -> Done {
@@ -148,7 +148,7 @@ fn change(session: &mut Session<'_>, change: Change) -> Done {
         };
         write!(session.io.stdout, "Role unchanged; already {done}")?;
     }
-    say(session, &name, "updated")
+    print_line(session, &name, "updated")
 }
 
 fn get(session: &mut Session<'_>) -> Done {

@@ -10,7 +10,7 @@ use crate::v2::client::auth::{self, UserChange};
 use crate::v2::client::{Action, Client, Error, HttpResponse};
 use crate::v2::fault;
 use crate::v2::flag::{Flag, Kind};
-use crate::v2::globals::{asked, user_and_password};
+use crate::v2::globals::{prompt_password, user_and_password};
 use crate::v2::session::Session;
 
 const ROLES: Flag = Flag::new(
@@ -81,7 +81,7 @@ fn send<T>(
 }
 
 /// Prints a line with `name` between two strings.
-fn say(session: &mut Session<'_>, before: &str, name: &[u8], after: &str) -> Done {
+fn print_line(session: &mut Session<'_>, before: &str, name: &[u8], after: &str) -> Done {
     let line = [before.as_bytes(), name, after.as_bytes(), b"\n"].concat();
     Ok(session.io.stdout.write_all(&line)?)
 }
@@ -110,7 +110,7 @@ fn add(session: &mut Session<'_>) -> Done {
     };
     let action = auth::put_user(&name, &change);
     send(session, &mut client, action, auth::done)?;
-    say(session, "User ", &name, " created")
+    print_line(session, "User ", &name, " created")
 }
 
 fn unread(session: &mut Session<'_>, why: &str) -> Done {
@@ -121,12 +121,12 @@ fn remove(session: &mut Session<'_>) -> Done {
     let (mut client, name) = client_and_name(session)?;
     let action = auth::one(Method::DELETE, "users", &name);
     send(session, &mut client, Ok(action), auth::done)?;
-    say(session, "User ", &name, " removed")
+    print_line(session, "User ", &name, " removed")
 }
 
 fn passwd(session: &mut Session<'_>) -> Done {
     let (mut client, name) = client_and_name(session)?;
-    let password = match asked(PROMPT, session.io) {
+    let password = match prompt_password(PROMPT, session.io) {
         Ok(password) => password,
         Err(why) => return unread(session, &why),
     };
@@ -157,7 +157,7 @@ fn change_roles(session: &mut Session<'_>, change: auth::Change) -> Done {
     };
     let action = auth::put_user(&name, &change);
     send(session, &mut client, action, auth::user)?;
-    say(session, "User ", &name, " updated")
+    print_line(session, "User ", &name, " updated")
 }
 
 fn get(session: &mut Session<'_>) -> Done {

@@ -63,8 +63,8 @@ impl Watch {
     ) -> Result<Response, Error> {
         loop {
             let action = keys::wait(&self.key, self.is_recursive, self.index);
-            let answer = self.client.request(&action, None, stderr).await?;
-            match keys::response(&answer) {
+            let http_response = self.client.request(&action, None, stderr).await?;
+            match keys::response(&http_response) {
                 Err(Error::Empty) => {}
                 Err(why) => return Err(why),
                 Ok(response) => {
@@ -91,7 +91,7 @@ fn run(session: &mut Session<'_>) -> Done {
         };
         let response = match session.runtime.block_on(next) {
             None => return Ok(()),
-            Some(Err(why)) => return fault::refused(session.io, SERVER, &why),
+            Some(Err(why)) => return fault::request_failed(session.io, SERVER, &why),
             Some(Ok(response)) => response,
         };
         if response.node.dir {

@@ -86,7 +86,7 @@ impl Cache {
     }
 
     /// Caches a transaction's reads and invalidates the ranges that it wrote.
-    pub(super) fn note(&mut self, requests: &[pb::RequestOp], replies: &[pb::ResponseOp]) {
+    pub(super) fn record_txn(&mut self, requests: &[pb::RequestOp], replies: &[pb::ResponseOp]) {
         use pb::{request_op::Request, response_op::Response};
         for (request, reply) in requests.iter().zip(replies) {
             match (&request.request, &reply.response) {
@@ -102,7 +102,7 @@ impl Cache {
                         true => &inner.success,
                         false => &inner.failure,
                     };
-                    self.note(taken, &reply.responses);
+                    self.record_txn(taken, &reply.responses);
                 }
                 _ => {}
             }

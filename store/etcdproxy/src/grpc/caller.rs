@@ -4,7 +4,7 @@ use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Status};
 
 /// The metadata keys that are forwarded.
-const PASSED_ON: [&str; 5] = [
+const FORWARDED: [&str; 5] = [
     "authorization",
     "client-api-version",
     "grpc-timeout",
@@ -22,7 +22,7 @@ impl Caller {
     /// Extracts the forwarded metadata from a request.
     pub(super) fn of<T>(request: &Request<T>) -> Self {
         let mut metadata = MetadataMap::new();
-        for name in PASSED_ON {
+        for name in FORWARDED {
             if let Some(value) = request.metadata().get(name) {
                 metadata.insert(name, value.clone());
             }

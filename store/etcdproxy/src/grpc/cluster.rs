@@ -36,8 +36,8 @@ impl pb::cluster_server::Cluster for Service {
             let caller = Caller::of(&request);
             let path = "/etcdserverpb.Cluster/MemberList";
             let request = request.into_inner();
-            let asked = self.upstream.unary(&caller, path, request, Repeat::Safe);
-            return asked.await;
+            let call = self.upstream.unary(&caller, path, request, Repeat::Safe);
+            return call.await;
         }
         let proxies = self.proxies.all().into_iter();
         let mut members: Vec<_> = proxies

@@ -124,7 +124,7 @@ impl Flags {
     /// Rejects invalid combinations of flags, with etcd's messages and in its order.
     ///
     /// # Errors
-    /// The first thing that is wrong.
+    /// The first violation.
     pub(super) fn check(&self) -> Result<(), String> {
         let (prefix, ttl) = (self.resolver_prefix.as_str(), self.resolver_ttl);
         if !prefix.is_empty() && ttl < 1 {
@@ -190,7 +190,7 @@ impl Flags {
             .any(|name| !name.is_empty())
     }
 
-    /// TLS with clients, as far as files say; nothing if none are given.
+    /// Returns the listener's TLS settings; `None` if no certificate files are given.
     ///
     /// # Errors
     /// A cipher suite is unknown.
@@ -208,7 +208,7 @@ impl Flags {
         self.with_rules(settings).map(Some)
     }
 
-    /// The rules for connections of clients, for given and generated certificates alike.
+    /// Adds the cipher suites, TLS versions and CRL to the listener's settings.
     ///
     /// # Errors
     /// A cipher suite is unknown.
@@ -224,11 +224,11 @@ impl Flags {
         })
     }
 
-    /// TLS with members; nothing if the flags say nothing of it.
+    /// Returns the TLS settings for members; `None` if no such flag is set.
     pub(super) fn member_tls(&self) -> Option<Settings> {
         let files = [&self.cacert, &self.cert, &self.key];
-        let is_asked = files.iter().any(|file| !file.as_os_str().is_empty());
-        (is_asked || self.insecure_skip_tls_verify).then(|| Settings {
+        let is_requested = files.iter().any(|file| !file.as_os_str().is_empty());
+        (is_requested || self.insecure_skip_tls_verify).then(|| Settings {
             cert: self.cert.clone(),
             key: self.key.clone(),
             trusted_ca: self.cacert.clone(),

@@ -32,19 +32,19 @@ const ATTEMPTS_MAX: usize = 10;
 pub(super) fn routes(upstream: Arc<Upstream>) -> axum::Router {
     let mut router = axum::Router::new();
     for service in SERVICES {
-        router = router.route(&format!("/{service}/{{method}}"), axum::routing::any(carry));
+        router = router.route(&format!("/{service}/{{method}}"), axum::routing::any(proxy));
     }
     router.with_state(upstream)
 }
 
-async fn carry(State(upstream): State<Arc<Upstream>>, request: Request) -> Response {
-    match try_to_carry(&upstream, request).await {
+async fn proxy(State(upstream): State<Arc<Upstream>>, request: Request) -> Response {
+    match try_proxy(&upstream, request).await {
         Ok(response) => response,
         Err(why) => why.into_http::<Body>().into_response(),
     }
 }
 
-async fn try_to_carry(upstream: &Upstream, request: Request) -> Result<Response, Status> {
+async fn try_proxy(upstream: &Upstream, request: Request) -> Result<Response, Status> {
     let (mut parts, body) = request.into_parts();
     for name in [HOST, CONNECTION, TRANSFER_ENCODING, CONTENT_LENGTH] {
         parts.headers.remove(name);

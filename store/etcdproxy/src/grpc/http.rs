@@ -41,7 +41,7 @@ const KEY: &[u8] = b"a";
 pub(super) struct HttpState {
     pub(super) upstream: Arc<Upstream>,
     /// A client of the proxy itself; none if it advertises no address.
-    pub(super) itself: Option<Arc<Upstream>>,
+    pub(super) self_client: Option<Arc<Upstream>>,
     pub(super) metrics: Arc<Metrics>,
 }
 
@@ -77,11 +77,11 @@ async fn health(State(state): State<HttpState>, method: Method) -> Response {
 
 async fn own_health(State(state): State<HttpState>, method: Method) -> Response {
     let check = async {
-        let Some(itself) = &state.itself else {
+        let Some(self_client) = &state.self_client else {
             return Err("no connection to proxy".to_owned());
         };
-        read(itself).await?;
-        let watched = timeout(WATCH_TIMEOUT, watch(itself)).await;
+        read(self_client).await?;
+        let watched = timeout(WATCH_TIMEOUT, watch(self_client)).await;
         watched.unwrap_or_else(|_| Err("WATCH TIMEOUT".to_owned()))
     };
     health_response(method, check).await
@@ -92,8 +92,8 @@ async fn health_response(
     check: impl Future<Output = Result<(), String>>,
 ) -> Response {
     if method != Method::GET {
-        let refused = plain(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-        return ([(ALLOW, "GET")], refused).into_response();
+        let rejected = plain(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
+        return ([(ALLOW, "GET")], rejected).into_response();
     }
     match check.await {
         Ok(()) => {
@@ -115,9 +115,9 @@ async fn read(upstream: &Upstream) -> Result<(), String> {
         ..Default::default()
     };
     let path = "/etcdserverpb.KV/Range";
-    let nobody = Caller::default();
-    let asked = upstream.unary::<_, pb::RangeResponse>(&nobody, path, request, Repeat::Safe);
-    match timeout(READ_TIMEOUT, asked).await {
+    let anonymous = Caller::default();
+    let call = upstream.unary::<_, pb::RangeResponse>(&anonymous, path, request, Repeat::Safe);
+    match timeout(READ_TIMEOUT, call).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(why)) if why.code() == Code::PermissionDenied => Ok(()),
         Ok(Err(why)) => Err(format!("GET ERROR:{}", why.message())),

@@ -53,16 +53,16 @@ impl Kv {
         let seen = self.seen.as_ref().map(|seen| seen.load(Ordering::Relaxed));
         for _ in 0..tries {
             let path = "/etcdserverpb.KV/Range";
-            let asked = self
+            let call = self
                 .upstream
                 .unary(caller, path, request.clone(), Repeat::Safe);
-            let mut reply: pb::RangeResponse = asked.await?.into_inner();
+            let mut reply: pb::RangeResponse = call.await?.into_inner();
             let revision = reply.header.as_ref().map_or(0, |header| header.revision);
             if request.revision == 0 && seen.is_some_and(|seen| revision < seen) {
                 // The next member may have a newer revision.
                 continue;
             }
-            self.see(revision);
+            self.observe_revision(revision);
             self.namespace.read_reply(&mut reply);
             return Ok(reply);
         }
@@ -71,7 +71,7 @@ impl Kv {
         ))
     }
 
-    fn see(&self, revision: i64) {
+    fn observe_revision(&self, revision: i64) {
         if let Some(seen) = &self.seen {
             seen.fetch_max(revision, Ordering::Relaxed);
         }
@@ -126,12 +126,13 @@ impl pb::kv_server::Kv for Service {
         let key = request.key.clone();
         self.0.namespace.put(&mut request)?;
         let path = "/etcdserverpb.KV/Put";
-        let asked = self.0.upstream.unary(&caller, path, request, Repeat::Never);
-        let outcome = asked.await;
+        let call = self.0.upstream.unary(&caller, path, request, Repeat::Never);
+        let outcome = call.await;
         // A failed request may still have taken effect.
         self.0.cache(|cache| cache.invalidate(&key, &[]));
         let mut reply: pb::PutResponse = outcome?.into_inner();
-        self.0.see(reply.header.as_ref().map_or(0, |h| h.revision));
+        self.0
+            .observe_revision(reply.header.as_ref().map_or(0, |h| h.revision));
         self.0.namespace.put_reply(&mut reply);
         Ok(Response::new(reply))
     }
@@ -145,11 +146,12 @@ impl pb::kv_server::Kv for Service {
         let (key, end) = (request.key.clone(), request.range_end.clone());
         self.0.namespace.delete(&mut request)?;
         let path = "/etcdserverpb.KV/DeleteRange";
-        let asked = self.0.upstream.unary(&caller, path, request, Repeat::Never);
-        let outcome = asked.await;
+        let call = self.0.upstream.unary(&caller, path, request, Repeat::Never);
+        let outcome = call.await;
         self.0.cache(|cache| cache.invalidate(&key, &end));
         let mut reply: pb::DeleteRangeResponse = outcome?.into_inner();
-        self.0.see(reply.header.as_ref().map_or(0, |h| h.revision));
+        self.0
+            .observe_revision(reply.header.as_ref().map_or(0, |h| h.revision));
         self.0.namespace.delete_reply(&mut reply);
         Ok(Response::new(reply))
     }
@@ -159,8 +161,8 @@ impl pb::kv_server::Kv for Service {
         request: Request<pb::TxnRequest>,
     ) -> Result<Response<pb::TxnResponse>, Status> {
         let caller = Caller::of(&request);
-        let asked = request.into_inner();
-        let mut request = asked.clone();
+        let original = request.into_inner();
+        let mut request = original.clone();
         self.0.namespace.txn(&mut request)?;
         let path = "/etcdserverpb.KV/Txn";
         let repeat = match changes(&request) {
@@ -172,26 +174,27 @@ impl pb::kv_server::Kv for Service {
             Ok(reply) => reply.into_inner(),
             Err(why) => {
                 self.0.cache(|cache| {
-                    for taken in [&asked.success, &asked.failure] {
+                    for taken in [&original.success, &original.failure] {
                         let none: Vec<_> = taken.iter().map(|_| Default::default()).collect();
-                        cache.note(taken, &none);
+                        cache.record_txn(taken, &none);
                     }
                 });
                 return Err(why);
             }
         };
-        self.0.see(reply.header.as_ref().map_or(0, |h| h.revision));
+        self.0
+            .observe_revision(reply.header.as_ref().map_or(0, |h| h.revision));
         self.0.namespace.txn_reply(&mut reply);
         self.0.cache(|cache| {
             // The cached responses for compared keys may be stale.
-            for compare in &asked.compare {
+            for compare in &original.compare {
                 cache.invalidate(&compare.key, &compare.range_end);
             }
             let taken = match reply.succeeded {
-                true => &asked.success,
-                false => &asked.failure,
+                true => &original.success,
+                false => &original.failure,
             };
-            cache.note(taken, &reply.responses);
+            cache.record_txn(taken, &reply.responses);
         });
         Ok(Response::new(reply))
     }
@@ -204,8 +207,8 @@ impl pb::kv_server::Kv for Service {
         let request = request.into_inner();
         let revision = request.revision;
         let path = "/etcdserverpb.KV/Compact";
-        let asked = self.0.upstream.unary(&caller, path, request, Repeat::Never);
-        let reply = asked.await?;
+        let call = self.0.upstream.unary(&caller, path, request, Repeat::Never);
+        let reply = call.await?;
         self.0.cache(|cache| cache.compact(revision));
         Ok(reply)
     }

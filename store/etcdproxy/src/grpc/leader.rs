@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio_stream::StreamExt as _;
 
 use super::caller::{Caller, no_leader};
-use super::upstream::{Upstream, settle};
+use super::upstream::{Upstream, normalize};
 
 /// The watched key, the same as in etcd's proxy.
 const KEY: &[u8] = b"__lostleader";
@@ -27,7 +27,7 @@ const CONFIRMATION: Duration = Duration::from_secs(1);
 
 /// Tracks whether the cluster has a leader. A leader counts as lost until a member reports one.
 pub(super) struct Leader {
-    has_one: watch::Receiver<bool>,
+    has_leader: watch::Receiver<bool>,
 }
 
 /// A subscription to leader loss.
@@ -42,7 +42,7 @@ impl Lost {
     /// Waits until the leader is lost.
     pub(super) async fn wait(mut self) {
         // A dropped sender does not mean that the leader is lost.
-        if self.0.wait_for(|has_one| !has_one).await.is_err() {
+        if self.0.wait_for(|has_leader| !has_leader).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
@@ -51,7 +51,7 @@ impl Lost {
 impl Leader {
     /// Starts the task that watches for leader loss.
     pub(super) fn new(upstream: Arc<Upstream>) -> Self {
-        let (sender, has_one) = watch::channel(false);
+        let (sender, has_leader) = watch::channel(false);
         tokio::spawn(async move {
             let mut lost_at = None;
             loop {
@@ -68,11 +68,11 @@ impl Leader {
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         });
-        Self { has_one }
+        Self { has_leader }
     }
 
     pub(super) fn lost(&self) -> Lost {
-        Lost(self.has_one.clone())
+        Lost(self.has_leader.clone())
     }
 }
 
@@ -88,7 +88,7 @@ enum End {
 }
 
 /// Watches on one member until the watch ends.
-async fn follow(upstream: &Upstream, has_one: &watch::Sender<bool>) -> End {
+async fn follow(upstream: &Upstream, has_leader: &watch::Sender<bool>) -> End {
     let create = pb::WatchCreateRequest {
         key: KEY.into(),
         start_revision: NEVER,
@@ -103,12 +103,16 @@ async fn follow(upstream: &Upstream, has_one: &watch::Sender<bool>) -> End {
         match response {
             // With authentication the watch is rejected, but its stream stays open while there is a leader.
             Ok(_) => {
-                has_one.send_replace(true);
+                has_leader.send_replace(true);
             }
             Err(why) => {
-                let is_told = why.message() == no_leader().message();
-                settle(&watching.connection, why);
-                return if is_told { End::NoLeader } else { End::Lost };
+                let is_reported = why.message() == no_leader().message();
+                normalize(&watching.connection, why);
+                return if is_reported {
+                    End::NoLeader
+                } else {
+                    End::Lost
+                };
             }
         }
     }

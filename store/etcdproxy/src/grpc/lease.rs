@@ -105,8 +105,8 @@ impl pb::lease_server::Lease for Service {
         let caller = Caller::of(&request);
         let path = "/etcdserverpb.Lease/LeaseTimeToLive";
         let (upstream, request) = (&self.kv.upstream, request.into_inner());
-        let asked = upstream.unary(&caller, path, request, Repeat::Safe);
-        let mut reply: Response<pb::LeaseTimeToLiveResponse> = asked.await?;
+        let call = upstream.unary(&caller, path, request, Repeat::Safe);
+        let mut reply: Response<pb::LeaseTimeToLiveResponse> = call.await?;
         self.kv.namespace.keys(&mut reply.get_mut().keys);
         Ok(reply)
     }

@@ -124,9 +124,9 @@ impl Namespace {
         if self.is_none() {
             return;
         }
-        for answer in &mut reply.responses {
+        for response in &mut reply.responses {
             use pb::response_op::Response;
-            match &mut answer.response {
+            match &mut response.response {
                 Some(Response::ResponseRange(range)) => self.read_reply(range),
                 Some(Response::ResponsePut(put)) => self.put_reply(put),
                 Some(Response::ResponseDeleteRange(delete)) => self.delete_reply(delete),

@@ -114,11 +114,11 @@ async fn hold(upstream: &Upstream, prefix: &str, address: &str, ttl: i64) -> Res
     let connection = upstream.connection().await?;
     let opened =
         upstream.stream::<_, pb::LeaseKeepAliveResponse>(&connection, &anonymous, path, requests);
-    let mut answers = opened.await?;
+    let mut responses = opened.await?;
     let third = Duration::from_secs(u64::try_from(ttl).unwrap_or(1)) / 3;
     loop {
-        match answers.next().await {
-            Some(Ok(answer)) if answer.ttl > 0 => tokio::time::sleep(third).await,
+        match responses.next().await {
+            Some(Ok(response)) if response.ttl > 0 => tokio::time::sleep(third).await,
             _ => return Ok(()),
         }
         if sender.send(renewal).await.is_err() {

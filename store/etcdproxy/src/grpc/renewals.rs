@@ -16,7 +16,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
 use super::caller::Caller;
-use super::upstream::{MemberConnection, Upstream, settle};
+use super::upstream::{MemberConnection, Upstream, normalize};
 
 /// Renewals that may wait to be picked up by their stream.
 const WAITING_MAX: usize = 1024;
@@ -93,7 +93,7 @@ impl Renewals {
             Session {
                 upstream: Arc::clone(&renewals.upstream),
                 caller,
-                asked: HashMap::new(),
+                pending: HashMap::new(),
                 stall_timeout: STALL_TIMEOUT,
             }
             .run(receiver)
@@ -112,7 +112,7 @@ struct Session {
     upstream: Arc<Upstream>,
     caller: Caller,
     /// The waiting clients by lease ID.
-    asked: HashMap<i64, Vec<Reply>>,
+    pending: HashMap<i64, Vec<Reply>>,
     stall_timeout: Duration,
 }
 
@@ -125,10 +125,10 @@ impl Session {
             };
             match served {
                 Ok(()) => break Status::unavailable("keep-alive stream closed as idle"),
-                Err(why) if is_passing(&why) => sleep(RETRY_INTERVAL).await,
+                Err(why) if is_transient(&why) => sleep(RETRY_INTERVAL).await,
                 Err(why) => break why,
             }
-            self.asked.retain(|_, replies| {
+            self.pending.retain(|_, replies| {
                 replies.retain(|reply| !reply.client.is_closed());
                 !replies.is_empty()
             });
@@ -137,7 +137,7 @@ impl Session {
         while let Some((_, reply)) = renewals.recv().await {
             reply.permit.send(Err(failure.clone()));
         }
-        for reply in self.asked.into_values().flatten() {
+        for reply in self.pending.into_values().flatten() {
             reply.permit.send(Err(failure.clone()));
         }
     }
@@ -156,16 +156,16 @@ impl Session {
             .upstream
             .stream(connection, &self.caller, path, receiver);
         let mut responses = pin!(opened.try_flatten_stream());
-        let mut unsent: VecDeque<i64> = self.asked.keys().copied().collect();
+        let mut unsent: VecDeque<i64> = self.pending.keys().copied().collect();
         let mut last_progress = Instant::now();
         loop {
-            while self.asked.len() < unsent.len() + IN_FLIGHT_MAX
+            while self.pending.len() < unsent.len() + IN_FLIGHT_MAX
                 && let Some(id) = unsent.pop_front()
             {
                 // The channel has capacity, so this fails only if the stream has ended, which `responses` shows.
                 let _ = requests.try_send(pb::LeaseKeepAliveRequest { id });
             }
-            let is_idle = self.asked.is_empty();
+            let is_idle = self.pending.is_empty();
             let timeout = if is_idle {
                 IDLE_TIMEOUT
             } else {
@@ -176,9 +176,9 @@ impl Session {
                 response = responses.next() => {
                     let closed = || Err(Status::unavailable("keep-alive stream closed by member"));
                     let response: Outcome = response.unwrap_or_else(closed);
-                    let response = response.map_err(|why| settle(connection, why))?;
+                    let response = response.map_err(|why| normalize(connection, why))?;
                     (last_progress, self.stall_timeout) = (Instant::now(), STALL_TIMEOUT);
-                    for reply in self.asked.remove(&response.id).unwrap_or_default() {
+                    for reply in self.pending.remove(&response.id).unwrap_or_default() {
                         reply.permit.send(Ok(response));
                     }
                 }
@@ -196,7 +196,7 @@ impl Session {
                     if is_idle {
                         last_progress = Instant::now();
                     }
-                    let waiting = self.asked.entry(lease).or_default();
+                    let waiting = self.pending.entry(lease).or_default();
                     if waiting.is_empty() {
                         unsent.push_back(lease);
                     }
@@ -208,7 +208,7 @@ impl Session {
 }
 
 /// Whether the error is transient.
-fn is_passing(why: &Status) -> bool {
+fn is_transient(why: &Status) -> bool {
     matches!(
         why.code(),
         Code::Unavailable | Code::Internal | Code::Cancelled

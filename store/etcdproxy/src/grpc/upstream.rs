@@ -180,7 +180,7 @@ impl Upstream {
                         .await
                     {
                         Ok(reply) => return Ok(reply),
-                        Err(why) => settle(&connection, why),
+                        Err(why) => normalize(&connection, why),
                     }
                 }
             };
@@ -220,7 +220,7 @@ impl Upstream {
             .await;
         match opened {
             Ok(reply) => Ok(reply.into_inner()),
-            Err(why) => Err(settle(connection, why)),
+            Err(why) => Err(normalize(connection, why)),
         }
     }
 
@@ -264,7 +264,7 @@ pub(super) struct Watching {
 }
 
 /// Converts an error for the caller. A client-side error from tonic means that the connection is lost.
-pub(super) fn settle(connection: &MemberConnection, why: Status) -> Status {
+pub(super) fn normalize(connection: &MemberConnection, why: Status) -> Status {
     use std::error::Error as _;
     let Some(mut cause) = why.source() else {
         return why;

@@ -5,10 +5,10 @@
 //!               ◀─────────  deliver: each watcher by its own revision and filters
 //! ```
 //!
-//! [`group`] decides, without I/O, which upstream watch a watcher shares: one that is not ahead of it. [`feed`] keeps
+//! [`group`] decides, without I/O, which upstream watch a watcher shares: one that is not ahead of it. [`broadcast`] keeps
 //! an upstream watch open across member failures. [`stream`] is one client's stream.
 
-mod feed;
+mod broadcast;
 mod group;
 mod ranges;
 mod stream;

@@ -96,7 +96,10 @@ fn only_a_failed_checkpoint_is_tried_again() {
     assert!(machine.retry_checkpoint().is_none(), "nothing has failed");
     apply(&mut machine, vec![put("2")]);
     let (job, _) = machine.begin_checkpoint().unwrap();
-    assert!(machine.retry_checkpoint().is_none(), "one is under way");
+    assert!(
+        machine.retry_checkpoint().is_none(),
+        "a checkpoint is running"
+    );
     backend.fail_after(Some(0));
     assert!(!machine.checkpointed(job.run()));
     assert!(machine.checkpoint_has_failed());
@@ -118,7 +121,7 @@ fn a_checkpoint_that_cannot_run_counts_as_failed() {
     machine.checkpoint_entries = Some(1);
     apply(&mut machine, vec![put("1")]);
     drop(machine.begin_checkpoint().unwrap());
-    machine.give_up_checkpoint();
+    machine.abort_checkpoint();
     assert!(machine.checkpoint_has_failed());
     assert!(machine.retry_checkpoint().is_some());
 }
@@ -179,9 +182,9 @@ fn permissions_survive_a_restart() {
 fn an_unauthorized_command_is_rejected() {
     let (mut machine, _) = machine();
     apply(&mut machine, logged_in());
-    let mut tell = |caller: &Caller, command: Command| {
+    let mut run = |caller: &Caller, command: Command| {
         let next = machine.state.read().applied.0 + 1;
-        let (waiter, mut answer) = tokio::sync::oneshot::channel();
+        let (waiter, mut receiver) = tokio::sync::oneshot::channel();
         let entry = Committed {
             index: next,
             term: 1,
@@ -193,23 +196,23 @@ fn an_unauthorized_command_is_rejected() {
         for (waiter, outcome) in machine.apply(vec![entry]).answers {
             let _ = waiter.send(Ok(outcome));
         }
-        let outcome = answer.try_recv().unwrap().unwrap();
+        let outcome = receiver.try_recv().unwrap().unwrap();
         outcome.map_err(|error| error.to_string())
     };
     let revision = 3;
     let user = "root".to_owned();
     let root = Caller { user, revision };
-    assert!(tell(&root, put("1")).is_ok());
-    let nobody = Caller::default();
-    assert_eq!(tell(&nobody, put("2")), Err("user name is empty".into()));
+    assert!(run(&root, put("1")).is_ok());
+    let anonymous = Caller::default();
+    assert_eq!(run(&anonymous, put("2")), Err("user name is empty".into()));
     let add = |name: &str| {
         let name = name.to_owned();
         Command::Auth(AuthChange::RoleAdd(pb::AuthRoleAddRequest { name }).into())
     };
-    assert_eq!(tell(&nobody, add("r")), Err("user name is empty".into()));
-    assert!(tell(&root, add("r")).is_ok());
+    assert_eq!(run(&anonymous, add("r")), Err("user name is empty".into()));
+    assert!(run(&root, add("r")).is_ok());
     let old = "revision of auth store is old".to_owned();
-    assert_eq!(tell(&root, put("3")), Err(old));
+    assert_eq!(run(&root, put("3")), Err(old));
     // Internal commands need no authorization.
-    assert!(tell(&nobody, Command::Publish(pb::Member::default())).is_ok());
+    assert!(run(&anonymous, Command::Publish(pb::Member::default())).is_ok());
 }

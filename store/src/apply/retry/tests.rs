@@ -7,9 +7,9 @@ fn the_backoff_grows_up_to_its_maximum() {
     assert!(!retry.is_due(|| now), "nothing has failed");
     for seconds in [1, 2, 4, 8, 16, 32, 60, 60, 60] {
         retry.failed(now);
-        let pause = Duration::from_secs(seconds);
-        assert!(!retry.is_due(|| now + pause - Duration::from_millis(1)));
-        now += pause;
+        let backoff = Duration::from_secs(seconds);
+        assert!(!retry.is_due(|| now + backoff - Duration::from_millis(1)));
+        now += backoff;
         assert!(retry.is_due(|| now), "not after {seconds} s");
     }
 }
@@ -26,6 +26,6 @@ fn a_success_resets_the_backoff() {
     retry.failed(now);
     assert!(
         retry.is_due(|| now + Duration::from_secs(1)),
-        "it begins anew with the shortest pause"
+        "the backoff restarts at its minimum"
     );
 }

@@ -17,46 +17,46 @@ pub(super) struct Space {
 impl Space {
     /// Creates an allocator with these ranges in use; `None` if two overlap.
     pub(super) fn around(mut taken: Vec<Range<u64>>) -> Option<Self> {
-        taken.sort_unstable_by_key(|part| part.start);
+        taken.sort_unstable_by_key(|range| range.start);
         let mut space = Self::default();
-        for part in taken {
-            if part.start < space.end {
+        for range in taken {
+            if range.start < space.end {
                 return None;
             }
-            space.add(space.end..part.start);
-            space.end = part.end;
+            space.add(space.end..range.start);
+            space.end = range.end;
         }
         Some(space)
     }
 
     /// Allocates `len` bytes in the smallest gap that fits, or at the end.
     pub(super) fn take(&mut self, len: u64) -> u64 {
-        let Some(&(room, start)) = self.by_len.range((len, 0)..).next() else {
+        let Some(&(gap_len, start)) = self.by_len.range((len, 0)..).next() else {
             self.end += len;
             return self.end - len;
         };
-        self.remove(start..start + room);
-        self.add(start + len..start + room);
+        self.remove(start..start + gap_len);
+        self.add(start + len..start + gap_len);
         start
     }
 
     /// Frees a range. Returns it merged with the adjacent gaps.
-    pub(super) fn give(&mut self, mut part: Range<u64>) -> Range<u64> {
-        if let Some((&start, &end)) = self.gaps.range(..part.start).next_back()
-            && end == part.start
+    pub(super) fn free(&mut self, mut range: Range<u64>) -> Range<u64> {
+        if let Some((&start, &end)) = self.gaps.range(..range.start).next_back()
+            && end == range.start
         {
             self.remove(start..end);
-            part.start = start;
+            range.start = start;
         }
-        if let Some(&end) = self.gaps.get(&part.end) {
-            self.remove(part.end..end);
-            part.end = end;
+        if let Some(&end) = self.gaps.get(&range.end) {
+            self.remove(range.end..end);
+            range.end = end;
         }
-        match part.end == self.end {
-            true => self.end = part.start,
-            false => self.add(part.clone()),
+        match range.end == self.end {
+            true => self.end = range.start,
+            false => self.add(range.clone()),
         }
-        part
+        range
     }
 
     /// The offset from which all space is free.

@@ -14,11 +14,11 @@ type Kept = BTreeMap<u32, (Extent, Bytes)>;
 
 fn open(disk: &MemoryDisk, kept: &Kept) -> io::Result<Extents> {
     disk.create_dir_all(Path::new(DIR))?;
-    let places: Vec<_> = kept
+    let locations: Vec<_> = kept
         .iter()
         .map(|(slot, (extent, _))| (*slot, *extent))
         .collect();
-    Extents::open(disk, Path::new(DIR), &places)
+    Extents::open(disk, Path::new(DIR), &locations)
 }
 
 /// Simulates a power loss on a copy of the disk, and checks every blob that the engine references.
@@ -63,7 +63,7 @@ fn referenced_extents_survive_torn_writes() {
                     for slot in 0..8 {
                         assert_eq!(
                             kept.get(&slot).map(|(extent, _)| *extent),
-                            extents.place(slot)
+                            extents.location(slot)
                         );
                     }
                 }
@@ -82,13 +82,13 @@ fn referenced_extents_survive_torn_writes() {
 #[test]
 fn gaps_are_merged_and_reused_before_the_file_grows() {
     let mut space = Space::around(vec![30..40, 0..10, 10..20, 42..50]).unwrap();
-    assert_eq!(space.take(2), 40, "the smallest that has room");
-    assert_eq!(space.give(0..10), 0..10);
+    assert_eq!(space.take(2), 40, "the smallest gap that fits");
+    assert_eq!(space.free(0..10), 0..10);
     assert_eq!(space.take(11), 50);
-    assert_eq!(space.give(10..20), 0..30);
+    assert_eq!(space.free(10..20), 0..30);
     assert_eq!((space.take(25), space.take(5)), (0, 25));
-    space.give(42..50);
-    assert_eq!((space.give(50..61), space.end()), (42..61, 42));
+    space.free(42..50);
+    assert_eq!((space.free(50..61), space.end()), (42..61, 42));
 }
 
 #[test]
@@ -109,14 +109,14 @@ fn invalid_extents_are_rejected() {
         .unwrap()
         .put(0, &[1; 2_000])
         .unwrap();
-    let refusal = |offset| {
-        let place = |offset| (Extent { offset, len: 1_000 }, Bytes::new());
-        let kept = Kept::from([(0, place(0)), (1, place(offset))]);
+    let error = |offset| {
+        let location = |offset| (Extent { offset, len: 1_000 }, Bytes::new());
+        let kept = Kept::from([(0, location(0)), (1, location(offset))]);
         open(&disk, &kept).err().unwrap().to_string()
     };
-    assert_eq!(refusal(512), "extent file extents has overlapping slots");
+    assert_eq!(error(512), "extent file extents has overlapping slots");
     assert_eq!(
-        refusal(u64::MAX),
+        error(u64::MAX),
         "extent file extents is truncated in slot 1"
     );
 }

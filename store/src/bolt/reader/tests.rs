@@ -61,7 +61,7 @@ fn damage_is_an_error_and_never_a_panic_or_a_loop() {
     let sound = sample();
     assert!(sound.len() > 50 * PAGE_SIZE);
     let mut random = StdRng::seed_from_u64(7);
-    let mut refused = 0;
+    let mut rejected = 0;
     for round in 0..4000 {
         let mut bytes = sound.clone();
         for _ in 0..1 + round % 5 {
@@ -76,12 +76,12 @@ fn damage_is_an_error_and_never_a_panic_or_a_loop() {
             bytes[at] = random.random();
         }
         if read_all(&scratch(&bytes).path).is_err() {
-            refused += 1;
+            rejected += 1;
         }
     }
     assert!(
-        refused > 1500,
-        "only {refused} of 4000 damaged files refused"
+        rejected > 1500,
+        "only {rejected} of 4000 damaged files refused"
     );
 }
 

@@ -83,8 +83,8 @@ fn a_removed_id_is_never_reused() {
         MemberChange::Add(member(2)),
         update(2, &["http://10.0.0.7:2380"]),
     ] {
-        let refused = super::change(&gone.members, &gone.conf, &[again], 1);
-        assert_eq!(refused, Err(Error::NotFound));
+        let rejected = super::change(&gone.members, &gone.conf, &[again], 1);
+        assert_eq!(rejected, Err(Error::NotFound));
     }
     assert_eq!(try_one(MemberChange::Remove(7), 1), Err(Error::NotFound));
     // The last voter cannot be removed.
@@ -135,9 +135,9 @@ fn several_changes_are_applied_atomically() {
     assert_eq!(next(MemberChange::Promote(3)), Err(Error::Pending));
     assert!(next(update(1, &[])).is_ok());
 
-    let refused = [MemberChange::Add(member(4)), MemberChange::Remove(7)];
-    let refused = super::change(&members, &conf, &refused, 1);
-    assert_eq!(refused, Err(Error::NotFound));
+    let rejected = [MemberChange::Add(member(4)), MemberChange::Remove(7)];
+    let rejected = super::change(&members, &conf, &rejected, 1);
+    assert_eq!(rejected, Err(Error::NotFound));
     // Each change is validated against the result of the previous ones.
     let twice = [MemberChange::Add(member(4)), MemberChange::Add(member(4))];
     let twice = super::change(&members, &conf, &twice, 1);

@@ -102,16 +102,16 @@ fn a_joining_member_need_not_advertise_matching_urls() {
         joining.others(),
         ["http://127.0.0.1:2", "http://127.0.0.1:3"]
     );
-    let refused = |name: &str, cluster: &str| {
-        let refused = Initial::joining(name, cluster, "t").unwrap_err();
-        refused.to_string()
+    let rejected = |name: &str, cluster: &str| {
+        let rejected = Initial::joining(name, cluster, "t").unwrap_err();
+        rejected.to_string()
     };
     assert_eq!(
-        refused("c", cluster),
+        rejected("c", cluster),
         r#"couldn't find local name "c" in the initial cluster configuration"#
     );
     assert_eq!(
-        refused("a", "b=http://127.0.0.1:1,a=http://127.0.0.1:1"),
+        rejected("a", "b=http://127.0.0.1:1,a=http://127.0.0.1:1"),
         "initial cluster a=http://127.0.0.1:1,b=http://127.0.0.1:1 has duplicate url"
     );
 }

@@ -34,7 +34,7 @@ fn flags(own: &str, cluster: &str) -> Initial {
 
 const ALL: &str = "b=http://127.0.0.1:20,c=http://127.0.0.1:30,a=http://127.0.0.1:10";
 
-fn refusal(cluster: &str, remote: &Remote, learners_max: i64) -> String {
+fn rejection(cluster: &str, remote: &Remote, learners_max: i64) -> String {
     let joined = join(&flags("c", cluster), remote, learners_max);
     joined.unwrap_err().to_string()
 }
@@ -66,7 +66,7 @@ fn joining_requires_a_response_from_a_peer() {
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs"
     );
     assert_eq!(
-        refusal(ALL, &Remote::default(), 1),
+        rejection(ALL, &Remote::default(), 1),
         "cannot fetch cluster info from peer urls: failed to get raft cluster member(s) from the given URLs"
     );
 }
@@ -76,11 +76,11 @@ fn the_cluster_must_be_the_one_that_is_described() {
     let mut one = remote();
     one.members.truncate(1);
     assert_eq!(
-        refusal(ALL, &one, 1),
+        rejection(ALL, &one, 1),
         "error validating peerURLs {ClusterID:eecd110a0c558241 Members:[&{ID:98 RaftAttributes:{PeerURLs:[http://127.0.0.1:10] IsLearner:false} Attributes:{Name:a ClientURLs:[http://127.0.0.1:11]}}] RemovedMemberIDs:[]}: member count is unequal"
     );
     let elsewhere = "b=http://127.0.0.1:20,c=http://127.0.0.1:31,a=http://127.0.0.1:10";
-    let text = refusal(elsewhere, &remote(), 1);
+    let text = rejection(elsewhere, &remote(), 1);
     let cluster = "error validating peerURLs {ClusterID:eecd110a0c558241 Members:[&{ID:1e RaftAttributes:{PeerURLs:[http://127.0.0.1:20] IsLearner:false} Attributes:{Name:b ClientURLs:[http://127.0.0.1:21]}} &{ID:98 ";
     assert!(text.starts_with(cluster), "{text}");
     // Which member is compared last depends on the IDs derived from the flags.
@@ -104,7 +104,7 @@ fn learners_beyond_the_limit_are_rejected() {
     }
     assert!(join(&flags("c", ALL), &remote, 2).is_ok());
     assert_eq!(
-        refusal(ALL, &remote, 1),
+        rejection(ALL, &remote, 1),
         "membership: too many learner members in cluster"
     );
 }
@@ -121,7 +121,7 @@ fn a_member_that_lost_its_data_is_not_new() {
     };
     assert_eq!(check_new(&initial, &known), Ok(()));
     known.members = vec![member(own, "a", 10)];
-    let refused = check_new(&initial, &known).unwrap_err();
+    let rejected = check_new(&initial, &known).unwrap_err();
     let text = format!("member {own:x} has already been bootstrapped");
-    assert_eq!(refused.to_string(), text);
+    assert_eq!(rejected.to_string(), text);
 }

@@ -30,7 +30,7 @@ fn singles(changes: &[Change]) -> Vec<ConfChangeSingle> {
     changes.iter().map(single).collect()
 }
 
-fn as_raft_has_it(tracker: &ProgressTracker) -> Conf {
+fn conf_of_tracker(tracker: &ProgressTracker) -> Conf {
     let state = tracker.conf().to_conf_state();
     let sorted = |mut ids: Vec<u64>| {
         ids.sort_unstable();
@@ -60,7 +60,7 @@ fn draw(rng: &mut StdRng) -> Vec<Change> {
 
 #[test]
 fn raft_and_our_table_agree() {
-    let (mut refused, mut joint) = (0, 0);
+    let (mut rejected, mut joint) = (0, 0);
     for seed in 0..SEEDS {
         let mut rng = StdRng::seed_from_u64(seed);
         let mut tracker = ProgressTracker::new(8);
@@ -78,18 +78,18 @@ fn raft_and_our_table_agree() {
                     conf.change(&changes),
                 ),
             };
-            let place = format!("seed {seed}, step {step}: {changes:?} on {conf:?}");
+            let context = format!("seed {seed}, step {step}: {changes:?} on {conf:?}");
             match (raft, ours) {
                 (Ok((configuration, map)), Ok(next)) => {
                     tracker.apply_conf(configuration, map, 1);
                     conf = next;
-                    assert_eq!(as_raft_has_it(&tracker), conf, "{place}");
+                    assert_eq!(conf_of_tracker(&tracker), conf, "{context}");
                     joint += usize::from(conf.is_joint());
                 }
-                (Err(_), Err(_)) => refused += 1,
-                (raft, ours) => panic!("{place}: raft {:?}, ours {ours:?}", raft.err()),
+                (Err(_), Err(_)) => rejected += 1,
+                (raft, ours) => panic!("{context}: raft {:?}, ours {ours:?}", raft.err()),
             }
         }
     }
-    assert!(refused > 1_000 && joint > 1_000, "{refused} {joint}");
+    assert!(rejected > 1_000 && joint > 1_000, "{rejected} {joint}");
 }

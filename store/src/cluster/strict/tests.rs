@@ -48,7 +48,7 @@ impl Case {
         self
     }
 
-    fn ask<T>(&self, how: impl FnOnce(&View<'_>) -> T) -> T {
+    fn check<T>(&self, how: impl FnOnce(&View<'_>) -> T) -> T {
         how(&View {
             own: 1,
             members: &self.members,
@@ -60,19 +60,19 @@ impl Case {
     }
 
     fn add(&self) -> Result<(), Error> {
-        self.ask(|view| view.may_add(false))
+        self.check(|view| view.may_add(false))
     }
 
     fn add_learner(&self) -> Result<(), Error> {
-        self.ask(|view| view.may_add(true))
+        self.check(|view| view.may_add(true))
     }
 
     fn promote(&self) -> Result<(), Error> {
-        self.ask(|view| view.may_promote())
+        self.check(|view| view.may_promote())
     }
 
     fn remove(&self, id: u64) -> Result<(), Error> {
-        self.ask(|view| view.may_remove(id))
+        self.check(|view| view.may_remove(id))
     }
 }
 

@@ -21,13 +21,16 @@ fn versions_are_read_as_etcd_reads_them() {
 fn a_downgrade_targets_the_previous_minor_version() {
     let mut versions = Versions::default();
     let [below, far] = ["3.6", "3.5"].map(|text| Version::parse(text).unwrap());
-    assert_eq!(versions.may_go_down_to(far), Err(DowngradeError::Target));
-    assert_eq!(versions.may_go_down_to(below), Ok(()));
+    assert_eq!(
+        versions.validate_downgrade(far),
+        Err(DowngradeError::Target)
+    );
+    assert_eq!(versions.validate_downgrade(below), Ok(()));
     assert_eq!(versions.next(), None);
     versions.target = Some(below);
     assert_eq!(versions.next(), Some(below));
     assert_eq!(
-        versions.may_go_down_to(below),
+        versions.validate_downgrade(below),
         Err(DowngradeError::InProgress)
     );
     versions.cluster = below;

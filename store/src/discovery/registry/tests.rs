@@ -24,14 +24,14 @@ fn the_first_to_register_are_the_members() {
 #[test]
 fn invalid_members_get_etcds_messages() {
     let mut registry = Registry::default();
-    let said = registry.add(&pair("a", "nothing", 1));
+    let message = registry.add(&pair("a", "nothing", 1));
     assert_eq!(
-        said,
+        message,
         Err("invalid peer info returned from discovery service")
     );
     registry.add(&pair("a", "a=x", 1)).expect("new");
-    let said = registry.add(&pair("a", "a=x", 1));
-    assert_eq!(said, Err("found duplicate peer from discovery service"));
+    let message = registry.add(&pair("a", "a=x", 1));
+    assert_eq!(message, Err("found duplicate peer from discovery service"));
     assert_eq!(registry.len(), 1);
 }
 

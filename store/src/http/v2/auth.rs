@@ -8,7 +8,7 @@ mod users;
 
 #[cfg(test)]
 pub(super) use access::credentials;
-pub(super) use access::{Wanted, may};
+pub(super) use access::{Access, may};
 
 use axum::extract::Request;
 use axum::http::StatusCode;
@@ -17,7 +17,7 @@ use axum::response::Response;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Refusal, V2Api, allowed, body, object};
+use super::{ApiError, V2Api, allowed, body, object};
 use crate::http::response::page_not_found;
 use crate::v2::path;
 use store::Store;
@@ -30,7 +30,7 @@ struct AuthRequest<'a> {
 }
 
 /// Handles a request under `/v2/auth/`.
-pub(super) async fn answer(api: &V2Api, rest: &str, request: Request) -> Response {
+pub(super) async fn handle(api: &V2Api, rest: &str, request: Request) -> Response {
     let subpath = path::clean(rest);
     let mut pieces = subpath.split('/').skip(1);
     let (kind, name, more) = (pieces.next(), pieces.next(), pieces.next());
@@ -39,7 +39,7 @@ pub(super) async fn answer(api: &V2Api, rest: &str, request: Request) -> Respons
         (Some("enable"), None) if !is_directory => "GET,PUT,DELETE",
         (Some("users" | "roles"), None) => "GET",
         (Some("users" | "roles"), Some(_)) if more.is_some() => {
-            return refused_path().answer();
+            return rejected_path().into_response();
         }
         (Some("users" | "roles"), Some(_)) => "GET,PUT,DELETE",
         _ => return page_not_found(),
@@ -49,43 +49,43 @@ pub(super) async fn answer(api: &V2Api, rest: &str, request: Request) -> Respons
     }
     let (parts, content) = request.into_parts();
     let wanted = match kind {
-        Some("enable") => Wanted::RootToWrite,
-        _ => Wanted::Root,
+        Some("enable") => Access::RootToWrite,
+        _ => Access::Root,
     };
     if !may(api, &parts, wanted).await {
-        return Refusal::no_access().answer();
+        return ApiError::no_access().into_response();
     }
-    let answer = match body(content).await {
+    let handle = match body(content).await {
         Ok(body) => {
-            let asked = AuthRequest { api, parts, body };
-            execute(&asked, kind, name).await
+            let auth_request = AuthRequest { api, parts, body };
+            execute(&auth_request, kind, name).await
         }
-        Err(why) => Err(Refusal::new(StatusCode::BAD_REQUEST, why)),
+        Err(why) => Err(ApiError::new(StatusCode::BAD_REQUEST, why)),
     };
-    api.name_cluster(answer.unwrap_or_else(|refusal| refusal.answer()))
+    api.add_cluster_id(handle.unwrap_or_else(|api_error| api_error.into_response()))
 }
 
 async fn execute(
-    asked: &AuthRequest<'_>,
+    auth_request: &AuthRequest<'_>,
     kind: Option<&str>,
     name: Option<&str>,
-) -> Result<Response, Refusal> {
+) -> Result<Response, ApiError> {
     match (kind, name) {
-        (Some("users"), None) => users::list(asked).await,
-        (Some("users"), Some(name)) => users::one(asked, name).await,
-        (Some("roles"), None) => roles::list(asked).await,
-        (Some("roles"), Some(name)) => roles::one(asked, name).await,
-        _ => enable(asked).await,
+        (Some("users"), None) => users::list(auth_request).await,
+        (Some("users"), Some(name)) => users::one(auth_request, name).await,
+        (Some("roles"), None) => roles::list(auth_request).await,
+        (Some("roles"), Some(name)) => roles::one(auth_request, name).await,
+        _ => enable(auth_request).await,
     }
 }
 
-async fn enable(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
+async fn enable(auth_request: &AuthRequest<'_>) -> Result<Response, ApiError> {
     #[derive(Serialize)]
     struct Enabled {
         enabled: bool,
     }
-    let store = asked.store();
-    match asked.parts.method.as_str() {
+    let store = auth_request.store();
+    match auth_request.parts.method.as_str() {
         "PUT" => store.enable().await.map(|()| done()),
         "DELETE" => store.disable().await.map(|()| done()),
         _ => {
@@ -101,11 +101,11 @@ impl AuthRequest<'_> {
     }
 
     /// The object in the body.
-    fn read<T: DeserializeOwned>(&self) -> Result<T, Refusal> {
+    fn read<T: DeserializeOwned>(&self) -> Result<T, ApiError> {
         // Go's decoder ignores trailing data.
         let mut values = serde_json::Deserializer::from_slice(&self.body).into_iter();
         let text = "Invalid JSON in request body.";
-        let bad = || Refusal::new(StatusCode::BAD_REQUEST, text);
+        let bad = || ApiError::new(StatusCode::BAD_REQUEST, text);
         values.next().and_then(Result::ok).ok_or_else(bad)
     }
 }
@@ -115,13 +115,13 @@ fn done() -> Response {
     super::typed(StatusCode::OK, super::JSON, String::new())
 }
 
-fn refused_path() -> Refusal {
-    Refusal::new(StatusCode::BAD_REQUEST, "Invalid path")
+fn rejected_path() -> ApiError {
+    ApiError::new(StatusCode::BAD_REQUEST, "Invalid path")
 }
 
 /// An error of the v2 auth API.
-fn refused(status: StatusCode, text: impl std::fmt::Display) -> Refusal {
-    Refusal::new(status, format!("auth: {text}"))
+fn rejected(status: StatusCode, text: impl std::fmt::Display) -> ApiError {
+    ApiError::new(status, format!("auth: {text}"))
 }
 
 /// Decodes arbitrary bytes as a user and as a role, and processes them as a request would.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 
-use crate::v2::{Event, Shown};
+use crate::v2::{Event, NodeExtern};
 
 /// Encodes JSON with Go's HTML escaping.
 pub(super) fn text(value: &impl Serialize) -> String {
@@ -31,7 +31,7 @@ pub(super) fn text(value: &impl Serialize) -> String {
 }
 
 /// Formats a timestamp as Go does.
-pub(super) fn moment(nanos: i64) -> String {
+pub(super) fn timestamp(nanos: i64) -> String {
     Timestamp::from_nanosecond(nanos.into()).map_or_else(|_| String::new(), |at| at.to_string())
 }
 
@@ -69,7 +69,7 @@ struct NodeText<'a> {
 impl<'a> EventText<'a> {
     /// With `without_nodes`, only the action is included.
     pub(super) fn of(event: &'a Event, without_nodes: bool) -> Self {
-        let shown = |node: &'a Shown| (!without_nodes).then(|| NodeText::of(node));
+        let shown = |node: &'a NodeExtern| (!without_nodes).then(|| NodeText::of(node));
         Self {
             action: event.action().name(),
             node: shown(&event.node),
@@ -79,9 +79,9 @@ impl<'a> EventText<'a> {
 }
 
 impl<'a> NodeText<'a> {
-    fn of(node: &'a Shown) -> Self {
+    fn of(node: &'a NodeExtern) -> Self {
         Self {
-            key: super::keys::outside(&node.key),
+            key: super::keys::client_path(&node.key),
             value: node.value.as_deref(),
             dir: node.dir,
             expiration: node.expires,
@@ -105,5 +105,5 @@ fn is_zero_signed(number: &i64) -> bool {
 
 #[expect(clippy::ref_option, reason = "serde's signature")]
 fn when<S: Serializer>(nanos: &Option<i64>, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_str(&nanos.map(moment).unwrap_or_default())
+    to.serialize_str(&nanos.map(timestamp).unwrap_or_default())
 }

@@ -7,7 +7,7 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::Response;
 
-use super::auth::{Wanted, may};
+use super::auth::{Access, may};
 use super::form::Form;
 use super::json::EventText;
 use super::{Failure, V2Api, allowed, body, content_type, object, watch};
@@ -15,7 +15,7 @@ use crate::clock;
 use crate::v2::{self, Action, Code, Error, Event, KEYS, path};
 
 /// The maximum number of segments in a key. etcd has no limit, but its clients could not decode deeper nesting.
-const PARTS_MAX: usize = 512;
+const SEGMENTS_MAX: usize = 512;
 
 /// The operation requested on a key.
 pub(super) enum Operation {
@@ -34,22 +34,22 @@ pub(super) struct KeyRequest {
 }
 
 /// Strips the internal prefix from a key's path.
-pub(super) fn outside(path: &str) -> &str {
+pub(super) fn client_path(path: &str) -> &str {
     path.strip_prefix(KEYS).unwrap_or(path)
 }
 
 /// Handles a request for a key, which is the path after `/v2/keys`.
-pub(super) async fn answer(api: &V2Api, key: &str, request: Request) -> Response {
+pub(super) async fn handle(api: &V2Api, key: &str, request: Request) -> Response {
     if let Err(response) = allowed(&request, "HEAD,GET,PUT,POST,DELETE") {
         return *response;
     }
     let (parts, content) = request.into_parts();
-    let answer = match body(content).await {
+    let handle = match body(content).await {
         Ok(content) => execute(api, key, &parts, &content).await,
         Err(why) => Err(Error::of_request(Code::InvalidForm, why).into()),
     };
-    let response = answer.unwrap_or_else(refused);
-    api.name_cluster(response)
+    let response = handle.unwrap_or_else(rejected);
+    api.add_cluster_id(response)
 }
 
 async fn execute(
@@ -62,7 +62,7 @@ async fn execute(
     let form = Form::read(&parts.method, &parts.uri, &kind, content)
         .map_err(|why| Error::of_request(Code::InvalidForm, why))?;
     let parsed = read(key, &parts.method, &form)?;
-    let wanted = Wanted::Key {
+    let wanted = Access::Key {
         key,
         recursive: parsed.recursive,
     };
@@ -79,14 +79,14 @@ async fn execute(
                 .v2
                 .watch(&parsed.path, parsed.recursive, stream, since)?;
             drop(state);
-            return Ok(watch::answer(api, watching));
+            return Ok(watch::handle(api, watching));
         }
     };
-    Ok(told(api, &event, parsed.no_value))
+    Ok(event_response(api, &event, parsed.no_value))
 }
 
 /// Builds the response for an event.
-fn told(api: &V2Api, event: &Event, no_value: bool) -> Response {
+fn event_response(api: &V2Api, event: &Event, no_value: bool) -> Response {
     let code = match event.is_created() {
         true => StatusCode::CREATED,
         false => StatusCode::OK,
@@ -98,19 +98,19 @@ fn told(api: &V2Api, event: &Event, no_value: bool) -> Response {
             Action::Set | Action::CompareAndSwap | Action::Create | Action::Update
         );
     let mut response = object(code, &EventText::of(event, is_silent));
-    api.note(response.headers_mut(), event.at);
+    api.add_index_headers(response.headers_mut(), event.at);
     response
 }
 
-fn refused(failure: Failure) -> Response {
+fn rejected(failure: Failure) -> Response {
     let mut error = match failure {
-        Failure::Refused(error) => error,
+        Failure::Rejected(error) => error,
         Failure::Cluster(why) => {
             tracing::warn!(error = why, "failed to execute v2 API request");
             Error::of_request(Code::RaftInternal, why)
         }
     };
-    error.cause = outside(&error.cause).to_owned();
+    error.cause = client_path(&error.cause).to_owned();
     let code = StatusCode::from_u16(error.code.status());
     let mut response = object(code.unwrap_or(StatusCode::BAD_REQUEST), &error);
     let headers = response.headers_mut();
@@ -121,8 +121,8 @@ fn refused(failure: Failure) -> Response {
 /// Parses the request's parameters.
 pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<KeyRequest, Error> {
     let path = path::clean(&format!("{KEYS}{key}"));
-    if path.matches('/').count() > PARTS_MAX {
-        let why = format!("key has more than {PARTS_MAX} path segments");
+    if path.matches('/').count() > SEGMENTS_MAX {
+        let why = format!("key has more than {SEGMENTS_MAX} path segments");
         return Err(Error::of_request(Code::InvalidForm, why));
     }
     let index = |name: &str| {
@@ -185,7 +185,7 @@ pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<KeyRequest
             prev_value: prev_value.unwrap_or_default().to_owned(),
             prev_index,
             prev_exist,
-            expires: ttl.map_or(0, |ttl| runs_out(time, ttl)),
+            expires: ttl.map_or(0, |ttl| expiration(time, ttl)),
             recursive,
             refresh,
             ..v2::Request::new(method, path.clone(), time)
@@ -208,7 +208,7 @@ pub(super) fn read(key: &str, method: &Method, form: &Form) -> Result<KeyRequest
 }
 
 /// Returns the expiration time for a TTL in seconds. As in Go, an overflow wraps into the past.
-fn runs_out(time: i64, seconds: u64) -> i64 {
+fn expiration(time: i64, seconds: u64) -> i64 {
     let api = Duration::from_secs(1).as_nanos() as i64;
     time.wrapping_add((seconds as i64).wrapping_mul(api))
 }

@@ -8,8 +8,8 @@ use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use tonic::{Code, Status};
 
-use super::auth::{Wanted, may};
-use super::{JSON, Refusal, V2Api, allowed, body, content_type, object};
+use super::auth::{Access, may};
+use super::{ApiError, JSON, V2Api, allowed, body, content_type, object};
 use crate::cluster::Member;
 use crate::config::Url;
 use crate::http::response::plain;
@@ -66,16 +66,16 @@ pub(super) fn machines(api: &V2Api, request: &Request) -> Response {
 }
 
 /// Handles a request for all members, or for the one that the rest of the path names.
-pub(super) async fn answer(api: &V2Api, rest: &str, request: Request) -> Response {
+pub(super) async fn handle(api: &V2Api, rest: &str, request: Request) -> Response {
     if let Err(response) = allowed(&request, "GET,POST,DELETE,PUT") {
         return *response;
     }
     let (parts, content) = request.into_parts();
-    if !may(api, &parts, Wanted::RootToWrite).await {
-        return Refusal::no_access().answer();
+    if !may(api, &parts, Access::RootToWrite).await {
+        return ApiError::no_access().into_response();
     }
-    let answer = execute(api, rest, &parts, content).await;
-    api.name_cluster(answer.unwrap_or_else(|refusal| refusal.answer()))
+    let handle = execute(api, rest, &parts, content).await;
+    api.add_cluster_id(handle.unwrap_or_else(|api_error| api_error.into_response()))
 }
 
 async fn execute(
@@ -83,7 +83,7 @@ async fn execute(
     rest: &str,
     parts: &Parts,
     content: Body,
-) -> Result<Response, Refusal> {
+) -> Result<Response, ApiError> {
     match parts.method.as_str() {
         "GET" => show(api, rest),
         "POST" => add(api, &urls(parts, body(content).await)?).await,
@@ -96,7 +96,7 @@ async fn execute(
     }
 }
 
-fn show(api: &V2Api, rest: &str) -> Result<Response, Refusal> {
+fn show(api: &V2Api, rest: &str) -> Result<Response, ApiError> {
     let state = api.member.state.read();
     let members = &state.members;
     match rest {
@@ -107,36 +107,36 @@ fn show(api: &V2Api, rest: &str) -> Result<Response, Refusal> {
         "leader" => {
             let leader = members.get(api.member.raft.link().leader());
             let leader = leader
-                .ok_or_else(|| Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "During election"))?;
+                .ok_or_else(|| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "During election"))?;
             Ok(object(StatusCode::OK, &MemberJson::from(leader)))
         }
-        _ => Err(Refusal::new(StatusCode::NOT_FOUND, "Not found")),
+        _ => Err(ApiError::new(StatusCode::NOT_FOUND, "Not found")),
     }
 }
 
-async fn add(api: &V2Api, urls: &[String]) -> Result<Response, Refusal> {
+async fn add(api: &V2Api, urls: &[String]) -> Result<Response, ApiError> {
     let added = api.member.add_member(urls, false).await;
-    let (id, members) = added.map_err(|status| refused(&status, ""))?;
+    let (id, members) = added.map_err(|status| rejected(&status, ""))?;
     let added = members.into_iter().find(|member| member.id == id);
     let added = added.map(Member::from).unwrap_or_default();
     Ok(object(StatusCode::CREATED, &MemberJson::from(&added)))
 }
 
-async fn remove(api: &V2Api, rest: &str) -> Result<Response, Refusal> {
+async fn remove(api: &V2Api, rest: &str) -> Result<Response, ApiError> {
     let id = id(rest)?;
     let name = format!("{id:x}");
     if api.member.state.read().members.is_removed(id) {
         let text = format!("Member permanently removed: {name}");
-        return Err(Refusal::new(StatusCode::GONE, text));
+        return Err(ApiError::new(StatusCode::GONE, text));
     }
     let removed = api.member.remove_member(id).await;
-    removed.map_err(|status| refused(&status, &name))?;
+    removed.map_err(|status| rejected(&status, &name))?;
     Ok(done())
 }
 
-async fn update(api: &V2Api, id: u64, urls: &[String]) -> Result<Response, Refusal> {
+async fn update(api: &V2Api, id: u64, urls: &[String]) -> Result<Response, ApiError> {
     let updated = api.member.update_member(id, urls).await;
-    updated.map_err(|status| refused(&status, &format!("{id:x}")))?;
+    updated.map_err(|status| rejected(&status, &format!("{id:x}")))?;
     Ok(done())
 }
 
@@ -147,31 +147,31 @@ fn done() -> Response {
 }
 
 /// Converts the error of a v3 membership call into a v2 API error.
-fn refused(status: &Status, id: &str) -> Refusal {
+fn rejected(status: &Status, id: &str) -> ApiError {
     match status.code() {
-        Code::NotFound => Refusal::new(StatusCode::NOT_FOUND, format!("No such member: {id}")),
+        Code::NotFound => ApiError::new(StatusCode::NOT_FOUND, format!("No such member: {id}")),
         Code::FailedPrecondition if status.message().contains("Peer URLs already exists") => {
-            Refusal::new(StatusCode::CONFLICT, "membership: peerURL exists")
+            ApiError::new(StatusCode::CONFLICT, "membership: peerURL exists")
         }
         Code::FailedPrecondition if status.message().contains("member ID already exist") => {
-            Refusal::new(StatusCode::CONFLICT, "membership: ID exists")
+            ApiError::new(StatusCode::CONFLICT, "membership: ID exists")
         }
-        _ => Refusal::internal(&status.message()),
+        _ => ApiError::internal(&status.message()),
     }
 }
 
-fn id(text: &str) -> Result<u64, Refusal> {
+fn id(text: &str) -> Result<u64, ApiError> {
     let digits = text.bytes().all(|digit| digit.is_ascii_hexdigit());
     let id = u64::from_str_radix(text, 16).ok().filter(|_| digits);
-    id.ok_or_else(|| Refusal::new(StatusCode::NOT_FOUND, format!("No such member: {text}")))
+    id.ok_or_else(|| ApiError::new(StatusCode::NOT_FOUND, format!("No such member: {text}")))
 }
 
-fn urls(parts: &Parts, content: Result<Vec<u8>, String>) -> Result<Vec<String>, Refusal> {
-    let bad = |why: String| Refusal::new(StatusCode::BAD_REQUEST, why);
+fn urls(parts: &Parts, content: Result<Vec<u8>, String>) -> Result<Vec<String>, ApiError> {
+    let bad = |why: String| ApiError::new(StatusCode::BAD_REQUEST, why);
     let kind = content_type(&parts.headers);
     if kind != JSON {
         let text = format!("Bad Content-Type {kind}, accept application/json");
-        return Err(Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
+        return Err(ApiError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
     let given: Urls =
         serde_json::from_slice(&content.map_err(bad)?).map_err(|error| bad(error.to_string()))?;

@@ -8,41 +8,41 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Serialize;
 
-use super::{JSON, Refusal, V2Api, allowed, json, typed};
+use super::{ApiError, JSON, V2Api, allowed, json, typed};
 use crate::clock;
 use crate::config::duration;
 use crate::metrics::Latency;
 
 /// Serves the store's operation counts.
-pub(super) fn of_keys(api: &V2Api, request: &Request) -> Response {
+pub(super) fn store_stats(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;
     }
-    told(&api.member.state.read().v2.stats())
+    json_response(&api.member.state.read().v2.stats())
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct OfMember {
+struct MemberStats {
     name: String,
     id: String,
     state: &'static str,
     start_time: String,
-    leader_info: Led,
+    leader_info: LeaderInfo,
     recv_append_request_cnt: u64,
     send_append_request_cnt: u64,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Led {
+struct LeaderInfo {
     leader: String,
     uptime: String,
     start_time: String,
 }
 
 /// Serves this member's Raft statistics.
-pub(super) fn of_member(api: &V2Api, request: &Request) -> Response {
+pub(super) fn member_stats(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;
     }
@@ -58,18 +58,18 @@ pub(super) fn of_member(api: &V2Api, request: &Request) -> Response {
         0 => String::new(),
         leader => format!("{leader:x}"),
     };
-    told(&OfMember {
+    json_response(&MemberStats {
         name: name.unwrap_or_default(),
         id: format!("{id:x}"),
         state: match link.is_leader() {
             true => "StateLeader",
             false => "StateFollower",
         },
-        start_time: moment(api.began),
-        leader_info: Led {
+        start_time: timestamp(api.began),
+        leader_info: LeaderInfo {
             leader,
             uptime: duration::format(i64::try_from(since.elapsed().as_nanos()).unwrap_or(i64::MAX)),
-            start_time: moment(since),
+            start_time: timestamp(since),
         },
         recv_append_request_cnt: received,
         send_append_request_cnt: sent,
@@ -77,7 +77,7 @@ pub(super) fn of_member(api: &V2Api, request: &Request) -> Response {
 }
 
 #[derive(Serialize)]
-struct OfLeader {
+struct LeaderStats {
     leader: String,
     followers: BTreeMap<String, Follower>,
 }
@@ -95,14 +95,14 @@ struct Counts {
 }
 
 /// Serves `/v2/stats/leader`: follower latencies, if this member is the leader.
-pub(super) fn of_leader(api: &V2Api, request: &Request) -> Response {
+pub(super) fn leader_stats(api: &V2Api, request: &Request) -> Response {
     if let Err(response) = allowed(request, "GET") {
         return *response;
     }
     let member = &api.member;
     let own = member.identity.member_id;
     if !member.raft.link().is_leader() {
-        return Refusal::new(StatusCode::FORBIDDEN, "not current leader").answer();
+        return ApiError::new(StatusCode::FORBIDDEN, "not current leader").into_response();
     }
     let state = member.state.read();
     let others = state.members.iter().filter(|other| other.id != own);
@@ -112,19 +112,19 @@ pub(super) fn of_leader(api: &V2Api, request: &Request) -> Response {
         let counts = Counts { fail, success };
         Some((format!("{:x}", other.id), Follower { latency, counts }))
     });
-    told(&OfLeader {
+    json_response(&LeaderStats {
         leader: format!("{own:x}"),
         followers: followers.collect(),
     })
 }
 
 /// As Go's `json.Marshal`, without a line end.
-fn told(value: &impl Serialize) -> Response {
+fn json_response(value: &impl Serialize) -> Response {
     typed(StatusCode::OK, JSON, json::text(value))
 }
 
 /// Formats an instant as wall-clock time.
-fn moment(at: Instant) -> String {
+fn timestamp(at: Instant) -> String {
     let ago = i64::try_from(at.elapsed().as_nanos()).unwrap_or(i64::MAX);
-    json::moment(clock::unix_nanos().saturating_sub(ago))
+    json::timestamp(clock::unix_nanos().saturating_sub(ago))
 }

@@ -38,13 +38,13 @@ fn mutated_forms_do_not_panic() {
             return;
         };
         match read(&format!("/{key}"), &method, &form) {
-            Ok(wish) => {
-                assert_eq!(path::clean(&wish.path), wish.path);
-                match wish.operation {
+            Ok(parsed) => {
+                assert_eq!(path::clean(&parsed.path), parsed.path);
+                match parsed.operation {
                     Operation::Write(request) => drop(store.execute(&request)),
-                    Operation::Get { .. } => drop(store.get(&wish.path, wish.recursive, 0)),
+                    Operation::Get { .. } => drop(store.get(&parsed.path, parsed.recursive, 0)),
                     Operation::Watch { since, stream } => {
-                        drop(store.watch(&wish.path, wish.recursive, stream, since));
+                        drop(store.watch(&parsed.path, parsed.recursive, stream, since));
                     }
                 }
             }

@@ -12,20 +12,20 @@ use super::{JSON, V2Api};
 use crate::v2::{Event, Watching};
 
 /// Sends the headers immediately, then one event or a stream of them.
-pub(super) fn answer(api: &V2Api, watching: Watching) -> Response {
+pub(super) fn handle(api: &V2Api, watching: Watching) -> Response {
     let began = watching.began;
     let events = stream::unfold(Some(watching), |watching| async {
         let mut watching = watching?;
         let event = watching.next().await?;
-        let goes_on = watching.is_stream;
+        let is_open = watching.is_stream;
         let line = Ok::<_, Infallible>(line(&event));
-        Some((line, goes_on.then_some(watching)))
+        Some((line, is_open.then_some(watching)))
     });
     let body = Body::from_stream(events);
     let mut response = Response::new(body);
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(JSON));
-    api.note(headers, began);
+    api.add_index_headers(headers, began);
     response
 }
 

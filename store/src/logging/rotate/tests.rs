@@ -19,11 +19,11 @@ fn names(directory: &Path) -> Vec<String> {
 }
 
 /// Waits until the directory has the expected files.
-fn settled(directory: &Path, is_right: impl Fn(&[String]) -> bool) -> Vec<String> {
+fn settled(directory: &Path, is_valid: impl Fn(&[String]) -> bool) -> Vec<String> {
     let began = Instant::now();
     loop {
         let names = names(directory);
-        if is_right(&names) || began.elapsed() > Duration::from_secs(20) {
+        if is_valid(&names) || began.elapsed() > Duration::from_secs(20) {
             return names;
         }
         thread::yield_now();
@@ -59,21 +59,21 @@ fn rotated_files_are_compressed_and_old_ones_removed() {
     let other = directory.path().join("log-of-somebody-else");
     fs::write(&old, "old").unwrap();
     fs::write(&other, "kept").unwrap();
-    let packing = rotation(r#"{"maxsize":1,"maxage":7,"compress":true,"localtime":true}"#);
-    let mut file = Rotating::open(&path, packing).unwrap();
+    let compressing = rotation(r#"{"maxsize":1,"maxage":7,"compress":true,"localtime":true}"#);
+    let mut file = Rotating::open(&path, compressing).unwrap();
     let line = vec![b'x'; 1024 * 1024];
     file.write(&line).unwrap();
     file.write(b"y").unwrap();
-    let is_packed =
-        |names: &[String]| names.len() == 3 && names.iter().any(|name| name.ends_with(PACKED));
-    let names = settled(directory.path(), is_packed);
+    let is_compressed =
+        |names: &[String]| names.len() == 3 && names.iter().any(|name| name.ends_with(COMPRESSED));
+    let names = settled(directory.path(), is_compressed);
     assert!(
-        is_packed(&names) && !old.exists() && other.exists(),
+        is_compressed(&names) && !old.exists() && other.exists(),
         "{names:?}"
     );
-    let packed = directory.path().join(&names[1]);
+    let compressed = directory.path().join(&names[1]);
     let mut text = Vec::new();
-    GzDecoder::new(File::open(packed).unwrap())
+    GzDecoder::new(File::open(compressed).unwrap())
         .read_to_end(&mut text)
         .unwrap();
     assert_eq!(text, line);

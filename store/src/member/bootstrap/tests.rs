@@ -56,7 +56,7 @@ fn state(commit: u64) -> wal::HardState {
 }
 
 /// Forces a new cluster and applies its log. Returns the state and the last configuration reported to Raft.
-fn carried_out(
+fn force_and_apply(
     own: u64,
     log: &[wal::Entry],
     commit: u64,
@@ -72,11 +72,11 @@ fn carried_out(
         assert_eq!((entry.index, entry.term), (at as u64 + 1, TERM));
         execute(&mut state, &Committed::read(entry), &mut effects);
     }
-    let told = effects.into_iter().filter_map(|effect| match effect {
+    let reported = effects.into_iter().filter_map(|effect| match effect {
         Effect::Membership(changes) => Some(changes),
         _ => None,
     });
-    (state, told.collect(), all)
+    (state, reported.collect(), all)
 }
 
 fn ids(state: &State) -> Vec<u64> {
@@ -84,20 +84,20 @@ fn ids(state: &State) -> Vec<u64> {
 }
 
 /// Bootstraps with these peer responses, and counts the requests.
-fn asked(config: &[&str], answers: &[Remote]) -> (Result<Identity, Error>, usize) {
+fn bootstrap_with(config: &[&str], responses: &[Remote]) -> (Result<Identity, Error>, usize) {
     let args: Vec<String> = config.iter().map(|arg| (*arg).to_owned()).collect();
     let config = crate::config::parse(&args, &[]).result.unwrap();
-    let heard = std::cell::Cell::new(0);
-    let identity = identity(&config, &|urls, _, hear| {
+    let responded = std::cell::Cell::new(0);
+    let identity = identity(&config, &|urls, _, query| {
         assert_eq!(urls, ["http://127.0.0.1:20", "http://127.0.0.1:30"]);
-        for answer in answers {
-            heard.set(heard.get() + 1);
-            if hear(answer.clone()).is_break() {
+        for response in responses {
+            responded.set(responded.get() + 1);
+            if query(response.clone()).is_break() {
                 return;
             }
         }
     });
-    (identity, heard.get())
+    (identity, responded.get())
 }
 
 const CLUSTER: &str =
@@ -120,40 +120,43 @@ fn remote(ports: &[u64]) -> Remote {
 
 #[test]
 fn a_new_member_queries_one_peer() {
-    let (identity, _) = asked(&NEW, &[]);
+    let (identity, _) = bootstrap_with(&NEW, &[]);
     let identity = identity.unwrap();
     assert_eq!(identity.members.len(), 3);
-    let (same, heard) = asked(&NEW, &[remote(&[20, 30]), remote(&[20])]);
-    assert_eq!((same.unwrap(), heard), (identity.clone(), 1));
+    let (same, responded) = bootstrap_with(&NEW, &[remote(&[20, 30]), remote(&[20])]);
+    assert_eq!((same.unwrap(), responded), (identity.clone(), 1));
     let mut known = remote(&[10, 20, 30]);
     known.members[0].id = identity.member_id;
     known.members[0].client_urls = vec!["http://127.0.0.1:11".into()];
-    let refused = asked(&NEW, &[known]).0.unwrap_err().to_string();
+    let rejected = bootstrap_with(&NEW, &[known]).0.unwrap_err().to_string();
     let text = format!(
         "member {:x} has already been bootstrapped",
         identity.member_id
     );
-    assert_eq!(refused, text);
+    assert_eq!(rejected, text);
 }
 
 #[test]
 fn a_joining_member_queries_peers_until_one_knows_it() {
-    let answers = [remote(&[20, 30]), remote(&[10, 20, 30]), remote(&[20])];
-    let (joined, heard) = asked(&EXISTING, &answers);
+    let responses = [remote(&[20, 30]), remote(&[10, 20, 30]), remote(&[20])];
+    let (joined, responded) = bootstrap_with(&EXISTING, &responses);
     let expected = Identity {
         cluster_id: 0xc1,
         member_id: 10,
         members: vec![pb::Member::from(&member(20))],
     };
-    assert_eq!((joined.unwrap(), heard), (expected, 2));
-    let refused = asked(&EXISTING, &answers[..1]).0.unwrap_err().to_string();
+    assert_eq!((joined.unwrap(), responded), (expected, 2));
+    let rejected = bootstrap_with(&EXISTING, &responses[..1])
+        .0
+        .unwrap_err()
+        .to_string();
     assert!(
-        refused.ends_with("]}: member count is unequal"),
-        "{refused}"
+        rejected.ends_with("]}: member count is unequal"),
+        "{rejected}"
     );
-    let refused = asked(&EXISTING, &[]).0.unwrap_err().to_string();
+    let rejected = bootstrap_with(&EXISTING, &[]).0.unwrap_err().to_string();
     assert_eq!(
-        refused,
+        rejected,
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs"
     );
 }
@@ -161,11 +164,11 @@ fn a_joining_member_queries_peers_until_one_knows_it() {
 #[test]
 fn the_others_are_removed_and_the_whole_log_is_kept() {
     let log = [put(1), put(2), put(3)];
-    let (state, told, all) = carried_out(2, &log, 2);
+    let (state, reported, all) = force_and_apply(2, &log, 2);
     assert_eq!(ids(&state), [2]);
     assert_eq!(state.conf, Conf::of_voters([2]));
     assert!(state.members.is_removed(1) && state.members.is_removed(3));
-    assert_eq!(told, [[Change::Remove(1)], [Change::Remove(3)]]);
+    assert_eq!(reported, [[Change::Remove(1)], [Change::Remove(3)]]);
     assert_eq!(all[..3], log);
     assert!(state.store.get(b"key 3").unwrap().is_some());
     // Forcing is idempotent.
@@ -179,36 +182,36 @@ fn members_added_in_the_log_are_removed_too() {
         is_learner: true,
         ..member(5)
     });
-    let refused = MemberChange::Add(Member {
+    let rejected = MemberChange::Add(Member {
         is_learner: true,
         ..member(6)
     });
     let log = [
         change(1, &[added]),
-        change(2, &[refused]),
+        change(2, &[rejected]),
         change(3, &[MemberChange::Remove(3)]),
     ];
-    let (state, told, _) = carried_out(1, &log, 3);
+    let (state, reported, _) = force_and_apply(1, &log, 3);
     assert_eq!(ids(&state), [1]);
-    assert_eq!(told[2..], [[Change::Remove(2)], [Change::Remove(5)]]);
+    assert_eq!(reported[2..], [[Change::Remove(2)], [Change::Remove(5)]]);
     // The surviving member may be the learner.
-    let (state, told, _) = carried_out(5, &log, 3);
+    let (state, reported, _) = force_and_apply(5, &log, 3);
     assert_eq!(state.conf, Conf::of_voters([5]));
-    assert_eq!(told[2], [Change::AddVoter(5)]);
+    assert_eq!(reported[2], [Change::AddVoter(5)]);
 }
 
 #[test]
 fn a_joint_configuration_is_left_first() {
     let swap = [MemberChange::Remove(3), MemberChange::Add(member(4))];
     let log = [change(1, &swap), put(2)];
-    let (state, _, all) = carried_out(1, &log, 2);
+    let (state, _, all) = force_and_apply(1, &log, 2);
     assert_eq!(state.conf, Conf::of_voters([1]));
     assert_eq!(raft::read_entry(&all[2]).0, Kind::Leave);
     let left = [
         log[0].clone(),
         raft::change_entry(2, TERM, &[], bytes::Bytes::new()),
     ];
-    let (state, _, all) = carried_out(1, &left, 2);
+    let (state, _, all) = force_and_apply(1, &left, 2);
     assert_eq!(state.conf, Conf::of_voters([1]));
     assert_eq!(raft::read_entry(&all[2]).0, Kind::Change);
 }
@@ -229,10 +232,10 @@ fn checkpointed_entries_count_as_committed() {
 #[test]
 fn a_removed_member_cannot_force_a_new_cluster() {
     let log = [change(1, &[MemberChange::Remove(1)])];
-    let refused = force(1, &founded(), &log, state(1)).unwrap_err();
-    assert!(matches!(refused, Error::Removed(1)), "{refused}");
+    let rejected = force(1, &founded(), &log, state(1)).unwrap_err();
+    assert!(matches!(rejected, Error::Removed(1)), "{rejected}");
     // An uncommitted removal is dropped, with all later entries.
     let log = [put(1), change(2, &[MemberChange::Remove(1)]), put(3)];
-    let (state, _, all) = carried_out(1, &log, 1);
+    let (state, _, all) = force_and_apply(1, &log, 1);
     assert_eq!((ids(&state), all.len()), (vec![1], 3));
 }

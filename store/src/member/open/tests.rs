@@ -11,7 +11,7 @@ use crate::apply::{self, EntryContext, META_KEY};
 use crate::command::Command;
 use crate::disk::memory::{Loss, MemoryDisk};
 use crate::mvcc::{Options, Store};
-use crate::snapshot_transfer::incoming::{Heard, Incoming};
+use crate::snapshot_transfer::incoming::{FrameOutcome, Incoming};
 use crate::snapshot_transfer::outgoing::{Outgoing, Turn};
 use crate::snapshot_transfer::{DiskStaging, Greeting, Options as Transfer, Received, ViewSource};
 use crate::wal::{Batch, Entry, HardState, SnapshotMark};
@@ -42,14 +42,14 @@ fn entry(index: u64) -> Entry {
 
 fn execute(state: &mut State, numbers: std::ops::RangeInclusive<u64>) {
     for number in numbers {
-        let place = EntryContext {
+        let context = EntryContext {
             index: number,
             term: TERM,
             entry: &Bytes::new(),
             position: None,
             caller: &crate::auth::Caller::default(),
         };
-        apply::apply(state, place, command(number), &mut Vec::new()).unwrap();
+        apply::apply(state, context, command(number), &mut Vec::new()).unwrap();
         state.applied = (number, TERM);
     }
 }
@@ -174,8 +174,8 @@ fn ahead() -> Arc<parking_lot::RwLock<State>> {
 
 /// Receives that state as a snapshot, calling `watch` after each frame.
 fn receive(host: &Host, source: Arc<dyn ViewSource>, mut watch: impl FnMut(usize)) -> Received {
-    let folder = DiskStaging::new(host.member());
-    let mut incoming = Incoming::new(7, Arc::new(folder));
+    let staging = DiskStaging::new(host.member());
+    let mut incoming = Incoming::new(7, Arc::new(staging));
     let greeting = Greeting {
         cluster_id: 7,
         message: Bytes::new(),
@@ -183,12 +183,12 @@ fn receive(host: &Host, source: Arc<dyn ViewSource>, mut watch: impl FnMut(usize
     let mut outgoing = Outgoing::new(source, greeting, Transfer::default());
     for frames in 0.. {
         let Turn::Frame(frame) = outgoing.turn().unwrap() else {
-            panic!("only frames come of it");
+            panic!("expected only frames");
         };
-        match incoming.hear(frame).unwrap() {
-            Heard::Nothing => watch(frames),
-            Heard::Reply(reply) => outgoing.hear(reply).unwrap(),
-            Heard::Received(received, _) => return *received,
+        match incoming.handle_frame(frame).unwrap() {
+            FrameOutcome::Nothing => watch(frames),
+            FrameOutcome::Reply(reply) => outgoing.handle_frame(reply).unwrap(),
+            FrameOutcome::Received(received, _) => return *received,
         }
     }
     unreachable!("the stream has an end")

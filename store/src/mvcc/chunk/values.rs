@@ -7,9 +7,7 @@ use std::ops::{Range, RangeInclusive};
 
 use bytes::Bytes;
 
-use super::{
-    CRC_BYTES, Damage, LEASE, earlier, lease_flag, put_rev, seal, start, take_rev, verify,
-};
+use super::{CRC_BYTES, Damage, LEASE, lease_flag, legacy, put_rev, seal, start, take_rev, verify};
 use crate::mvcc::revision::Revision;
 use crate::mvcc::varint::{Cursor, put, put_signed};
 
@@ -156,7 +154,7 @@ impl Head {
         verify(&entry)?;
         match start(&entry)?.0 & MARKS {
             TABLE => Ok(Self(entry)),
-            _ => Ok(Self(earlier::convert(&entry)?.into())),
+            _ => Ok(Self(legacy::convert(&entry)?.into())),
         }
     }
 
@@ -262,14 +260,14 @@ impl Values {
             _ => (block.row.first, 0),
         };
         let mut cursor = Cursor::new(&records[from..]);
-        while let Some(place) = ValueHeader::take(&mut cursor, last)
-            && let Some(value) = cursor.take(place.len)
+        while let Some(location) = ValueHeader::take(&mut cursor, last)
+            && let Some(value) = cursor.take(location.len)
         {
-            if (place.rev, place.len) == (rev, len) {
+            if (location.rev, location.len) == (rev, len) {
                 block.read.set((rev, records.len() - cursor.len()));
-                return Ok((records.slice_ref(value), place.lease));
+                return Ok((records.slice_ref(value), location.lease));
             }
-            last = place.rev;
+            last = location.rev;
         }
         Err(MISSING)
     }
@@ -307,7 +305,7 @@ pub(super) struct ValueHeader {
 }
 
 impl ValueHeader {
-    /// Decodes it for the record after the one at `last`.
+    /// Decodes the header of the record after the one at `last`.
     pub(super) fn take(cursor: &mut Cursor<'_>, last: Revision) -> Option<Self> {
         let rev = take_rev(cursor, last)?;
         let flags = cursor.byte()?;

@@ -56,12 +56,12 @@ impl<T> Default for Counted<T> {
 }
 
 impl<T> Counted<T> {
-    /// Adds a key's hashed versions, each mapped by `note`.
+    /// Adds a key's hashed versions, each mapped by `map`.
     pub(super) fn add<'a>(
         &mut self,
         entry: Entry<'a>,
         rule: &Rule,
-        note: impl Fn(&'a Version) -> T,
+        map: impl Fn(&'a Version) -> T,
     ) {
         let kept = entry.versions.kept_at(rule.revision);
         let kept = kept
@@ -75,8 +75,8 @@ impl<T> Counted<T> {
                 continue;
             }
             match main > rule.compacted || kept == Some(version.rev()) {
-                true => self.chosen.push(note(version)),
-                false => self.hidden.push(note(version)),
+                true => self.chosen.push(map(version)),
+                false => self.hidden.push(map(version)),
             }
         }
     }

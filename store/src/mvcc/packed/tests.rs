@@ -11,9 +11,11 @@ use crate::mvcc::revision::Revision;
 /// Returns a record's observable content, without the WAL position of in-memory values.
 fn content(record: &Record) -> impl PartialEq + std::fmt::Debug + use<> {
     let value = match &record.value {
-        Value::Inline(value, Some(place)) if value.len() > SMALL_VALUE_BYTES => Err(Some(*place)),
+        Value::Inline(value, Some(location)) if value.len() > SMALL_VALUE_BYTES => {
+            Err(Some(*location))
+        }
         Value::Inline(value, _) => Ok(value.clone()),
-        Value::Log(place) => Err(Some(*place)),
+        Value::Log(location) => Err(Some(*location)),
         Value::Dead => Err(None),
     };
     let numbers = (record.create, record.number, record.lease, record.tombstone);
@@ -37,12 +39,12 @@ fn put(main: i64, sub: i64, key: &str, value: Value) -> Record {
 }
 
 fn in_log(segment: u64, offset: u64, len: u32) -> Value {
-    let place = LogRef {
+    let location = LogRef {
         segment,
         offset,
         len,
     };
-    Value::Inline(vec![7; len as usize].into(), Some(place))
+    Value::Inline(vec![7; len as usize].into(), Some(location))
 }
 
 fn in_memory(len: usize) -> Value {
@@ -162,8 +164,8 @@ fn absent_revisions_are_not_found() {
         .collect();
     let packed = Packed::new(&all);
     for main in 0..300 {
-        let is_there = (10..210).contains(&main) && main % 2 == 0;
-        assert_eq!(packed.find(Revision { main, sub: 3 }).is_some(), is_there);
+        let exists = (10..210).contains(&main) && main % 2 == 0;
+        assert_eq!(packed.find(Revision { main, sub: 3 }).is_some(), exists);
         assert!(packed.find(Revision { main, sub: 2 }).is_none());
         assert!(packed.find(Revision { main, sub: 4 }).is_none());
     }

@@ -3,7 +3,7 @@ use super::*;
 #[test]
 fn large_values_keep_to_the_bound_on_memory() {
     let value = Bytes::from(vec![0; BLOCK_BYTES]);
-    let place = LogRef {
+    let location = LogRef {
         segment: 0,
         offset: 0,
         len: value.len() as u32,
@@ -13,7 +13,7 @@ fn large_values_keep_to_the_bound_on_memory() {
         recents.push(Record {
             rev: Revision::first_of(main),
             key: "key".into(),
-            value: Value::Inline(value.clone(), Some(place)),
+            value: Value::Inline(value.clone(), Some(location)),
             create: main,
             number: 1,
             lease: 0,

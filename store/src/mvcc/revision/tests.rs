@@ -20,27 +20,27 @@ proptest! {
 }
 
 /// Returns the maximum number of probes to find one of 4,096 ranges, excluding those of both ends.
-fn looks(first: impl Fn(i64) -> i64) -> usize {
+fn probes(first: impl Fn(i64) -> i64) -> usize {
     let first = |at| Revision::first_of(first(at as i64));
     let each = (1..4096).map(|wanted| {
-        let looks = Cell::new(0);
+        let probes = Cell::new(0);
         let found = first(wanted).locate(4096, |at| {
-            looks.set(looks.get() + 1);
+            probes.set(probes.get() + 1);
             first(at)
         });
         assert_eq!(found, Some(wanted));
-        looks.get() - 2
+        probes.get() - 2
     });
     each.max().unwrap()
 }
 
 #[test]
 fn uniform_ranges_need_few_probes() {
-    assert!(looks(|at| at * 117) <= 4);
+    assert!(probes(|at| at * 117) <= 4);
 }
 
 #[test]
 fn skewed_ranges_need_at_most_twice_the_probes_of_binary_search() {
-    assert!(looks(|at| at.pow(5)) <= 24);
-    assert!(looks(|at| at + (at.min(1) << 40)) <= 24);
+    assert!(probes(|at| at.pow(5)) <= 24);
+    assert!(probes(|at| at + (at.min(1) << 40)) <= 24);
 }

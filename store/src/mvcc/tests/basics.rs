@@ -139,8 +139,8 @@ fn keeping_an_old_value_or_lease_needs_an_old_pair() {
         ..PutOptions::default()
     };
     let mut txn = store.begin();
-    let refused = txn.put("a".into(), Bytes::new(), 0, keep_value);
-    assert!(matches!(refused, Err(Error::KeyNotFound)));
+    let rejected = txn.put("a".into(), Bytes::new(), 0, keep_value);
+    assert!(matches!(rejected, Err(Error::KeyNotFound)));
     txn.put("a".into(), "1".into(), 5, PutOptions::default())
         .unwrap();
     txn.commit();

@@ -48,7 +48,7 @@ fn flip(backend: &MemoryBackend, family: Blob, slot: u32, at: usize) {
     backend.put_blob(family, slot, data.into()).unwrap();
 }
 
-fn refusal(backend: &Arc<MemoryBackend>) -> String {
+fn rejection(backend: &Arc<MemoryBackend>) -> String {
     match Store::open(backend.clone(), options()) {
         Ok(_) => panic!("a damaged checkpoint was opened"),
         Err(error) => error.to_string(),
@@ -60,7 +60,7 @@ fn damaged_headers_stop_the_opening() {
     let backend = checkpointed();
     flip(&backend, Blob::Headers, 1, 20);
     assert_eq!(
-        refusal(&backend),
+        rejection(&backend),
         "the checkpoint is damaged: chunk in slot 1: headers: checksum does not match"
     );
 }
@@ -92,7 +92,7 @@ fn damaged_values_fail_the_reads_that_need_them() {
 fn a_missing_chunk_is_noticed() {
     let backend = checkpointed();
     backend.put_blob(Blob::Headers, 0, Bytes::new()).unwrap();
-    let text = refusal(&backend);
+    let text = rejection(&backend);
     assert!(text.ends_with("its headers are missing"), "{text}");
 }
 
@@ -103,7 +103,7 @@ fn chunks_in_the_wrong_slot_are_noticed() {
         let first = backend.get_blob(family, 0).unwrap().unwrap();
         backend.put_blob(family, 1, first).unwrap();
     }
-    let text = refusal(&backend);
+    let text = rejection(&backend);
     assert!(text.ends_with("overlaps the previous one"), "{text}");
 }
 
@@ -113,7 +113,7 @@ fn a_valid_chunk_that_differs_from_the_manifest_fails_the_open() {
     let last = backend.slots_end(Blob::Headers) - 1;
     let headers = other.get_blob(Blob::Headers, last).unwrap().unwrap();
     backend.put_blob(Blob::Headers, last, headers).unwrap();
-    let text = refusal(&backend);
+    let text = rejection(&backend);
     assert!(text.ends_with("headers: belong to another chunk"), "{text}");
 }
 
@@ -127,7 +127,7 @@ fn a_damaged_manifest_stops_the_opening() {
         let mut batch = Batch::default();
         batch.put("mvcc", bad);
         backend.write(batch).unwrap();
-        let text = refusal(&backend);
+        let text = rejection(&backend);
         assert!(text.contains("manifest: checksum"), "{text}");
     }
 }

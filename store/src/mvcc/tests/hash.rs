@@ -8,8 +8,8 @@
 //! put KEY VALUE LEASE            del KEY END ("-": only KEY)
 //! begin ... commit               several of these in one transaction
 //! compact REV                    physical, so that etcd has finished it
-//! hash REV HASH COMPACTED AT     asked for with --rev REV
-//! stored REV HASH COMPACTED AT   asked for at the revision just compacted
+//! hash REV HASH COMPACTED AT     requested with --rev REV
+//! stored REV HASH COMPACTED AT   requested at the revision just compacted
 //! revision REV
 //! ```
 
@@ -59,7 +59,7 @@ fn hashed(store: &mut Store, mut plan: HashPlan) -> HashKv {
     while !plan.step(store) {}
     match plan.begin(store) {
         Begun::Job(job) => job.run().unwrap(),
-        Begun::Busy(_) => panic!("no checkpoint is under way"),
+        Begun::Busy(_) => panic!("no checkpoint is running"),
         Begun::Stale => panic!("nothing was removed"),
     }
 }

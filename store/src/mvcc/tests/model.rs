@@ -146,10 +146,10 @@ impl Log {
 }
 
 impl ValueCursor for Arc<Log> {
-    fn read(&mut self, place: LogRef) -> std::io::Result<Bytes> {
-        assert_eq!(place.segment, 7);
-        let value = self.0.lock()[place.offset as usize].clone();
-        assert_eq!(value.len(), place.len as usize);
+    fn read(&mut self, location: LogRef) -> std::io::Result<Bytes> {
+        assert_eq!(location.segment, 7);
+        let value = self.0.lock()[location.offset as usize].clone();
+        assert_eq!(value.len(), location.len as usize);
         Ok(value)
     }
 }
@@ -168,7 +168,7 @@ struct World {
     log: Arc<Log>,
     options: Options,
     /// The model and job of the running checkpoint, and the model of the last durable one.
-    underway: Option<(Model, CheckpointJob)>,
+    in_progress: Option<(Model, CheckpointJob)>,
     durable: Model,
     hash: Option<HashKv>,
 }
@@ -191,7 +191,7 @@ impl World {
             backend,
             log,
             options,
-            underway: None,
+            in_progress: None,
             durable: Model::new(),
             hash: None,
         }
@@ -463,12 +463,12 @@ impl World {
     }
 
     fn checkpoint(&mut self) {
-        match self.underway.take() {
+        match self.in_progress.take() {
             None => {
                 let name = Bytes::from_static(b"meta/revision");
                 let value = Bytes::from(self.model.revision().to_string());
                 let job = self.store.begin_checkpoint(vec![(name, Some(value))]);
-                self.underway = Some((self.model.clone(), job));
+                self.in_progress = Some((self.model.clone(), job));
             }
             // A job may also be abandoned.
             Some((_, job)) if self.rng.random_bool(0.1) => drop(job),
@@ -497,7 +497,7 @@ impl World {
     }
 
     fn reopen(&mut self) {
-        self.underway = None;
+        self.in_progress = None;
         // Chunks that no manifest references may or may not survive. An unflushed manifest is dropped, since the model
         // cannot predict it.
         let kept = self.rng.random_range(0..10);
@@ -542,10 +542,10 @@ impl World {
         let before = self.store.hash_kv(0).unwrap();
         while !self.store.compact_step(50) {}
         assert_eq!(self.store.hash_kv(0).unwrap(), before);
-        if self.underway.is_none() {
+        if self.in_progress.is_none() {
             self.checkpoint();
-            self.underway.as_mut().unwrap();
-            let (model, job) = self.underway.take().unwrap();
+            self.in_progress.as_mut().unwrap();
+            let (model, job) = self.in_progress.take().unwrap();
             self.store.finish_checkpoint(job.run().unwrap());
             self.durable = model;
             assert_eq!(self.store.hash_kv(0).unwrap(), before);

@@ -106,7 +106,7 @@ fn random_command(rng: &mut StdRng, revision: i64) -> Command {
 
 /// A view's metadata.
 #[derive(Clone, Copy)]
-struct Said {
+struct ViewMeta {
     compacted: i64,
     is_compacting: bool,
 }
@@ -114,36 +114,36 @@ struct Said {
 /// Sends from a view until `budget` is spent; whether all was sent.
 fn transfer(
     member: &mut Member,
-    intake: &mut PieceImporter,
-    before: &mut Option<Said>,
+    importer: &mut PieceImporter,
+    before: &mut Option<ViewMeta>,
     mut budget: usize,
 ) -> bool {
     let view = member.store.begin_export().unwrap();
-    let said = Said {
+    let view_meta = ViewMeta {
         compacted: view.compact_revision(),
         is_compacting: view.is_compacting(),
     };
-    let mut pieces = Pieces::new(view, intake.last());
-    let is_settled =
-        before.is_some_and(|before| before.compacted == said.compacted && !before.is_compacting);
+    let mut pieces = Pieces::new(view, importer.last());
+    let is_settled = before
+        .is_some_and(|before| before.compacted == view_meta.compacted && !before.is_compacting);
     if before.is_some() && !is_settled {
-        intake.begin_roll();
-        while let Some(roll) = pieces.next_roll().unwrap() {
+        importer.begin_live_lists();
+        while let Some(live_list) = pieces.next_live_list().unwrap() {
             if budget == 0 {
                 return false;
             }
             budget -= 1;
-            intake.call(&roll).unwrap();
+            importer.retain_live(&live_list).unwrap();
         }
-        assert!(intake.is_roll_complete());
+        assert!(importer.are_live_lists_complete());
     }
-    *before = Some(said);
+    *before = Some(view_meta);
     while let Some(piece) = pieces.next_piece().unwrap() {
         if budget == 0 {
             return false;
         }
         budget -= 1;
-        intake.take(&piece).unwrap();
+        importer.take(&piece).unwrap();
     }
     true
 }
@@ -196,7 +196,7 @@ fn interrupted_transfers_end_with_the_same_store() {
         let mut members: Vec<Member> = (0..3).map(|_| Member::new(chunk_bytes, 2_000)).collect();
         let mut history = Vec::new();
         let backend = Arc::new(MemoryBackend::new());
-        let mut intake = PieceImporter::new(backend.clone());
+        let mut importer = PieceImporter::new(backend.clone());
         let mut before = None;
         let last = loop {
             for _ in 0..rng.random_range(0..60) {
@@ -214,14 +214,14 @@ fn interrupted_transfers_end_with_the_same_store() {
             members[leader].catch_up(&history);
             members[leader].clean(&mut rng);
             let budget = *[0, 1, 3, 10, 1000].choose(&mut rng).unwrap();
-            if transfer(&mut members[leader], &mut intake, &mut before, budget) {
+            if transfer(&mut members[leader], &mut importer, &mut before, budget) {
                 break leader;
             }
             resumed += 1;
         };
         let leader = &mut members[last].store;
         let compacted = leader.compact_revision();
-        intake
+        importer
             .finish(leader.revision(), compacted, Vec::new())
             .unwrap();
         assert_same(leader, &mut open(backend), &what);
@@ -240,17 +240,17 @@ fn a_compacted_deletion_is_not_forgotten() {
     ];
     member.catch_up(&history);
     let backend = Arc::new(MemoryBackend::new());
-    let mut intake = PieceImporter::new(backend.clone());
+    let mut importer = PieceImporter::new(backend.clone());
     let mut before = None;
-    assert!(!transfer(&mut member, &mut intake, &mut before, 2));
-    assert_eq!(intake.last(), Revision { main: 3, sub: 0 });
+    assert!(!transfer(&mut member, &mut importer, &mut before, 2));
+    assert_eq!(importer.last(), Revision { main: 3, sub: 0 });
     history.push(Command::Delete(1, 2));
     history.push(Command::Put(vec![(4, 5, 0)]));
     history.push(Command::Compact(6));
     member.catch_up(&history);
     while !member.store.compact_step(10) {}
-    assert!(transfer(&mut member, &mut intake, &mut before, 1000));
-    intake.finish(6, 6, Vec::new()).unwrap();
+    assert!(transfer(&mut member, &mut importer, &mut before, 1000));
+    importer.finish(6, 6, Vec::new()).unwrap();
     let mut theirs = open(backend);
     assert_eq!(theirs.get(&name(1)).unwrap(), None);
     assert_eq!(theirs.key_count(), 3);
@@ -269,7 +269,7 @@ fn two_pieces() -> (Piece, Piece) {
     (next(), next())
 }
 
-fn refusal(result: Result<impl std::fmt::Debug, PieceImportError>) -> String {
+fn rejection(result: Result<impl std::fmt::Debug, PieceImportError>) -> String {
     match result.unwrap_err() {
         PieceImportError::Refused(what) => what,
         other => panic!("{other}"),
@@ -279,7 +279,7 @@ fn refusal(result: Result<impl std::fmt::Debug, PieceImportError>) -> String {
 #[test]
 fn corrupt_or_out_of_order_pieces_are_rejected() {
     let (first, second) = two_pieces();
-    let mut intake = PieceImporter::new(Arc::new(MemoryBackend::new()));
+    let mut importer = PieceImporter::new(Arc::new(MemoryBackend::new()));
     for part in 0..2 {
         let entry = if part == 0 {
             &first.headers
@@ -294,7 +294,7 @@ fn corrupt_or_out_of_order_pieces_are_rejected() {
                 0 => piece.headers = damaged.into(),
                 _ => piece.values = damaged.into(),
             }
-            let text = refusal(intake.take(&piece));
+            let text = rejection(importer.take(&piece));
             assert!(text.contains("checksum does not match"), "{text}");
         }
     }
@@ -302,38 +302,38 @@ fn corrupt_or_out_of_order_pieces_are_rejected() {
         headers: first.headers.clone(),
         values: second.values.clone(),
     };
-    assert!(refusal(intake.take(&mixed)).contains("disagree"));
-    intake.take(&second).unwrap();
+    assert!(rejection(importer.take(&mixed)).contains("disagree"));
+    importer.take(&second).unwrap();
     for late in [&first, &second] {
-        assert!(refusal(intake.take(late)).contains("does not follow"));
+        assert!(rejection(importer.take(late)).contains("does not follow"));
     }
-    assert!(refusal(intake.finish(2, -1, Vec::new())).contains("are inconsistent"));
+    assert!(rejection(importer.finish(2, -1, Vec::new())).contains("are inconsistent"));
 }
 
 #[test]
 fn an_invalid_list_of_live_revisions_is_rejected() {
     let (first, second) = two_pieces();
-    let mut intake = PieceImporter::new(Arc::new(MemoryBackend::new()));
-    intake.take(&first).unwrap();
-    intake.take(&second).unwrap();
-    let roll = |main, present: &[u8]| LiveRevisions {
+    let mut importer = PieceImporter::new(Arc::new(MemoryBackend::new()));
+    importer.take(&first).unwrap();
+    importer.take(&second).unwrap();
+    let live_list = |main, present: &[u8]| LiveRevisions {
         upto: Revision { main, sub: 0 },
         present: present.to_vec().into(),
     };
-    for wrong in [
-        roll(4, &[0]),
-        roll(0, &[0]),
-        roll(3, &[]),
-        roll(3, &[2, 2, 0]),
-        roll(3, &[1, 4, 0]),
-        roll(3, &[1, 2, 0, 9]),
-        roll(3, &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f]),
+    for invalid in [
+        live_list(4, &[0]),
+        live_list(0, &[0]),
+        live_list(3, &[]),
+        live_list(3, &[2, 2, 0]),
+        live_list(3, &[1, 4, 0]),
+        live_list(3, &[1, 2, 0, 9]),
+        live_list(3, &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f]),
     ] {
-        intake.begin_roll();
-        refusal(intake.call(&wrong));
+        importer.begin_live_lists();
+        rejection(importer.retain_live(&invalid));
     }
-    intake.begin_roll();
-    intake.call(&roll(3, &[1, 3, 0])).unwrap();
-    refusal(intake.call(&roll(3, &[0])));
-    assert!(intake.is_roll_complete());
+    importer.begin_live_lists();
+    importer.retain_live(&live_list(3, &[1, 3, 0])).unwrap();
+    rejection(importer.retain_live(&live_list(3, &[0])));
+    assert!(importer.are_live_lists_complete());
 }

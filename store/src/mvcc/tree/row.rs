@@ -5,7 +5,7 @@
 //! miss that depends on the previous one.
 //!
 //! ```text
-//! mark:  | hint: the three bytes behind those that all keys of the row begin with | where the key ends, 40 bits |
+//! mark:  | hint: the three bytes after the row's common prefix | where the key ends, 40 bits |
 //! ```
 
 use std::cmp::Ordering;

@@ -40,7 +40,7 @@ fn only_a_large_proposal_takes_the_bulk_stream() {
 #[test]
 fn the_metadata_value_round_trips() {
     for kind in [Kind::Control, Kind::Append, Kind::Bulk] {
-        assert_eq!(Kind::from_word(Some(kind.word())), kind);
+        assert_eq!(Kind::parse(Some(kind.as_str())), kind);
     }
-    assert_eq!(Kind::from_word(None), Kind::Control);
+    assert_eq!(Kind::parse(None), Kind::Control);
 }

@@ -17,7 +17,7 @@ async fn undialable_at(url: String) -> (Node, Node) {
 
 #[tokio::test]
 async fn a_member_that_cannot_be_dialled_gets_messages_calls_and_snapshots() {
-    let (_deaf, dropping) = deaf().await;
+    let (_silent_listener, dropping) = silent_listener().await;
     for url in ["http://127.0.0.1:0".to_owned(), dropping] {
         let (a, b) = undialable_at(url).await;
         until("both streams work", || {
@@ -76,7 +76,7 @@ async fn throttle(listener: TcpListener, target: SocketAddr) {
 #[tokio::test]
 async fn a_message_may_take_longer_than_the_timeouts() {
     let (a, b) = (Node::with_short_timeouts(1), Node::with_short_timeouts(2));
-    let (listener, url) = deaf().await;
+    let (listener, url) = silent_listener().await;
     let throttling = tokio::spawn(throttle(listener, b.address));
     a.peers.set_members(&[(1, vec![a.url()]), (2, vec![url])]);
     // As Raft does, it sends again what was lost.
@@ -98,14 +98,14 @@ async fn a_message_may_take_longer_than_the_timeouts() {
 async fn calls_that_hang_at_one_leader_delay_none_to_another() {
     let (a, b) = pair().await;
     let c = Node::start(CLUSTER, 3, 0);
-    a.knows(&[&b, &c]);
+    a.set_peers(&[&b, &c]);
     until("1 reaches 3", || a.peers.active_since(3).is_some()).await;
     b.member.holds_renewals.send_replace(true);
     let mut hanging = JoinSet::new();
     for calls in 1..=8 {
         let peers = a.peers.clone();
         hanging.spawn(async move { peers.renew(2, 1).await });
-        until("the call came", || {
+        until("the call arrives", || {
             b.member.record.lock().renewals.len() == calls
         })
         .await;

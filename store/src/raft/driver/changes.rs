@@ -34,7 +34,7 @@ impl Driver {
         self.raw.mut_store().set_conf_state(state);
         self.conf = conf;
         self.keep_commit(index, actions);
-        self.lead_no_longer_without_a_vote();
+        self.step_down_if_not_voter();
         // A removed leader's handover may come too early, before this change is applied, or not at all.
         let leader = self.raw.raft.leader_id;
         if leader != raft::INVALID_ID && !self.conf.has_vote(leader) {
@@ -48,7 +48,7 @@ impl Driver {
         self.hard_state.commit = self.hard_state.commit.max(index);
         actions.persist.push(PersistJob {
             // Jobs are persisted in order, so this also covers all earlier ones.
-            number: self.given,
+            number: self.last_ready,
             snapshot: None,
             entries: Vec::new(),
             hard_state: hard_state(&self.hard_state),
@@ -58,7 +58,7 @@ impl Driver {
     /// A removed or demoted leader transfers leadership to the most advanced voter and steps down; raft-rs would
     /// continue and fail at the next acknowledgement. Such a member also stops campaigning, since raft-rs would fail if
     /// it won.
-    fn lead_no_longer_without_a_vote(&mut self) {
+    fn step_down_if_not_voter(&mut self) {
         let raft = &self.raw.raft;
         let (id, term) = (raft.id, raft.term);
         if raft.state == StateRole::Follower || self.conf.has_vote(id) {

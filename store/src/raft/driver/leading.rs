@@ -11,7 +11,7 @@ impl Driver {
     pub(super) fn is_commit_untold(&self) -> bool {
         let raft = &self.raw.raft;
         raft.state == StateRole::Leader
-            && raft.raft_log.committed > self.commit_told
+            && raft.raft_log.committed > self.commit_sent
             && self.conf.voters.len() + self.conf.learners.len() > 1
     }
 
@@ -19,7 +19,7 @@ impl Driver {
     pub(super) fn quiet(&mut self) {
         let raft = &mut self.raw.raft;
         if raft.state == StateRole::Leader {
-            self.commit_told = raft.raft_log.committed;
+            self.commit_sent = raft.raft_log.committed;
             raft.bcast_append();
         }
     }

@@ -296,7 +296,7 @@ impl Proposals {
     }
 
     /// Fails the requests that Raft rejected.
-    pub(super) fn refused(&mut self, requests: &[u64], error: super::super::ProposeError) {
+    pub(super) fn rejected(&mut self, requests: &[u64], error: super::super::ProposeError) {
         for request in requests {
             if let Some(pending) = self.pending.remove(request) {
                 // The waiter may have timed out.
@@ -345,7 +345,7 @@ impl Proposals {
     }
 
     /// Drops the proposals whose waiters have given up.
-    pub(super) fn forget_the_gone(&mut self) {
+    pub(super) fn drop_abandoned(&mut self) {
         self.pending
             .retain(|_, pending| !pending.waiter.is_closed());
         self.commands.retain(|id| self.pending.contains_key(id));

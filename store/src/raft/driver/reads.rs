@@ -17,10 +17,10 @@ pub(super) struct Reads {
     /// Reads that arrived since the last request.
     waiting: Vec<ReadWaiter>,
     /// The rounds that reads wait for, oldest first.
-    asked: Vec<ReadIndexRequest>,
+    pending: Vec<ReadIndexRequest>,
     /// Ticks since the last round started.
     ticks: usize,
-    questions: u64,
+    request_count: u64,
     /// Whether the last request served many reads.
     is_busy: bool,
     /// Ticks after which an unconfirmed request is retried.
@@ -41,9 +41,9 @@ impl Reads {
         Self {
             origin,
             waiting: Vec::new(),
-            asked: Vec::new(),
+            pending: Vec::new(),
             ticks: 0,
-            questions: 0,
+            request_count: 0,
             is_busy: false,
             retry_ticks,
         }
@@ -54,31 +54,31 @@ impl Reads {
     }
 
     /// Returns the context of the next ReadIndex request, if one is due.
-    pub(super) fn question(&mut self) -> Option<Vec<u8>> {
-        let is_due = match self.asked.is_empty() {
+    pub(super) fn next_request(&mut self) -> Option<Vec<u8>> {
+        let is_due = match self.pending.is_empty() {
             true => !self.waiting.is_empty() && !self.is_busy,
             false => self.ticks >= self.retry_ticks,
         };
         if !is_due {
             return None;
         }
-        self.questions += 1;
+        self.request_count += 1;
         self.ticks = 0;
         if !self.waiting.is_empty() {
-            self.asked.push(ReadIndexRequest {
-                number: self.questions,
+            self.pending.push(ReadIndexRequest {
+                number: self.request_count,
                 waiters: std::mem::take(&mut self.waiting),
             });
         }
-        Some([&self.origin[..], &self.questions.to_le_bytes()].concat())
+        Some([&self.origin[..], &self.request_count.to_le_bytes()].concat())
     }
 
     /// The reads that a response confirms: those of its round and of all earlier ones.
-    pub(super) fn answered(&mut self, question: &[u8]) -> Option<Vec<ReadWaiter>> {
-        let number = question.strip_prefix(&self.origin)?.try_into().ok()?;
+    pub(super) fn confirmed(&mut self, next_request: &[u8]) -> Option<Vec<ReadWaiter>> {
+        let number = next_request.strip_prefix(&self.origin)?.try_into().ok()?;
         let number = u64::from_le_bytes(number);
-        let rounds = self.asked.partition_point(|round| round.number <= number);
-        let waiters = self.asked.drain(..rounds).map(|round| round.waiters);
+        let rounds = self.pending.partition_point(|round| round.number <= number);
+        let waiters = self.pending.drain(..rounds).map(|round| round.waiters);
         let waiters = waiters.reduce(|mut all, more| {
             all.extend(more);
             all
@@ -89,13 +89,13 @@ impl Reads {
 
     /// The number of unconfirmed reads.
     pub(super) fn in_flight(&self) -> usize {
-        let asked = self.asked.iter().map(|round| round.waiters.len());
-        self.waiting.len() + asked.sum::<usize>()
+        let pending = self.pending.iter().map(|round| round.waiters.len());
+        self.waiting.len() + pending.sum::<usize>()
     }
 
     /// Whether reads are being held for batching.
     pub(super) fn is_gathering(&self) -> bool {
-        self.is_busy && self.asked.is_empty() && !self.waiting.is_empty()
+        self.is_busy && self.pending.is_empty() && !self.waiting.is_empty()
     }
 
     /// Ends the batching delay.
@@ -108,15 +108,15 @@ impl Reads {
         self.gathered();
         self.waiting.retain(|waiter| !waiter.is_closed());
         self.ticks += 1;
-        self.asked.retain_mut(|round| {
+        self.pending.retain_mut(|round| {
             round.waiters.retain(|waiter| !waiter.is_closed());
             !round.waiters.is_empty()
         });
     }
 
     /// Retries the request, which may be lost or addressed to a former leader.
-    pub(super) fn ask_again(&mut self) {
-        let asked = self.asked.drain(..).flat_map(|round| round.waiters);
-        self.waiting.splice(..0, asked);
+    pub(super) fn retry(&mut self) {
+        let pending = self.pending.drain(..).flat_map(|round| round.waiters);
+        self.waiting.splice(..0, pending);
     }
 }

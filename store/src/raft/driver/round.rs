@@ -61,12 +61,12 @@ impl Driver {
         message.set_entries(entries.into());
         if self.raw.raft.step(message).is_err() {
             self.proposals
-                .refused(&requests, ProposeError::TooManyRequests);
+                .rejected(&requests, ProposeError::TooManyRequests);
         }
     }
 
     /// Submits the followers' ReadIndex requests, and one for all local reads.
-    pub(super) fn ask_for_reads(&mut self) {
+    pub(super) fn request_read_index(&mut self) {
         let raft = &self.raw.raft;
         // A leader knows the commit index only after committing an entry of its own term (Raft §8).
         if raft.state == StateRole::Leader && !raft.commit_to_current_term() {
@@ -77,7 +77,7 @@ impl Driver {
             self.confirm(Some(request.from), |raw| drop(raw.step(request)));
         }
         if self.raw.raft.leader_id != raft::INVALID_ID
-            && let Some(context) = self.reads.question()
+            && let Some(context) = self.reads.next_request()
         {
             self.confirm(None, |raw| raw.read_index(context));
         }

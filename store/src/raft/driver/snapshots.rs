@@ -48,7 +48,7 @@ impl Driver {
             .expect("raft accepts only the snapshot it has just been offered");
         self.conf = received.conf.clone();
         self.installed = metadata.index;
-        self.handed_term = self.handed_term.max(metadata.term);
+        self.emitted_term = self.emitted_term.max(metadata.term);
         self.changing.clear();
         self.proposals.skipped();
         let conf = metadata.get_conf_state().clone();
@@ -66,7 +66,7 @@ impl Driver {
 
     /// Whether an active follower is receiving a snapshot, or lags beyond the normal retention but can still be served
     /// from the log.
-    pub(super) fn is_bringing_up(&self) -> bool {
+    pub(super) fn has_follower_catching_up(&self) -> bool {
         let raft = &self.raw.raft;
         if raft.state != StateRole::Leader {
             return false;

@@ -14,31 +14,36 @@ fn low_load_and_a_fast_disk_enable_inline_writes() {
         is_leader: true,
         is_sole_voter,
     };
-    link.set_standing(leads(true));
-    let write = |times, entries, took, answers| {
+    link.set_leader_status(leads(true));
+    let write = |times, entries, took, completions| {
         for _ in 0..times {
-            for _ in 0..answers {
+            for _ in 0..completions {
                 metrics.requests.observe("Range", true, Instant::now());
             }
             fast_path.wrote(entries, took);
         }
     };
-    write(CALM_STREAK_MIN - 1, 1, INLINE_LATENCY_MAX, CALM_BATCH_MAX);
+    write(
+        LOW_LOAD_STREAK_MIN - 1,
+        1,
+        INLINE_LATENCY_MAX,
+        LOW_LOAD_BATCH_MAX,
+    );
     assert!(!fast_path.should_write_inline());
     write(1, 1, INLINE_LATENCY_MAX, 0);
     assert!(fast_path.should_write_inline());
-    link.set_standing(leads(false));
+    link.set_leader_status(leads(false));
     assert!(!fast_path.should_write_inline(), "others wait for it");
-    link.set_standing(leads(true));
+    link.set_leader_status(leads(true));
     let others = [
         (1, INLINE_LATENCY_MAX * 2, 0),
         (5, INLINE_LATENCY_MAX, 0),
-        (1, INLINE_LATENCY_MAX, CALM_BATCH_MAX + 1),
+        (1, INLINE_LATENCY_MAX, LOW_LOAD_BATCH_MAX + 1),
     ];
-    for (entries, took, answers) in others {
-        write(1, entries, took, answers);
+    for (entries, took, completions) in others {
+        write(1, entries, took, completions);
         assert!(!fast_path.should_write_inline());
-        write(CALM_STREAK_MIN, 1, INLINE_LATENCY_MAX, 0);
+        write(LOW_LOAD_STREAK_MIN, 1, INLINE_LATENCY_MAX, 0);
         assert!(fast_path.should_write_inline());
     }
 }
@@ -53,7 +58,7 @@ fn only_a_follower_with_a_fast_disk_writes_on_the_peer_thread() {
         (true, INLINE_LATENCY_MAX, false),
     ];
     for (is_leader, took, expected) in table {
-        link.set_standing(LeaderStatus {
+        link.set_leader_status(LeaderStatus {
             term: 1,
             leader: 1,
             is_leader,

@@ -29,7 +29,7 @@ use crate::wal::Wal;
 /// So long that no tick can mask a lost wakeup.
 const TICK: Duration = Duration::from_secs(3600);
 /// The timeout for any response.
-const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A sole voter.
 fn sole_voter(runtime: &Runtime, disk: Arc<MemoryDisk>) -> (Started, Arc<CombiningQueue<Task>>) {
@@ -42,7 +42,7 @@ fn member(
     boot: &Boot,
     outbox: Arc<dyn Outbox>,
 ) -> (Started, Arc<CombiningQueue<Task>>) {
-    let (desk, inbox) = CombiningQueue::new();
+    let (apply_queue, inbox) = CombiningQueue::new();
     let (failed, _) = oneshot::channel();
     let settings = Settings {
         id: ID,
@@ -57,7 +57,7 @@ fn member(
             settings,
             tick: TICK,
             wal: Wal::create(disk, Path::new("/wal"), b"", Default::default()).unwrap(),
-            desk: desk.clone(),
+            desk: apply_queue.clone(),
             outbox,
             answers: Responder::start(runtime.handle(), Threads::for_writers()),
             metrics: Arc::new(Metrics::new(false).unwrap()),
@@ -66,18 +66,18 @@ fn member(
         boot,
     )
     .unwrap();
-    let (raft, at) = (started.handle.clone(), desk.clone());
-    std::thread::spawn(move || at.work(Box::new(Agrees { inbox, raft })));
-    (started, desk)
+    let (raft, at) = (started.handle.clone(), apply_queue.clone());
+    std::thread::spawn(move || at.work(Box::new(AcceptAll { inbox, raft })));
+    (started, apply_queue)
 }
 
 /// A state machine that accepts every command.
-struct Agrees {
+struct AcceptAll {
     inbox: Inbox<Task>,
     raft: Handle,
 }
 
-impl Consumer for Agrees {
+impl Consumer for AcceptAll {
     fn work(&mut self) -> bool {
         for task in self.inbox.by_ref() {
             match task {
@@ -110,7 +110,7 @@ impl Consumer for Agrees {
 #[test]
 fn concurrent_callers_lose_no_events() {
     let runtime = Runtime::new().unwrap();
-    let (started, desk) = sole_voter(&runtime, Arc::default());
+    let (started, apply_queue) = sole_voter(&runtime, Arc::default());
     let Started {
         handle,
         driver,
@@ -126,11 +126,11 @@ fn concurrent_callers_lose_no_events() {
                     let command = Command::DeleteRange(Default::default());
                     let data: Bytes = command.encode(caller * 1_000 + number + 1);
                     raft.propose(data, waiter);
-                    let outcome = tokio::time::timeout(ANSWER_WITHIN, outcome).await;
+                    let outcome = tokio::time::timeout(RESPONSE_TIMEOUT, outcome).await;
                     assert!(outcome.unwrap().unwrap().is_ok());
                     let (waiter, ready) = oneshot::channel();
                     raft.read(waiter);
-                    let ready = tokio::time::timeout(ANSWER_WITHIN, ready).await;
+                    let ready = tokio::time::timeout(RESPONSE_TIMEOUT, ready).await;
                     assert!(ready.unwrap().unwrap().is_ok());
                 }
             })
@@ -142,15 +142,15 @@ fn concurrent_callers_lose_no_events() {
     handle.stop();
     driver.join().unwrap();
     persister.join().unwrap().unwrap();
-    desk.push_and_wake(Task::Stop);
+    apply_queue.push_and_wake(Task::Stop);
     // A request after the stop fails instead of hanging.
     let (waiter, ready) = oneshot::channel();
     handle.read(waiter);
     assert!(runtime.block_on(ready).is_err());
 }
 
-fn answer<T, E>(runtime: &Runtime, outcome: oneshot::Receiver<Result<T, E>>) {
-    let outcome = runtime.block_on(async { tokio::time::timeout(ANSWER_WITHIN, outcome).await });
+fn respond<T, E>(runtime: &Runtime, outcome: oneshot::Receiver<Result<T, E>>) {
+    let outcome = runtime.block_on(async { tokio::time::timeout(RESPONSE_TIMEOUT, outcome).await });
     assert!(outcome.unwrap().unwrap().is_ok());
 }
 
@@ -158,26 +158,26 @@ fn answer<T, E>(runtime: &Runtime, outcome: oneshot::Receiver<Result<T, E>>) {
 fn a_full_disk_is_retried_after_a_backoff() {
     let runtime = Runtime::new().unwrap();
     let disk = Arc::new(MemoryDisk::new());
-    let (started, desk) = sole_voter(&runtime, disk.clone());
+    let (started, apply_queue) = sole_voter(&runtime, disk.clone());
     let propose = |number| {
         let (waiter, outcome) = oneshot::channel();
         let command = Command::DeleteRange(Default::default());
         started.handle.propose(command.encode(number), waiter);
         outcome
     };
-    answer(&runtime, propose(1));
+    respond(&runtime, propose(1));
     disk.fill_after(Some(0));
     let full = Instant::now();
     let waiting = propose(2);
-    let is_tried = harness::eventually(ANSWER_WITHIN, || disk.refusals() >= 8);
+    let is_tried = harness::eventually(RESPONSE_TIMEOUT, || disk.refusals() >= 8);
     assert!(is_tried, "it is not tried again");
     assert!(full.elapsed() >= RETRY_INTERVAL, "there was no rest");
     disk.fill_after(None);
-    answer(&runtime, waiting);
+    respond(&runtime, waiting);
     started.handle.stop();
     started.driver.join().unwrap();
     started.persister.join().unwrap().unwrap();
-    desk.push_and_wake(Task::Stop);
+    apply_queue.push_and_wake(Task::Stop);
 }
 
 /// Reports each index that a follower acknowledges, with the sending thread.
@@ -206,7 +206,7 @@ fn a_follower_writes_inline_and_acknowledges_only_durable_entries() {
     };
     let (outbox, acknowledged) = mpsc::channel();
     let outbox = Arc::new(Acknowledged(outbox));
-    let (started, desk) = member(&runtime, disk.clone(), &boot, outbox);
+    let (started, apply_queue) = member(&runtime, disk.clone(), &boot, outbox);
     let mut last = 0;
     let mut append = || {
         let mut message = Message {
@@ -230,9 +230,9 @@ fn a_follower_writes_inline_and_acknowledges_only_durable_entries() {
         last
     };
     // Not every time, since another thread may hold the lock.
-    let is_written_here = harness::eventually(ANSWER_WITHIN, || {
+    let is_written_here = harness::eventually(RESPONSE_TIMEOUT, || {
         let sent = append();
-        let (index, thread) = acknowledged.recv_timeout(ANSWER_WITHIN).unwrap();
+        let (index, thread) = acknowledged.recv_timeout(RESPONSE_TIMEOUT).unwrap();
         assert_eq!(index, sent);
         thread == std::thread::current().id()
     });
@@ -240,15 +240,15 @@ fn a_follower_writes_inline_and_acknowledges_only_durable_entries() {
 
     disk.fill_after(Some(0));
     let sent = append();
-    let is_tried = harness::eventually(ANSWER_WITHIN, || disk.refusals() >= 4);
+    let is_tried = harness::eventually(RESPONSE_TIMEOUT, || disk.refusals() >= 4);
     assert!(is_tried, "it is not tried again");
     assert!(acknowledged.try_recv().is_err(), "it is not written");
     disk.fill_after(None);
-    assert_eq!(acknowledged.recv_timeout(ANSWER_WITHIN).unwrap().0, sent);
+    assert_eq!(acknowledged.recv_timeout(RESPONSE_TIMEOUT).unwrap().0, sent);
     let applied = || started.handle.link().applied_index();
-    assert!(harness::eventually(ANSWER_WITHIN, || applied() == sent - 1));
+    assert!(harness::eventually(RESPONSE_TIMEOUT, || applied() == sent - 1));
     started.handle.stop();
     started.driver.join().unwrap();
     started.persister.join().unwrap().unwrap();
-    desk.push_and_wake(Task::Stop);
+    apply_queue.push_and_wake(Task::Stop);
 }

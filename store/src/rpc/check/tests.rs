@@ -175,7 +175,7 @@ fn each_operation_is_checked_before_overlaps_are() {
         ..branches(twice(), vec![])
     };
     let empty = "etcdserver: key is not provided";
-    let says_nothing = pb::RequestOp { request: None };
+    let empty_op = pb::RequestOp { request: None };
     let table = [
         (bad_compare, empty),
         (branches(twice(), vec![get_of("")]), empty),
@@ -184,7 +184,7 @@ fn each_operation_is_checked_before_overlaps_are() {
             empty,
         ),
         (
-            branches(vec![says_nothing], vec![]),
+            branches(vec![empty_op], vec![]),
             "etcdserver: key not found",
         ),
     ];
@@ -280,19 +280,19 @@ fn a_key_is_changed_once_on_every_execution_path() {
 /// One operation on an execution path: its index at each nesting level, and the keys that it changes.
 #[derive(Clone, Debug)]
 struct Change {
-    place: Vec<usize>,
+    position: Vec<usize>,
     key: Bytes,
     /// `None` for a put.
     deleted_to: Option<Bytes>,
 }
 
 /// Enumerates the execution paths of a list of operations, each nested transaction taking either branch.
-fn ways(ops: &[pb::RequestOp], place: &[usize]) -> Vec<Vec<Change>> {
+fn paths(ops: &[pb::RequestOp], position: &[usize]) -> Vec<Vec<Change>> {
     let mut all = vec![Vec::new()];
     for (n, op) in ops.iter().enumerate() {
-        let place = [place, &[n]].concat();
+        let position = [position, &[n]].concat();
         let change = |key: &Bytes, deleted_to| Change {
-            place: place.clone(),
+            position: position.clone(),
             key: key.clone(),
             deleted_to,
         };
@@ -301,14 +301,16 @@ fn ways(ops: &[pb::RequestOp], place: &[usize]) -> Vec<Vec<Change>> {
             Some(Request::RequestDeleteRange(delete)) => {
                 vec![vec![change(&delete.key, Some(delete.range_end.clone()))]]
             }
-            Some(Request::RequestTxn(txn)) => {
-                [ways(&txn.success, &place), ways(&txn.failure, &place)].concat()
-            }
+            Some(Request::RequestTxn(txn)) => [
+                paths(&txn.success, &position),
+                paths(&txn.failure, &position),
+            ]
+            .concat(),
             _ => vec![Vec::new()],
         };
         all = all
             .iter()
-            .flat_map(|way| choices.iter().map(|more| [&way[..], more].concat()))
+            .flat_map(|path| choices.iter().map(|more| [&path[..], more].concat()))
             .collect();
     }
     all
@@ -326,21 +328,21 @@ fn clash(one: &Change, other: &Change) -> bool {
         b"" => put.key == delete.key,
         end => put.key >= delete.key && &*put.key < end,
     };
-    let apart = put
-        .place
+    let divergence = put
+        .position
         .iter()
-        .zip(&delete.place)
+        .zip(&delete.position)
         .position(|(p, d)| p != d);
-    let level = apart.unwrap();
-    let both_nested = put.place.len() > level + 1 && delete.place.len() > level + 1;
-    is_covered && (!both_nested || delete.place[level] < put.place[level])
+    let level = divergence.unwrap();
+    let both_nested = put.position.len() > level + 1 && delete.position.len() > level + 1;
+    is_covered && (!both_nested || delete.position[level] < put.position[level])
 }
 
 fn overlaps_by_hand(ops: &[pb::RequestOp]) -> bool {
-    ways(ops, &[]).iter().any(|way| {
-        let pairs = way.iter().enumerate();
+    paths(ops, &[]).iter().any(|path| {
+        let pairs = path.iter().enumerate();
         pairs
-            .flat_map(|(n, one)| way[n + 1..].iter().map(move |other| (one, other)))
+            .flat_map(|(n, one)| path[n + 1..].iter().map(move |other| (one, other)))
             .any(|(one, other)| clash(one, other))
     })
 }

@@ -4,7 +4,7 @@ use proto::mvccpb::KeyValue;
 
 use super::*;
 
-fn answer(pairs: usize, value_bytes: usize) -> RangeResponse {
+fn range_response(pairs: usize, value_bytes: usize) -> RangeResponse {
     let pair = |number| KeyValue {
         key: format!("key {number}").into(),
         value: vec![b'v'; value_bytes].into(),
@@ -27,11 +27,11 @@ fn answer(pairs: usize, value_bytes: usize) -> RangeResponse {
 #[tokio::test]
 async fn incremental_encoding_matches_plain_encoding() {
     for (pairs, value_bytes) in [(0, 0), (1, 3 * PIECE_BYTES), (5_000, 200), (9, PIECE_BYTES)] {
-        let answer = answer(pairs, value_bytes);
+        let range_response = range_response(pairs, value_bytes);
         let mut response = Response::new(Body::empty());
         response
             .extensions_mut()
-            .insert(Long::new(answer.clone()).unwrap());
+            .insert(Long::new(range_response.clone()).unwrap());
 
         let mut body = unpacked(response).into_body();
         let (mut data, mut frames) = (Vec::new(), 0);
@@ -43,7 +43,7 @@ async fn incremental_encoding_matches_plain_encoding() {
             frames += 1;
         };
 
-        let message = answer.encode_to_vec();
+        let message = range_response.encode_to_vec();
         assert_eq!(
             data[..5],
             [&[0], &(message.len() as u32).to_be_bytes()[..]].concat()

@@ -12,8 +12,8 @@ async fn large_responses_queue_and_time_out() {
     let second = budget.take(2 * MIB).await.unwrap();
     assert!(second.is_some());
     drop(first);
-    let refused = budget.take(2 * MIB).await.unwrap_err();
-    assert_eq!(refused.message(), "etcdserver: too many requests");
+    let rejected = budget.take(2 * MIB).await.unwrap_err();
+    assert_eq!(rejected.message(), "etcdserver: too many requests");
     assert!(budget.take(1).await.unwrap().is_none());
     drop(again);
     let third = budget.take(2 * MIB).await.unwrap();

@@ -47,7 +47,7 @@ fn filled(keys: usize) -> Shared {
     shared
 }
 
-fn room() -> MemoryBudget {
+fn new_budget() -> MemoryBudget {
     MemoryBudget::new(u64::MAX, Duration::ZERO)
 }
 
@@ -57,9 +57,9 @@ async fn a_response_is_charged_for_its_keys_and_values() {
     let mut long = shared.read().store.begin_long(&all()).unwrap();
     while !select(&shared, &mut long).unwrap() {}
     long.arrange();
-    let told = long.size();
+    let value_at = long.size();
     while !load(&shared, &mut long).unwrap() {}
-    assert_eq!(told, size(&long.finish().0));
+    assert_eq!(value_at, size(&long.finish().0));
 }
 
 fn all() -> RangeQuery {
@@ -108,10 +108,10 @@ async fn an_incremental_range_matches_a_single_read() {
     for query in queries {
         long += usize::from(shared.read().store.is_long(&query));
         let expected = shared.read().store.range(&query).unwrap();
-        let answer = read(&shared, &Caller::default(), &query, &room()).await;
-        let answer = answer.unwrap();
-        assert!(answer.result == expected, "{query:?}");
-        assert_eq!(answer.revision, newest);
+        let response = read(&shared, &Caller::default(), &query, &new_budget()).await;
+        let response = response.unwrap();
+        assert!(response.result == expected, "{query:?}");
+        assert_eq!(response.revision, newest);
     }
     assert!(long > 40, "{long} long ranges are no test");
 }
@@ -206,10 +206,10 @@ fn writers_run_between_the_steps() {
             .build()
             .unwrap();
         let before = writes.load(Ordering::Relaxed);
-        let answer = runtime.block_on(read(&shared, &Caller::default(), &all(), &room()));
-        let Answer {
+        let response = runtime.block_on(read(&shared, &Caller::default(), &all(), &new_budget()));
+        let RangeRead {
             result, revision, ..
-        } = answer.unwrap();
+        } = response.unwrap();
         let meanwhile = writes.load(Ordering::Relaxed) - before;
         is_done.store(true, Ordering::Relaxed);
         // A read that held the lock throughout would admit two writes: one before and one after.
@@ -226,39 +226,39 @@ struct Log(Arc<RangeCase>);
 
 #[derive(Default)]
 struct RangeCase {
-    refusals: AtomicU64,
+    failures: AtomicU64,
     /// Reads without the state lock, and with it.
     reads: [AtomicU64; 2],
     state: OnceLock<Shared>,
 }
 
 impl ValueCursor for Log {
-    fn read(&mut self, place: LogRef) -> std::io::Result<Bytes> {
+    fn read(&mut self, location: LogRef) -> std::io::Result<Bytes> {
         let RangeCase {
-            refusals,
+            failures,
             reads,
             state,
         } = &*self.0;
         let is_held = state.get().is_some_and(|state| state.is_locked());
         reads[usize::from(is_held)].fetch_add(1, Ordering::Relaxed);
-        let is_gone = refusals.load(Ordering::Relaxed) > 0;
+        let is_gone = failures.load(Ordering::Relaxed) > 0;
         if is_gone {
-            refusals.fetch_sub(1, Ordering::Relaxed);
+            failures.fetch_sub(1, Ordering::Relaxed);
             return Err(std::io::ErrorKind::NotFound.into());
         }
-        Ok(told(place))
+        Ok(value_at(location))
     }
 
     /// Every other value is in the page cache.
-    fn read_ready(&mut self, place: LogRef, _: LogRef) -> std::io::Result<Option<Bytes>> {
+    fn read_ready(&mut self, location: LogRef, _: LogRef) -> std::io::Result<Option<Bytes>> {
         let is_held = self.0.state.get().is_some_and(|state| state.is_locked());
-        assert!(!is_held, "the log is asked while somebody holds the state");
-        Ok((place.offset % 2 == 1).then(|| told(place)))
+        assert!(!is_held, "the WAL is read under the state lock");
+        Ok((location.offset % 2 == 1).then(|| value_at(location)))
     }
 }
 
-fn told(place: LogRef) -> Bytes {
-    vec![place.offset as u8; place.len as usize].into()
+fn value_at(location: LogRef) -> Bytes {
+    vec![location.offset as u8; location.len as usize].into()
 }
 
 impl ValueSource for Log {
@@ -279,13 +279,13 @@ async fn the_wal_is_read_without_the_state_lock() {
         let mut store = Store::open(Arc::new(MemoryBackend::new()), options).unwrap();
         // The last ones stay in memory.
         for number in 0..keys + 10 {
-            let place = LogRef {
+            let location = LogRef {
                 segment: 1,
                 offset: number,
                 len: 100,
             };
             let options = PutOptions {
-                log: Some(place),
+                log: Some(location),
                 ..PutOptions::default()
             };
             let value = vec![number as u8; 100];
@@ -305,15 +305,15 @@ async fn the_wal_is_read_without_the_state_lock() {
         let expected = store.range(&query).unwrap();
         let shared = Arc::new(RwLock::new(Meta::default().restore(store).unwrap()));
         log.0.state.set(shared.clone()).ok().unwrap();
-        for refusals in [0, 1] {
-            log.0.refusals.store(refusals, Ordering::Relaxed);
+        for failures in [0, 1] {
+            log.0.failures.store(failures, Ordering::Relaxed);
             log.0.reads[0].store(0, Ordering::Relaxed);
-            let answer = read(&shared, &Caller::default(), &query, &room()).await;
-            assert!(answer.unwrap().result == expected, "{keys} keys");
+            let response = read(&shared, &Caller::default(), &query, &new_budget()).await;
+            assert!(response.unwrap().result == expected, "{keys} keys");
             let [free, held] = [0, 1].map(|held| log.0.reads[held].load(Ordering::Relaxed));
             assert!(free > 0, "the log was not read");
             // Values that left the WAL are read again under the state lock.
-            assert_eq!(held > 0, refusals > 0, "{keys} keys: {held} reads");
+            assert_eq!(held > 0, failures > 0, "{keys} keys: {held} reads");
         }
     }
 }

@@ -51,18 +51,18 @@ fn a_body_that_ends_inside_a_message_is_cut_off() {
             (!whole).then_some(tonic::Code::Unknown),
             "{end} bytes"
         );
-        assert!(scan.cut_off().is_none(), "told once");
+        assert!(scan.cut_off().is_none(), "reported once");
     }
 }
 
 /// Reads a request from these frames, and leaves it open.
-async fn receive(room: &ReceiveBudget, pieces: &[&[u8]]) -> Result<impl Sized + use<>, Status> {
+async fn receive(budget: &ReceiveBudget, pieces: &[&[u8]]) -> Result<impl Sized + use<>, Status> {
     let frame = |piece: &&[u8]| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(piece)));
     let body = StreamBody::new(futures::stream::iter(
         pieces.iter().map(frame).collect::<Vec<_>>(),
     ));
     let bytes = IntCounter::new("bytes", "bytes").unwrap();
-    let mut messages = Messages::new(body, usize::MAX, room.share(), bytes, None);
+    let mut messages = Messages::new(body, usize::MAX, budget.share(), bytes, None);
     for _ in pieces {
         messages.frame().await.unwrap()?;
     }
@@ -71,20 +71,20 @@ async fn receive(room: &ReceiveBudget, pieces: &[&[u8]]) -> Result<impl Sized + 
 
 #[tokio::test]
 async fn partial_large_messages_hold_budget() {
-    let room = ReceiveBudget::new(1_000);
+    let budget = ReceiveBudget::new(1_000);
     let large = message(FREE_BYTES + 2_000);
     let (most, rest) = large.split_at(PREFIX_BYTES + FREE_BYTES + 1_000);
     // Neither a bare prefix nor a complete message uses the budget.
-    let _announced = receive(&room, &[&large[..PREFIX_BYTES]]).await.unwrap();
-    let _whole = receive(&room, &[most, rest]).await.unwrap();
-    let stalled = receive(&room, &[most]).await.unwrap();
+    let _announced = receive(&budget, &[&large[..PREFIX_BYTES]]).await.unwrap();
+    let _whole = receive(&budget, &[most, rest]).await.unwrap();
+    let stalled = receive(&budget, &[most]).await.unwrap();
 
-    let refusal = receive(&room, &[most]).await.err().unwrap();
-    assert_eq!(refusal.message(), "etcdserver: too many requests");
+    let rejection = receive(&budget, &[most]).await.err().unwrap();
+    assert_eq!(rejection.message(), "etcdserver: too many requests");
     let small = message(FREE_BYTES);
-    receive(&room, &[&small[..FREE_BYTES], &small[FREE_BYTES..]])
+    receive(&budget, &[&small[..FREE_BYTES], &small[FREE_BYTES..]])
         .await
         .unwrap();
     drop(stalled);
-    receive(&room, &[most, rest]).await.unwrap();
+    receive(&budget, &[most, rest]).await.unwrap();
 }

@@ -61,8 +61,8 @@ fn invalid_calls_are_rejected() {
             .header(GRPC_TIMEOUT, timeout)
             .body(())
             .unwrap();
-        let refused = refused(&request);
-        let found = refused.as_ref().map(|response| {
+        let rejected = rejected(&request);
+        let found = rejected.as_ref().map(|response| {
             let code = response.headers()["grpc-status"].to_str().unwrap();
             (response.status().as_u16(), code)
         });

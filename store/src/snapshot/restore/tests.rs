@@ -157,7 +157,7 @@ fn a_directory_that_holds_something_is_left_alone() {
 }
 
 #[test]
-fn what_a_restore_creates_is_private() {
+fn restored_files_are_private() {
     let (directory, file) = scratch();
     write(&file, &open_to_all(), &[put(2, 0, "a", b"1")]);
     let path = |name| directory.path().join(name);
@@ -214,7 +214,7 @@ fn an_existing_directory_is_filled_in_place() {
     restore(&file, &link, 0).unwrap();
     assert_eq!(identity(), before);
     assert!(link.is_symlink());
-    assert_eq!(datadir::strangers(&volume).unwrap(), ["lost+found"]);
+    assert_eq!(datadir::unknown_files(&volume).unwrap(), ["lost+found"]);
     assert!(reopen(&volume).get(b"a").unwrap().is_some());
 }
 

@@ -20,8 +20,8 @@ fn fast() -> Options {
 }
 
 fn inbox() -> (Arc<MemoryStaging>, Inbox) {
-    let site = Arc::new(MemoryStaging::new());
-    (site.clone(), Inbox::new(CLUSTER, site))
+    let staging = Arc::new(MemoryStaging::new());
+    (staging.clone(), Inbox::new(CLUSTER, staging))
 }
 
 fn puts(from: u32, to: u32) -> Vec<Command> {
@@ -29,9 +29,9 @@ fn puts(from: u32, to: u32) -> Vec<Command> {
 }
 
 /// Waits for something with a deadline.
-async fn until(what: &str, is_so: impl Fn() -> bool) {
-    let is_so = harness::eventually_async(Duration::from_secs(60), async || is_so());
-    assert!(is_so.await, "{what}");
+async fn until(what: &str, condition: impl Fn() -> bool) {
+    let condition = harness::eventually_async(Duration::from_secs(60), async || condition());
+    assert!(condition.await, "{what}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -45,7 +45,7 @@ async fn a_snapshot_completes_during_writes() {
     let leader = Member::new(1_000);
     leader.catch_up(&history[..1_000]);
     leader.checkpoint();
-    let (site, inbox) = inbox();
+    let (staging, inbox) = inbox();
     let (out, frames_in) = mpsc::channel(FRAMES);
     let (back, frames_back) = mpsc::channel(FRAMES);
     let options = Options {
@@ -76,11 +76,11 @@ async fn a_snapshot_completes_during_writes() {
     assert_eq!((sent.index, sent.term), (received.index, received.term));
     assert!(received.index > 1_000, "{sent:?}");
     let ours = replayed(&history, received.index as usize);
-    assert_same(ours, open(&site, &received), &format!("seed {seed}"));
+    assert_same(ours, open(&staging, &received), &format!("seed {seed}"));
 }
 
 /// Forwards this many frames, then closes the stream at both ends.
-async fn carry(mut from: mpsc::Receiver<Bytes>, to: mpsc::Sender<Bytes>, frames: usize) {
+async fn forward(mut from: mpsc::Receiver<Bytes>, to: mpsc::Sender<Bytes>, frames: usize) {
     for _ in 0..frames {
         let Some(frame) = from.recv().await else {
             return;
@@ -96,22 +96,22 @@ async fn an_interrupted_transfer_resumes() {
     let history = puts(0, 1_000);
     let leader = Member::new(2_000);
     leader.catch_up(&history);
-    let (site, inbox) = inbox();
+    let (staging, inbox) = inbox();
     let mut before = 0;
     for attempt in 0.. {
-        let (out, carried) = mpsc::channel(1);
-        let (carrier, frames_in) = mpsc::channel(1);
+        let (out, forwarded) = mpsc::channel(1);
+        let (forwarder, frames_in) = mpsc::channel(1);
         let (back, frames_back) = mpsc::channel(1);
         let sending = send(leader.source(), greeting(), fast(), out, frames_back);
         let receiving = receive(&inbox, frames_in, back);
         let frames = if attempt < 3 { 15 } else { usize::MAX };
-        let carrying = carry(carried, carrier, frames);
-        let (sent, received, ()) = tokio::join!(sending, receiving, carrying);
+        let forwarding = forward(forwarded, forwarder, frames);
+        let (sent, received, ()) = tokio::join!(sending, receiving, forwarding);
         match (sent, received) {
             (Ok(sent), Ok(received)) => {
                 assert_eq!(attempt, 3);
                 assert!(sent.records == (1_000, before), "{sent:?}");
-                assert_same(owned(leader), open(&site, &received), "by channels");
+                assert_same(owned(leader), open(&staging, &received), "by channels");
                 return;
             }
             (Err(_), Err(Error::Broken)) if attempt < 3 => {
@@ -130,8 +130,8 @@ async fn a_newer_transfer_supersedes_a_hung_one() {
     leader.catch_up(&puts(0, 500));
     let (_, inbox) = inbox();
     let inbox = Arc::new(inbox);
-    let (out, carried) = mpsc::channel(1);
-    let (carrier, frames_in) = mpsc::channel(1);
+    let (out, forwarded) = mpsc::channel(1);
+    let (forwarder, frames_in) = mpsc::channel(1);
     let (back, frames_back) = mpsc::channel(1);
     let hanging = {
         let inbox = inbox.clone();
@@ -139,9 +139,12 @@ async fn a_newer_transfer_supersedes_a_hung_one() {
     };
     let sending = tokio::spawn(send(leader.source(), greeting(), fast(), out, frames_back));
     // The channels stay open, but no more frames are forwarded.
-    let (carrier, mut carried) = (carrier, carried);
+    let (forwarder, mut forwarded) = (forwarder, forwarded);
     for _ in 0..10 {
-        carrier.send(carried.recv().await.unwrap()).await.unwrap();
+        forwarder
+            .send(forwarded.recv().await.unwrap())
+            .await
+            .unwrap();
     }
     let (out, frames_in) = mpsc::channel(1);
     let (back, frames_back) = mpsc::channel(1);
@@ -164,9 +167,9 @@ async fn a_stalled_receiver_does_not_block_checkpoints() {
     let leader = Member::new(2_000);
     let mut history = puts(0, 500);
     leader.catch_up(&history);
-    let (site, inbox) = inbox();
-    let (out, mut carried) = mpsc::channel(1);
-    let (carrier, frames_in) = mpsc::channel(1);
+    let (staging, inbox) = inbox();
+    let (out, mut forwarded) = mpsc::channel(1);
+    let (forwarder, frames_in) = mpsc::channel(1);
     let (back, frames_back) = mpsc::channel(1);
     let options = Options {
         view_bytes_max: 10_000,
@@ -176,40 +179,43 @@ async fn a_stalled_receiver_does_not_block_checkpoints() {
     let is_exporting = || leader.state.read().store.is_exporting();
     let receiving = async {
         for _ in 0..3 {
-            carrier.send(carried.recv().await.unwrap()).await.unwrap();
+            forwarder
+                .send(forwarded.recv().await.unwrap())
+                .await
+                .unwrap();
         }
         until("a view is taken", is_exporting).await;
         assert!(!leader.checkpoint());
         history.extend(puts(500, 800));
         leader.catch_up(&history);
-        until("the view is given up", || !is_exporting()).await;
+        until("the view is released", || !is_exporting()).await;
         assert!(leader.checkpoint());
         // Finally forwards the remaining frames.
-        carry(carried, carrier, usize::MAX).await;
+        forward(forwarded, forwarder, usize::MAX).await;
     };
     let (received, ()) = tokio::join!(receive(&inbox, frames_in, back), receiving);
     let sent = sending.await.unwrap().unwrap();
     assert_eq!(sent.views, 2);
     assert_same(
         owned_after(leader).await,
-        open(&site, &received.unwrap()),
+        open(&staging, &received.unwrap()),
         "slow",
     );
 
     let leader = Member::new(2_000);
     leader.catch_up(&history);
-    let (out, carried) = mpsc::channel(1);
+    let (out, forwarded) = mpsc::channel(1);
     let (back, frames_back) = mpsc::channel::<Bytes>(1);
     let mut hello = Box::pin(send(leader.source(), greeting(), fast(), out, frames_back));
     assert!(futures::poll!(&mut hello).is_pending());
     drop(hello);
     owned_after(leader).await;
-    drop((carried, back));
+    drop((forwarded, back));
 }
 
 /// Takes the state once the finished threads have released it.
 async fn owned_after(leader: Member) -> State {
-    until("nobody else has the state", || {
+    until("the state is no longer shared", || {
         Arc::strong_count(&leader.state) == 1
     })
     .await;
@@ -236,35 +242,35 @@ async fn in_flight_data_is_bounded() {
         state.applied = (1, TERM);
     }
     assert!(leader.checkpoint());
-    let (site, inbox) = inbox();
-    let (out, mut carried) = mpsc::channel::<Bytes>(FRAMES);
-    let (carrier, frames_in) = mpsc::channel(FRAMES);
+    let (staging, inbox) = inbox();
+    let (out, mut forwarded) = mpsc::channel::<Bytes>(FRAMES);
+    let (forwarder, frames_in) = mpsc::channel(FRAMES);
     let (back, frames_back) = mpsc::channel(FRAMES);
     let (largest, total) = (AtomicUsize::new(0), AtomicUsize::new(0));
-    let carrying = async {
-        while let Some(frame) = carried.recv().await {
+    let forwarding = async {
+        while let Some(frame) = forwarded.recv().await {
             largest.fetch_max(frame.len(), Ordering::Relaxed);
             total.fetch_add(frame.len(), Ordering::Relaxed);
-            if carrier.send(frame).await.is_err() {
+            if forwarder.send(frame).await.is_err() {
                 return;
             }
         }
     };
     let started = Instant::now();
     let sending = send(leader.source(), greeting(), fast(), out, frames_back);
-    let (sent, received, ()) = tokio::join!(sending, receive(&inbox, frames_in, back), carrying);
+    let (sent, received, ()) = tokio::join!(sending, receive(&inbox, frames_in, back), forwarding);
     let (sent, received) = (sent.unwrap(), received.unwrap());
     let (largest, total) = (largest.into_inner(), total.into_inner());
     // Both channels full, one frame at each end, one being forwarded, and its source chunk.
     let held = largest * (2 * FRAMES + 4);
     println!(
-        "{} records, {total} bytes, at most {held} of them under way, in {:?}",
+        "{} records, {total} bytes, at most {held} of them in flight, in {:?}",
         sent.records.0,
         started.elapsed()
     );
     assert_eq!(sent.records, (u64::from(KEYS), 0));
     assert!(held < 1 << 20, "{held} bytes");
-    let theirs = open(&site, &received);
+    let theirs = open(&staging, &received);
     assert_eq!(theirs.store.key_count(), KEYS as usize);
     let ours = leader.state.read();
     assert_eq!(

@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::*;
 use crate::snapshot_transfer::frame::Frame;
-use crate::snapshot_transfer::incoming::{Heard, Incoming};
+use crate::snapshot_transfer::incoming::{FrameOutcome, Incoming};
 use crate::snapshot_transfer::outgoing::{Outgoing, Turn};
 
 /// One stream between two ends.
@@ -38,10 +38,10 @@ impl Stream {
 
     fn deliver(&mut self, incoming: &mut Incoming) -> Result<(), Error> {
         while let Some(frame) = self.to_receiver.pop_front() {
-            match incoming.hear(frame)? {
-                Heard::Nothing => {}
-                Heard::Reply(reply) => self.to_sender.push_back(reply),
-                Heard::Received(received, verdict) => {
+            match incoming.handle_frame(frame)? {
+                FrameOutcome::Nothing => {}
+                FrameOutcome::Reply(reply) => self.to_sender.push_back(reply),
+                FrameOutcome::Received(received, verdict) => {
                     self.to_sender.push_back(verdict);
                     self.received = Some(*received);
                 }
@@ -53,7 +53,7 @@ impl Stream {
     /// Runs one step of the sender.
     fn turn(&mut self) -> Result<Moved, Error> {
         while let Some(frame) = self.to_sender.pop_front() {
-            self.outgoing.hear(frame)?;
+            self.outgoing.handle_frame(frame)?;
         }
         Ok(match self.outgoing.turn()? {
             Turn::Frame(frame) => {
@@ -109,13 +109,13 @@ fn a_plain_transfer_brings_the_same_state() {
         leader.catch_up(&history[..end]);
         leader.clean(&mut rng);
     }
-    let site = Arc::new(MemoryStaging::new());
-    let mut incoming = Incoming::new(CLUSTER, site.clone());
+    let staging = Arc::new(MemoryStaging::new());
+    let mut incoming = Incoming::new(CLUSTER, staging.clone());
     let (sent, received) = whole(&leader, &mut incoming).unwrap();
     assert_eq!((sent.index, sent.term, sent.views), (400, TERM, 1));
     assert_eq!((received.index, received.term), (400, TERM));
     assert_eq!(received.message, "raft's");
-    let theirs = open(&site, &received);
+    let theirs = open(&staging, &received);
     assert_eq!(theirs.applied, (400, TERM));
     assert_same(owned(leader), theirs, &format!("seed {seed}"));
     let again = Member::new(600);
@@ -123,7 +123,7 @@ fn a_plain_transfer_brings_the_same_state() {
     let (_, received) = whole(&again, &mut incoming).unwrap();
     assert_same(
         owned(again),
-        open(&site, &received),
+        open(&staging, &received),
         &format!("seed {seed}, again"),
     );
 }
@@ -135,11 +135,11 @@ fn an_empty_store_is_transferred_too() {
         id: 7,
         ttl: 60,
     })]);
-    let site = Arc::new(MemoryStaging::new());
-    let mut incoming = Incoming::new(CLUSTER, site.clone());
+    let staging = Arc::new(MemoryStaging::new());
+    let mut incoming = Incoming::new(CLUSTER, staging.clone());
     let (sent, received) = whole(&leader, &mut incoming).unwrap();
     assert_eq!(sent.records, (0, 0));
-    assert_same(owned(leader), open(&site, &received), "empty");
+    assert_same(owned(leader), open(&staging, &received), "empty");
 }
 
 /// The transfer is interrupted at random, losing in-flight frames, and resumes from any member as leader. Meanwhile
@@ -163,8 +163,8 @@ fn interrupted_transfers_bring_the_same_state() {
             rounds_max: 3,
             ..Options::default()
         };
-        let site = Arc::new(MemoryStaging::new());
-        let mut incoming = Incoming::new(CLUSTER, site.clone());
+        let staging = Arc::new(MemoryStaging::new());
+        let mut incoming = Incoming::new(CLUSTER, staging.clone());
         let mut done = rng.random_range(0..length);
         let received = loop {
             streams += 1;
@@ -214,7 +214,7 @@ fn interrupted_transfers_bring_the_same_state() {
             }
         };
         let ours = replayed(&history, received.index as usize);
-        assert_same(ours, open(&site, &received), &what);
+        assert_same(ours, open(&staging, &received), &what);
     }
     assert!(streams > 200, "{streams} streams");
     assert!(views > 160 && rounds > 5, "{views} views, {rounds} rounds");
@@ -238,8 +238,8 @@ fn an_abandoned_view_keeps_both_ends_consistent() {
     while !cleaned.state.write().store.compact_step(100) {}
     late.checkpoint();
 
-    let site = Arc::new(MemoryStaging::new());
-    let mut incoming = Incoming::new(CLUSTER, site.clone());
+    let staging = Arc::new(MemoryStaging::new());
+    let mut incoming = Incoming::new(CLUSTER, staging.clone());
     let mut stream = Stream::new(cleaned.source(), Options::default(), &mut incoming);
     while incoming.position() == crate::mvcc::Revision::default() {
         stream.turn().unwrap();
@@ -259,7 +259,7 @@ fn an_abandoned_view_keeps_both_ends_consistent() {
     late.catch_up(&history);
     let (sent, received) = stream.run(&mut incoming).unwrap();
     assert!(sent.views > 1, "{sent:?}");
-    assert_same(owned(late), open(&site, &received), "late");
+    assert_same(owned(late), open(&staging, &received), "late");
 }
 
 /// Collects all of the sender's frames, for later delivery.
@@ -314,7 +314,7 @@ fn damaged_missing_repeated_and_swapped_frames_are_rejected() {
             let mut position = incoming.position();
             let mut failed = None;
             for frame in header {
-                match incoming.hear(frame) {
+                match incoming.handle_frame(frame) {
                     Ok(_) => position = incoming.position(),
                     Err(error) => {
                         failed = Some(error);
@@ -330,7 +330,7 @@ fn damaged_missing_repeated_and_swapped_frames_are_rejected() {
             assert!(matches!(error, Error::Frame { .. }), "{error}");
             assert_eq!(incoming.position(), position, "nothing more was taken in");
             // After an error, only a new stream can continue.
-            assert!(incoming.hear(frames[wrong].clone()).is_err());
+            assert!(incoming.handle_frame(frames[wrong].clone()).is_err());
             if position != crate::mvcc::Revision::default() {
                 incoming.begin();
                 let (sent, _) = whole(&leader, &mut incoming).unwrap();
@@ -342,11 +342,11 @@ fn damaged_missing_repeated_and_swapped_frames_are_rejected() {
 
 #[test]
 fn another_cluster_and_an_older_view_are_rejected() {
-    let site = Arc::new(MemoryStaging::new());
-    let mut other = Incoming::new(CLUSTER + 1, site.clone());
+    let staging = Arc::new(MemoryStaging::new());
+    let mut other = Incoming::new(CLUSTER + 1, staging.clone());
     let error = whole(&leader(1, 20), &mut other).unwrap_err();
     assert_eq!(error.to_string(), "cluster ID mismatch");
-    let mut incoming = Incoming::new(CLUSTER, site);
+    let mut incoming = Incoming::new(CLUSTER, staging);
     let mut stream = Stream::new(leader(1, 100).source(), Options::default(), &mut incoming);
     for _ in 0..6 {
         stream.turn().unwrap();
@@ -383,13 +383,15 @@ fn a_wrong_count_or_hash_fails_the_transfer() {
         }
         let mut incoming = fresh();
         for frame in &frames[..frames.len() - 1] {
-            incoming.hear(frame.clone()).unwrap();
+            incoming.handle_frame(frame.clone()).unwrap();
         }
-        let error = incoming.hear(Frame::End(end).seal(number)).unwrap_err();
+        let error = incoming
+            .handle_frame(Frame::End(end).seal(number))
+            .unwrap_err();
         assert!(matches!(error, Error::Mismatch { .. }), "{error}");
         assert_eq!(incoming.position(), crate::mvcc::Revision::default());
         incoming.begin();
         let (sent, _) = whole(&leader, &mut incoming).unwrap();
-        assert_eq!(sent.records.1, 0, "it began anew");
+        assert_eq!(sent.records.1, 0, "the transfer restarted");
     }
 }

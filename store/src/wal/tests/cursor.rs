@@ -14,7 +14,7 @@ fn filled(disk: &MemoryDisk, rng: &mut StdRng) -> (Wal, Vec<(u64, usize, Positio
     };
     let dir = Path::new(DIR);
     let mut wal = Wal::create(Arc::new(disk.clone()), dir, b"metadata", options).expect("create");
-    let mut places = Vec::new();
+    let mut locations = Vec::new();
     for first in (1..=1_500).step_by(5) {
         let sizes: Vec<usize> = (0..5).map(|_| rng.random_range(0..1_200)).collect();
         let batch = Batch {
@@ -26,21 +26,21 @@ fn filled(disk: &MemoryDisk, rng: &mut StdRng) -> (Wal, Vec<(u64, usize, Positio
         };
         let positions = wal.append(&batch).expect("append");
         let entries = (first..).zip(sizes).zip(positions);
-        places.extend(entries.map(|((at, len), position)| (at, len, position)));
+        locations.extend(entries.map(|((at, len), position)| (at, len, position)));
     }
-    (wal, places)
+    (wal, locations)
 }
 
 #[test]
 fn a_cursor_reads_entries_in_any_order() {
     let disk = MemoryDisk::new();
     let mut rng = StdRng::seed_from_u64(5);
-    let (wal, mut places) = filled(&disk, &mut rng);
+    let (wal, mut locations) = filled(&disk, &mut rng);
     assert!(segments(&disk).len() > 3);
     let mut cursor = wal.reader().cursor();
     let mut hasty = wal.reader().cursor();
     for order in 0..4 {
-        for (index, len, position) in &places {
+        for (index, len, position) in &locations {
             let read = cursor.read(*position).expect("read");
             assert_eq!(read, data(*index, *len), "entry {index} in order {order}");
             // An in-memory disk never blocks.
@@ -50,9 +50,9 @@ fn a_cursor_reads_entries_in_any_order() {
             );
         }
         match order {
-            0 => places.reverse(),
-            1 => places.sort_by_key(|(index, ..)| index % 7),
-            _ => places.shuffle(&mut rng),
+            0 => locations.reverse(),
+            1 => locations.sort_by_key(|(index, ..)| index % 7),
+            _ => locations.shuffle(&mut rng),
         }
     }
 }
@@ -60,14 +60,14 @@ fn a_cursor_reads_entries_in_any_order() {
 #[test]
 fn sequential_access_needs_few_reads() {
     let disk = MemoryDisk::new();
-    let (wal, places) = filled(&disk, &mut StdRng::seed_from_u64(6));
+    let (wal, locations) = filled(&disk, &mut StdRng::seed_from_u64(6));
     let mut cursor = wal.reader().cursor();
     let before = disk.reads();
-    for (_, _, position) in &places {
+    for (_, _, position) in &locations {
         cursor.read(*position).expect("read");
     }
     let reads = disk.reads() - before;
-    assert!(reads < places.len() as u64 / 20, "{reads} reads");
+    assert!(reads < locations.len() as u64 / 20, "{reads} reads");
 }
 
 #[test]

@@ -13,8 +13,11 @@ fn a_full_disk_leaves_the_log_as_it_was() {
         disk.fill_after(Some(written));
         let batch = entries(3..=3, 1, 1200);
         for _ in 0..2 {
-            let refused = wal.append(&batch);
-            assert!(matches!(refused, Err(Error::NoSpace { .. })), "{refused:?}");
+            let rejected = wal.append(&batch);
+            assert!(
+                matches!(rejected, Err(Error::NoSpace { .. })),
+                "{rejected:?}"
+            );
         }
         let image = disk.fork();
         image.crash(Loss::Nothing, 0);
@@ -79,11 +82,11 @@ fn free_space_is_detected_without_an_append() {
         index += 1;
         wal.append(&entries(index..=index, 1, 300)).expect("append");
     }
-    wal.look_for_space();
-    assert!(wal.space_is_low(), "there is no room");
+    wal.check_space();
+    assert!(wal.space_is_low(), "the disk is full");
     disk.set_capacity(None);
-    assert!(wal.space_is_low(), "nobody has looked");
-    wal.look_for_space();
+    assert!(wal.space_is_low(), "space has not been checked yet");
+    wal.check_space();
     assert!(!wal.space_is_low());
 }
 

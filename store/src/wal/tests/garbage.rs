@@ -58,7 +58,7 @@ fn an_entry(index: u64) -> Record<'static> {
 
 #[test]
 fn valid_frames_out_of_order_are_rejected() {
-    open(&craft_one(&[head(), vec![an_entry(1)]])).expect("the craft is right");
+    open(&craft_one(&[head(), vec![an_entry(1)]])).expect("the crafted log is valid");
     let commit = HardState {
         term: 1,
         vote: 1,
@@ -66,7 +66,7 @@ fn valid_frames_out_of_order_are_rejected() {
     };
     let mut twice = head();
     twice.extend(head());
-    let refused = [
+    let rejected = [
         vec![vec![an_entry(1)]],
         vec![head()[..2].to_vec()],
         vec![head(), head()],
@@ -76,7 +76,7 @@ fn valid_frames_out_of_order_are_rejected() {
         vec![head(), vec![an_entry(1), Record::HardState(commit)]],
         vec![head(), vec![Record::Snapshot(u64::MAX, 1, &[])]],
     ];
-    for payloads in refused {
+    for payloads in rejected {
         let error = open(&craft_one(&payloads)).err().expect("refused");
         assert!(is_corrupt(&error), "{payloads:?}: {error}");
     }
@@ -86,7 +86,7 @@ fn valid_frames_out_of_order_are_rejected() {
 fn segments_that_contradict_each_other_are_rejected() {
     let first = [(5, head()), (6, vec![an_entry(1)])];
     let second = [(7, head()), (8, vec![an_entry(2)])];
-    open(&craft(&[&first, &second])).expect("the craft is right");
+    open(&craft(&[&first, &second])).expect("the crafted log is valid");
 
     let mut metadata = head();
     metadata[1] = Record::Metadata(b"other");

@@ -82,7 +82,7 @@ fn the_holes_of_a_sparse_copy_are_allocated() {
     }
     let (mut wal, _) = Wal::open(disk.clone(), dir.path(), options.clone()).expect("open");
     assert!(wal.space_is_low());
-    wal.look_for_space();
+    wal.check_space();
     assert!(!wal.space_is_low());
     for file in &files {
         assert_eq!(file.unallocated_bytes().expect("stat"), 0);

@@ -46,7 +46,7 @@ fn no_bit_flip_is_accepted() {
                     .expect("corrupt");
                 // Even in a blank sector: it may have been the header of a frame.
                 let error = open(&image).err().unwrap_or_else(|| {
-                    panic!("bit {bit} of byte {offset} of {path:?} was believed")
+                    panic!("a flip of bit {bit} of byte {offset} of {path:?} was accepted")
                 });
                 assert!(is_corrupt(&error), "{error}");
                 assert!(
@@ -151,7 +151,7 @@ fn missing_segments_are_noticed() {
     disk.remove(&segment_path(0)).expect("remove");
     let error = open(&disk)
         .err()
-        .expect("the beginning is not behind a snapshot");
+        .expect("no snapshot covers the first segment");
     assert!(is_corrupt(&error), "{error}");
 }
 

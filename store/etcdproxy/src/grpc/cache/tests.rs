@@ -48,9 +48,9 @@ fn compacted_revisions_are_not_served() {
     let mut cache = Cache::default();
     cache.add(&read("a", b"", 5), &pb::RangeResponse::default());
     cache.compact(9);
-    let refused = cache.get(&read("a", b"", 5)).expect_err("compacted");
+    let rejected = cache.get(&read("a", b"", 5)).expect_err("compacted");
     assert_eq!(
-        refused.message(),
+        rejected.message(),
         "etcdserver: mvcc: required revision has been compacted"
     );
 }

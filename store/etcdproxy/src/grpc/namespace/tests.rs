@@ -43,7 +43,7 @@ fn nested_transactions_are_prefixed_and_their_responses_stripped() {
     namespace.txn(&mut outer).expect("it has keys");
     assert!(format!("{outer:?}").contains("b\"nk\""), "{outer:?}");
     let empty = pb::RangeRequest::default();
-    let refused = namespace.read(&mut empty.clone()).expect_err("no key");
-    assert_eq!(refused.message(), "etcdserver: key is not provided");
+    let rejected = namespace.read(&mut empty.clone()).expect_err("no key");
+    assert_eq!(rejected.message(), "etcdserver: key is not provided");
     assert!(Namespace::default().read(&mut empty.clone()).is_ok());
 }

@@ -11,17 +11,17 @@ use super::super::caller::Caller;
 use super::{Repeat, Upstream};
 
 /// Refreshes the endpoints periodically, forever.
-pub(crate) async fn sync(upstream: Arc<Upstream>, pause: Duration) {
-    let nobody = Caller::default();
-    let mut ticks = interval(pause);
+pub(crate) async fn sync(upstream: Arc<Upstream>, period: Duration) {
+    let anonymous = Caller::default();
+    let mut ticks = interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         let request = pb::MemberListRequest { linearizable: true };
         let path = "/etcdserverpb.Cluster/MemberList";
-        let asked =
-            upstream.unary::<_, pb::MemberListResponse>(&nobody, path, request, Repeat::Safe);
-        match asked.await {
+        let call =
+            upstream.unary::<_, pb::MemberListResponse>(&anonymous, path, request, Repeat::Safe);
+        match call.await {
             Ok(reply) => adopt(&upstream, reply.into_inner().members),
             Err(error) => tracing::info!(%error, "Auto sync endpoints failed."),
         }

@@ -12,7 +12,7 @@ const MERGED_BELOW: usize = 5;
 /// Identifies a watcher within the proxy.
 pub(super) type Id = u64;
 /// Identifies an upstream watch within its range.
-pub(super) type Feed = u64;
+pub(super) type BroadcastId = u64;
 
 /// A client's watch on a range.
 #[derive(Debug, Clone, Default)]
@@ -26,7 +26,7 @@ pub(super) struct Watcher {
     /// Whether it requested `prev_kv`.
     pub(super) wants_previous: bool,
     /// The event types that it filters out.
-    pub(super) leaves_out: Vec<EventType>,
+    pub(super) filtered_types: Vec<EventType>,
     /// The header that was last sent to it.
     pub(super) header: Option<pb::ResponseHeader>,
 }
@@ -49,7 +49,7 @@ impl Watcher {
         let new: Vec<&Event> = new.collect();
         let events: Vec<Event> = new
             .iter()
-            .filter(|event| !self.leaves_out.contains(&event.r#type()))
+            .filter(|event| !self.filtered_types.contains(&event.r#type()))
             .map(|event| Event {
                 prev_kv: event.prev_kv.clone().filter(|_| self.wants_previous),
                 ..(*event).clone()
@@ -59,8 +59,8 @@ impl Watcher {
         if let Some(last) = last {
             self.next = last.mod_revision + 1;
         }
-        let is_news = is_progress || response.created || response.canceled;
-        if !is_news && events.is_empty() {
+        let is_new = is_progress || response.created || response.canceled;
+        if !is_new && events.is_empty() {
             return None;
         }
         self.header.clone_from(&response.header);
@@ -74,7 +74,7 @@ impl Watcher {
 
 /// An upstream watch and its watchers.
 struct Shared {
-    feed: Feed,
+    broadcast: BroadcastId,
     /// The first revision not yet received; zero before the first response.
     next: i64,
     has_begun: bool,
@@ -98,7 +98,7 @@ pub(super) enum Outcome {
 #[derive(Default)]
 pub(super) struct Group {
     shared: Vec<Shared>,
-    feeds: Feed,
+    broadcasts: BroadcastId,
 }
 
 impl Group {
@@ -108,7 +108,7 @@ impl Group {
         &mut self,
         id: Id,
         watcher: Watcher,
-    ) -> Result<Option<pb::WatchResponse>, Feed> {
+    ) -> Result<Option<pb::WatchResponse>, BroadcastId> {
         let fits = |shared: &&mut Shared| {
             shared.next <= watcher.next && (shared.next != 0 || watcher.next == 0)
         };
@@ -122,30 +122,37 @@ impl Group {
             shared.watchers.insert(id, watcher);
             return Ok(created);
         }
-        self.feeds += 1;
+        self.broadcasts += 1;
         self.shared.push(Shared {
-            feed: self.feeds,
+            broadcast: self.broadcasts,
             next: watcher.next,
             has_begun: false,
             header: None,
             watchers: HashMap::from([(id, watcher)]),
         });
-        Err(self.feeds)
+        Err(self.broadcasts)
     }
 
     /// The revision at which a watch resumes after its member is lost.
-    pub(super) fn next(&self, feed: Feed) -> Option<i64> {
-        let shared = self.shared.iter().find(|shared| shared.feed == feed);
+    pub(super) fn next(&self, broadcast: BroadcastId) -> Option<i64> {
+        let shared = self
+            .shared
+            .iter()
+            .find(|shared| shared.broadcast == broadcast);
         shared.map(|shared| shared.next)
     }
 
     /// Fans out an upstream response to its watchers.
     pub(super) fn deliver(
         &mut self,
-        feed: Feed,
+        broadcast: BroadcastId,
         response: &pb::WatchResponse,
     ) -> (Deliveries, Outcome) {
-        let Some(at) = self.shared.iter().position(|shared| shared.feed == feed) else {
+        let Some(at) = self
+            .shared
+            .iter()
+            .position(|shared| shared.broadcast == broadcast)
+        else {
             return (Vec::new(), Outcome::Over);
         };
         let shared = &mut self.shared[at];
@@ -179,12 +186,13 @@ impl Group {
 
     /// Has the watchers of a watch share one that is not ahead of it, and returns whether it did.
     fn merge(&mut self, at: usize) -> Outcome {
-        let (next, feed) = (self.shared[at].next, self.shared[at].feed);
+        let (next, broadcast) = (self.shared[at].next, self.shared[at].broadcast);
         if self.shared[at].watchers.len() >= MERGED_BELOW {
             return Outcome::On;
         }
-        let other =
-            |shared: &Shared| shared.feed != feed && shared.has_begun && shared.next <= next;
+        let other = |shared: &Shared| {
+            shared.broadcast != broadcast && shared.has_begun && shared.next <= next
+        };
         let Some(other) = self.shared.iter().position(other) else {
             return Outcome::On;
         };
@@ -195,11 +203,11 @@ impl Group {
     }
 
     /// Removes a watcher; returns it, and the upstream watch if that is now unused.
-    pub(super) fn remove(&mut self, id: Id) -> (Option<Watcher>, Option<Feed>) {
+    pub(super) fn remove(&mut self, id: Id) -> (Option<Watcher>, Option<BroadcastId>) {
         for at in 0..self.shared.len() {
             if let Some(watcher) = self.shared[at].watchers.remove(&id) {
                 let is_empty = self.shared[at].watchers.is_empty();
-                let over = is_empty.then(|| self.shared.swap_remove(at).feed);
+                let over = is_empty.then(|| self.shared.swap_remove(at).broadcast);
                 return (Some(watcher), over);
             }
         }
@@ -217,8 +225,11 @@ impl Group {
     }
 
     /// How many watchers a watch has.
-    pub(super) fn size(&self, feed: Feed) -> usize {
-        let shared = self.shared.iter().find(|shared| shared.feed == feed);
+    pub(super) fn size(&self, broadcast: BroadcastId) -> usize {
+        let shared = self
+            .shared
+            .iter()
+            .find(|shared| shared.broadcast == broadcast);
         shared.map_or(0, |shared| shared.watchers.len())
     }
 }

@@ -12,8 +12,8 @@ use tokio::task::AbortHandle;
 
 use super::super::caller::Caller;
 use super::super::kv::Kv;
-use super::feed;
-use super::group::{Feed, Group, Id, Outcome, Watcher};
+use super::broadcast;
+use super::group::{BroadcastId, Group, Id, Outcome, Watcher};
 
 /// A key range, as clients specify it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -56,7 +56,7 @@ pub(super) struct Ranges {
 #[derive(Default)]
 struct State {
     groups: HashMap<Range, Group>,
-    feeds: HashMap<(Range, Feed), AbortHandle>,
+    broadcasts: HashMap<(Range, BroadcastId), AbortHandle>,
     senders: HashMap<Id, ClientSender>,
     ids: Id,
 }
@@ -88,10 +88,11 @@ impl Ranges {
         match added {
             Ok(Some(created)) => sender.send(created),
             Ok(None) => {}
-            Err(feed) => {
-                let fed = feed::run(Arc::clone(self), range.clone(), feed, caller.clone());
+            Err(broadcast) => {
+                let fed =
+                    broadcast::run(Arc::clone(self), range.clone(), broadcast, caller.clone());
                 let task = tokio::spawn(fed).abort_handle();
-                state.feeds.insert((range.clone(), feed), task);
+                state.broadcasts.insert((range.clone(), broadcast), task);
             }
         }
         state.senders.insert(id, sender);
@@ -106,23 +107,23 @@ impl Ranges {
         let before = group.sharing();
         let (watcher, over) = group.remove(id);
         self.count(before, group.sharing());
-        if let Some(feed) = over {
-            state.end(range, feed);
+        if let Some(broadcast) = over {
+            state.end(range, broadcast);
         }
         watcher.and_then(|watcher| watcher.header)
     }
 
     /// The revision at which a watch resumes; `None` if it has no watchers.
-    pub(super) fn next(&self, range: &Range, feed: Feed) -> Option<i64> {
+    pub(super) fn next(&self, range: &Range, broadcast: BroadcastId) -> Option<i64> {
         let state = self.state.lock();
-        state.groups.get(range)?.next(feed)
+        state.groups.get(range)?.next(broadcast)
     }
 
     /// Fans out an upstream response to its watchers.
     pub(super) fn deliver(
         &self,
         range: &Range,
-        feed: Feed,
+        broadcast: BroadcastId,
         response: &pb::WatchResponse,
     ) -> Outcome {
         let mut state = self.state.lock();
@@ -134,11 +135,11 @@ impl Ranges {
         };
         let before = group.sharing();
         if !response.events.is_empty() {
-            let others = group.size(feed).saturating_sub(1);
+            let others = group.size(broadcast).saturating_sub(1);
             let others = u64::try_from(others).unwrap_or(u64::MAX);
             self.metrics.proxy.events_coalescing.inc_by(others);
         }
-        let (deliveries, outcome) = group.deliver(feed, response);
+        let (deliveries, outcome) = group.deliver(broadcast, response);
         self.count(before, group.sharing());
         for (id, response) in deliveries {
             if let Some(sender) = senders.get(&id) {
@@ -146,7 +147,7 @@ impl Ranges {
             }
         }
         if outcome == Outcome::Over {
-            state.forget(range, feed);
+            state.forget(range, broadcast);
         }
         outcome
     }
@@ -159,16 +160,16 @@ impl Ranges {
 
 impl State {
     /// Stops an upstream watch without watchers.
-    fn end(&mut self, range: &Range, feed: Feed) {
-        if let Some(task) = self.feeds.get(&(range.clone(), feed)) {
+    fn end(&mut self, range: &Range, broadcast: BroadcastId) {
+        if let Some(task) = self.broadcasts.get(&(range.clone(), broadcast)) {
             task.abort();
         }
-        self.forget(range, feed);
+        self.forget(range, broadcast);
     }
 
     /// Removes an ended upstream watch, and its range if it was the last.
-    fn forget(&mut self, range: &Range, feed: Feed) {
-        self.feeds.remove(&(range.clone(), feed));
+    fn forget(&mut self, range: &Range, broadcast: BroadcastId) {
+        self.broadcasts.remove(&(range.clone(), broadcast));
         if self.groups.get(range).is_some_and(Group::is_empty) {
             self.groups.remove(range);
         }

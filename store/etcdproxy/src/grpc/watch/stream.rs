@@ -161,7 +161,7 @@ impl Watches {
             next: create.start_revision,
             wants_progress: create.progress_notify,
             wants_previous: create.prev_kv,
-            leaves_out: create.filters.iter().filter_map(filter).collect(),
+            filtered_types: create.filters.iter().filter_map(filter).collect(),
             header: None,
         };
         self.next += 1;

@@ -12,7 +12,7 @@ use crate::rpc::CommonName;
 
 /// The access that a request needs.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::http::v2) enum Wanted<'a> {
+pub(in crate::http::v2) enum Access<'a> {
     /// An operation that requires root.
     Root,
     /// Readable by all, writable only by root.
@@ -27,9 +27,9 @@ pub(in crate::http::v2) enum Wanted<'a> {
 }
 
 /// Whether a request is authorized.
-pub(in crate::http::v2) async fn may(api: &V2Api, parts: &Parts, wanted: Wanted<'_>) -> bool {
+pub(in crate::http::v2) async fn may(api: &V2Api, parts: &Parts, wanted: Access<'_>) -> bool {
     let only_reads = only_reads(&parts.method);
-    if matches!(wanted, Wanted::RootToWrite) && only_reads {
+    if matches!(wanted, Access::RootToWrite) && only_reads {
         return true;
     }
     let store = Store(api);
@@ -42,14 +42,14 @@ pub(in crate::http::v2) async fn may(api: &V2Api, parts: &Parts, wanted: Wanted<
         false => by_certificate(&store, parts).await,
     };
     match (wanted, user) {
-        (Wanted::Key { key, recursive }, Some(user)) => {
+        (Access::Key { key, recursive }, Some(user)) => {
             is_permitted(&store, &user, key, recursive, !only_reads).await
         }
-        (Wanted::Key { key, .. }, None) if !is_named => {
+        (Access::Key { key, .. }, None) if !is_named => {
             let guest = store.role(GUEST, false).await;
             guest.is_ok_and(|guest| guest.permits(key, false, !only_reads))
         }
-        (Wanted::Root | Wanted::RootToWrite, Some(user)) => {
+        (Access::Root | Access::RootToWrite, Some(user)) => {
             user.role_names().any(|role| role == ROOT)
         }
         (_, None) => false,
@@ -80,7 +80,7 @@ async fn by_password(store: &Store<'_>, headers: &HeaderMap) -> Option<User> {
         return None;
     };
     let user = store.user(&name, false).await.ok()?;
-    if !store.is_right(&user, password).await {
+    if !store.is_valid(&user, password).await {
         tracing::warn!(user = name, "incorrect password");
         return None;
     }

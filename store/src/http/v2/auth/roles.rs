@@ -4,7 +4,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Serialize;
 
-use super::super::{Refusal, object};
+use super::super::{ApiError, object};
 use super::tables::Role;
 use super::{AuthRequest, done};
 
@@ -13,8 +13,8 @@ struct All {
     roles: Vec<Role>,
 }
 
-pub(super) async fn list(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
-    let store = asked.store();
+pub(super) async fn list(auth_request: &AuthRequest<'_>) -> Result<Response, ApiError> {
+    let store = auth_request.store();
     let mut roles = Vec::new();
     for name in store.roles().await? {
         roles.push(store.role(&name, false).await?);
@@ -22,22 +22,22 @@ pub(super) async fn list(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
     Ok(object(StatusCode::OK, &All { roles }))
 }
 
-pub(super) async fn one(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
-    let store = asked.store();
-    match asked.parts.method.as_str() {
-        "PUT" => put(asked, name).await,
+pub(super) async fn one(auth_request: &AuthRequest<'_>, name: &str) -> Result<Response, ApiError> {
+    let store = auth_request.store();
+    match auth_request.parts.method.as_str() {
+        "PUT" => put(auth_request, name).await,
         "DELETE" => store.delete_role(name).await.map(|()| done()),
         _ => Ok(object(StatusCode::OK, &store.role(name, false).await?)),
     }
 }
 
-async fn put(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
-    let bad = |text| Err(Refusal::new(StatusCode::BAD_REQUEST, text));
-    let role: Role = asked.read()?;
+async fn put(auth_request: &AuthRequest<'_>, name: &str) -> Result<Response, ApiError> {
+    let bad = |text| Err(ApiError::new(StatusCode::BAD_REQUEST, text));
+    let role: Role = auth_request.read()?;
     if role.role != name {
         return bad("Role JSON name does not match the name in the URL");
     }
-    let store = asked.store();
+    let store = auth_request.store();
     if !role.changes() {
         store.create_role(&role).await?;
         return Ok(object(StatusCode::CREATED, &role));

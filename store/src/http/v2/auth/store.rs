@@ -4,8 +4,8 @@ use axum::http::StatusCode;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::super::{Failure, Refusal, V2Api, json};
-use super::refused;
+use super::super::{ApiError, Failure, V2Api, json};
+use super::rejected;
 use super::tables::{GUEST, ROOT, Role, User};
 use crate::auth::Passwords;
 use crate::clock;
@@ -14,24 +14,24 @@ use crate::v2::{Code, Error, Method, PERMISSIONS, Request, path};
 /// Users and roles of a cluster.
 pub(super) struct Store<'a>(pub(super) &'a V2Api);
 
-fn of(failure: Failure) -> Refusal {
+fn of(failure: Failure) -> ApiError {
     match failure {
-        Failure::Refused(error) => {
+        Failure::Rejected(error) => {
             let status = StatusCode::from_u16(error.code.status());
-            Refusal {
+            ApiError {
                 status: status.unwrap_or(StatusCode::BAD_REQUEST),
                 text: error.to_string(),
             }
         }
-        Failure::Cluster(why) => Refusal::internal(&why),
+        Failure::Cluster(why) => ApiError::internal(&why),
     }
 }
 
 fn is(failure: &Failure, code: Code) -> bool {
-    matches!(failure, Failure::Refused(error) if error.code == code)
+    matches!(failure, Failure::Rejected(error) if error.code == code)
 }
 
-fn place(rest: &str) -> String {
+fn key_path(rest: &str) -> String {
     path::clean(&format!("{PERMISSIONS}/{rest}"))
 }
 
@@ -42,13 +42,13 @@ impl Store<'_> {
     }
 
     /// Reads a user, linearizably if `quorum`.
-    pub(super) async fn user(&self, name: &str, quorum: bool) -> Result<User, Refusal> {
+    pub(super) async fn user(&self, name: &str, quorum: bool) -> Result<User, ApiError> {
         let found = self.read::<User>(&format!("users/{name}"), quorum).await;
         Ok(found.map_err(missing("User", name))?.with_root())
     }
 
     /// Reads a role, linearizably if `quorum`.
-    pub(super) async fn role(&self, name: &str, quorum: bool) -> Result<Role, Refusal> {
+    pub(super) async fn role(&self, name: &str, quorum: bool) -> Result<Role, ApiError> {
         if name == ROOT {
             return Ok(Role::of_everything(ROOT));
         }
@@ -57,12 +57,12 @@ impl Store<'_> {
     }
 
     /// The names of all users.
-    pub(super) async fn users(&self) -> Result<Vec<String>, Refusal> {
+    pub(super) async fn users(&self) -> Result<Vec<String>, ApiError> {
         self.names("users").await
     }
 
     /// The names of all roles.
-    pub(super) async fn roles(&self) -> Result<Vec<String>, Refusal> {
+    pub(super) async fn roles(&self) -> Result<Vec<String>, ApiError> {
         let mut names = self.names("roles").await?;
         names.push(ROOT.to_owned());
         names.sort_unstable();
@@ -70,23 +70,23 @@ impl Store<'_> {
     }
 
     /// Creates a user.
-    pub(super) async fn create_user(&self, user: User) -> Result<User, Refusal> {
+    pub(super) async fn create_user(&self, user: User) -> Result<User, ApiError> {
         let mut user = user.with_root();
         if user.password.is_empty() {
             let text = format!("Cannot create user {} with an empty password", user.user);
-            return Err(refused(StatusCode::BAD_REQUEST, text));
+            return Err(rejected(StatusCode::BAD_REQUEST, text));
         }
         user.password = self.hash(user.password).await?;
         let made = self
             .write(&format!("users/{}", user.user), &user, false)
             .await;
         let text = format!("User {} already exists.", user.user);
-        made.map_err(or_told(Code::NodeExist, StatusCode::CONFLICT, text))?;
+        made.map_err(map_code(Code::NodeExist, StatusCode::CONFLICT, text))?;
         Ok(user)
     }
 
     /// Creates or updates a user. The flag is true if it was created.
-    pub(super) async fn create_or_update_user(&self, user: User) -> Result<(User, bool), Refusal> {
+    pub(super) async fn create_or_update_user(&self, user: User) -> Result<(User, bool), ApiError> {
         match self.user(&user.user, true).await {
             Ok(_) => Ok((self.update_user(user).await?, false)),
             Err(_) => Ok((self.create_user(user).await?, true)),
@@ -94,7 +94,7 @@ impl Store<'_> {
     }
 
     /// Changes a user.
-    pub(super) async fn update_user(&self, change: User) -> Result<User, Refusal> {
+    pub(super) async fn update_user(&self, change: User) -> Result<User, ApiError> {
         let old = self.user(&change.user, true).await?;
         let hashed = match change.password.is_empty() {
             true => None,
@@ -103,61 +103,61 @@ impl Store<'_> {
         let new = old.merged(&change, hashed)?;
         if new == old {
             let text = "User not updated. Use grant/revoke/password to update the user.";
-            return Err(refused(StatusCode::BAD_REQUEST, text));
+            return Err(rejected(StatusCode::BAD_REQUEST, text));
         }
-        let place = format!("users/{}", change.user);
-        self.write(&place, &new, true).await.map_err(of)?;
+        let key_path = format!("users/{}", change.user);
+        self.write(&key_path, &new, true).await.map_err(of)?;
         Ok(new)
     }
 
     /// Removes a user.
-    pub(super) async fn delete_user(&self, name: &str) -> Result<(), Refusal> {
+    pub(super) async fn delete_user(&self, name: &str) -> Result<(), ApiError> {
         if name == ROOT && self.is_enabled().await {
             let text = "Cannot delete root user while auth is enabled.";
-            return Err(refused(StatusCode::FORBIDDEN, text));
+            return Err(rejected(StatusCode::FORBIDDEN, text));
         }
         let gone = self.remove(&format!("users/{name}")).await;
         gone.map_err(|failure| match is(&failure, Code::KeyNotFound) {
-            true => refused(StatusCode::NOT_FOUND, format!("User {name} does not exist")),
+            true => rejected(StatusCode::NOT_FOUND, format!("User {name} does not exist")),
             false => of(failure),
         })
     }
 
     /// Creates a role.
-    pub(super) async fn create_role(&self, role: &Role) -> Result<(), Refusal> {
+    pub(super) async fn create_role(&self, role: &Role) -> Result<(), ApiError> {
         not_root(&role.role)?;
         let made = self
             .write(&format!("roles/{}", role.role), role, false)
             .await;
         let text = format!("Role {} already exists.", role.role);
-        made.map_err(or_told(Code::NodeExist, StatusCode::CONFLICT, text))
+        made.map_err(map_code(Code::NodeExist, StatusCode::CONFLICT, text))
     }
 
     /// Changes a role.
-    pub(super) async fn update_role(&self, change: &Role) -> Result<Role, Refusal> {
+    pub(super) async fn update_role(&self, change: &Role) -> Result<Role, ApiError> {
         not_root(&change.role)?;
         let old = self.role(&change.role, true).await?;
         let new = old.merged(change)?;
         if new == old {
             let text = "Role not updated. Use grant/revoke to update the role.";
-            return Err(refused(StatusCode::BAD_REQUEST, text));
+            return Err(rejected(StatusCode::BAD_REQUEST, text));
         }
-        let place = format!("roles/{}", change.role);
-        self.write(&place, &new, true).await.map_err(of)?;
+        let key_path = format!("roles/{}", change.role);
+        self.write(&key_path, &new, true).await.map_err(of)?;
         Ok(new)
     }
 
     /// Removes a role.
-    pub(super) async fn delete_role(&self, name: &str) -> Result<(), Refusal> {
+    pub(super) async fn delete_role(&self, name: &str) -> Result<(), ApiError> {
         not_root(name)?;
         let gone = self.remove(&format!("roles/{name}")).await;
         let text = format!("Role {name} doesn't exist.");
-        gone.map_err(or_told(Code::KeyNotFound, StatusCode::NOT_FOUND, text))
+        gone.map_err(map_code(Code::KeyNotFound, StatusCode::NOT_FOUND, text))
     }
 
     /// Enables authentication.
-    pub(super) async fn enable(&self) -> Result<(), Refusal> {
-        let conflict = |text| Err(refused(StatusCode::CONFLICT, text));
+    pub(super) async fn enable(&self) -> Result<(), ApiError> {
+        let conflict = |text| Err(rejected(StatusCode::CONFLICT, text));
         if self.is_enabled().await {
             return conflict("already enabled");
         }
@@ -173,9 +173,9 @@ impl Store<'_> {
     }
 
     /// Disables authentication.
-    pub(super) async fn disable(&self) -> Result<(), Refusal> {
+    pub(super) async fn disable(&self) -> Result<(), ApiError> {
         if !self.is_enabled().await {
-            return Err(refused(StatusCode::CONFLICT, "already disabled"));
+            return Err(rejected(StatusCode::CONFLICT, "already disabled"));
         }
         self.write("enabled", &false, true).await.map_err(of)?;
         tracing::info!("disabled v2 API auth");
@@ -183,25 +183,25 @@ impl Store<'_> {
     }
 
     /// Verifies a user's password.
-    pub(super) async fn is_right(&self, user: &User, password: String) -> bool {
+    pub(super) async fn is_valid(&self, user: &User, password: String) -> bool {
         let hashed = user.password.clone().into_bytes();
         let member = &self.0.member;
         if member.passwords.is_remembered(&password, &hashed) {
             return true;
         }
         let check = move |passwords: &Passwords| passwords.check(&password, &hashed);
-        member.slowly(check).await.unwrap_or(false)
+        member.run_bcrypt(check).await.unwrap_or(false)
     }
 
-    async fn hash(&self, password: String) -> Result<String, Refusal> {
+    async fn hash(&self, password: String) -> Result<String, ApiError> {
         let hash = move |passwords: &Passwords| passwords.bcrypt(&password);
-        let hashed = self.0.member.slowly(hash).await;
-        let hashed = hashed.map_err(|status| Refusal::internal(&status.message()))?;
-        hashed.map_err(|error| Refusal::internal(&error))
+        let hashed = self.0.member.run_bcrypt(hash).await;
+        let hashed = hashed.map_err(|status| ApiError::internal(&status.message()))?;
+        hashed.map_err(|error| ApiError::internal(&error))
     }
 
-    async fn names(&self, of_what: &str) -> Result<Vec<String>, Refusal> {
-        let found = match self.0.get(&place(of_what), false, false).await {
+    async fn names(&self, of_what: &str) -> Result<Vec<String>, ApiError> {
+        let found = match self.0.get(&key_path(of_what), false, false).await {
             Ok(event) => event.node.nodes,
             Err(failure) if is(&failure, Code::KeyNotFound) => Vec::new(),
             Err(failure) => return Err(of(failure)),
@@ -211,10 +211,10 @@ impl Store<'_> {
     }
 
     async fn read<T: DeserializeOwned>(&self, what: &str, quorum: bool) -> Result<T, Failure> {
-        let place = place(what);
-        let event = self.0.get(&place, false, quorum).await?;
+        let key_path = key_path(what);
+        let event = self.0.get(&key_path, false, quorum).await?;
         // A name that resolves to the directory itself is not found; etcd's handler panics on it.
-        let none = || Error::new(Code::KeyNotFound, place.as_str(), event.at);
+        let none = || Error::new(Code::KeyNotFound, key_path.as_str(), event.at);
         let text = event.node.value.ok_or_else(none)?;
         let read = serde_json::from_str(&text);
         read.map_err(|error| Failure::Cluster(error.to_string()))
@@ -230,14 +230,14 @@ impl Store<'_> {
         let request = Request {
             value: json::text(value),
             prev_exist: Some(prev_exist),
-            ..Request::new(Method::Put, place(what), clock::unix_nanos())
+            ..Request::new(Method::Put, key_path(what), clock::unix_nanos())
         };
         self.0.write(request).await.map(drop)
     }
 
     async fn remove(&self, what: &str) -> Result<(), Failure> {
         self.ensure_directories().await?;
-        let request = Request::new(Method::Delete, place(what), clock::unix_nanos());
+        let request = Request::new(Method::Delete, key_path(what), clock::unix_nanos());
         self.0.write(request).await.map(drop)
     }
 
@@ -249,8 +249,8 @@ impl Store<'_> {
             ("roles", true),
             ("enabled", false),
         ] {
-            let place = place(what);
-            if self.0.get(&place, false, false).await.is_ok() {
+            let key_path = key_path(what);
+            if self.0.get(&key_path, false, false).await.is_ok() {
                 continue;
             }
             let value = if dir { "" } else { "false" };
@@ -258,7 +258,7 @@ impl Store<'_> {
                 value: value.to_owned(),
                 dir,
                 prev_exist: Some(false),
-                ..Request::new(Method::Put, place, clock::unix_nanos())
+                ..Request::new(Method::Put, key_path, clock::unix_nanos())
             };
             match self.0.write(request).await {
                 Err(failure) if !is(&failure, Code::NodeExist) => return Err(failure),
@@ -269,24 +269,24 @@ impl Store<'_> {
     }
 }
 
-fn not_root(role: &str) -> Result<(), Refusal> {
+fn not_root(role: &str) -> Result<(), ApiError> {
     if role == ROOT {
         let text = format!("Cannot modify role {role}: is root role.");
-        return Err(refused(StatusCode::FORBIDDEN, text));
+        return Err(rejected(StatusCode::FORBIDDEN, text));
     }
     Ok(())
 }
 
 /// Maps "key not found" to the error for a missing user or role.
-fn missing(kind: &str, name: &str) -> impl FnOnce(Failure) -> Refusal {
+fn missing(kind: &str, name: &str) -> impl FnOnce(Failure) -> ApiError {
     let text = format!("{kind} {name} does not exist.");
-    or_told(Code::KeyNotFound, StatusCode::NOT_FOUND, text)
+    map_code(Code::KeyNotFound, StatusCode::NOT_FOUND, text)
 }
 
 /// Maps the store error `code` to an HTTP error with this status and message.
-fn or_told(code: Code, status: StatusCode, text: String) -> impl FnOnce(Failure) -> Refusal {
+fn map_code(code: Code, status: StatusCode, text: String) -> impl FnOnce(Failure) -> ApiError {
     move |failure| match is(&failure, code) {
-        true => refused(status, text),
+        true => rejected(status, text),
         false => of(failure),
     }
 }

@@ -5,8 +5,8 @@
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 
-use super::super::Refusal;
-use super::refused;
+use super::super::ApiError;
+use super::rejected;
 
 /// The role that may do everything, and the user that always has it.
 pub(super) const ROOT: &str = "root";
@@ -90,10 +90,10 @@ impl User {
     }
 
     /// Returns this user with the update's password and roles applied.
-    pub(super) fn merged(&self, change: &User, hashed: Option<String>) -> Result<User, Refusal> {
+    pub(super) fn merged(&self, change: &User, hashed: Option<String>) -> Result<User, ApiError> {
         let conflict = |what: &str, role: &str| {
             let text = format!("{what} role {role} for user {}", change.user);
-            refused(StatusCode::CONFLICT, text)
+            rejected(StatusCode::CONFLICT, text)
         };
         let mut roles: Vec<String> = self.roles.clone().unwrap_or_default();
         for role in change.grant.iter().flatten() {
@@ -138,7 +138,7 @@ impl Role {
     }
 
     /// Returns this role with the update applied.
-    pub(super) fn merged(&self, change: &Role) -> Result<Role, Refusal> {
+    pub(super) fn merged(&self, change: &Role) -> Result<Role, ApiError> {
         let mut kv = self.permissions.kv.clone();
         if let Some(grant) = &change.grant {
             kv = kv.granted(&grant.kv)?;
@@ -166,13 +166,13 @@ impl Permissions {
 }
 
 impl Paths {
-    fn granted(&self, more: &Paths) -> Result<Paths, Refusal> {
+    fn granted(&self, more: &Paths) -> Result<Paths, ApiError> {
         let add = |known: &Option<Vec<String>>, more: &Option<Vec<String>>, what: &str| {
             let mut paths: Vec<String> = known.clone().unwrap_or_default();
             for path in more.iter().flatten() {
                 if paths.contains(path) {
                     let text = format!("Granting duplicate {what} permission {path}");
-                    return Err(refused(StatusCode::CONFLICT, text));
+                    return Err(rejected(StatusCode::CONFLICT, text));
                 }
                 paths.push(path.clone());
             }

@@ -4,7 +4,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Serialize;
 
-use super::super::{Refusal, object};
+use super::super::{ApiError, object};
 use super::tables::{Role, User};
 use super::{AuthRequest, done};
 
@@ -22,8 +22,8 @@ struct All {
     users: Option<Vec<WithRoles>>,
 }
 
-pub(super) async fn list(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
-    let store = asked.store();
+pub(super) async fn list(auth_request: &AuthRequest<'_>) -> Result<Response, ApiError> {
+    let store = auth_request.store();
     let mut users = Vec::new();
     for name in store.users().await? {
         let user = store.user(&name, false).await?;
@@ -41,10 +41,10 @@ pub(super) async fn list(asked: &AuthRequest<'_>) -> Result<Response, Refusal> {
     Ok(object(StatusCode::OK, &All { users }))
 }
 
-pub(super) async fn one(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
-    let store = asked.store();
-    match asked.parts.method.as_str() {
-        "PUT" => put(asked, name).await,
+pub(super) async fn one(auth_request: &AuthRequest<'_>, name: &str) -> Result<Response, ApiError> {
+    let store = auth_request.store();
+    match auth_request.parts.method.as_str() {
+        "PUT" => put(auth_request, name).await,
         "DELETE" => store.delete_user(name).await.map(|()| done()),
         _ => {
             let user = store.user(name, false).await?;
@@ -58,13 +58,13 @@ pub(super) async fn one(asked: &AuthRequest<'_>, name: &str) -> Result<Response,
     }
 }
 
-async fn put(asked: &AuthRequest<'_>, name: &str) -> Result<Response, Refusal> {
-    let bad = |text| Err(Refusal::new(StatusCode::BAD_REQUEST, text));
-    let user: User = asked.read()?;
+async fn put(auth_request: &AuthRequest<'_>, name: &str) -> Result<Response, ApiError> {
+    let bad = |text| Err(ApiError::new(StatusCode::BAD_REQUEST, text));
+    let user: User = auth_request.read()?;
     if user.user != name {
         return bad("User JSON name does not match the name in the URL");
     }
-    let store = asked.store();
+    let store = auth_request.store();
     let (out, created) = match (user.changes_roles(), user.names_roles()) {
         (true, true) => return bad("User JSON contains both roles and grant/revoke"),
         (true, false) => (store.update_user(user).await?, false),

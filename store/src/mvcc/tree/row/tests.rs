@@ -25,9 +25,9 @@ proptest! {
     fn searches_as_a_sorted_vector_does(keys in vec(key(), 1..90), others in vec(key(), 20), cut: Index, first in key()) {
         let (mut row, mut model) = (Row::new(), Vec::new());
         for key in &keys {
-            let place = model.binary_search(key);
-            prop_assert_eq!(row.search(0, key), place);
-            match place {
+            let location = model.binary_search(key);
+            prop_assert_eq!(row.search(0, key), location);
+            match location {
                 Ok(at) => {
                     row.remove(at);
                     model.remove(at);

@@ -61,9 +61,9 @@ fn a_watcher_shares_a_watch_that_is_not_ahead_of_it() {
     assert_eq!(group.add(2, from(7)), Ok(None));
     assert_eq!(group.add(3, from(4)), Err(2));
     group.deliver(1, &created(9));
-    let answered = group.add(4, from(6)).expect("shared").expect("begun");
-    assert!(answered.created);
-    assert_eq!((answered.watch_id, answered.header), (6, at(9)));
+    let response = group.add(4, from(6)).expect("shared").expect("begun");
+    assert!(response.created);
+    assert_eq!((response.watch_id, response.header), (6, at(9)));
     assert_eq!(
         deliveries(&group.deliver(1, &events(&[5, 6]))),
         [(1, vec![5, 6]), (4, vec![6])]
@@ -80,8 +80,8 @@ fn a_watcher_without_a_start_revision_is_merged_once_its_revision_is_known() {
     assert_eq!(group.add(1, from(0)), Err(1));
     group.deliver(1, &created(9));
     assert_eq!(group.add(2, from(0)), Err(2));
-    let (told_now, outcome) = group.deliver(2, &created(9));
-    assert_eq!((told_now.len(), outcome), (1, Outcome::Over));
+    let (delivered, outcome) = group.deliver(2, &created(9));
+    assert_eq!((delivered.len(), outcome), (1, Outcome::Over));
     assert_eq!(group.sharing(), 1);
     assert_eq!(
         deliveries(&group.deliver(1, &events(&[10]))),
@@ -116,16 +116,16 @@ fn a_watch_that_is_ahead_is_merged_only_after_catching_up() {
 fn filters_and_options_apply_per_watcher() {
     let mut group = Group::default();
     let quiet = Watcher {
-        leaves_out: vec![EventType::Put],
+        filtered_types: vec![EventType::Put],
         wants_progress: true,
         ..from(1)
     };
-    let curious = Watcher {
+    let with_prev_kv = Watcher {
         wants_previous: true,
         ..from(1)
     };
     assert_eq!(group.add(1, quiet), Err(1));
-    assert_eq!(group.add(2, curious), Ok(None));
+    assert_eq!(group.add(2, with_prev_kv), Ok(None));
     group.deliver(1, &created(0));
     let (all, _) = group.deliver(1, &events(&[1]));
     let [(2, response)] = all.as_slice() else {
@@ -150,7 +150,7 @@ fn member_loss_is_hidden_and_cancellation_reaches_all_watchers() {
     assert_eq!(
         group.next(1),
         Some(6),
-        "what came meanwhile is still to come"
+        "the missed events are still pending"
     );
     let canceled = pb::WatchResponse {
         header: at(9),

@@ -94,7 +94,7 @@ fn cut_removes_only_segments_covered_by_the_mark() {
         positions.extend(wal.append(&entries(index..=index, 1, 700)).expect("append"));
     }
     let all = segments(&disk).len();
-    assert_eq!(wal.cut(30).expect("cut"), 0, "nothing is behind a snapshot");
+    assert_eq!(wal.cut(30).expect("cut"), 0, "no snapshot covers any entry");
     wal.append(&checkpoint(20, 1)).expect("mark");
     let removed = wal.cut(30).expect("cut");
     assert!(removed > 2);
@@ -173,7 +173,7 @@ fn a_replaced_beginning_is_read_after_a_cut() {
     wal.append(&entries(7..=9, 1, 500))
         .expect("append, in the next segment");
     wal.append(&entries(5..=8, 2, 500))
-        .expect("replace what lies in the first segment");
+        .expect("replace entries of the first segment");
     wal.append(&checkpoint(6, 2)).expect("mark");
     assert_eq!(wal.cut(7).expect("cut"), 1);
     let (_, replay) = open(&disk).expect("open");
@@ -190,7 +190,7 @@ fn a_received_snapshot_replaces_the_log() {
         let (_, replay) = open(&disk).expect("open");
         assert_eq!(shape(&replay), vec![], "{name}");
         wal.append(&entries(index + 1..=index + 2, term, 10))
-            .expect("go on");
+            .expect("append");
         let (_, replay) = open(&disk).expect("open");
         assert_eq!(shape(&replay), vec![(index + 1, term), (index + 2, term)]);
     }
@@ -214,7 +214,7 @@ fn a_checkpoint_in_a_replaced_suffix_keeps_the_entries() {
     wal.append(&entries(3..=7, 3, 1))
         .expect("replace two terms");
     wal.append(&checkpoint(3, 3)).expect("mark");
-    wal.append(&entries(8..=8, 3, 1)).expect("go on");
+    wal.append(&entries(8..=8, 3, 1)).expect("append");
     let expected = [
         (1, 1),
         (2, 1),

@@ -71,15 +71,15 @@ fn the_snapshot_mark_selects_the_checkpoint() {
 #[test]
 fn nothing_is_published_twice() {
     let dir = tempfile::tempdir().unwrap();
-    let folder = DiskStaging::new(dir.path());
-    drop(folder.begin().unwrap());
+    let staging = DiskStaging::new(dir.path());
+    drop(staging.begin().unwrap());
     make(dir.path(), &["incoming"]);
-    let path = folder.publish(10).unwrap();
+    let path = staging.publish(10).unwrap();
     assert_eq!(left(dir.path()), ["sled-000000000000000a"]);
     make(dir.path(), &["incoming"]);
-    assert!(matches!(folder.publish(10), Err(Error::Exists(_))));
-    folder.abandon();
-    folder.discard(&path);
+    assert!(matches!(staging.publish(10), Err(Error::Exists(_))));
+    staging.abandon();
+    staging.discard(&path);
     assert!(left(dir.path()).is_empty());
 }
 

@@ -8,26 +8,26 @@ use tokio_stream::StreamExt as _;
 use tonic::{Code, Status, Streaming};
 
 use super::super::caller::Caller;
-use super::super::upstream::{Watching, settle};
-use super::group::{Feed, Outcome};
+use super::super::upstream::{Watching, normalize};
+use super::group::{BroadcastId, Outcome};
 use super::ranges::{Range, Ranges};
 
 /// Delay before a lost watch is reopened.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs an upstream watch as long as it has watchers.
-pub(super) async fn run(ranges: Arc<Ranges>, range: Range, feed: Feed, caller: Caller) {
-    while let Some(next) = ranges.next(&range, feed) {
+pub(super) async fn run(ranges: Arc<Ranges>, range: Range, broadcast: BroadcastId, caller: Caller) {
+    while let Some(next) = ranges.next(&range, broadcast) {
         let why = match open(&ranges, &range, next, &caller).await {
             Ok(mut watching) => {
-                match pass_on(&ranges, &range, feed, &mut watching.responses).await {
+                match forward(&ranges, &range, broadcast, &mut watching.responses).await {
                     None => return,
-                    Some(why) => settle(&watching.connection, why),
+                    Some(why) => normalize(&watching.connection, why),
                 }
             }
             Err(why) => why,
         };
-        tracing::debug!(feed, next, error = %why, "reopening watch");
+        tracing::debug!("feed" = broadcast, next, error = %why, "reopening watch");
         // As in etcd's client, only errors specific to the member are retried.
         if !matches!(why.code(), Code::Unavailable | Code::Internal) {
             let canceled = pb::WatchResponse {
@@ -36,7 +36,7 @@ pub(super) async fn run(ranges: Arc<Ranges>, range: Range, feed: Feed, caller: C
                 cancel_reason: why.message().to_owned(),
                 ..Default::default()
             };
-            ranges.deliver(&range, feed, &canceled);
+            ranges.deliver(&range, broadcast, &canceled);
             return;
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
@@ -63,10 +63,10 @@ async fn open(
 }
 
 /// Passes responses on; returns why they ended, or `None` if no watcher is left.
-async fn pass_on(
+async fn forward(
     ranges: &Ranges,
     range: &Range,
-    feed: Feed,
+    broadcast: BroadcastId,
     responses: &mut Streaming<pb::WatchResponse>,
 ) -> Option<Status> {
     loop {
@@ -76,7 +76,7 @@ async fn pass_on(
             None => return Some(Status::unavailable("watch stream closed by member")),
         };
         ranges.kv.namespace.events(&mut response);
-        if ranges.deliver(range, feed, &response) == Outcome::Over {
+        if ranges.deliver(range, broadcast, &response) == Outcome::Over {
             return None;
         }
     }

@@ -34,13 +34,13 @@ impl Cluster {
             settled: Vec::new(),
             leader: 0,
         };
-        cluster.tell(1, Event::Campaign);
+        cluster.deliver(1, Event::Campaign);
         assert_eq!(cluster.leader, 1);
         cluster
     }
 
     /// Delivers an event, and runs the cluster until it is idle.
-    fn tell(&mut self, to: u64, event: Event) {
+    fn deliver(&mut self, to: u64, event: Event) {
         let mut queue = std::collections::VecDeque::from([(to, event)]);
         while let Some((to, event)) = queue.pop_front() {
             let Some(driver) = self.nodes.get_mut(&to) else {
@@ -74,13 +74,13 @@ impl Cluster {
 
     fn propose(&mut self, to: u64, id: u64) -> Outcome {
         let (event, outcome) = proposal(id);
-        self.tell(to, event);
+        self.deliver(to, event);
         outcome
     }
 
     fn tick_all(&mut self) {
         for id in self.nodes.keys().copied().collect::<Vec<_>>() {
-            self.tell(id, Event::Tick);
+            self.deliver(id, Event::Tick);
         }
     }
 
@@ -112,7 +112,7 @@ fn proposals_lost_with_the_leader_are_retried_once() {
     let _lost = [cluster.propose(2, 20), cluster.propose(3, 30)];
     assert!(cluster.settled.is_empty());
     for member in [2, 3] {
-        cluster.tell(member, Event::Vanished(1));
+        cluster.deliver(member, Event::Vanished(1));
     }
     // Three ticks are far less than an election timeout.
     for _ in 0..3 {
@@ -145,10 +145,10 @@ fn a_duplicate_forwarded_message_is_accepted_once() {
     let (event, _outcome) = proposal(40);
     let actions = cluster.nodes.get_mut(&2).unwrap().handle([event]);
     let [(1, message)] = &actions.messages[..] else {
-        panic!("not passed on to the leader alone");
+        panic!("not forwarded to the leader only");
     };
     for _ in 0..2 {
-        cluster.tell(1, Event::Message(message.clone()));
+        cluster.deliver(1, Event::Message(message.clone()));
     }
     cluster.tick_all();
     assert_eq!(cluster.count(3, 40), 1);
@@ -167,13 +167,13 @@ fn a_late_read_index_response_confirms_only_the_reads_before_its_round() {
     };
     follower.handle([Event::Read(late)]);
     let is_retried = (0..9).any(|_| {
-        cluster.tell(1, Event::Tick);
+        cluster.deliver(1, Event::Tick);
         let actions = cluster.nodes.get_mut(&2).unwrap().handle([Event::Tick]);
         actions.messages.iter().any(is_request)
     });
     assert!(is_retried);
     assert_eq!(cluster.nodes[&2].in_flight(), 2);
-    cluster.tell(1, Event::Message(delayed));
+    cluster.deliver(1, Event::Message(delayed));
     assert_eq!(cluster.nodes[&2].in_flight(), 1);
 }
 
@@ -193,7 +193,7 @@ fn a_large_proposal_that_a_small_one_overtakes_is_applied_once() {
     cluster.tick_all();
     assert_eq!(cluster.settled, [42]);
     for _ in 0..2 {
-        cluster.tell(1, Event::Message(delayed.clone()));
+        cluster.deliver(1, Event::Message(delayed.clone()));
         cluster.tick_all();
     }
     assert_eq!(cluster.settled, [42, 41]);
@@ -210,11 +210,11 @@ fn proposals_that_a_broken_connection_lost_are_resent_and_applied_once() {
     };
     let (delayed, _first) = forward(41);
     let (_lost, _second) = forward(42);
-    cluster.tell(2, Event::Unreachable(1));
+    cluster.deliver(2, Event::Unreachable(1));
     let _third = cluster.propose(2, 43);
     cluster.tick_all();
     assert_eq!(cluster.settled, [41, 42, 43]);
-    cluster.tell(1, Event::Message(delayed));
+    cluster.deliver(1, Event::Message(delayed));
     cluster.tick_all();
     assert_eq!([41, 42, 43].map(|id| cluster.count(3, id)), [1, 1, 1]);
 }
@@ -222,7 +222,7 @@ fn proposals_that_a_broken_connection_lost_are_resent_and_applied_once() {
 #[test]
 fn a_leadership_transfer_loses_nothing() {
     let mut cluster = Cluster::of_three();
-    cluster.tell(1, Event::Transfer(3));
+    cluster.deliver(1, Event::Transfer(3));
     assert_eq!(cluster.leader, 3);
     let _outcome = cluster.propose(1, 50);
     assert_eq!(cluster.settled, [50]);
@@ -233,13 +233,13 @@ fn a_follower_read_gets_the_commit_index() {
     let mut cluster = Cluster::of_three();
     let _outcome = cluster.propose(1, 60);
     let (waiter, _ready) = oneshot::channel();
-    let asked = cluster
+    let requested = cluster
         .nodes
         .get_mut(&2)
         .unwrap()
         .handle([Event::Read(waiter)]);
     let mut index = None;
-    let mut queue: std::collections::VecDeque<_> = asked.messages.into();
+    let mut queue: std::collections::VecDeque<_> = requested.messages.into();
     while let Some((to, message)) = queue.pop_front() {
         let actions = cluster
             .nodes

@@ -26,62 +26,62 @@ const WRITES: [&str; 3] = [
     "/etcdserverpb.KV/Txn",
 ];
 
-/// Runs a connection to completion, on the runtime that `lane` selects.
+/// Runs a connection to completion, on the runtime that `placement` selects.
 pub(super) async fn run(
     connection: impl Future<Output = ()> + Send + 'static,
-    lane: Arc<Lane>,
-    apart: &Threads,
+    placement: Arc<Placement>,
+    dedicated: &Threads,
 ) {
     let mut connection = Box::pin(connection);
     let ended = poll_fn(|context| match connection.as_mut().poll(context) {
         Poll::Ready(()) => Poll::Ready(true),
-        Poll::Pending if lane.is(Lane::LEAVES) => Poll::Ready(false),
+        Poll::Pending if placement.is(Placement::MOVE_REQUESTED) => Poll::Ready(false),
         Poll::Pending => Poll::Pending,
     });
     if ended.await {
         return;
     }
-    let Some(threads) = apart.start() else {
+    let Some(threads) = dedicated.start() else {
         return connection.await;
     };
-    lane.set(Lane::MOVES);
+    placement.set(Placement::TASK_MOVED);
     // Aborts the moved connection if this task is aborted.
-    let mut there = JoinSet::new();
-    there.spawn_on(connection, threads);
-    there.join_next().await;
+    let mut moved = JoinSet::new();
+    moved.spawn_on(connection, threads);
+    moved.join_next().await;
 }
 
 /// Which runtime a connection runs on.
 #[derive(Debug, Default)]
-pub(super) struct Lane(AtomicU8);
+pub(super) struct Placement(AtomicU8);
 
-impl Lane {
+impl Placement {
     /// On the main runtime.
-    const FIRST: u8 = 0;
+    const MAIN: u8 = 0;
     /// A move has been requested.
-    const LEAVES: u8 = 1;
+    const MOVE_REQUESTED: u8 = 1;
     /// The task has moved, but its socket is still registered with the main runtime.
-    const MOVES: u8 = 2;
+    const TASK_MOVED: u8 = 2;
     /// Both task and socket have moved.
     const MOVED: u8 = 3;
 
     /// Called when a request starts, with the number in flight.
     pub(super) fn began(&self, path: &str, in_flight: usize) {
         if in_flight > BUSY_IN_FLIGHT && WRITES.contains(&path) {
-            self.leave();
+            self.request_move();
         }
     }
 
     /// Requests a move, unless the connection has moved.
-    pub(super) fn leave(&self) {
-        if self.is(Self::FIRST) {
-            self.set(Self::LEAVES);
+    pub(super) fn request_move(&self) {
+        if self.is(Self::MAIN) {
+            self.set(Self::MOVE_REQUESTED);
         }
     }
 
     /// Whether the socket has to move after its connection; true once.
     pub(super) fn takes_socket(&self) -> bool {
-        let moves = self.is(Self::MOVES);
+        let moves = self.is(Self::TASK_MOVED);
         if moves {
             self.set(Self::MOVED);
         }

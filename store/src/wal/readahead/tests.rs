@@ -3,14 +3,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{Ahead, CHUNK_BYTES};
+use super::{CHUNK_BYTES, Readahead};
 use crate::disk::DiskFile;
 
 /// A file that records prefetches.
 #[derive(Default)]
-struct Noted(Mutex<Vec<(u64, u64)>>);
+struct Recorder(Mutex<Vec<(u64, u64)>>);
 
-impl DiskFile for Noted {
+impl DiskFile for Recorder {
     fn read_at(&self, _: &mut [u8], _: u64) -> io::Result<usize> {
         Ok(0)
     }
@@ -40,9 +40,9 @@ impl DiskFile for Noted {
     }
 }
 
-fn open(size: u64) -> (Arc<Noted>, Ahead) {
-    let file = Arc::new(Noted::default());
-    (file.clone(), Ahead::new(file, size))
+fn open(size: u64) -> (Arc<Recorder>, Readahead) {
+    let file = Arc::new(Recorder::default());
+    (file.clone(), Readahead::new(file, size))
 }
 
 #[test]

@@ -20,7 +20,7 @@ const VERSION_UNKNOWN: &str = "2.0.0";
 
 /// The metadata that identifies a calling peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Greeting {
+pub(super) struct Handshake {
     pub(super) cluster_id: u64,
     pub(super) from: u64,
     pub(super) to: u64,
@@ -32,7 +32,7 @@ pub(super) struct Greeting {
 
 /// Why a peer's call is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
-pub enum Refusal {
+pub enum Rejection {
     /// The caller belongs to another cluster.
     #[error("cluster ID mismatch")]
     ClusterIdMismatch,
@@ -53,10 +53,10 @@ pub enum Refusal {
 /// Whether a request opens a peer's append stream.
 pub fn brings_entries<B>(request: &Request<B>) -> bool {
     request.uri().path() == "/pintle.peer.v1.Peer/Messages"
-        && Kind::from_word(text(request.headers(), &STREAM)) == Kind::Append
+        && Kind::parse(text(request.headers(), &STREAM)) == Kind::Append
 }
 
-impl Refusal {
+impl Rejection {
     const ALL: [Self; 5] = [
         Self::ClusterIdMismatch,
         Self::ToMismatch,
@@ -88,15 +88,15 @@ impl Refusal {
 
     /// Parses a peer's rejection and its cluster ID.
     pub(super) fn of(status: &Status) -> Option<(Self, String)> {
-        let refusal = Self::ALL.into_iter().find(|refusal| {
-            refusal.code() == status.code() && refusal.to_string() == status.message()
+        let rejection = Self::ALL.into_iter().find(|rejection| {
+            rejection.code() == status.code() && rejection.to_string() == status.message()
         })?;
         let cluster_id = text(status.metadata().as_ref(), &CLUSTER_ID);
-        Some((refusal, cluster_id.unwrap_or_default().to_owned()))
+        Some((rejection, cluster_id.unwrap_or_default().to_owned()))
     }
 }
 
-impl Greeting {
+impl Handshake {
     /// Builds this member's handshake for a peer.
     pub(super) fn new(own: &Settings, urls: Vec<String>, to: u64, kind: Kind) -> Self {
         Self {
@@ -114,7 +114,7 @@ impl Greeting {
         headers.insert(CLUSTER_ID, hex(self.cluster_id));
         headers.insert(FROM, hex(self.from));
         headers.insert(TO, hex(self.to));
-        headers.insert(STREAM, HeaderValue::from_static(self.kind.word()));
+        headers.insert(STREAM, HeaderValue::from_static(self.kind.as_str()));
         let urls = self.urls.join(",");
         for (name, value) in [
             (VERSION, &self.version),
@@ -132,10 +132,10 @@ impl Greeting {
     ///
     /// # Errors
     /// A required header is missing or malformed.
-    pub(super) fn read(headers: &HeaderMap) -> Result<Self, Refusal> {
+    pub(super) fn read(headers: &HeaderMap) -> Result<Self, Rejection> {
         let number = |name| {
             let number = text(headers, &name).and_then(|text| u64::from_str_radix(text, 16).ok());
-            number.ok_or(Refusal::InvalidFrom)
+            number.ok_or(Rejection::InvalidFrom)
         };
         let urls = text(headers, &URLS).unwrap_or_default();
         let urls = urls.split(',').filter(|url| !url.is_empty());
@@ -147,7 +147,7 @@ impl Greeting {
             version: version(VERSION),
             min_cluster: version(MIN_CLUSTER),
             urls: urls.map(str::to_owned).collect(),
-            kind: Kind::from_word(text(headers, &STREAM)),
+            kind: Kind::parse(text(headers, &STREAM)),
         })
     }
 
@@ -155,23 +155,23 @@ impl Greeting {
     ///
     /// # Errors
     /// The reason for the rejection.
-    pub(super) fn check(&self, own: &Settings, is_removed: bool) -> Result<(), Refusal> {
+    pub(super) fn check(&self, own: &Settings, is_removed: bool) -> Result<(), Rejection> {
         let (theirs, ours) = (minor(&self.version), minor(version::SERVER));
         if theirs < minor(version::MIN_CLUSTER) || minor(&self.min_cluster) > ours {
-            return Err(Refusal::IncompatibleVersion);
+            return Err(Rejection::IncompatibleVersion);
         }
         if self.cluster_id != own.cluster_id {
-            return Err(Refusal::ClusterIdMismatch);
+            return Err(Rejection::ClusterIdMismatch);
         }
         if is_removed {
-            return Err(Refusal::Removed);
+            return Err(Rejection::Removed);
         }
         if self.to != own.member_id {
-            return Err(Refusal::ToMismatch);
+            return Err(Rejection::ToMismatch);
         }
         // 0 is Raft's invalid ID, and a member never calls itself.
         if self.from == 0 || self.from == own.member_id {
-            return Err(Refusal::InvalidFrom);
+            return Err(Rejection::InvalidFrom);
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use crate::disk::DiskFile;
 pub(super) const CHUNK_BYTES: u64 = 64 * 1024;
 
 /// A segment that is open to be read.
-pub(super) struct Ahead {
+pub(super) struct Readahead {
     pub(super) file: Arc<dyn DiskFile>,
     /// The known end of the segment's written data.
     end: AtomicU64,
@@ -22,7 +22,7 @@ pub(super) struct Ahead {
     fetched: Vec<AtomicU64>,
 }
 
-impl Ahead {
+impl Readahead {
     /// `size` is the segment's, in bytes.
     pub(super) fn new(file: Arc<dyn DiskFile>, size: u64) -> Self {
         let words = size.div_ceil(CHUNK_BYTES).div_ceil(u64::from(u64::BITS));

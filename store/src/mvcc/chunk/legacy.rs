@@ -41,31 +41,31 @@ fn repack(marked: u64, first: Revision, mut body: Cursor<'_>) -> Option<Packer> 
         _ => return None,
     };
     let mut cursor = Cursor::new(&head);
-    let mut places: Vec<ValueHeader> = Vec::new();
+    let mut locations: Vec<ValueHeader> = Vec::new();
     for _ in 0..marked & !MARKS {
-        let last = places.last().map_or(first, |place| place.rev);
-        places.push(ValueHeader::take(&mut cursor, last)?);
+        let last = locations.last().map_or(first, |location| location.rev);
+        locations.push(ValueHeader::take(&mut cursor, last)?);
     }
     let mut values = cursor.take(cursor.len())?.to_vec();
     if marked & MARKS == BLOCKS {
-        let others = &block_lens(&places)?[1..];
+        let others = &block_lens(&locations)?[1..];
         let packed: Option<Vec<usize>> = others.iter().map(|_| body.size()).collect();
         for (len, packed) in others.iter().zip(packed?) {
             values.extend(unpack(body.take(packed)?, *len, &head).ok()?);
         }
     }
     let (mut values, mut packer) = (Cursor::new(&values), Packer::default());
-    for place in places {
-        packer.push(place.rev, place.lease, values.take(place.len)?);
+    for location in locations {
+        packer.push(location.rev, location.lease, values.take(location.len)?);
     }
     (values.is_empty() && body.is_empty()).then_some(packer)
 }
 
 /// Bytes of the values in each block; the last one may have none.
-fn block_lens(places: &[ValueHeader]) -> Option<Vec<usize>> {
+fn block_lens(locations: &[ValueHeader]) -> Option<Vec<usize>> {
     let (mut lens, mut len) = (Vec::new(), 0_usize);
-    for place in places {
-        len = len.checked_add(place.len)?;
+    for location in locations {
+        len = len.checked_add(location.len)?;
         if len >= BLOCK_BYTES {
             lens.push(std::mem::take(&mut len));
         }

@@ -23,7 +23,7 @@ use tonic::{Code, Streaming};
 
 use super::connect::connect;
 use super::dial::{Connection, DialError};
-use super::greeting::Refusal;
+use super::handshake::Rejection;
 use super::kind::Kind;
 use super::link::Link;
 use super::peers::Shared;
@@ -45,25 +45,25 @@ const DRIFT_LOG_EVERY: Duration = Duration::from_secs(30);
 
 /// Why a stream ended.
 #[derive(Debug, thiserror::Error)]
-enum Lost {
+enum Disconnect {
     #[error(transparent)]
     Dial(#[from] DialError),
     #[error("{0}")]
-    Refused(Refusal),
+    Rejected(Rejection),
     #[error("{0}")]
     Status(String),
     #[error("unexpected EOF")]
     Ended,
     #[error("i/o timeout")]
-    Silent,
+    TimedOut,
     #[error("peer URLs changed")]
     Moved,
     #[error("peer is reachable again, reconnecting")]
-    Heard,
+    PeerConnected,
 }
 
 /// One stream to one member.
-pub(super) struct Lane {
+pub(super) struct StreamWriter {
     pub(super) shared: Arc<Shared>,
     pub(super) link: Arc<Link>,
     pub(super) kind: Kind,
@@ -75,15 +75,15 @@ struct Session {
     _connection: Connection,
 }
 
-impl Lane {
+impl StreamWriter {
     /// Runs until it is aborted.
     pub(super) async fn run(self) {
         let mut urls = self.link.urls.subscribe();
-        let mut heard = self.link.heard.subscribe();
-        let mut pause = BACKOFF_MIN;
+        let mut peer_connected = self.link.peer_connected.subscribe();
+        let mut backoff = BACKOFF_MIN;
         let mut attempt = 0_usize;
         // Consecutive refused connections.
-        let mut found_nobody = 0;
+        let mut refused_dials = 0;
         let mut has_been_up = false;
         loop {
             if self.kind == Kind::Bulk {
@@ -91,7 +91,7 @@ impl Lane {
                 // The link is held by this task, so its sender cannot be gone.
                 let _ = has_notices.wait_for(|has_notices| *has_notices).await;
             }
-            heard.borrow_and_update();
+            peer_connected.borrow_and_update();
             let known = urls.borrow_and_update().clone();
             let began = Instant::now();
             let mut was_up = false;
@@ -105,25 +105,25 @@ impl Lane {
                             || url.as_ref().is_none_or(|url| !now.contains(url))
                     };
                     let _ = urls.wait_for(is_other).await;
-                    Lost::Moved
+                    Disconnect::Moved
                 };
                 match &url {
-                    None => Lost::Dial(DialError::NoUrl),
+                    None => Disconnect::Dial(DialError::NoUrl),
                     Some(url) => {
                         let retry = async {
-                            let _ = heard.changed().await;
+                            let _ = peer_connected.changed().await;
                             tokio::time::sleep(ATTEMPT_FRESH_FOR.saturating_sub(began.elapsed()))
                                 .await;
                         };
                         let session = async {
                             let opened = tokio::select! {
                                 opened = self.open(url) => opened,
-                                () = retry => return Lost::Heard,
+                                () = retry => return Disconnect::PeerConnected,
                             };
                             match opened {
                                 Ok(session) => {
                                     was_up = true;
-                                    self.attend(session).await
+                                    self.monitor(session).await
                                 }
                                 Err(lost) => lost,
                             }
@@ -137,27 +137,27 @@ impl Lane {
             };
             self.close(&lost, was_up);
             has_been_up |= was_up;
-            found_nobody = match &lost {
-                Lost::Dial(error) if error.is_nobody() => found_nobody + 1,
+            refused_dials = match &lost {
+                Disconnect::Dial(error) if error.is_peer_down() => refused_dials + 1,
                 _ => 0,
             };
             // All of the peer's URLs have refused the connection.
-            if has_been_up && self.kind == Kind::Control && found_nobody >= known.len().max(1) {
+            if has_been_up && self.kind == Kind::Control && refused_dials >= known.len().max(1) {
                 has_been_up = false;
                 self.shared.vanished(&self.link);
             }
             match lost {
                 // Neither is a failure of the other side.
-                Lost::Moved => {
-                    (pause, attempt) = (BACKOFF_MIN, 0);
+                Disconnect::Moved => {
+                    (backoff, attempt) = (BACKOFF_MIN, 0);
                     continue;
                 }
-                Lost::Heard => {
-                    pause = BACKOFF_MIN;
+                Disconnect::PeerConnected => {
+                    backoff = BACKOFF_MIN;
                     continue;
                 }
-                Lost::Refused(_) => pause = BACKOFF_MAX,
-                _ if was_up && began.elapsed() > BACKOFF_MAX => pause = BACKOFF_MIN,
+                Disconnect::Rejected(_) => backoff = BACKOFF_MAX,
+                _ if was_up && began.elapsed() > BACKOFF_MAX => backoff = BACKOFF_MIN,
                 _ => {}
             }
             attempt = attempt.wrapping_add(1);
@@ -168,9 +168,9 @@ impl Lane {
                 began.elapsed()
             };
             tokio::select! {
-                () = self.back_off(pause.saturating_sub(spent)) => pause = (pause * 2).min(BACKOFF_MAX),
-                _ = heard.changed() => pause = BACKOFF_MIN,
-                _ = urls.changed() => pause = BACKOFF_MIN,
+                () = self.back_off(backoff.saturating_sub(spent)) => backoff = (backoff * 2).min(BACKOFF_MAX),
+                _ = peer_connected.changed() => backoff = BACKOFF_MIN,
+                _ = urls.changed() => backoff = BACKOFF_MIN,
             }
         }
     }
@@ -187,7 +187,7 @@ impl Lane {
     }
 
     /// Connects, and waits until the peer accepts the stream.
-    async fn open(&self, url: &Url) -> Result<Session, Lost> {
+    async fn open(&self, url: &Url) -> Result<Session, Disconnect> {
         let (link, settings) = (&self.link, &self.shared.settings);
         let stream = link.queue(self.kind).open();
         let mut connection =
@@ -198,11 +198,11 @@ impl Lane {
             stream,
         };
         let opening = connection.client.messages(batches);
-        let answer = tokio::time::timeout(settings.read_timeout, opening).await;
-        let receipts = match answer {
-            Ok(Ok(answer)) => answer.into_inner(),
-            Ok(Err(status)) => return Err(self.refused(&status)),
-            Err(_) => return Err(Lost::Silent),
+        let response = tokio::time::timeout(settings.read_timeout, opening).await;
+        let receipts = match response {
+            Ok(Ok(response)) => response.into_inner(),
+            Ok(Err(status)) => return Err(self.rejected(&status)),
+            Err(_) => return Err(Disconnect::TimedOut),
         };
         let name = self.kind.name();
         tracing::info!(
@@ -233,29 +233,29 @@ impl Lane {
     }
 
     /// Monitors a stream until it is lost.
-    async fn attend(&self, mut session: Session) -> Lost {
+    async fn monitor(&self, mut session: Session) -> Disconnect {
         let settings = &self.shared.settings;
         let probing = self.kind == Kind::Control;
         let mut ticks = tokio::time::interval(settings.read_timeout / 5);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut number = 0;
-        let mut asked: Option<Instant> = None;
+        let mut probe_sent: Option<Instant> = None;
         let mut last_drift: Option<Instant> = None;
         loop {
             tokio::select! {
                 receipt = session.receipts.message() => match receipt {
                     Ok(Some(receipt)) if receipt.probe == number => {
-                        if let Some(asked) = asked.take() {
-                            self.answered(&receipt, asked.elapsed(), &mut last_drift);
+                        if let Some(probe_sent) = probe_sent.take() {
+                            self.record_round_trip(&receipt, probe_sent.elapsed(), &mut last_drift);
                         }
                     }
                     Ok(Some(_)) => {}
-                    Ok(None) => return Lost::Ended,
-                    Err(status) => return self.refused(&status),
+                    Ok(None) => return Disconnect::Ended,
+                    Err(status) => return self.rejected(&status),
                 },
-                _ = ticks.tick(), if probing && asked.is_none() => {
+                _ = ticks.tick(), if probing && probe_sent.is_none() => {
                     number += 1;
-                    asked = Some(Instant::now());
+                    probe_sent = Some(Instant::now());
                     self.link.queue(self.kind).probe(number);
                 }
             }
@@ -263,7 +263,12 @@ impl Lane {
     }
 
     /// Records a round trip, and checks the peer's clock drift.
-    fn answered(&self, receipt: &Receipt, took: Duration, last_drift: &mut Option<Instant>) {
+    fn record_round_trip(
+        &self,
+        receipt: &Receipt,
+        took: Duration,
+        last_drift: &mut Option<Instant>,
+    ) {
         self.link
             .peer_metrics
             .round_trip
@@ -285,36 +290,36 @@ impl Lane {
     }
 
     /// Classifies the peer's error.
-    fn refused(&self, status: &tonic::Status) -> Lost {
-        let Some((refusal, cluster_id)) = Refusal::of(status) else {
+    fn rejected(&self, status: &tonic::Status) -> Disconnect {
+        let Some((rejection, cluster_id)) = Rejection::of(status) else {
             return match status.code() {
                 Code::Unknown | Code::Cancelled | Code::Unavailable
                     if status.message().is_empty() =>
                 {
-                    Lost::Ended
+                    Disconnect::Ended
                 }
-                _ => Lost::Status(status.message().to_owned()),
+                _ => Disconnect::Status(status.message().to_owned()),
             };
         };
-        if self.link.status.is_new_refusal(refusal, &cluster_id) {
-            self.log_refusal(refusal, &cluster_id);
-            if refusal == Refusal::Removed
+        if self.link.status.is_new_rejection(rejection, &cluster_id) {
+            self.log_rejection(rejection, &cluster_id);
+            if rejection == Rejection::Removed
                 && let Some(local) = self.shared.local()
             {
                 local.removed();
             }
         }
-        Lost::Refused(refusal)
+        Disconnect::Rejected(rejection)
     }
 
-    fn log_refusal(&self, refusal: Refusal, cluster_id: &str) {
+    fn log_rejection(&self, rejection: Rejection, cluster_id: &str) {
         let settings = &self.shared.settings;
         let own = format!("{:x}", settings.member_id);
         let id = format!("{:x}", self.link.id);
         let own_cluster = format!("{:x}", settings.cluster_id);
-        let error = refusal.to_string();
-        match refusal {
-            Refusal::ClusterIdMismatch => tracing::warn!(
+        let error = rejection.to_string();
+        match rejection {
+            Rejection::ClusterIdMismatch => tracing::warn!(
                 "remote-peer-id" = id,
                 "remote-peer-cluster-id" = cluster_id,
                 "local-member-id" = own,
@@ -322,7 +327,7 @@ impl Lane {
                 error,
                 "request sent was ignored by remote peer due to cluster ID mismatch"
             ),
-            Refusal::IncompatibleVersion => tracing::warn!(
+            Rejection::IncompatibleVersion => tracing::warn!(
                 "local-member-id" = own,
                 "remote-peer-id" = id,
                 error,
@@ -338,7 +343,7 @@ impl Lane {
     }
 
     /// Drops the queued messages and reports the peer to Raft as unreachable.
-    fn close(&self, lost: &Lost, was_up: bool) {
+    fn close(&self, lost: &Disconnect, was_up: bool) {
         let link = &self.link;
         #[cfg(test)]
         link.established.lock().remove(&self.kind);
@@ -357,7 +362,7 @@ impl Lane {
             link.set_disk(DiskState::Ok);
             link.has_notices.send_replace(false);
             // A change of URLs is not a failure.
-            if !matches!(lost, Lost::Moved) {
+            if !matches!(lost, Disconnect::Moved) {
                 link.status.deactivate(&self.described(lost));
             }
         }
@@ -365,9 +370,9 @@ impl Lane {
     }
 
     /// The failure in the form of etcd's log.
-    fn described(&self, lost: &Lost) -> String {
+    fn described(&self, lost: &Disconnect) -> String {
         let action = match lost {
-            Lost::Dial(_) | Lost::Refused(_) => "dial",
+            Disconnect::Dial(_) | Disconnect::Rejected(_) => "dial",
             _ => "write",
         };
         let (id, name) = (self.link.id, self.kind.name());
