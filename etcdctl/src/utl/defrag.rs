@@ -34,11 +34,24 @@ static FLAGS: [Flag; 1] = [Flag::new(
     "Required. Data directory to defragment; no member may be running on it",
 )];
 
+#[derive(Debug, thiserror::Error)]
+enum DefragError {
+    #[error(transparent)]
+    DataDir(store::datadir::Error),
+    /// The database is missing or locked.
+    #[error(transparent)]
+    Open(#[from] Failure),
+    #[error(transparent)]
+    Bolt(#[from] store::bolt::Error),
+    #[error("{}", dial::os_error(.0))]
+    Io(#[from] std::io::Error),
+}
+
 fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
     let dir = Path::new(OsStr::from_bytes(parsed.text("data-dir")));
     let database = dir.join("member").join("snap").join("db");
     let outcome = match super::data_dir::open(dir) {
-        Some(opened) => opened.map(drop).map_err(|why| why.to_string()),
+        Some(opened) => opened.map(drop).map_err(DefragError::DataDir),
         None => foreign(&database, parsed),
     };
     outcome.map_err(|why| {
@@ -54,29 +67,21 @@ fn run(parsed: &Parsed, _: &mut dyn Write, err: &mut dyn Write) -> Done {
 }
 
 /// Rewrites a bbolt database into a temporary file, which then replaces it.
-fn foreign(database: &Path, parsed: &Parsed) -> Result<(), String> {
-    let message = |failure: Failure| match failure {
-        Failure::Message { text, .. } => text,
-        _ => String::new(),
-    };
-    status::check_exists(database).map_err(message)?;
-    let _lock = status::lock_exclusive(database, parsed.duration("timeout")).map_err(message)?;
-    let describe = |why: std::io::Error| dial::os_error(&why);
+fn foreign(database: &Path, parsed: &Parsed) -> Result<(), DefragError> {
+    status::check_exists(database)?;
+    let _lock = status::lock_exclusive(database, parsed.duration("timeout"))?;
     let directory = database.parent().unwrap_or(Path::new("."));
     let copy = tempfile::Builder::new()
         .prefix("db.tmp.")
-        .tempfile_in(directory)
-        .map_err(describe)?;
-    let reader = Reader::open(database).map_err(|why| why.to_string())?;
-    reader.check().map_err(|why| why.to_string())?;
-    let mode = fs::metadata(database).map_err(describe)?.permissions();
-    write(&reader, copy.as_file()).map_err(|why| why.to_string())?;
-    copy.as_file().set_permissions(mode).map_err(describe)?;
-    copy.as_file().sync_all().map_err(describe)?;
-    copy.persist(database).map_err(|why| describe(why.error))?;
-    File::open(directory)
-        .and_then(|dir| dir.sync_all())
-        .map_err(describe)
+        .tempfile_in(directory)?;
+    let reader = Reader::open(database)?;
+    reader.check()?;
+    let mode = fs::metadata(database)?.permissions();
+    write(&reader, copy.as_file())?;
+    copy.as_file().set_permissions(mode)?;
+    copy.as_file().sync_all()?;
+    copy.persist(database).map_err(|why| why.error)?;
+    Ok(File::open(directory)?.sync_all()?)
 }
 
 fn write(reader: &Reader, copy: &File) -> Result<(), store::bolt::Error> {

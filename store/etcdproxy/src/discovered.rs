@@ -8,6 +8,7 @@ use store::logging::Json;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use crate::error::StartError;
 use crate::flags::Members;
 
 /// Timeout for the TLS check of a discovered member.
@@ -18,12 +19,14 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// DNS has no such records.
-pub(crate) async fn members(flags: &Members, trusted_ca: &Path) -> Result<Vec<Server>, String> {
+pub(crate) async fn members(flags: &Members, trusted_ca: &Path) -> Result<Vec<Server>, StartError> {
     let domain = flags.discovery_srv.as_str();
     if domain.is_empty() {
         return Ok(Vec::new());
     }
-    let found = srv::clients(domain, &flags.discovery_srv_name).await?;
+    let found = srv::clients(domain, &flags.discovery_srv_name)
+        .await
+        .map_err(StartError::Discovery)?;
     let urls = |servers: &[Server]| servers.iter().map(Server::url).collect::<Vec<_>>();
     tracing::info!(
         "srv-server" = domain,
@@ -42,7 +45,7 @@ pub(crate) async fn members(flags: &Members, trusted_ca: &Path) -> Result<Vec<Se
         trusted_ca: PathBuf::from(trusted_ca),
         ..tls::Settings::default()
     };
-    let client = tls::Client::new(&settings, tls::Trust::Checked).map_err(|why| why.to_string())?;
+    let client = tls::Client::new(&settings, tls::Trust::Checked)?;
     let mut good = Vec::new();
     let mut errors = Vec::new();
     for server in found {

@@ -47,6 +47,7 @@ use self::namespace::Namespace;
 use self::register::Proxies;
 use self::upstream::{DialOptions, Upstream, scheme_uses_tls};
 use crate::discovered;
+use crate::error::StartError;
 
 /// A ping interval that effectively disables keepalive.
 const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -55,23 +56,23 @@ const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 ///
 /// # Errors
 /// The flags conflict, a certificate is unusable, or an address cannot be bound.
-pub(crate) async fn start(flags: Flags) -> Result<(), String> {
-    flags.check()?;
+pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
+    flags.check().map_err(StartError::Invalid)?;
     let listen_tls = listen_tls(&flags)?;
     let listener = match &listen_tls {
         Some(settings) => {
-            let server = tls::Server::new(settings).map_err(|why| why.to_string())?;
+            let server = tls::Server::new(settings)?;
             serve::bind_at(&flags.listen_addr, Some(server))
         }
         None => serve::bind_at(&flags.listen_addr, None),
     };
-    let mut listeners = vec![listener.map_err(|why| why.to_string())?];
+    let mut listeners = vec![listener?];
     tracing::info!(
         address = flags.listen_addr,
         "listening for gRPC proxy client requests"
     );
     listeners.extend(metrics_listener(&flags, listen_tls.as_ref())?);
-    let metrics = Arc::new(Metrics::new(false).map_err(|why| why.to_string())?);
+    let metrics = Arc::new(Metrics::new(false)?);
     let upstream = members(&flags).await?;
     let proxies = register(&flags, &upstream);
     let self_client = self_client(&flags, listen_tls.as_ref())?;
@@ -96,9 +97,8 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
     };
     let options = Options::of_proxy(usize::MAX, flags.max_concurrent_streams, &keepalive);
     let (stop, stopped) = tokio::sync::watch::channel(false);
-    let failed = |why: std::io::Error| why.to_string();
-    let mut terminate = signal(SignalKind::terminate()).map_err(failed)?;
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(failed)?;
+    let mut terminate = signal(SignalKind::terminate()).map_err(StartError::Signal)?;
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(StartError::Signal)?;
     tracing::info!(address = flags.listen_addr, "started gRPC proxy");
     // Fails harmlessly without systemd.
     let _ = osutil::systemd::notify_ready();
@@ -119,7 +119,7 @@ pub(crate) async fn start(flags: Flags) -> Result<(), String> {
 }
 
 /// Returns the listener's TLS settings, with the given or a self-signed certificate.
-fn listen_tls(flags: &Flags) -> Result<Option<tls::Settings>, String> {
+fn listen_tls(flags: &Flags) -> Result<Option<tls::Settings>, StartError> {
     if let Some(settings) = flags.listen_tls()? {
         return Ok(Some(settings));
     }
@@ -130,8 +130,7 @@ fn listen_tls(flags: &Flags) -> Result<Option<tls::Settings>, String> {
     let host = flags.listen_addr.rsplit_once(':');
     let host = host.map_or(flags.listen_addr.as_str(), |(host, _)| host);
     let host = host.trim_matches(['[', ']']).to_owned();
-    let made = tls::self_signed::in_directory(&dir, &[host], flags.self_signed_cert_validity);
-    let made = made.map_err(|why| why.to_string())?;
+    let made = tls::self_signed::in_directory(&dir, &[host], flags.self_signed_cert_validity)?;
     flags.with_rules(made).map(Some)
 }
 
@@ -139,32 +138,32 @@ fn listen_tls(flags: &Flags) -> Result<Option<tls::Settings>, String> {
 fn metrics_listener(
     flags: &Flags,
     settings: Option<&tls::Settings>,
-) -> Result<Option<serve::Bound>, String> {
+) -> Result<Option<serve::Bound>, StartError> {
     if flags.metrics_addr.is_empty() {
         return Ok(None);
     }
-    let url = Url::parse(&flags.metrics_addr)?;
+    let url = Url::parse(&flags.metrics_addr).map_err(StartError::Invalid)?;
     let server = match settings {
         Some(settings) if url.is_tls() => Some(tls::Server::new(settings)),
         None if url.is_tls() => {
-            return Err(format!(
+            return Err(StartError::Invalid(format!(
                 "cannot listen on TLS for {}: KeyFile and CertFile are not presented",
                 url.address()
-            ));
+            )));
         }
         _ => None,
     };
-    let server = server.transpose().map_err(|why| why.to_string())?;
+    let server = server.transpose()?;
     let bound = serve::bind_metrics_at(&url.address(), server);
     tracing::info!(
         address = flags.metrics_addr,
         "gRPC proxy listening for metrics"
     );
-    bound.map(Some).map_err(|why| why.to_string())
+    Ok(Some(bound?))
 }
 
 /// The client of the members.
-async fn members(flags: &Flags) -> Result<Arc<Upstream>, String> {
+async fn members(flags: &Flags) -> Result<Arc<Upstream>, StartError> {
     let found = discovered::members(&flags.members, &flags.cacert).await?;
     let endpoints: Vec<String> = match found.is_empty() {
         true => flags.members.endpoints.clone(),
@@ -175,10 +174,12 @@ async fn members(flags: &Flags) -> Result<Arc<Upstream>, String> {
         && !settings.cert.as_os_str().is_empty()
     {
         // The Common Name would authenticate all of the proxy's clients as that user.
-        let name = tls::common_name_in(&settings.cert).map_err(|why| why.to_string())?;
+        let name = tls::common_name_in(&settings.cert)?;
         if let Some(name) = name.filter(|name| !name.is_empty()) {
             let cert = settings.cert.display();
-            return Err(format!("cert has non empty Common Name ({name}): {cert}"));
+            return Err(StartError::Invalid(format!(
+                "cert has non empty Common Name ({name}): {cert}"
+            )));
         }
     }
     let is_secure = |endpoint: &String| scheme_uses_tls(endpoint) == Some(true);
@@ -194,7 +195,7 @@ async fn members(flags: &Flags) -> Result<Arc<Upstream>, String> {
         );
     }
     let tls = settings.map(|settings| tls::Client::new(&settings, trust));
-    let tls = tls.transpose().map_err(|why| why.to_string())?;
+    let tls = tls.transpose()?;
     let options = DialOptions {
         tls,
         defaults_to_tls,
@@ -244,13 +245,13 @@ fn register(flags: &Flags, upstream: &Arc<Upstream>) -> Arc<Proxies> {
 fn self_client(
     flags: &Flags,
     settings: Option<&tls::Settings>,
-) -> Result<Option<Arc<Upstream>>, String> {
+) -> Result<Option<Arc<Upstream>>, StartError> {
     if flags.advertise_client_url.is_empty() {
         return Ok(None);
     }
     let tls = settings.map(|settings| tls::Client::new(settings, tls::Trust::Checked));
     let options = DialOptions {
-        tls: tls.transpose().map_err(|why| why.to_string())?,
+        tls: tls.transpose()?,
         defaults_to_tls: true,
         pings: pings(flags),
     };

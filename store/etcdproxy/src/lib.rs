@@ -8,11 +8,17 @@
 //!
 //! Flags, log lines and exit codes are those of etcd 3.7.
 
-mod command;
+// Shared by both proxies.
 mod discovered;
+mod error;
 mod flags;
+
+// The proxies.
 mod grpc;
 mod tcp;
+
+// The command line.
+mod command;
 
 use std::process::ExitCode;
 

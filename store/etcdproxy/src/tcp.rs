@@ -19,6 +19,7 @@ use tokio::time::interval;
 
 use self::remotes::{Remote, Remotes};
 use crate::discovered;
+use crate::error::StartError;
 use crate::flags::{Members, duration, path};
 
 /// The delay used when `--retry-delay` is zero, as in etcd.
@@ -48,22 +49,27 @@ pub(crate) struct Flags {
 ///
 /// # Errors
 /// The flags conflict, or the address cannot be bound.
-pub(crate) async fn start(flags: Flags) -> Result<(), String> {
+pub(crate) async fn start(flags: Flags) -> Result<(), StartError> {
     let mut servers = discovered::members(&flags.members, &flags.trusted_ca_file).await?;
     if servers.is_empty() {
         let given = flags.members.endpoints.iter();
         servers = given
             .map(|endpoint| server(endpoint))
-            .collect::<Result<_, _>>()?;
+            .collect::<Result<_, _>>()
+            .map_err(StartError::Invalid)?;
     }
-    let listened = listen_address(&flags.listen_addr, &servers).await?;
+    let listened = listen_address(&flags.listen_addr, &servers)
+        .await
+        .map_err(StartError::Invalid)?;
     if servers.is_empty() {
-        return Err("no endpoints found".to_owned());
+        return Err(StartError::Invalid("no endpoints found".to_owned()));
     }
-    let listener = TcpListener::bind(listened).await.map_err(|why| {
-        let why = dial::os_error(&why);
-        format!("listen tcp {listened}: bind: {why}")
-    })?;
+    let listener = TcpListener::bind(listened)
+        .await
+        .map_err(|source| StartError::Bind {
+            address: listened,
+            source,
+        })?;
     // Fails harmlessly without systemd.
     let _ = osutil::systemd::notify_ready();
     let remotes = Arc::new(Remotes::new(servers));

@@ -20,6 +20,8 @@ use crate::config::discovery::Service;
 /// The first backoff is twice this; the second constant limits the doublings.
 const BACKOFF_BASE: Duration = Duration::from_secs(1);
 const BACKOFF_DOUBLINGS_MAX: u32 = 8;
+/// etcd identifies this error only by its message.
+const AUTH_NOT_ENABLED: &str = "etcdserver: authentication is not enabled";
 
 /// A permanent discovery error.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +41,21 @@ pub enum Failed {
 }
 
 /// A transient error.
-type Transient = String;
+#[derive(Debug, thiserror::Error)]
+enum Transient {
+    #[error("no endpoint")]
+    NoEndpoint,
+    #[error("{0}")]
+    Dial(String),
+    #[error("{}", .0.message())]
+    Rpc(#[from] tonic::Status),
+    #[error("context deadline exceeded")]
+    Timeout,
+    #[error("watch closed")]
+    WatchClosed,
+    #[error("{0}")]
+    WatchCanceled(String),
+}
 
 /// Registers this member, and returns all members in the format of `--initial-cluster`.
 ///
@@ -90,7 +106,7 @@ impl Session<'_> {
         while let Err(error) = self.register(own).await {
             tracing::warn!(
                 memberKey = self.key,
-                error,
+                %error,
                 "failed to register members itself to the discovery service"
             );
             self.back_off("register member itself").await;
@@ -109,7 +125,7 @@ impl Session<'_> {
                 "waiting for peers from discovery service"
             );
             if let Err(error) = self.follow(&mut known).await {
-                tracing::warn!(error, "failed to wait for peers from discovery service");
+                tracing::warn!(%error, "failed to wait for peers from discovery service");
                 self.back_off("cluster status check").await;
                 known = self.check().await?;
             }
@@ -137,7 +153,7 @@ impl Session<'_> {
                 }
                 Ok(Err(failed)) => return Err(failed),
                 Err(error) => {
-                    tracing::warn!(error, "failed to get cluster from discovery service");
+                    tracing::warn!(%error, "failed to get cluster from discovery service");
                     self.back_off("cluster status check").await;
                 }
             }
@@ -212,9 +228,9 @@ impl Session<'_> {
         while known.registry.len() < known.size {
             let response = match responses.next().await {
                 Some(Ok(response)) if !response.canceled => response,
-                Some(Ok(response)) => return Err(response.cancel_reason),
-                Some(Err(why)) => return Err(why.message().to_owned()),
-                None => return Err("watch closed".to_owned()),
+                Some(Ok(response)) => return Err(Transient::WatchCanceled(response.cancel_reason)),
+                Some(Err(why)) => return Err(why.into()),
+                None => return Err(Transient::WatchClosed),
             };
             let pairs = response.events.iter().filter_map(|event| event.kv.as_ref());
             for pair in pairs {
@@ -231,7 +247,7 @@ impl Session<'_> {
             interval: self.settings.keepalive_time,
             timeout: self.settings.keepalive_timeout,
         };
-        let mut latest = "no endpoint".to_owned();
+        let mut latest = Transient::NoEndpoint;
         for endpoint in &self.settings.endpoints {
             let target = Target::parse(endpoint.trim());
             let opening = Connection::open(&target, self.tls.as_ref(), pings);
@@ -240,8 +256,8 @@ impl Session<'_> {
                     let token = self.log_in(&connection.channel).await?;
                     return Ok((connection.channel, token));
                 }
-                Ok(Err(why)) => latest = why,
-                Err(_) => latest = "context deadline exceeded".to_owned(),
+                Ok(Err(why)) => latest = Transient::Dial(why),
+                Err(_) => latest = Transient::Timeout,
             }
         }
         Err(latest)
@@ -256,7 +272,7 @@ impl Session<'_> {
         match self.in_time(request).await {
             Ok(reply) => Ok(reply.into_inner().token.parse().ok()),
             // A service without authentication needs no token.
-            Err(why) if why == "etcdserver: authentication is not enabled" => Ok(None),
+            Err(Transient::Rpc(status)) if status.message() == AUTH_NOT_ENABLED => Ok(None),
             Err(why) => Err(why),
         }
     }
@@ -277,8 +293,8 @@ impl Session<'_> {
         call: impl Future<Output = Result<T, tonic::Status>>,
     ) -> Result<T, Transient> {
         match timeout(self.settings.request_timeout, call).await {
-            Ok(outcome) => outcome.map_err(|why| why.message().to_owned()),
-            Err(_) => Err("context deadline exceeded".to_owned()),
+            Ok(outcome) => outcome.map_err(Transient::Rpc),
+            Err(_) => Err(Transient::Timeout),
         }
     }
 

@@ -108,7 +108,7 @@ pub(super) fn watch(member: &Arc<Member>, config: &Config, tasks: &mut JoinSet<(
                 if checker.raft.link().is_leader()
                     && let Err(error) = periodic(&checker).await
                 {
-                    tracing::warn!(error, "failed to check hash KV");
+                    tracing::warn!(%error, "failed to check hash KV");
                 }
             }
         });
@@ -127,14 +127,20 @@ pub(super) fn watch(member: &Arc<Member>, config: &Config, tasks: &mut JoinSet<(
     }
 }
 
-async fn periodic(member: &Member) -> Result<(), String> {
-    let describe_status = |error: Status| error.message().to_owned();
-    let before = member.hash_kv(0).await.map_err(describe_status)?;
+/// Why a periodic check could not be completed.
+#[derive(Debug, thiserror::Error)]
+enum CheckError {
+    #[error("{}", .0.message())]
+    Hash(#[from] Status),
+    #[error(transparent)]
+    Read(#[from] crate::raft::ReadError),
+}
+
+async fn periodic(member: &Member) -> Result<(), CheckError> {
+    let before = member.hash_kv(0).await?;
     let peers = fetch_hashes(member, before.hash_revision, Duration::ZERO).await;
-    read::linearizable(&member.raft, member.limits.request_timeout)
-        .await
-        .map_err(|error| error.to_string())?;
-    let after = member.hash_kv(0).await.map_err(describe_status)?;
+    read::linearizable(&member.raft, member.limits.request_timeout).await?;
+    let after = member.hash_kv(0).await?;
     let found = corrupt::periodic(member.identity.member_id, &before, &after, &peers);
     for (id, fault) in &found {
         tracing::warn!(

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tls::{Settings, Version};
 use unenforced::Warnings;
 
+use crate::error::StartError;
 use crate::flags::{Members, duration, path};
 
 /// Command-line flags of the gRPC proxy.
@@ -194,7 +195,7 @@ impl Flags {
     ///
     /// # Errors
     /// A cipher suite is unknown.
-    pub(super) fn listen_tls(&self) -> Result<Option<Settings>, String> {
+    pub(super) fn listen_tls(&self) -> Result<Option<Settings>, StartError> {
         let files = [&self.trusted_ca_file, &self.cert_file, &self.key_file];
         if files.iter().all(|file| file.as_os_str().is_empty()) {
             return Ok(None);
@@ -212,13 +213,13 @@ impl Flags {
     ///
     /// # Errors
     /// A cipher suite is unknown.
-    pub(super) fn with_rules(&self, settings: Settings) -> Result<Settings, String> {
+    pub(super) fn with_rules(&self, settings: Settings) -> Result<Settings, StartError> {
         let names = self.listen_cipher_suites.iter().map(String::as_str);
         let suites = tls::parse_suites(names.filter(|name| !name.is_empty()));
         Ok(Settings {
-            suites: suites.map_err(|why| why.to_string())?,
-            min: version(&self.tls_min_version)?,
-            max: version(&self.tls_max_version)?,
+            suites: suites?,
+            min: version(&self.tls_min_version).map_err(StartError::Invalid)?,
+            max: version(&self.tls_max_version).map_err(StartError::Invalid)?,
             crl: self.client_crl_file.clone(),
             ..settings
         })

@@ -1,0 +1,28 @@
+//! Startup errors of the gateway and the gRPC proxy.
+
+use std::io;
+use std::net::SocketAddr;
+
+/// Why a proxy does not start, with etcd's messages.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StartError {
+    /// A flag, or a combination of flags, is invalid.
+    #[error("{0}")]
+    Invalid(String),
+    /// The SRV lookup failed.
+    #[error("{0}")]
+    Discovery(String),
+    #[error("listen tcp {address}: bind: {}", dial::os_error(.source))]
+    Bind {
+        address: SocketAddr,
+        source: io::Error,
+    },
+    #[error(transparent)]
+    Listen(#[from] store::serve::Error),
+    #[error(transparent)]
+    Tls(#[from] tls::Error),
+    #[error(transparent)]
+    Metrics(#[from] store::metrics::Error),
+    #[error(transparent)]
+    Signal(io::Error),
+}
