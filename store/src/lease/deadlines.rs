@@ -162,7 +162,7 @@ impl Deadlines {
         Renewal::Renewed(ttl)
     }
 
-    /// Moves the deadline of a lease that has not run out to a full TTL from now, ahead of [`Deadlines::renew`]. This
+    /// Moves the deadline of a lease that has not expired to a full TTL from now, ahead of [`Deadlines::renew`]. This
     /// promises nothing, so its checkpoint stays.
     pub(super) fn extend(&mut self, id: i64, now: u64) {
         let alive = |deadline: &&mut Deadline| !deadline.is_expiring && deadline.expires_at > now;

@@ -45,7 +45,7 @@ pub struct Lessor {
     led_in: AtomicU64,
     /// Notified when any lease is revoked.
     gone: Notify,
-    /// A renewal waits for a lease that has run out to be revoked.
+    /// A renewal waits for a lease that has expired to be revoked.
     overdue: Notify,
     /// Held from choosing checkpoints until they are in the log, so that clearing one cannot overtake it.
     checkpointing: tokio::sync::Mutex<()>,

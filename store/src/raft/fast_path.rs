@@ -16,7 +16,7 @@ use crate::metrics::Metrics;
 /// Load is low if a write has at most this many entries, and at most this many requests completed since the previous
 /// one.
 const LOW_LOAD_BATCH_MAX: u64 = 4;
-/// Number of consecutive calm writes after which a client counts as alone. Under load, too, small batches occur between
+/// Consecutive low-load writes after which a client counts as alone. Under load, too, small batches occur between
 /// large ones.
 const LOW_LOAD_STREAK_MIN: u32 = 16;
 /// After a slower append, writes move to the WAL thread.
