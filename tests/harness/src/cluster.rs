@@ -27,23 +27,22 @@ use crate::ports::Reserved;
 use crate::process::Process;
 use crate::{Error, Signal};
 
-/// How to start a [`Cluster`]; [`ClusterOptions::new`] gives what most tests want.
+/// Options for a [`Cluster`]. [`ClusterOptions::new`] has the defaults.
 #[derive(Debug, Clone)]
 pub struct ClusterOptions {
-    /// The members' binary: anything that takes etcd's flags.
+    /// The members' binary, which must accept etcd's flags.
     pub binary: PathBuf,
-    /// How many members there are at first.
+    /// The initial number of members.
     pub size: usize,
-    /// Flags of every member, after those the harness gives (name, data directory, URLs, initial
-    /// cluster).
+    /// Extra flags for every member, after the harness's own (name, data directory, URLs, initial cluster).
     pub flags: Vec<String>,
-    /// Whether peers find each other through links that can be cut. Measurements go without.
+    /// Whether peer traffic goes through proxies that can be partitioned. Benchmarks turn this off.
     pub links: bool,
-    /// `http` or `https`: how peers speak to each other.
+    /// The scheme of the peer URLs: `http` or `https`.
     pub peer_scheme: &'static str,
-    /// How long a start may take until the member is ready.
+    /// The timeout for a member to become ready.
     pub ready_limit: Duration,
-    /// How long a stop by SIGTERM may take before it counts as failed.
+    /// The timeout for exiting after SIGTERM.
     pub stop_limit: Duration,
 }
 
@@ -61,7 +60,7 @@ impl ClusterOptions {
         }
     }
 
-    /// The same with these flags added.
+    /// Appends extra flags.
     #[must_use]
     pub fn flags<S: Into<String>>(mut self, flags: impl IntoIterator<Item = S>) -> ClusterOptions {
         self.flags.extend(flags.into_iter().map(Into::into));
@@ -69,11 +68,9 @@ impl ClusterOptions {
     }
 }
 
-/// Members that run, are paused or are down. Dropping it kills all of them and removes their
-/// directory.
+/// A cluster of server processes. Dropping it kills them and removes their directory.
 ///
-/// A member is called by its number, in the order in which they were added; numbers are not given
-/// twice.
+/// Members are identified by index, in the order in which they were added. Indexes are not reused.
 #[derive(Debug)]
 pub struct Cluster {
     options: ClusterOptions,
@@ -89,7 +86,7 @@ struct Member {
     dir: PathBuf,
     client: Reserved,
     peer: Reserved,
-    /// What its peers are told.
+    /// The advertised peer URL.
     peer_url: String,
     /// `--initial-cluster` and `--initial-cluster-state`.
     initial: (String, &'static str),
@@ -121,7 +118,8 @@ impl Cluster {
 
     /// Members that do not run yet.
     fn create(options: ClusterOptions) -> Result<Cluster, Error> {
-        let dir = TempDir::with_prefix("pintle-cluster-").map_err(Error::io("make", "a folder"))?;
+        let dir =
+            TempDir::with_prefix("pintle-cluster-").map_err(Error::io("make", "a directory"))?;
         let size = options.size;
         let mut cluster = Cluster {
             options,
@@ -135,8 +133,8 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Makes room for one more member, with ports and an empty directory; it does not run yet, and
-    /// nobody knows of it. Gives its number.
+    /// Allocates ports and an empty directory for a new member and returns its index. It neither starts the member nor
+    /// changes the membership.
     ///
     /// # Errors
     /// [`Error::Io`].
@@ -147,13 +145,13 @@ impl Cluster {
         fs::create_dir(&dir).map_err(Error::io("make", dir.display().to_string()))?;
         let (client, peer) = (Reserved::new()?, Reserved::new()?);
         let target = std::net::SocketAddrV4::new(std::net::Ipv4Addr::LOCALHOST, peer.port());
-        let told = self.links.add(target)?;
+        let advertised = self.links.add(target)?;
         self.members.push(Member {
             process: Process::new(dir.join("server.log")),
             name,
             dir,
             peer_url: match self.options.links {
-                true => format!("{}://{told}", self.options.peer_scheme),
+                true => format!("{}://{advertised}", self.options.peer_scheme),
                 false => format!("{}://{target}", self.options.peer_scheme),
             },
             client,
@@ -164,9 +162,8 @@ impl Cluster {
         Ok(number)
     }
 
-    /// Starts a member with an empty directory, as one that `peers` and itself are to be found in
-    /// an existing cluster with, and waits until it is ready. The cluster must have been told
-    /// of it before, by its [`Cluster::peer_url`].
+    /// Starts a new member that joins the existing cluster of `peers`, and waits until it is ready. Its
+    /// [`Cluster::peer_url`] must already have been added with MemberAdd.
     ///
     /// # Errors
     /// As [`Cluster::start`].
@@ -220,26 +217,26 @@ impl Cluster {
         self.members[member].process.await_ready(limit, || true)
     }
 
-    /// SIGKILL; waits until the process is gone.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self, member: usize) {
         self.members[member].process.kill();
         self.links.set_process(member, None);
     }
 
-    /// SIGTERM; waits until the process has ended, and gives how.
+    /// Sends SIGTERM and returns the exit status.
     ///
     /// # Errors
-    /// [`Error::Deadline`] when it does not end in time: it is killed then.
+    /// [`Error::Deadline`] if it does not exit in time, in which case it is killed.
     pub fn stop(&mut self, member: usize) -> Result<Option<ExitStatus>, Error> {
         let ended = self.members[member].process.stop(self.options.stop_limit);
         self.links.set_process(member, None);
         ended
     }
 
-    /// SIGSTOP: the member stands still, and its connections stay open.
+    /// Sends SIGSTOP. The member's connections stay open.
     ///
     /// # Errors
-    /// [`Error::Io`] when the signal is refused.
+    /// [`Error::Io`] if the signal cannot be sent.
     pub fn pause(&mut self, member: usize) -> Result<(), Error> {
         self.members[member].process.signal(Signal::STOP)
     }
@@ -252,19 +249,18 @@ impl Cluster {
         self.members[member].process.signal(Signal::CONT)
     }
 
-    /// True while the member's process is there, even paused.
+    /// Whether the member's process exists, even if it is paused.
     pub fn is_running(&mut self, member: usize) -> bool {
         self.members[member].process.is_running()
     }
 
-    /// The network between the members. It has no effect when the options say that there are no
-    /// links.
+    /// The network between the members. It has no effect unless [`ClusterOptions::links`] is set.
     #[must_use]
     pub fn links(&self) -> &Links {
         &self.links
     }
 
-    /// How many numbers have been given to members.
+    /// The number of members ever added.
     #[must_use]
     pub fn len(&self) -> usize {
         self.members.len()
@@ -313,7 +309,7 @@ impl Cluster {
         disk.unwrap_or(&member.dir).join("data")
     }
 
-    /// The process id, while there is a process.
+    /// The PID, if the process is running.
     #[must_use]
     pub fn pid(&self, member: usize) -> Option<u32> {
         self.members[member].process.pid()
@@ -371,7 +367,7 @@ impl Cluster {
 }
 
 impl Drop for Cluster {
-    /// After a failure data and logs stay, for a look at them.
+    /// Keeps data and logs for inspection if the test failed.
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.dir.disable_cleanup(true);

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use crate::{Error, eventually};
 
-/// Runs `command` with no input and returns what it wrote, whatever its exit code.
+/// Runs `command` without stdin and returns its output, whatever its exit code.
 ///
 /// # Errors
-/// [`Error::Io`] when it cannot be started; [`Error::Deadline`] when it still runs after `limit`:
-/// it is killed then, and the error holds what it had written.
+/// [`Error::Io`] if it cannot be started. [`Error::Deadline`], with the output so far, if it is killed for exceeding
+/// `limit`.
 pub fn output(command: &mut Command, limit: Duration) -> Result<Output, Error> {
     let line = line(command);
     let mut child = command
@@ -22,7 +22,7 @@ pub fn output(command: &mut Command, limit: Duration) -> Result<Output, Error> {
         .stderr(Stdio::piped())
         .spawn()
         .map_err(Error::io("start", &line))?;
-    // Both pipes are drained at the same time: a child that fills one of them must not stop.
+    // Drain both pipes concurrently, so that the child does not block on a full one.
     let stdout = drain(child.stdout.take());
     let stderr = drain(child.stderr.take());
     let ended = eventually(limit, || !matches!(child.try_wait(), Ok(None)));
@@ -49,8 +49,8 @@ pub fn output(command: &mut Command, limit: Duration) -> Result<Output, Error> {
 /// Finds `name` on the `PATH`.
 ///
 /// # Errors
-/// [`Error::NoTool`] with `hint`, which should say what to install. A missing toolchain fails the
-/// test that needs it: a test that is left out proves nothing.
+/// [`Error::NoTool`] with `hint`, which should name the package to install. A missing toolchain fails the test, because
+/// a skipped test proves nothing.
 pub fn tool(name: &str, hint: &str) -> Result<PathBuf, Error> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path)
@@ -71,14 +71,14 @@ pub(crate) fn line(command: &Command) -> String {
         .join(" ")
 }
 
-/// Kills `child` by its id and takes its exit status, so that no zombie stays.
+/// Kills and reaps `child`.
 pub(crate) fn end(child: &mut Child) {
-    // Both fail only for a process which has ended and has been waited for: what is wanted.
+    // Both fail only if the process has already been reaped.
     drop(child.kill());
     drop(child.wait());
 }
 
-/// The last `lines` lines of a log file, or of nothing when it cannot be read.
+/// The last `lines` lines of a log file; empty if it cannot be read.
 pub(crate) fn tail(file: &std::path::Path, lines: usize) -> String {
     let text = fs::read(file).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
@@ -86,7 +86,7 @@ pub(crate) fn tail(file: &std::path::Path, lines: usize) -> String {
     all[all.len().saturating_sub(lines)..].join("\n")
 }
 
-/// Opens `file` to be appended to, by several processes one after the other.
+/// Opens `file` in append mode, for successive processes.
 pub(crate) fn appending(file: &std::path::Path) -> Result<File, Error> {
     File::options()
         .create(true)
@@ -99,7 +99,7 @@ fn drain(pipe: Option<impl Read + Send + 'static>) -> Option<JoinHandle<Vec<u8>>
     pipe.map(|mut pipe| {
         thread::spawn(move || {
             let mut bytes = Vec::new();
-            // What was read before an error is still worth showing.
+            // Keep partial output after a read error.
             drop(pipe.read_to_end(&mut bytes));
             bytes
         })

@@ -9,96 +9,96 @@ use std::time::Duration;
 use crate::process::Process;
 use crate::{Error, eventually, image, netns, output};
 
-/// How long it may take on a busy machine.
-const LIMIT: Duration = Duration::from_secs(60);
-/// The network of pods, as the documentation proposes it; the kubelet tells the range of addresses.
+/// A timeout that allows for a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The CNI configuration from the manual. The kubelet supplies the pod CIDR.
 const NETWORK: &str = include_str!("../../../docs/containerd/pods.conflist");
-/// What containerd starts for each pod.
+/// The sandbox image.
 const PAUSE: &str = "localhost/pause:1";
 
-/// A running containerd. It ends when it is dropped; containers go on, up to the end of [`netns::alone`].
+/// A running containerd. It is killed on drop; containers keep running until the end of [`netns::alone`].
 #[derive(Debug)]
 pub struct Containerd {
-    folder: PathBuf,
+    dir: PathBuf,
     process: Process,
 }
 
 impl Containerd {
-    /// Starts it within [`netns::alone`], with everything in a folder that it makes.
+    /// Starts containerd within [`netns::alone`]. It creates `dir` and keeps all state there.
     ///
     /// # Errors
     /// [`Error::NotReady`] with the end of its log.
-    pub fn start(folder: &Path) -> Result<Self, Error> {
-        // What cannot be told to lie elsewhere: sockets of its shims, and what plugins remember.
+    pub fn start(dir: &Path) -> Result<Self, Error> {
+        // The shims' sockets and the CNI plugins' state have fixed paths.
         netns::script(
-            "for folder in /run/containerd /var/lib/cni; do
-               mkdir -p $folder; mount -t tmpfs none $folder
+            "for dir in /run/containerd /var/lib/cni; do
+               mkdir -p $dir; mount -t tmpfs none $dir
              done",
         )?;
         let write = |name: &str, text: &str| {
-            let path = folder.join(name);
+            let path = dir.join(name);
             fs::write(&path, text).map_err(Error::io("write", path.display().to_string()))
         };
-        fs::create_dir_all(folder.join("pause"))
-            .map_err(Error::io("make", folder.display().to_string()))?;
+        fs::create_dir_all(dir.join("pause"))
+            .map_err(Error::io("make", dir.display().to_string()))?;
         write("pods.conflist", NETWORK)?;
-        write("config.toml", &configuration(folder))?;
+        write("config.toml", &configuration(dir))?;
         let mut containerd = Self {
-            process: Process::new(folder.join("log")),
-            folder: folder.to_owned(),
+            process: Process::new(dir.join("log")),
+            dir: dir.to_owned(),
         };
         containerd.launch()?;
-        containerd.import(&image::write_idle(&folder.join("pause"), PAUSE)?)?;
+        containerd.import(&image::write_idle(&dir.join("pause"), PAUSE)?)?;
         Ok(containerd)
     }
 
-    /// Starts it, again after [`Containerd::kill`], and waits until it answers.
+    /// Starts containerd, or restarts it after [`Containerd::kill`], and waits until it responds.
     ///
     /// # Errors
     /// As [`Containerd::start`].
     pub fn launch(&mut self) -> Result<(), Error> {
         let mut command = Command::new("containerd");
-        command.arg("-c").arg(self.folder.join("config.toml"));
+        command.arg("-c").arg(self.dir.join("config.toml"));
         self.process.launch(&mut command)?;
-        if eventually(LIMIT, || self.ctr(&["version"]).is_ok()) {
+        if eventually(TIMEOUT, || self.ctr(&["version"]).is_ok()) {
             return Ok(());
         }
         Err(Error::NotReady {
             command: "containerd".to_owned(),
-            limit: LIMIT,
+            limit: TIMEOUT,
             log: self.process.log(),
         })
     }
 
-    /// Ends it without a word; containers go on.
+    /// Kills containerd. Containers keep running.
     pub fn kill(&mut self) {
         self.process.kill();
     }
 
-    /// Where it serves CRI, as kubelets are told it.
+    /// The CRI endpoint, in the form that the kubelet's flag takes.
     #[must_use]
     pub fn endpoint(&self) -> String {
         format!("unix://{}", self.socket().display())
     }
 
-    /// Takes in an archive of [`image::write`].
+    /// Imports an archive made by [`image::write`].
     ///
     /// # Errors
-    /// [`Error::Script`] with what `ctr` says.
+    /// [`Error::Script`] with the output of `ctr`.
     pub fn import(&self, archive: &Path) -> Result<(), Error> {
         let archive = archive.display().to_string();
         self.ctr(&["images", "import", &archive]).map(drop)
     }
 
-    /// What `ctr` prints about the containers of pods.
+    /// Runs `ctr` in Kubernetes' containerd namespace and returns its output.
     ///
     /// # Errors
-    /// [`Error::Script`] with what it complains about.
+    /// [`Error::Script`] with the output of `ctr`.
     pub fn ctr(&self, arguments: &[&str]) -> Result<String, Error> {
         let mut command = Command::new("ctr");
         command.arg("--address").arg(self.socket());
         command.args(["--namespace", "k8s.io"]).args(arguments);
-        let done = output(&mut command, LIMIT)?;
+        let done = output(&mut command, TIMEOUT)?;
         match done.status.success() {
             true => Ok(String::from_utf8_lossy(&done.stdout).into_owned()),
             false => Err(Error::Script {
@@ -108,21 +108,21 @@ impl Containerd {
     }
 
     fn socket(&self) -> PathBuf {
-        self.folder.join("containerd.sock")
+        self.dir.join("containerd.sock")
     }
 }
 
-/// Everything in its folder; and what a machine in a container cannot do is not tried.
-fn configuration(folder: &Path) -> String {
-    let folder = folder.display();
+/// Keeps all state in `dir`, and disables features that fail inside a container.
+fn configuration(dir: &Path) -> String {
+    let dir = dir.display();
     format!(
         r#"version = 2
-root = "{folder}/root"
-state = "{folder}/state"
+root = "{dir}/root"
+state = "{dir}/state"
 [grpc]
-  address = "{folder}/containerd.sock"
+  address = "{dir}/containerd.sock"
 [plugins."io.containerd.internal.v1.opt"]
-  path = "{folder}/opt"
+  path = "{dir}/opt"
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = "{PAUSE}"
   netns_mounts_under_state_dir = true
@@ -130,12 +130,12 @@ state = "{folder}/state"
   restrict_oom_score_adj = true
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "/usr/lib/cni"
-    conf_dir = "{folder}/net.d"
-    conf_template = "{folder}/pods.conflist"
+    conf_dir = "{dir}/net.d"
+    conf_template = "{dir}/pods.conflist"
   [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
     runtime_type = "io.containerd.runc.v2"
     [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
-      Root = "{folder}/runc"
+      Root = "{dir}/runc"
 "#
     )
 }

@@ -20,9 +20,9 @@ pub(crate) fn socket(local: SocketAddrV4, remote: SocketAddrV4) -> Option<u64> {
     // A listing takes tens of milliseconds, so concurrent lookups share one that began after them.
     static LISTING: Mutex<(Option<Instant>, String)> = Mutex::new((None, String::new()));
     (0..LISTING_ATTEMPTS).find_map(|_| {
-        let asked = Some(Instant::now());
+        let requested_at = Some(Instant::now());
         let mut listing = LISTING.lock().unwrap_or_else(PoisonError::into_inner);
-        if listing.0 < asked {
+        if listing.0 < requested_at {
             let began = Some(Instant::now());
             *listing = (began, fs::read_to_string("/proc/net/tcp").ok()?);
         }
@@ -44,7 +44,7 @@ pub(crate) fn owner(socket: u64, processes: &[u32]) -> Option<u32> {
     processes.iter().find(owns).copied()
 }
 
-/// The number of the socket in a table like `/proc/net/tcp`:
+/// Finds the socket's inode in a table like `/proc/net/tcp`:
 ///
 /// ```text
 ///   sl  local_address rem_address   st tx_queue:rx_queue tr:when retrnsmt uid timeout inode ...
@@ -57,11 +57,11 @@ fn socket_of(table: &str, local: SocketAddrV4, remote: SocketAddrV4) -> Option<u
         let fields: Vec<&str> = line.split_whitespace().collect();
         (fields.len() > 9 && fields[1] == local && fields[2] == remote).then(|| fields[9].parse())
     });
-    // The ends of connections that are over have no socket any more: 0.
+    // Closed connections have inode 0.
     row?.ok().filter(|socket| *socket != 0)
 }
 
-/// An address as the table writes it: the bytes of the address in this machine's order.
+/// Formats an address as the table does, in host byte order.
 fn in_table(address: SocketAddrV4) -> String {
     let ip = u32::from_ne_bytes(address.ip().octets());
     format!("{ip:08X}:{:04X}", address.port())

@@ -5,21 +5,21 @@ use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-/// Why a process, a file or a tool that a test needs is not to be had.
+/// Why a process, file or tool that a test needs is unavailable.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A binary is missing; `hint` names the command that makes it.
+    /// A binary is missing; `hint` names the command that builds it.
     #[error("no binary at {path}: {hint}", path = path.display())]
     NoBinary {
-        /// Where it was looked for.
+        /// The expected path.
         path: PathBuf,
-        /// What makes it.
+        /// How to build it.
         hint: String,
     },
     /// A toolchain is missing; `hint` says what to install.
     #[error("`{name}` is not installed: {hint}")]
     NoTool {
-        /// The command that was looked for on the `PATH`.
+        /// The command that is not on the `PATH`.
         name: String,
         /// What to install.
         hint: String,
@@ -29,9 +29,9 @@ pub enum Error {
     Exited {
         /// The whole command line.
         command: String,
-        /// How it ended.
+        /// The exit status.
         status: ExitStatus,
-        /// The last lines it wrote.
+        /// The tail of its log.
         log: String,
     },
     /// The server process runs, but is not ready in time.
@@ -41,7 +41,7 @@ pub enum Error {
         command: String,
         /// How long the harness waited.
         limit: Duration,
-        /// The last lines it wrote.
+        /// The tail of its log.
         log: String,
     },
     /// A process outlived its deadline; it has been killed.
@@ -51,29 +51,29 @@ pub enum Error {
         command: String,
         /// How long the harness waited.
         limit: Duration,
-        /// What it had written to both streams.
+        /// Its stdout and stderr so far.
         output: String,
     },
-    /// An HTTP reply could not be read as one.
+    /// An HTTP response is malformed.
     #[error("no HTTP response from {url}: {reason}")]
     Http {
-        /// What was asked for.
+        /// The requested URL.
         url: String,
-        /// What came instead.
+        /// An excerpt of the response.
         reason: String,
     },
-    /// A command in a network of the test's own failed.
+    /// A command in a private network namespace failed.
     #[error(
         "failed in a private network namespace (which requires root and the package iproute2):\n{output}"
     )]
     Network {
-        /// What it wrote.
+        /// Its output.
         output: String,
     },
     /// A script failed.
     #[error("a script failed:\n{output}")]
     Script {
-        /// What it wrote.
+        /// Its output.
         output: String,
     },
     /// A system call failed.
@@ -81,9 +81,9 @@ pub enum Error {
     Io {
         /// The step that failed.
         action: &'static str,
-        /// What it was done to.
+        /// The object of that step.
         subject: String,
-        /// The system's word.
+        /// The OS error.
         source: io::Error,
     },
 }

@@ -15,8 +15,8 @@ use rand::{Rng as _, SeedableRng as _};
 const ROUNDS: u64 = 1000;
 /// The longest input.
 const BYTES_MAX: usize = 64 * 1024;
-/// Values that make trouble where lengths and counts stand.
-const TROUBLE: [u8; 8] = [0x00, 0x01, 0x7f, 0x80, 0xff, b'{', b'"', b'\\'];
+/// Edge cases for length and count fields, and JSON delimiters.
+const EDGE_BYTES: [u8; 8] = [0x00, 0x01, 0x7f, 0x80, 0xff, b'{', b'"', b'\\'];
 
 /// Gives `decode` seeds changed at random.
 ///
@@ -44,7 +44,7 @@ pub fn nearly(seeds: &[Vec<u8>], mut decode: impl FnMut(&[u8])) {
     }
 }
 
-/// Changes bytes at one place: something is missing, added, another, or what another seed has.
+/// Applies one mutation: deletes, inserts or replaces bytes, or splices in a piece of another seed.
 pub fn change(bytes: &mut Vec<u8>, seeds: &[Vec<u8>], random: &mut StdRng) {
     let at = random.random_range(0..=bytes.len());
     match random.random_range(0..6) {
@@ -61,7 +61,7 @@ pub fn change(bytes: &mut Vec<u8>, seeds: &[Vec<u8>], random: &mut StdRng) {
             bytes.splice(at..at, other[from..end].iter().copied());
         }
         4 if at < bytes.len() => bytes[at] ^= 1 << random.random_range(0..8),
-        _ if at < bytes.len() => bytes[at] = *TROUBLE.choose(random).unwrap_or(&0),
+        _ if at < bytes.len() => bytes[at] = *EDGE_BYTES.choose(random).unwrap_or(&0),
         _ => bytes.push(random.random()),
     }
 }

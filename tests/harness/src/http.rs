@@ -6,17 +6,16 @@ use std::time::Duration;
 
 use crate::Error;
 
-/// Longest wait for any one read or write of a request.
+/// The timeout for each read or write.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `GET http://<address><path>`: the status code and the body.
 ///
-/// `address` is `host:port` without a scheme. The connection is closed afterwards; a reply in
-/// chunks is asked not to be sent by speaking HTTP/1.0.
+/// `address` is `host:port` without a scheme. The request uses HTTP/1.0, so that the response is not chunked and the
+/// connection closes.
 ///
 /// # Errors
-/// [`Error::Io`] when nothing listens or answers within ten seconds, [`Error::Http`] when the
-/// answer is not HTTP.
+/// [`Error::Io`] if the connection fails or times out, [`Error::Http`] if the response is malformed.
 pub fn get(address: &str, path: &str) -> Result<(u16, String), Error> {
     let mut stream = TcpStream::connect(address).map_err(Error::io("connect to", address))?;
     stream
@@ -51,7 +50,7 @@ fn parse(reply: &str) -> Option<(u16, String)> {
     Some((status, body.to_owned()))
 }
 
-/// The beginning of an answer that is not HTTP, for the error's text.
+/// The start of a malformed response, for the error message.
 fn excerpt(reply: &[u8]) -> String {
     String::from_utf8_lossy(&reply[..reply.len().min(80)]).into_owned()
 }

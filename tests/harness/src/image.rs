@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use crate::{Error, output};
 
-/// Far longer than it takes.
-const LIMIT: Duration = Duration::from_secs(60);
+/// A generous timeout.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Makes the files, their layer and the archive, in the folder that it is run in. Its arguments are the name, and the
-/// command as JSON.
+/// Builds the root file system, the layer and the archive in the working directory. Its arguments are the image name
+/// and the command as JSON.
 const SCRIPT: &str = r#"
 mkdir -p files/bin files/etc files/tmp files/root files/srv files/var
 cp /bin/busybox files/bin/
@@ -25,37 +25,37 @@ printf '[{"Config": "config.json", "RepoTags": ["%s"], "Layers": ["layer.tar"]}]
 tar -cf image.tar config.json manifest.json layer.tar
 "#;
 
-/// Writes the image of that name into a folder, and returns where its archive is.
+/// Writes the image `name` into `dir` and returns the path of its archive.
 ///
 /// # Errors
-/// [`Error::Script`] with what the shell said.
-pub fn write(folder: &Path, name: &str) -> Result<PathBuf, Error> {
-    run(SCRIPT, folder, &[name, r#"["sh"]"#])?;
-    Ok(folder.join("image.tar"))
+/// [`Error::Script`] with the shell's output.
+pub fn write(dir: &Path, name: &str) -> Result<PathBuf, Error> {
+    run(SCRIPT, dir, &[name, r#"["sh"]"#])?;
+    Ok(dir.join("image.tar"))
 }
 
-/// The same, but what runs of it by itself does nothing, which some runtimes want for each pod.
-pub(crate) fn write_idle(folder: &Path, name: &str) -> Result<PathBuf, Error> {
-    run(SCRIPT, folder, &[name, r#"["/bin/sleep", "1000000000"]"#])?;
-    Ok(folder.join("image.tar"))
+/// Writes an image whose default command sleeps, for use as a sandbox image.
+pub(crate) fn write_idle(dir: &Path, name: &str) -> Result<PathBuf, Error> {
+    run(SCRIPT, dir, &[name, r#"["/bin/sleep", "1000000000"]"#])?;
+    Ok(dir.join("image.tar"))
 }
 
 /// Writes an image that serves `page` over HTTP on port 80, as a stand-in for a web server.
 ///
 /// # Errors
 /// [`Error::Script`] with the shell's output.
-pub fn write_web_server(folder: &Path, name: &str, page: &str) -> Result<PathBuf, Error> {
+pub fn write_web_server(dir: &Path, name: &str, page: &str) -> Result<PathBuf, Error> {
     let command =
         format!(r#"["sh", "-c", "echo {page} > /tmp/index.html; exec httpd -f -h /tmp"]"#);
-    run(SCRIPT, folder, &[name, &command])?;
-    Ok(folder.join("image.tar"))
+    run(SCRIPT, dir, &[name, &command])?;
+    Ok(dir.join("image.tar"))
 }
 
-/// Runs a script in a folder.
-pub(crate) fn run(script: &str, folder: &Path, arguments: &[&str]) -> Result<(), Error> {
+/// Runs a script in `dir`.
+pub(crate) fn run(script: &str, dir: &Path, arguments: &[&str]) -> Result<(), Error> {
     let mut shell = Command::new("sh");
     shell.args(["-ec", script, "sh"]).args(arguments);
-    let done = output(shell.current_dir(folder), LIMIT)?;
+    let done = output(shell.current_dir(dir), TIMEOUT)?;
     match done.status.success() {
         true => Ok(()),
         false => Err(Error::Script {

@@ -8,14 +8,14 @@ use std::time::Duration;
 use crate::command::{end, line, tail};
 use crate::{Error, binary, eventually};
 
-/// How long it may take on a busy machine.
-const LIMIT: Duration = Duration::from_secs(60);
+/// A timeout that allows for a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A running control plane. It ends when it is dropped, and leaves nothing. It takes the usual ports, so that there is one
-/// for each network: see [`crate::netns`].
+/// A running control plane, which is stopped and removed on drop. It uses the default ports, so each network namespace
+/// can have only one: see [`crate::netns`].
 pub struct Kubernetes {
     child: Child,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 impl Drop for Kubernetes {
@@ -25,18 +25,18 @@ impl Drop for Kubernetes {
 }
 
 impl Kubernetes {
-    /// Starts it, and waits until it serves.
+    /// Starts the control plane and waits until it is ready.
     ///
     /// # Errors
     /// [`Error::NoBinary`] if `pintle` is not built; [`Error::NotReady`] with the end of its log.
     pub fn start() -> Result<Self, Error> {
-        let folder = tempfile::tempdir().map_err(Error::io("make", "a folder"))?;
-        let log = folder.path().join("log");
+        let dir = tempfile::tempdir().map_err(Error::io("make", "a directory"))?;
+        let log = dir.path().join("log");
         let file = File::create(&log).map_err(Error::io("make", log.display().to_string()))?;
         let mut command = Command::new(binary("pintle")?);
         command
             .args(["up", "--no-node", "--data-dir"])
-            .arg(folder.path())
+            .arg(dir.path())
             // The tests write the status of Services and bind volumes themselves.
             .arg("--disable=gateway-api,ingress,load-balancer,local-storage")
             .stdin(Stdio::null())
@@ -44,22 +44,22 @@ impl Kubernetes {
             .stderr(file);
         let line = line(&command);
         let child = command.spawn().map_err(Error::io("start", &line))?;
-        let server = Self { child, folder };
-        // It is written last, and in one piece, but not made in the same moment.
+        let server = Self { child, dir };
+        // The kubeconfig is written last, in one write, but is briefly empty after its creation.
         let written = || fs::metadata(server.kubeconfig()).is_ok_and(|file| file.len() > 0);
-        if eventually(LIMIT, written) {
+        if eventually(TIMEOUT, written) {
             return Ok(server);
         }
         Err(Error::NotReady {
             command: line,
-            limit: LIMIT,
+            limit: TIMEOUT,
             log: tail(&log, 20),
         })
     }
 
-    /// The file by which its administrator finds it.
+    /// The path of the admin kubeconfig.
     #[must_use]
     pub fn kubeconfig(&self) -> PathBuf {
-        self.folder.path().join("admin.kubeconfig")
+        self.dir.path().join("admin.kubeconfig")
     }
 }

@@ -59,9 +59,9 @@ pub use wait::{eventually, eventually_async, uninterrupted};
 
 /// Finds one of our own built binaries, such as `etcd` or `etcdctl`.
 ///
-/// The environment variable `PINTLE_TEST_<NAME>` (`PINTLE_TEST_ETCD`, ...) wins, so that a suite
-/// can be pointed at another server. Without it the binary stands in the build directory that the
-/// running test itself was built into (`target/debug/etcd` or `target/release/etcd`).
+/// The environment variable `PINTLE_TEST_<NAME>` (`PINTLE_TEST_ETCD`, ...) takes precedence, so that a suite can run
+/// against another server. The default is in the running test's build directory (`target/debug/etcd` or
+/// `target/release/etcd`).
 ///
 /// # Errors
 /// [`Error::NoBinary`] when there is no such file; the text names the command that builds it.
@@ -80,7 +80,7 @@ pub fn binary(name: &str) -> Result<PathBuf, Error> {
     })
 }
 
-/// The server to measure and the one to measure it by: those that are named, or ours and the real etcd.
+/// The server under test and the baseline: the given paths, by default Pintle and the real etcd.
 ///
 /// # Errors
 /// [`Error::NoBinary`], as [`binary`] and [`peers::etcd`].
@@ -90,8 +90,8 @@ pub fn sides(ours: Option<&Path>, theirs: Option<&Path>) -> Result<(PathBuf, Pat
     Ok((ours, theirs))
 }
 
-/// The build directory of the running test: `target/<profile>`. Test executables stand in its
-/// folder `deps`, binaries in itself.
+/// The build directory of the running test: `target/<profile>`. It holds the binaries, and its `deps` the test
+/// executables.
 ///
 /// # Errors
 /// [`Error::Io`] when the path of the running executable cannot be read.

@@ -23,22 +23,22 @@ use tokio::sync::watch;
 
 use crate::{Error, proxy};
 
-/// What becomes of the bytes that a cut link held back, once it is healed.
+/// What happens to the bytes buffered by a cut link when it is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Held {
-    /// They arrive, late: a cut that was shorter than the time-out of the connections.
+    /// They arrive late, as after a partition shorter than the connection timeout.
     Delivered,
-    /// They are lost, and the connections that they were on with them.
+    /// They are dropped, and their connections are closed.
     Lost,
 }
 
-/// A link as it is now.
+/// The current state of a link.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Link {
     pub(crate) cut: bool,
-    /// How long a byte is under way.
+    /// The one-way latency.
     pub(crate) delay: Duration,
-    /// How often what was held has been lost; it tells a connection that its bytes were among it.
+    /// How often buffered bytes were dropped. A connection compares it to detect that it lost data.
     pub(crate) losses: u64,
 }
 
@@ -49,7 +49,7 @@ pub struct Links {
     runtime: Option<Runtime>,
 }
 
-/// What the proxies know.
+/// State shared with the proxies.
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
     state: Mutex<State>,
@@ -57,7 +57,7 @@ pub(crate) struct Shared {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The process that plays each member now.
+    /// The current PID of each member.
     processes: Vec<Option<u32>>,
     /// `links[from][to]`.
     links: Vec<Vec<watch::Sender<Link>>>,
@@ -77,14 +77,17 @@ impl Links {
         })
     }
 
-    /// Adds a member whose peer port is `target`; gives the address that its peers are told.
+    /// Adds a member whose peer port is `target`, and returns the proxy address to advertise.
     pub(crate) fn add(&self, target: SocketAddrV4) -> Result<SocketAddrV4, Error> {
-        let runtime = self.runtime.as_ref().expect("it is there until the drop");
+        let runtime = self
+            .runtime
+            .as_ref()
+            .expect("the runtime exists until drop");
         let member = self.shared.grow();
         proxy::listen(runtime, Arc::clone(&self.shared), member, target)
     }
 
-    /// Tells which process plays a member from now on.
+    /// Records a member's current PID.
     pub(crate) fn set_process(&self, member: usize, process: Option<u32>) {
         self.shared.state().processes[member] = process;
     }
@@ -100,26 +103,26 @@ impl Links {
         self.cut_outbound(member);
     }
 
-    /// Cuts all links to a member: it speaks, but does not hear.
+    /// Cuts all links to a member: it can send but not receive.
     pub fn cut_inbound(&self, member: usize) {
         for other in self.others(member) {
             self.cut(other, member);
         }
     }
 
-    /// Cuts all links from a member: it hears, but does not speak.
+    /// Cuts all links from a member: it can receive but not send.
     pub fn cut_outbound(&self, member: usize) {
         for other in self.others(member) {
             self.cut(member, other);
         }
     }
 
-    /// Sets how long a byte is under way on every link.
+    /// Sets the one-way latency of every link.
     pub fn delay(&self, delay: Duration) {
         self.change_all(|link| link.delay = delay);
     }
 
-    /// Makes all links whole and as fast as they can be.
+    /// Removes all cuts and delays.
     pub fn heal(&self, held: Held) {
         self.change_all(|link| {
             link.losses += u64::from(link.cut && held == Held::Lost);
@@ -147,7 +150,7 @@ impl Links {
 impl Drop for Links {
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.take() {
-            // A connection in the middle of anything is simply closed.
+            // Closes open connections without draining them.
             runtime.shutdown_background();
         }
     }
@@ -159,12 +162,12 @@ impl Shared {
         self.state().processes.clone()
     }
 
-    /// A view of one link, which is told of every change.
+    /// Subscribes to the state of one link.
     pub(crate) fn link(&self, from: usize, to: usize) -> watch::Receiver<Link> {
         self.state().links[from][to].subscribe()
     }
 
-    /// Makes room for one more member; gives its number.
+    /// Adds the links of a new member and returns its index.
     fn grow(&self) -> usize {
         let mut state = self.state();
         let member = state.processes.len();
@@ -178,7 +181,7 @@ impl Shared {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // Nothing here can be left half done.
+        // A panic cannot leave the state inconsistent.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -12,16 +12,16 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::{Error, output};
 
-/// Set in the process that has a network of its own.
+/// Set in the re-executed, isolated process.
 const INSIDE: &str = "PINTLE_TEST_NETWORK";
-/// How long the test may take in there.
-const LIMIT: Duration = Duration::from_secs(300);
+/// The timeout for the isolated test.
+const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Whether this process has a network of its own, with only a loopback, and mounts and processes of its own. If not,
-/// `test` of the same program is run again in a process that has; whoever calls returns then, for the work is done.
+/// Returns true if this process has private network (loopback only), mount and PID namespaces. Otherwise it re-executes
+/// `test` in such a process and returns false, and the caller must return.
 ///
 /// # Errors
-/// [`Error::Network`] if the test fails there, with what it said.
+/// [`Error::Network`] with the output of the isolated test, if it fails.
 pub fn alone(test: &str) -> Result<bool, Error> {
     if is_alone() {
         return Ok(true);
@@ -35,7 +35,8 @@ pub fn is_alone() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
-/// This program once more, in a network of its own with only a loopback; arguments are to be added.
+/// A command that re-executes this program in private namespaces, with only a loopback interface. The caller adds
+/// arguments.
 ///
 /// # Errors
 /// [`Error::Io`] if the program cannot be found.
@@ -43,8 +44,8 @@ pub fn again() -> Result<Command, Error> {
     let program =
         std::env::current_exe().map_err(Error::io("find the running program", "/proc/self/exe"))?;
     let mut command = Command::new("unshare");
-    // `ip netns` keeps names below /run, which other networks must not see. Links are told of by a /sys of their own,
-    // which gets the control groups back. The first process stays, to reap those whose parent is gone.
+    // `ip netns` keeps names below /run, which other tests must not see. A fresh /sys shows this namespace's
+    // interfaces, and the cgroups are mounted into it again. PID 1 stays to reap orphans.
     let prepare = "mkdir -p /run/netns && mount -t tmpfs none /run/netns \
                    && mkdir /run/netns/groups && mount --rbind /sys/fs/cgroup /run/netns/groups \
                    && mount -t sysfs none /sys && mount --rbind /run/netns/groups /sys/fs/cgroup \
@@ -76,11 +77,11 @@ pub fn again_with_host_pids() -> Result<Command, Error> {
     Ok(command)
 }
 
-/// Makes a machine of a network of [`alone`], as nodes of clusters want one: with an address, a link `uplink` that leads
-/// out, and no state of other nodes.
+/// Prepares the namespaces of [`alone`] for a node: an address, a default route through the interface `uplink`, and no
+/// state of other nodes.
 ///
 /// # Errors
-/// [`Error::Network`] with what went wrong.
+/// [`Error::Network`] with the output of the failed command.
 pub fn machine() -> Result<(), Error> {
     private_node_paths()?;
     let made = script(
@@ -111,7 +112,7 @@ pub fn private_node_paths() -> Result<(), Error> {
     mounted.map(drop)
 }
 
-/// Runs lines of a shell script, each of which has to succeed, and returns what they print.
+/// Runs a shell script that stops at the first failure, and returns its output.
 ///
 /// # Errors
 /// [`Error::Network`] if one fails.
@@ -119,10 +120,10 @@ pub fn script(lines: &str) -> Result<String, Error> {
     stdout_of(Command::new("sh").args(["-ec", lines]))
 }
 
-/// Runs `work` in a thread within a network that `ip netns add` has made.
+/// Runs `work` on a thread in a network namespace created by `ip netns add`.
 ///
 /// # Errors
-/// [`Error::Io`] if there is no such network.
+/// [`Error::Io`] if the namespace does not exist.
 pub fn within<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
@@ -137,7 +138,7 @@ pub fn within<T: Send + 'static>(
 }
 
 fn stdout_of(command: &mut Command) -> Result<String, Error> {
-    let output = output(command, LIMIT)?;
+    let output = output(command, TIMEOUT)?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     if output.status.success() {
         return Ok(text);

@@ -53,9 +53,9 @@ pub fn kubectls() -> Result<Vec<PathBuf>, Error> {
     let path = std::env::var("PATH").unwrap_or_default();
     let machines = path
         .split(':')
-        .find_map(|folder| Path::new(folder).join("kubectl").canonicalize().ok());
-    let folder = machines.and_then(|file| file.parent()?.read_dir().ok());
-    for entry in folder.into_iter().flatten().filter_map(Result::ok) {
+        .find_map(|dir| Path::new(dir).join("kubectl").canonicalize().ok());
+    let dir = machines.and_then(|file| file.parent()?.read_dir().ok());
+    for entry in dir.into_iter().flatten().filter_map(Result::ok) {
         if entry
             .file_name()
             .to_string_lossy()
@@ -78,7 +78,7 @@ pub fn kubectls() -> Result<Vec<PathBuf>, Error> {
     Ok(found)
 }
 
-/// The distribution's etcd, which still serves API 2.
+/// The distribution's etcd, which still serves the v2 API.
 ///
 /// # Errors
 /// [`Error::NoBinary`] when it is not installed.
@@ -86,7 +86,7 @@ pub fn etcd_of_api_2() -> Result<PathBuf, Error> {
     of_system("/usr/bin/etcd")
 }
 
-/// The distribution's etcdctl, which still speaks API 2.
+/// The distribution's etcdctl, which still supports the v2 API.
 ///
 /// # Errors
 /// [`Error::NoBinary`] when it is not installed.

@@ -41,9 +41,8 @@ pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], Error> {
 /// A TCP port on 127.0.0.1 that stays free for one server, over all its restarts, until this is
 /// dropped.
 ///
-/// A socket holds it, bound but not listening. The kernel gives such a port to nobody who asks for
-/// any port, which is what a port of a killed server otherwise comes to; a server that asks for it
-/// by number gets it, since it sets `SO_REUSEADDR` as this socket does and as servers do.
+/// A socket holds it, bound but not listening, so that the kernel does not hand it out as an ephemeral port while the
+/// server is down. The server can still bind it explicitly, since both sockets set `SO_REUSEADDR`.
 #[derive(Debug)]
 pub(crate) struct Reserved {
     port: u16,

@@ -11,14 +11,13 @@ use rustix::process::{Pid, kill_process};
 use crate::command::{appending, end, line, tail};
 use crate::{Error, Signal, eventually};
 
-/// The log line by which etcd says that it has joined its cluster and serves; it comes again
-/// after each restart.
+/// The line that etcd logs at each start, once it has joined its cluster and serves.
 const READY: &str = "ready to serve client requests";
 
 /// Lines of the log that an error shows.
 const TAIL_LINES: usize = 20;
 
-/// A process, or none yet, and the log of all that ran here. Dropping it kills the process.
+/// A restartable process and the log of all its runs. Dropping it kills the process.
 #[derive(Debug)]
 pub(crate) struct Process {
     log: PathBuf,
@@ -30,7 +29,7 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// None yet; what it writes is appended to `log`.
+    /// Starts nothing yet. Output will be appended to `log`.
     pub(crate) fn new(log: PathBuf) -> Process {
         Process {
             log,
@@ -40,7 +39,7 @@ impl Process {
         }
     }
 
-    /// Starts it; one that still runs is killed. It inherits no variable that begins with `ETCD_`.
+    /// Starts the process, after killing the previous one. It inherits no `ETCD_*` variable.
     pub(crate) fn launch(&mut self, command: &mut Command) -> Result<(), Error> {
         self.kill();
         self.seen = fs::metadata(&self.log).map_or(0, |file| file.len());
@@ -92,7 +91,7 @@ impl Process {
         Ok(())
     }
 
-    /// SIGTERM, and waits for the end. None when there is no process.
+    /// Sends SIGTERM and waits for the exit. Returns `None` if no process is running.
     pub(crate) fn stop(&mut self, limit: Duration) -> Result<Option<ExitStatus>, Error> {
         self.signal(Signal::TERM)?;
         let Some(mut child) = self.child.take() else {
@@ -114,14 +113,14 @@ impl Process {
         })
     }
 
-    /// SIGKILL, and waits until the process is gone.
+    /// Sends SIGKILL and waits for the exit.
     pub(crate) fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             end(&mut child);
         }
     }
 
-    /// Sends a signal, to none when there is no process.
+    /// Sends a signal, if the process is running.
     pub(crate) fn signal(&mut self, signal: Signal) -> Result<(), Error> {
         match &mut self.child {
             Some(child) => self::signal(child, signal),
@@ -129,7 +128,7 @@ impl Process {
         }
     }
 
-    /// True while it runs.
+    /// Whether it runs.
     pub(crate) fn is_running(&mut self) -> bool {
         let child = self.child.as_mut();
         child.is_some_and(|child| matches!(child.try_wait(), Ok(None)))
@@ -148,8 +147,7 @@ impl Process {
         log_from(&self.log, 0)
     }
 
-    /// The log's lines of level error and above. Lines which are not JSON are given too: a server
-    /// writes JSON only, unless it panics.
+    /// The log lines of level error and above, and those that are not JSON, which only a panic produces.
     pub(crate) fn error_lines(&self) -> Vec<String> {
         let bad = |line: &&str| {
             let level = ["error", "dpanic", "panic", "fatal"]
@@ -171,11 +169,10 @@ impl Drop for Process {
     }
 }
 
-/// Sends a signal to a process that was started here, and none when it has ended: its id may be
-/// somebody else's by then.
+/// Signals a child unless it has exited, since its PID may have been reused.
 ///
 /// # Errors
-/// [`Error::Io`] when the signal is refused.
+/// [`Error::Io`] if the signal cannot be sent.
 pub fn signal(child: &mut Child, signal: Signal) -> Result<(), Error> {
     let pid = child.id();
     let failed = Error::io("signal", format!("process {pid}"));
@@ -195,13 +192,13 @@ fn log_from(log: &Path, seen: u64) -> String {
     if let Ok(mut file) = File::open(log)
         && file.seek(SeekFrom::Start(seen)).is_ok()
     {
-        // What was read before an error is still worth looking at.
+        // Keep partial output after a read error.
         drop(file.read_to_end(&mut bytes));
     }
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// True when a log tells that a port was in use.
+/// Whether the log reports that a port was in use.
 pub(crate) fn port_was_taken(log: &str) -> bool {
     log.to_lowercase().contains("address already in use")
 }

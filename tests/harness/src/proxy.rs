@@ -15,21 +15,19 @@ use tokio::time::Instant;
 use crate::links::{Link, Shared};
 use crate::{Error, dialer};
 
-/// Bytes that are read at once.
+/// The size of the read buffer.
 const CHUNK_BYTES: usize = 16 * 1024;
-/// Chunks under way in one direction of one connection, 1 MiB; its sender waits when they are all
-/// in use, as for a window of TCP.
+/// Chunks in flight per connection and direction, 1 MiB in all. Like a TCP window, it blocks the sender when full.
 const CHUNKS_MAX: usize = 64;
-/// How often and how long a dialler is looked for: a process can dial before its parent, which is
-/// the test, has written down its id.
+/// Retries of the dialer lookup: a process can dial before the test has recorded its PID.
 const LOOKUP_ATTEMPTS: u32 = 100;
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Why a connection is over: it must be closed at once, at both ends.
+/// The connection is broken, and both ends must be closed at once.
 struct Broken;
 
-/// Listens on a port from the kernel and passes what comes on to `target`, the peer port of
-/// `member`; gives the address listened on.
+/// Listens on an ephemeral port and forwards connections to `target`, the peer port of `member`. Returns the listen
+/// address.
 pub(crate) fn listen(
     runtime: &Runtime,
     shared: Arc<Shared>,
@@ -37,7 +35,7 @@ pub(crate) fn listen(
     target: SocketAddrV4,
 ) -> Result<SocketAddrV4, Error> {
     let fail = || Error::io("listen for peers of", format!("member {member}"));
-    // Not the runtime's own call to bind: the caller may be in another runtime.
+    // Binds with std, because the caller may be in another async runtime.
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(fail())?;
     listener.set_nonblocking(true).map_err(fail())?;
     let listener = {
@@ -45,21 +43,21 @@ pub(crate) fn listen(
         TcpListener::from_std(listener).map_err(fail())?
     };
     let SocketAddr::V4(address) = listener.local_addr().map_err(fail())? else {
-        unreachable!("127.0.0.1 is an address of version 4");
+        unreachable!("127.0.0.1 is an IPv4 address");
     };
     runtime.spawn(async move {
         loop {
-            // What fails here is a connection that is over already.
-            let Ok((stream, SocketAddr::V4(dialler))) = listener.accept().await else {
+            // Accept fails only for a connection that is already closed.
+            let Ok((stream, SocketAddr::V4(dialer))) = listener.accept().await else {
                 continue;
             };
             let shared = Arc::clone(&shared);
             tokio::spawn(async move {
-                if let Some(from) = member_at(&shared, dialler, address).await {
-                    let there = shared.link(from, member);
+                if let Some(from) = member_at(&shared, dialer, address).await {
+                    let forward = shared.link(from, member);
                     let back = shared.link(member, from);
-                    // Both ends are closed by now; there is nobody to tell.
-                    drop(pass(stream, target, there, back).await);
+                    // Both ends are closed by now, so the error needs no handling.
+                    drop(pass(stream, target, forward, back).await);
                 }
             });
         }
@@ -67,10 +65,9 @@ pub(crate) fn listen(
     Ok(address)
 }
 
-/// The member whose process dialled `proxy` from `dialler`. None for a stranger, who is not let in,
-/// and for a connection that is over.
-async fn member_at(shared: &Shared, dialler: SocketAddrV4, proxy: SocketAddrV4) -> Option<usize> {
-    let socket = tokio::task::spawn_blocking(move || dialer::socket(dialler, proxy));
+/// The member whose process dialed `proxy` from `dialer`. `None` for any other process, and for a closed connection.
+async fn member_at(shared: &Shared, dialer: SocketAddrV4, proxy: SocketAddrV4) -> Option<usize> {
+    let socket = tokio::task::spawn_blocking(move || dialer::socket(dialer, proxy));
     let socket = socket.await.ok()??;
     for _ in 0..LOOKUP_ATTEMPTS {
         let processes = shared.processes();
@@ -84,34 +81,34 @@ async fn member_at(shared: &Shared, dialler: SocketAddrV4, proxy: SocketAddrV4) 
     None
 }
 
-/// Connects on and passes bytes both ways until both have ended, or the connection broke.
+/// Connects to the target and forwards bytes both ways until both directions end or the connection breaks.
 async fn pass(
-    dialled: TcpStream,
+    dialed: TcpStream,
     target: SocketAddrV4,
-    mut there: watch::Receiver<Link>,
+    mut forward: watch::Receiver<Link>,
     mut back: watch::Receiver<Link>,
 ) -> Result<(), Broken> {
-    // Saying hello takes both directions.
-    let losses = (there.borrow().losses, back.borrow().losses);
-    open(&mut there, losses.0).await?;
+    // The TCP handshake needs both directions.
+    let losses = (forward.borrow().losses, back.borrow().losses);
+    open(&mut forward, losses.0).await?;
     open(&mut back, losses.1).await?;
     let reached = TcpStream::connect(target).await.map_err(|_| Broken)?;
-    for stream in [&dialled, &reached] {
+    for stream in [&dialed, &reached] {
         stream.set_nodelay(true).map_err(|_| Broken)?;
     }
-    let (dialled_read, dialled_write) = dialled.into_split();
+    let (dialed_read, dialed_write) = dialed.into_split();
     let (reached_read, reached_write) = reached.into_split();
     tokio::try_join!(
-        one_way(dialled_read, reached_write, there.clone(), back.clone()),
-        one_way(reached_read, dialled_write, back, there),
+        one_way(dialed_read, reached_write, forward.clone(), back.clone()),
+        one_way(reached_read, dialed_write, back, forward),
     )?;
     Ok(())
 }
 
-/// What is read, and when it may arrive. The end of the stream is an empty chunk.
+/// A delivery time and its data. Empty data means EOF.
 type Chunk = (Instant, Vec<u8>);
 
-/// Passes one direction until its end.
+/// Forwards one direction until EOF.
 async fn one_way(
     from: OwnedReadHalf,
     to: OwnedWriteHalf,
@@ -131,7 +128,7 @@ async fn read(
 ) -> Result<(), Broken> {
     loop {
         let mut bytes = vec![0; CHUNK_BYTES];
-        // A reset counts as an end: the other side sees the connection end either way.
+        // Treat a reset as EOF: the other side sees the connection close either way.
         let length = from.read(&mut bytes).await.unwrap_or(0);
         bytes.truncate(length);
         let arrival = Instant::now() + link.borrow().delay;
@@ -156,7 +153,7 @@ async fn write(
             false => to.write_all(&bytes).await,
         };
         if written.is_err() {
-            // The sender learns that the receiver is gone only by what comes back.
+            // The sender can detect the closed receiver only through the reverse link.
             let losses = back.borrow().losses;
             open(&mut back, losses).await?;
             return Err(Broken);
@@ -168,9 +165,9 @@ async fn write(
 /// Waits until a link is open.
 ///
 /// # Errors
-/// What it held was lost since it had lost `losses` times.
+/// The link has dropped buffered bytes since its counter was `losses`.
 async fn open(link: &mut watch::Receiver<Link>, losses: u64) -> Result<(), Broken> {
-    // It fails when the links are gone, and then all connections are.
+    // Fails once the links are dropped, which closes all connections.
     let state = *link.wait_for(|link| !link.cut).await.map_err(|_| Broken)?;
     match state.losses == losses {
         true => Ok(()),

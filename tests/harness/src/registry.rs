@@ -15,10 +15,10 @@ use std::time::Duration;
 use crate::command::{end, line};
 use crate::{Error, eventually, free_port, image};
 
-/// How long it may take on a busy machine.
-const LIMIT: Duration = Duration::from_secs(30);
+/// A timeout that allows for a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Makes the files of those that [`image::write`] has left in the folder that it is run in.
+/// Builds the registry layout from the files that [`image::write`] left in the working directory.
 const SCRIPT: &str = r#"
 busybox=registry/v2/busybox
 mkdir -p $busybox/manifests $busybox/blobs
@@ -49,13 +49,13 @@ impl Drop for Registry {
 }
 
 impl Registry {
-    /// Serves the image whose archive [`image::write`] has written into that folder as `<address>/busybox:1`.
+    /// Serves the image that [`image::write`] wrote into `dir` as `<address>/busybox:1`.
     ///
     /// # Errors
     /// [`Error::Script`] if there is no such image; [`Error::NotReady`] if nothing listens in time.
-    pub fn start(folder: &Path) -> Result<Self, Error> {
-        image::run(SCRIPT, folder, &[])?;
-        let (port, files) = (free_port()?, folder.join("registry"));
+    pub fn start(dir: &Path) -> Result<Self, Error> {
+        image::run(SCRIPT, dir, &[])?;
+        let (port, files) = (free_port()?, dir.join("registry"));
         let mut command = Command::new("/bin/busybox");
         command
             .args(["httpd", "-f", "-p", &format!("127.0.0.1:{port}"), "-h"])
@@ -70,25 +70,25 @@ impl Registry {
             port,
             files,
         };
-        if eventually(LIMIT, || {
+        if eventually(TIMEOUT, || {
             TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
         }) {
             return Ok(registry);
         }
         Err(Error::NotReady {
             command: line,
-            limit: LIMIT,
+            limit: TIMEOUT,
             log: String::new(),
         })
     }
 
-    /// Host and port, as names of images begin with them.
+    /// The `host:port` prefix of image names.
     #[must_use]
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Where the files are: whoever copies `v2/busybox` to another name pushes an image of that name.
+    /// The served directory. Copying `v2/busybox` to another name publishes an image of that name.
     #[must_use]
     pub fn files(&self) -> &Path {
         &self.files

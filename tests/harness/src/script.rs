@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! # a comment
-//! $ kubectl get ns          a command, run by the shell in the files' folder
+//! $ kubectl get ns          a command, run by the shell in the files' directory
 //! NAME   STATUS   AGE       what it prints on stdout and stderr, line by line; `*` matches anything
 //! default * *
 //! ...                       any number of lines
@@ -22,24 +22,24 @@ use std::time::Duration;
 
 use crate::eventually;
 
-/// How long a command may take to come out as expected.
+/// How long a `$~` command is retried.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What client-go's reflector logs when `kubectl wait` has seen its condition and cancels its own watch, if the reader of
 /// the stream notices that before the reflector does. A watch that the server breaks has another error in this place.
 const OWN_CANCELLATION: &str = r#"I* reflector.go:*] "Warning: watch ended with error" * from the watch stream: context canceled\") *"#;
 
-/// A command and what comes of it.
+/// A command and its expected result.
 #[derive(Debug, Default)]
 struct Step {
     line: usize,
     command: String,
     expected: Vec<String>,
     code: i32,
-    /// The version that cannot do it.
+    /// The kubectl version that skips this step.
     except: Option<String>,
-    /// Whether it is run again until it comes out as expected.
-    again: bool,
+    /// Whether to retry until the result matches.
+    retry: bool,
     /// Files that are written before it.
     files: Vec<(String, String)>,
 }
@@ -63,7 +63,7 @@ fn parse(script: &str) -> Vec<Step> {
             let (except, command) = command.split_once(' ').expect("a command follows a dollar");
             steps.push(Step {
                 except: except.strip_prefix('-').map(str::to_owned),
-                again: except == "~",
+                retry: except == "~",
                 line: number + 1,
                 command: command.to_owned(),
                 files: std::mem::take(&mut files),
@@ -80,13 +80,13 @@ fn parse(script: &str) -> Vec<Step> {
     steps
 }
 
-/// Runs of blanks as one.
+/// Collapses runs of whitespace.
 fn squeeze(line: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Whether a line is as expected: `*` matches anything.
-fn fits(expected: &str, found: &str) -> bool {
+fn line_matches(expected: &str, found: &str) -> bool {
     let mut parts = expected.split('*');
     let first = parts.next().unwrap_or_default();
     let Some(mut rest) = found.strip_prefix(first) else {
@@ -105,42 +105,42 @@ fn fits(expected: &str, found: &str) -> bool {
     rest.len() >= last.len() && rest.ends_with(last)
 }
 
-/// Whether what was printed is as expected.
-fn fit(expected: &[String], found: &[String]) -> bool {
+/// Whether the output matches the expected lines.
+fn lines_match(expected: &[String], found: &[String]) -> bool {
     let Some((first, rest)) = expected.split_first() else {
         return found.is_empty();
     };
     if first == "..." {
-        return (0..=found.len()).any(|skipped| fit(rest, &found[skipped..]));
+        return (0..=found.len()).any(|skipped| lines_match(rest, &found[skipped..]));
     }
-    found.first().is_some_and(|line| fits(first, line)) && fit(rest, &found[1..])
+    found.first().is_some_and(|line| line_matches(first, line)) && lines_match(rest, &found[1..])
 }
 
-/// Runs a script, and tells every step that did not come out as expected.
+/// Runs a script and reports every step whose result does not match.
 ///
 /// `version` is kubectl's, `1.27` for example. Returns how many commands there were.
 ///
 /// # Errors
-/// What did not come out as expected.
+/// The mismatches.
 pub fn run(
     script: &str,
-    folder: &Path,
+    dir: &Path,
     environment: &[(&str, &str)],
     version: &str,
 ) -> Result<usize, String> {
     let steps = parse(script);
-    let mut wrong = String::new();
-    let able = |step: &&Step| step.except.as_deref() != Some(version);
-    for step in steps.iter().filter(able) {
+    let mut mismatches = String::new();
+    let supported = |step: &&Step| step.except.as_deref() != Some(version);
+    for step in steps.iter().filter(supported) {
         for (name, text) in &step.files {
-            std::fs::write(folder.join(name), text).map_err(|error| error.to_string())?;
+            std::fs::write(dir.join(name), text).map_err(|error| error.to_string())?;
         }
-        let mut ended = ask(step, folder, environment)?;
-        if step.again && !step.is_met(&ended) {
-            // What went wrong with the last try is told below.
-            let _ = eventually(RETRY_TIMEOUT, || match ask(step, folder, environment) {
-                Ok(again) => {
-                    ended = again;
+        let mut ended = execute(step, dir, environment)?;
+        if step.retry && !step.is_met(&ended) {
+            // A failure of the last attempt is reported below.
+            let _ = eventually(RETRY_TIMEOUT, || match execute(step, dir, environment) {
+                Ok(retry) => {
+                    ended = retry;
                     step.is_met(&ended)
                 }
                 Err(_) => false,
@@ -148,7 +148,7 @@ pub fn run(
         }
         if !step.is_met(&ended) {
             let (found, code) = ended;
-            wrong += &format!(
+            mismatches += &format!(
                 "line {}: {}\nexpected ({}):\n{}\nfound ({code}):\n{}\n\n",
                 step.line,
                 step.command,
@@ -158,30 +158,30 @@ pub fn run(
             );
         }
     }
-    if wrong.is_empty() {
+    if mismatches.is_empty() {
         Ok(steps.len())
     } else {
-        Err(wrong)
+        Err(mismatches)
     }
 }
 
 impl Step {
     /// Whether lines and exit code are as expected.
     fn is_met(&self, (found, code): &(Vec<String>, i32)) -> bool {
-        *code == self.code && fit(&self.expected, found)
+        *code == self.code && lines_match(&self.expected, found)
     }
 }
 
 /// Runs the command of a step once: what it printed, and its exit code.
-fn ask(
+fn execute(
     step: &Step,
-    folder: &Path,
+    dir: &Path,
     environment: &[(&str, &str)],
 ) -> Result<(Vec<String>, i32), String> {
     let output = Command::new("sh")
         .arg("-c")
         .arg(format!("{} 2>&1", step.command))
-        .current_dir(folder)
+        .current_dir(dir)
         .envs(environment.iter().copied())
         .output()
         .map_err(|error| error.to_string())?;
@@ -189,11 +189,11 @@ fn ask(
     Ok((found, output.status.code().unwrap_or(-1)))
 }
 
-/// The lines that are held against what is expected.
+/// The output lines that are compared.
 fn printed(text: &str) -> Vec<String> {
     text.lines()
         .map(squeeze)
-        .filter(|line| !line.is_empty() && !fits(OWN_CANCELLATION, line))
+        .filter(|line| !line.is_empty() && !line_matches(OWN_CANCELLATION, line))
         .collect()
 }
 
@@ -220,8 +220,8 @@ pod/box condition met"#
 }
 
 #[test]
-fn stars_stand_for_anything() {
-    for (expected, found, fit) in [
+fn wildcards_match_anything() {
+    for (expected, found, lines_match) in [
         ("a b", "a b", true),
         ("a *", "a b", true),
         ("*", "", true),
@@ -231,6 +231,10 @@ fn stars_stand_for_anything() {
         ("a*b", "ab b c", false),
         ("a", "ab", false),
     ] {
-        assert_eq!(fits(expected, found), fit, "{expected} {found}");
+        assert_eq!(
+            line_matches(expected, found),
+            lines_match,
+            "{expected} {found}"
+        );
     }
 }

@@ -16,24 +16,24 @@ use crate::ports::free_ports;
 use crate::process::{Process, port_was_taken};
 use crate::{Error, Signal, get};
 
-/// How often a start is tried when another process took one of the ports meanwhile.
+/// Start attempts, in case another process takes one of the ports first.
 pub(crate) const PORT_TRIES: usize = 5;
 
-/// How to start a [`Server`]; [`Options::new`] gives what most tests want.
+/// Options for a [`Server`]. [`Options::new`] has the defaults.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The server's binary: anything that takes etcd's flags.
+    /// The server's binary, which must accept etcd's flags.
     pub binary: PathBuf,
-    /// Flags after those the harness gives (name, data directory, URLs, initial cluster).
+    /// Extra flags, after the harness's own (name, data directory, URLs, initial cluster).
     pub flags: Vec<String>,
     /// Environment variables for the server. It inherits none that begins with `ETCD_`.
     pub env: Vec<(String, String)>,
-    /// An existing directory to put `data/` and `server.log` in, which is kept; with none, a
-    /// temporary one that goes away with the [`Server`].
+    /// An existing directory for `data/` and `server.log`, which is kept. The default is a temporary one that is
+    /// removed with the [`Server`].
     pub dir: Option<PathBuf>,
-    /// How long a start may take until the server is ready.
+    /// The timeout for the server to become ready.
     pub ready_limit: Duration,
-    /// How long a stop by SIGTERM may take before it counts as failed.
+    /// The timeout for exiting after SIGTERM.
     pub stop_limit: Duration,
 }
 
@@ -50,7 +50,7 @@ impl Options {
         }
     }
 
-    /// The same with these flags added.
+    /// Appends extra flags.
     #[must_use]
     pub fn flags<S: Into<String>>(mut self, flags: impl IntoIterator<Item = S>) -> Options {
         self.flags.extend(flags.into_iter().map(Into::into));
@@ -63,7 +63,7 @@ impl Options {
 #[derive(Debug)]
 pub struct Server {
     options: Options,
-    /// Removed on drop; none when the caller brought the directory.
+    /// Removed on drop; `None` if the caller supplied the directory.
     _temp: Option<TempDir>,
     dir: PathBuf,
     client_port: u16,
@@ -80,7 +80,7 @@ impl Server {
         Server::start_with(Options::new(binary).flags(extra_flags.iter().copied()))
     }
 
-    /// Starts a server as `options` say and waits until it serves.
+    /// Starts a server with `options` and waits until it serves.
     ///
     /// # Errors
     /// As [`Server::start`].
@@ -112,7 +112,7 @@ impl Server {
                 result => return result.map(|()| server),
             }
         }
-        unreachable!("the last attempt returns whatever it gave")
+        unreachable!("the last attempt always returns")
     }
 
     /// Starts the server again on the same ports and data, after [`Server::stop`] or
@@ -124,8 +124,7 @@ impl Server {
         if self.process.pid().is_some() {
             self.stop()?;
         }
-        // A client that dials the port of the stopped server over and over can be given that very
-        // port for its own end; it lets go of it at once.
+        // A client that keeps redialing the stopped server can briefly get that port as its own ephemeral port.
         let mut result = Ok(());
         for _ in 0..PORT_TRIES {
             result = self.launch();
@@ -137,16 +136,15 @@ impl Server {
         result
     }
 
-    /// Asks the server to end by SIGTERM and waits for it. Stopping a stopped server does nothing
-    /// and gives `None`.
+    /// Sends SIGTERM and waits for the exit. Returns `None` if the server is already stopped.
     ///
     /// # Errors
-    /// [`Error::Deadline`] when it does not end in time: it is killed then.
+    /// [`Error::Deadline`] if it does not exit in time, in which case it is killed.
     pub fn stop(&mut self) -> Result<Option<ExitStatus>, Error> {
         self.process.stop(self.options.stop_limit)
     }
 
-    /// Ends the server by SIGKILL and waits until the process is gone.
+    /// Sends SIGKILL and waits for the exit.
     pub fn kill(&mut self) {
         self.process.kill();
     }
@@ -154,12 +152,12 @@ impl Server {
     /// Sends `signal` to the server, such as [`Signal::STOP`]; a stopped server gets none.
     ///
     /// # Errors
-    /// [`Error::Io`] when the signal is refused.
+    /// [`Error::Io`] if the signal cannot be sent.
     pub fn signal(&mut self, signal: Signal) -> Result<(), Error> {
         self.process.signal(signal)
     }
 
-    /// True while the process runs.
+    /// Whether the process runs.
     pub fn is_running(&mut self) -> bool {
         self.process.is_running()
     }
@@ -194,14 +192,13 @@ impl Server {
         self.process.log()
     }
 
-    /// The log's lines of level error and above. Lines which are not JSON are given too: a server
-    /// writes JSON only, unless it panics.
+    /// The log lines of level error and above, and those that are not JSON, which only a panic produces.
     #[must_use]
     pub fn error_lines(&self) -> Vec<String> {
         self.process.error_lines()
     }
 
-    /// The process id, while there is a process.
+    /// The PID, if the process is running.
     #[must_use]
     pub fn pid(&self) -> Option<u32> {
         self.process.pid()

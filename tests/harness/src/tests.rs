@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::{Error, Options, Server, eventually, get, output, tool};
 
-/// Writes an executable script and gives its path.
+/// Writes an executable script and returns its path.
 fn script(dir: &TempDir, body: &str) -> PathBuf {
     let path = dir.path().join("server");
     fs::write(&path, format!("#!/bin/sh\n{body}\n")).unwrap();
@@ -26,7 +26,7 @@ fn process_runs(pid: u32) -> bool {
 }
 
 #[test]
-fn eventually_looks_at_least_once_and_stops_at_the_deadline() {
+fn eventually_polls_at_least_once_and_stops_at_the_deadline() {
     assert!(eventually(Duration::ZERO, || true));
     let start = Instant::now();
     assert!(!eventually(Duration::from_millis(50), || false));
@@ -34,7 +34,7 @@ fn eventually_looks_at_least_once_and_stops_at_the_deadline() {
 }
 
 #[test]
-fn a_server_that_ends_at_once_is_reported_with_its_log() {
+fn a_server_that_exits_at_once_is_reported_with_its_log() {
     let dir = TempDir::new().unwrap();
     let binary = script(&dir, "echo 'cannot open the moon' >&2; exit 7");
     let error = Server::start(binary, &["--phase=full"]).unwrap_err();
@@ -72,7 +72,7 @@ fn a_server_that_never_gets_ready_is_killed() {
 }
 
 #[test]
-fn a_taken_port_is_tried_again_with_others() {
+fn a_port_conflict_is_retried_with_other_ports() {
     let dir = TempDir::new().unwrap();
     let binary = script(
         &dir,
@@ -96,8 +96,8 @@ fn a_taken_port_is_tried_again_with_others() {
 }
 
 #[test]
-fn http_replies_are_parsed_and_others_refused() {
-    let answer = |bytes: &'static [u8]| {
+fn http_responses_are_parsed_and_malformed_ones_rejected() {
+    let respond = |bytes: &'static [u8]| {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let server = std::thread::spawn(move || {
@@ -111,16 +111,17 @@ fn http_replies_are_parsed_and_others_refused() {
         server.join().unwrap();
         reply
     };
-    let (status, body) = answer(b"HTTP/1.1 503 Service Unavailable\r\nA: b\r\n\r\nno\r\n").unwrap();
+    let (status, body) =
+        respond(b"HTTP/1.1 503 Service Unavailable\r\nA: b\r\n\r\nno\r\n").unwrap();
     assert_eq!((status, body.as_str()), (503, "no\r\n"));
     assert!(matches!(
-        answer(b"SSH-2.0-x\r\n\r\n"),
+        respond(b"SSH-2.0-x\r\n\r\n"),
         Err(Error::Http { .. })
     ));
 }
 
 #[test]
-fn output_gives_both_streams_and_enforces_the_deadline() {
+fn output_captures_both_streams_and_enforces_the_deadline() {
     let mut command = Command::new("sh");
     // More than a pipe holds, on both streams.
     let result = output(
@@ -149,7 +150,7 @@ fn output_gives_both_streams_and_enforces_the_deadline() {
 }
 
 #[test]
-fn a_missing_tool_says_what_to_install() {
+fn a_missing_tool_error_has_the_install_hint() {
     assert!(tool("sh", "install a shell").is_ok());
     let error = tool("no-such-tool", "install the moon").unwrap_err();
     assert_eq!(

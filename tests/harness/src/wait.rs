@@ -15,10 +15,10 @@ const POLL_MAX: Duration = Duration::from_millis(200);
 ///
 /// ```
 /// use std::time::Duration;
-/// let mut looks = 0;
+/// let mut polls = 0;
 /// assert!(harness::eventually(Duration::from_secs(5), || {
-///     looks += 1;
-///     looks == 3
+///     polls += 1;
+///     polls == 3
 /// }));
 /// ```
 #[must_use]
@@ -36,7 +36,7 @@ pub fn eventually(limit: Duration, mut condition: impl FnMut() -> bool) -> bool 
     }
 }
 
-/// The same for a condition that takes a request to look at; other tasks go on meanwhile.
+/// Like [`eventually`], for an async condition.
 pub async fn eventually_async(limit: Duration, mut condition: impl AsyncFnMut() -> bool) -> bool {
     let start = Instant::now();
     loop {
@@ -50,11 +50,11 @@ pub async fn eventually_async(limit: Duration, mut condition: impl AsyncFnMut() 
     }
 }
 
-/// Reads again if a signal came in between. A read from a socket with a time-out is never resumed by the kernel
-/// (signal(7)), and the child of any other test in the process may end meanwhile.
+/// Retries a read on EINTR. The kernel never restarts a read from a socket with a timeout (signal(7)), and the child of
+/// any other test in the process may exit meanwhile.
 ///
 /// # Errors
-/// All others of `read`.
+/// Any other error of `read`.
 pub fn uninterrupted<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
     loop {
         match read() {

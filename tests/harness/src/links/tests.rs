@@ -1,4 +1,4 @@
-//! Links between listeners of this test, which plays the diallers itself.
+//! Tests of links, with this process as both dialer and listener.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use super::*;
 use crate::uninterrupted;
 
-/// How long bytes that must not arrive are waited for.
+/// How long to check that no bytes arrive.
 const QUIET_PERIOD: Duration = Duration::from_millis(100);
-/// How long bytes that must arrive are waited for.
-const LIMIT: Duration = Duration::from_secs(30);
+/// The timeout for expected bytes.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Two members: this process is member 0, and listens as member 1.
 struct Pair {
@@ -38,9 +38,9 @@ impl Pair {
 
     /// A connection from member 0 to member 1: both ends.
     fn connect(&self) -> (TcpStream, TcpStream) {
-        let dialled = TcpStream::connect(self.proxy).unwrap();
+        let dialed = TcpStream::connect(self.proxy).unwrap();
         let accepted = self.listener.accept().unwrap().0;
-        (dialled, accepted)
+        (dialed, accepted)
     }
 }
 
@@ -50,7 +50,7 @@ fn send(stream: &mut TcpStream, text: &str) {
 
 #[track_caller]
 fn receives(stream: &mut TcpStream, text: &str) {
-    stream.set_read_timeout(Some(LIMIT)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut bytes = vec![0; text.len()];
     stream.read_exact(&mut bytes).unwrap();
     assert_eq!(bytes, text.as_bytes());
@@ -65,7 +65,7 @@ fn is_silent(stream: &mut TcpStream) {
 
 #[track_caller]
 fn is_closed(stream: &mut TcpStream) {
-    stream.set_read_timeout(Some(LIMIT)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     match uninterrupted(|| stream.read(&mut [0])) {
         Ok(0) => {}
         Err(error) if error.kind() == ErrorKind::ConnectionReset => {}
@@ -74,7 +74,7 @@ fn is_closed(stream: &mut TcpStream) {
 }
 
 #[test]
-fn bytes_pass_both_ways_and_so_does_the_end() {
+fn bytes_and_eof_pass_in_both_directions() {
     let pair = Pair::new();
     let (mut zero, mut one) = pair.connect();
     send(&mut zero, "there");
@@ -88,7 +88,7 @@ fn bytes_pass_both_ways_and_so_does_the_end() {
 }
 
 #[test]
-fn a_link_cut_one_way_holds_one_way_and_delivers_late() {
+fn a_one_way_cut_buffers_that_direction_until_healed() {
     let pair = Pair::new();
     let (mut zero, mut one) = pair.connect();
     pair.links.cut(0, 1);
@@ -101,7 +101,7 @@ fn a_link_cut_one_way_holds_one_way_and_delivers_late() {
 }
 
 #[test]
-fn what_a_cut_link_held_can_be_lost_with_its_connection() {
+fn dropping_buffered_bytes_closes_their_connection() {
     let pair = Pair::new();
     let (mut zero, mut one) = pair.connect();
     pair.links.isolate(1);
@@ -132,7 +132,7 @@ fn a_cut_link_lets_no_new_connection_through() {
 }
 
 #[test]
-fn a_closed_end_is_not_told_through_a_cut_link() {
+fn eof_does_not_cross_a_cut_link() {
     let pair = Pair::new();
     let (zero, mut one) = pair.connect();
     pair.links.isolate(0);
@@ -143,7 +143,7 @@ fn a_closed_end_is_not_told_through_a_cut_link() {
 }
 
 #[test]
-fn a_slow_link_takes_its_time() {
+fn a_delayed_link_adds_latency() {
     let pair = Pair::new();
     let (mut zero, mut one) = pair.connect();
     let delay = Duration::from_millis(60);
@@ -155,7 +155,7 @@ fn a_slow_link_takes_its_time() {
 }
 
 #[test]
-fn a_stranger_is_not_let_in() {
+fn a_dialer_that_is_not_a_member_is_rejected() {
     let pair = Pair::new();
     pair.links.set_process(0, None);
     let mut stranger = TcpStream::connect(pair.proxy).unwrap();

@@ -3,15 +3,15 @@ use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use super::*;
 
 #[test]
-fn a_reserved_port_is_free_for_one_listener_after_the_other() {
+fn a_reserved_port_can_be_bound_by_successive_listeners() {
     let reserved = Reserved::new().unwrap();
     let address = (Ipv4Addr::LOCALHOST, reserved.port());
     for _ in 0..2 {
         assert!(TcpStream::connect(address).is_err());
         let listener = TcpListener::bind(address).unwrap();
-        let dialled = TcpStream::connect(address).unwrap();
+        let dialed = TcpStream::connect(address).unwrap();
         drop(listener.accept().unwrap());
-        drop(dialled);
+        drop(dialed);
     }
 }
 
