@@ -1,5 +1,5 @@
-//! The judges. They see what clients did and saw ([`History`]), what members carried out
-//! ([`Log`]), and what watchers were told; they know nothing of how it came about.
+//! The checkers. They see only the clients' requests and responses ([`History`]), the applied entries ([`Log`]) and the
+//! watchers' updates.
 
 mod lease;
 mod order;
@@ -9,20 +9,20 @@ mod watch;
 pub use self::lease::leases;
 pub use self::order::order;
 pub use self::replay::{Replayed, command_of, replay};
-pub use self::watch::{Seen, Watching, watches};
+pub use self::watch::{Seen, WatchHistory, watches};
 
-use crate::agenda::Time;
 use crate::history::History;
 use crate::log::Log;
+use crate::timeline::Time;
 
-/// All of them.
+/// Runs all checkers.
 ///
 /// # Errors
-/// What is wrong.
+/// A description of the violation.
 pub fn all(
     history: &History,
     log: &Log,
-    watching: &[Watching],
+    watching: &[WatchHistory],
     end: Option<Time>,
 ) -> Result<Replayed, String> {
     let replayed = replay(history, log)?;

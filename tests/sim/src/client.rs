@@ -1,18 +1,18 @@
-//! Clients: each asks for one thing at a time, of one member and then of another.
+//! Simulated clients. Each has one request in flight, and switches between members.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use proto::etcdserverpb::request_op::Request as Asked;
+use proto::etcdserverpb::request_op::Request as OpRequest;
 use proto::mvccpb::KeyValue;
 use store::apply::Reply;
 
-use crate::agenda::{MS, SECOND, Time};
-use crate::history::{Answer, Request};
+use crate::history::{Request, Response};
 use crate::plan::Plan;
 use crate::random::Random;
+use crate::timeline::{MS, SECOND, Time};
 
 /// Leases that a client holds at most.
 const LEASES_MAX: usize = 3;
@@ -21,13 +21,13 @@ const LEASES_MAX: usize = 3;
 #[derive(Debug)]
 pub struct Client {
     number: usize,
-    /// The request under way.
-    pub asked: Option<u64>,
-    /// Whom it asks.
+    /// The request in flight.
+    pub pending: Option<u64>,
+    /// The member that it sends to.
     pub member: u64,
     /// The newest revision it has seen.
     revision: i64,
-    /// What it knows of keys.
+    /// The last seen state of each key.
     known: BTreeMap<Bytes, KeyValue>,
     /// Its leases, and when it last renewed them.
     leases: Vec<(i64, Time)>,
@@ -36,11 +36,11 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client that knows nothing.
+    /// A new client.
     pub fn new(number: usize, member: u64, random: Random) -> Self {
         Self {
             number,
-            asked: None,
+            pending: None,
             member,
             revision: 1,
             known: BTreeMap::new(),
@@ -50,33 +50,33 @@ impl Client {
         }
     }
 
-    /// How long it thinks.
-    pub fn thinks(&mut self, plan: &Plan) -> Time {
-        MS + self.random.around(plan.think)
+    /// A random delay before the next request.
+    pub fn think_time(&mut self, plan: &Plan) -> Time {
+        MS + self.random.with_mean(plan.think)
     }
 
-    /// How long it waits for an answer.
-    pub fn patience(&mut self) -> Time {
+    /// A random request timeout.
+    pub fn timeout(&mut self) -> Time {
         self.random.between(1, 6) * SECOND
     }
 
-    /// How long a request is under way.
-    pub fn way(&mut self) -> Time {
-        100 + self.random.around(MS)
+    /// A random network latency.
+    pub fn latency(&mut self) -> Time {
+        100 + self.random.with_mean(MS)
     }
 
-    /// Goes to another member now and then, and always after `trouble`.
-    pub fn turn(&mut self, members: &[u64], trouble: bool) {
+    /// Switches to another member occasionally, and always if the last request failed.
+    pub fn switch_member(&mut self, members: &[u64], has_failed: bool) {
         let is_gone = !members.contains(&self.member);
-        if (trouble || is_gone || self.random.chance(100))
+        if (has_failed || is_gone || self.random.chance(100))
             && let Some(member) = self.random.pick(members)
         {
             self.member = *member;
         }
     }
 
-    /// What it wants next.
-    pub fn wants(&mut self, plan: &Plan, now: Time) -> Request {
+    /// Generates the next request.
+    pub fn next_request(&mut self, plan: &Plan, now: Time) -> Request {
         self.requests += 1;
         let stale = self.leases.iter_mut().find(|(_, at)| *at + 700 * MS < now);
         if let Some((lease, at)) = stale
@@ -104,17 +104,17 @@ impl Client {
         }
     }
 
-    /// Learns from an answer.
-    pub fn learns(&mut self, request: &Request, answer: &Answer) {
-        match answer {
-            Answer::Range(Ok(range)) => {
-                self.sees(range.header.as_ref());
+    /// Updates the client's state from a response.
+    pub fn observe(&mut self, request: &Request, response: &Response) {
+        match response {
+            Response::Range(Ok(range)) => {
+                self.observe_header(range.header.as_ref());
                 for kv in &range.kvs {
                     self.known.insert(kv.key.clone(), kv.clone());
                 }
             }
-            Answer::Ordered(Ok(Reply::Put(put))) => {
-                self.sees(put.header.as_ref());
+            Response::Ordered(Ok(Reply::Put(put))) => {
+                self.observe_header(put.header.as_ref());
                 if let Request::Put(request) = request {
                     let before = self.known.get(&request.key);
                     let kv = KeyValue {
@@ -128,20 +128,22 @@ impl Client {
                     self.known.insert(request.key.clone(), kv);
                 }
             }
-            Answer::Ordered(Ok(Reply::Txn(txn))) => self.sees(txn.header.as_ref()),
-            Answer::Ordered(Ok(Reply::DeleteRange(gone))) => self.sees(gone.header.as_ref()),
-            Answer::Renewed(0) => self.forgets(request),
+            Response::Ordered(Ok(Reply::Txn(txn))) => self.observe_header(txn.header.as_ref()),
+            Response::Ordered(Ok(Reply::DeleteRange(gone))) => {
+                self.observe_header(gone.header.as_ref())
+            }
+            Response::Renewed(0) => self.forget(request),
             _ => {}
         }
     }
 
-    fn forgets(&mut self, request: &Request) {
+    fn forget(&mut self, request: &Request) {
         if let Request::KeepAlive(id) = request {
             self.leases.retain(|(lease, _)| lease != id);
         }
     }
 
-    fn sees(&mut self, header: Option<&pb::ResponseHeader>) {
+    fn observe_header(&mut self, header: Option<&pb::ResponseHeader>) {
         self.revision = self.revision.max(header.map_or(0, |h| h.revision));
     }
 
@@ -149,7 +151,7 @@ impl Client {
         format!("k{}", self.random.below(plan.keys)).into()
     }
 
-    /// Unique, so that a read tells which write it saw.
+    /// Values are unique, so that a read identifies the write that it saw.
     fn value(&mut self, plan: &Plan) -> Bytes {
         let mut value = format!(
             "{}.{}.{}",
@@ -258,26 +260,26 @@ impl Client {
         }
     }
 
-    /// No key is written twice, which the front door would refuse.
+    /// No key is written twice, which request validation would reject.
     fn ops(&mut self, plan: &Plan) -> Vec<pb::RequestOp> {
         let mut written = Vec::new();
         let mut ops = Vec::new();
         for _ in 0..self.random.between(1, 3) {
-            let asked = match self.random.below(4) {
-                0 => Asked::RequestRange(pb::RangeRequest {
+            let operation = match self.random.below(4) {
+                0 => OpRequest::RequestRange(pb::RangeRequest {
                     revision: 0,
                     ..self.range(plan)
                 }),
                 1 => {
                     let mut delete = self.delete(plan);
                     delete.range_end = Bytes::new();
-                    Asked::RequestDeleteRange(delete)
+                    OpRequest::RequestDeleteRange(delete)
                 }
-                _ => Asked::RequestPut(self.put(plan)),
+                _ => OpRequest::RequestPut(self.put(plan)),
             };
-            let key = match &asked {
-                Asked::RequestPut(put) => Some(put.key.clone()),
-                Asked::RequestDeleteRange(delete) => Some(delete.key.clone()),
+            let key = match &operation {
+                OpRequest::RequestPut(put) => Some(put.key.clone()),
+                OpRequest::RequestDeleteRange(delete) => Some(delete.key.clone()),
                 _ => None,
             };
             if key.as_ref().is_some_and(|key| written.contains(key)) {
@@ -285,7 +287,7 @@ impl Client {
             }
             written.extend(key);
             ops.push(pb::RequestOp {
-                request: Some(asked),
+                request: Some(operation),
             });
         }
         ops
@@ -293,7 +295,7 @@ impl Client {
 
     fn reading_txn(&mut self, plan: &Plan) -> pb::TxnRequest {
         let range = |range: pb::RangeRequest| pb::RequestOp {
-            request: Some(Asked::RequestRange(pb::RangeRequest {
+            request: Some(OpRequest::RequestRange(pb::RangeRequest {
                 serializable: false,
                 revision: 0,
                 ..range

@@ -1,18 +1,18 @@
-//! What clients did and saw.
+//! The clients' requests and responses.
 
 use proto::etcdserverpb as pb;
 use store::apply::Reply;
 
-use crate::agenda::Time;
+use crate::timeline::Time;
 
-/// What a client asks for.
+/// A client request.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request {
     /// KV.Put.
     Put(pb::PutRequest),
     /// KV.DeleteRange.
     Delete(pb::DeleteRangeRequest),
-    /// KV.Txn; by `readonly` without a place in the log.
+    /// KV.Txn. A read-only one bypasses the log.
     Txn(pb::TxnRequest),
     /// KV.Range.
     Range(pb::RangeRequest),
@@ -28,20 +28,20 @@ pub enum Request {
 
 /// Why a request had no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    /// The revision is gone.
+pub enum Rejection {
+    /// The revision is compacted.
     Compacted,
-    /// The revision is yet to come.
+    /// The revision is in the future.
     Future,
     /// No such lease.
     LeaseNotFound,
     /// The lease's id is taken.
     LeaseExists,
-    /// Something else, which no request here brings about.
+    /// Any other error, which no simulated request should cause.
     Other,
 }
 
-impl From<&store::apply::Error> for Refusal {
+impl From<&store::apply::Error> for Rejection {
     fn from(error: &store::apply::Error) -> Self {
         use store::apply::Error;
         use store::{lease, mvcc};
@@ -55,49 +55,49 @@ impl From<&store::apply::Error> for Refusal {
     }
 }
 
-/// What a client is told.
+/// The response to a request.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Answer {
+pub enum Response {
     /// It went through the log.
-    Ordered(Result<Reply, Refusal>),
+    Ordered(Result<Reply, Rejection>),
     /// Read at the revision in the header.
-    Range(Result<pb::RangeResponse, Refusal>),
+    Range(Result<pb::RangeResponse, Rejection>),
     /// A transaction of ranges only, read at the revision in the header.
-    Read(Result<pb::TxnResponse, Refusal>),
-    /// The lease has so many seconds from when it was asked for; 0: there is none.
+    Read(Result<pb::TxnResponse, Rejection>),
+    /// The lease's TTL in seconds, counted from the request; 0 if it does not exist.
     Renewed(i64),
     /// It had no effect and never will.
-    Refused,
+    Rejected,
     /// It may have had an effect, or may have it yet.
     Unknown,
 }
 
-/// One request and what came of it.
+/// One request and its response.
 #[derive(Clone, Debug)]
 pub struct Op {
     /// Its number, which is also its id in the log.
     pub id: u64,
-    /// Who asked.
+    /// The client that sent it.
     pub client: usize,
-    /// Whom.
+    /// The member that it was sent to.
     pub member: u64,
-    /// For what.
+    /// The request.
     pub request: Request,
-    /// When.
+    /// When it was sent.
     pub called: Time,
-    /// When an answer came, and which.
-    pub returned: Option<(Time, Answer)>,
+    /// The response and its arrival time.
+    pub returned: Option<(Time, Response)>,
 }
 
-/// All of them, in the order in which they were called.
+/// All operations, in call order.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// See above; the id of an op is its place plus one.
+    /// An operation's ID is its index plus one.
     pub ops: Vec<Op>,
 }
 
 impl History {
-    /// Notes a call and gives it an id.
+    /// Records a call and returns its ID.
     pub fn call(&mut self, client: usize, member: u64, request: Request, now: Time) -> u64 {
         let id = self.ops.len() as u64 + 1;
         self.ops.push(Op {
@@ -116,8 +116,8 @@ impl History {
         self.ops.get((id as usize).checked_sub(1)?)
     }
 
-    /// Notes an answer; false if there was one before.
-    pub fn answer(&mut self, id: u64, answer: Answer, now: Time) -> bool {
+    /// Records a response. Returns false if there already is one.
+    pub fn respond(&mut self, id: u64, response: Response, now: Time) -> bool {
         let Some(op) = (id as usize)
             .checked_sub(1)
             .and_then(|at| self.ops.get_mut(at))
@@ -127,7 +127,7 @@ impl History {
         if op.returned.is_some() {
             return false;
         }
-        op.returned = Some((now, answer));
+        op.returned = Some((now, response));
         true
     }
 }

@@ -1,4 +1,4 @@
-//! What members carried out: one log, on which all of them have to agree.
+//! The applied entries: one log, on which all members must agree.
 
 use std::collections::BTreeMap;
 
@@ -6,21 +6,21 @@ use bytes::Bytes;
 use proto::mvccpb::Event;
 use store::apply::Reply;
 
-use crate::agenda::Time;
-use crate::history::Refusal;
+use crate::history::Rejection;
+use crate::timeline::Time;
 
-/// An entry as a member carried it out.
+/// An entry as a member applied it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Applied {
-    /// Its place.
+    /// Its log index.
     pub index: u64,
     /// Its term.
     pub term: u64,
     /// The encoded command; empty for none.
     pub data: Bytes,
-    /// The answer; none for an entry without a command.
-    pub outcome: Option<Result<Reply, Refusal>>,
-    /// The events, as members told watchers.
+    /// The result; `None` for an entry without a command.
+    pub outcome: Option<Result<Reply, Rejection>>,
+    /// The watch events that it produced.
     pub events: Vec<Event>,
     /// The revision after it.
     pub revision: i64,
@@ -29,7 +29,7 @@ pub struct Applied {
 /// An entry of the common log.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// As the first member carried it out.
+    /// As the first member applied it.
     pub applied: Applied,
     /// When the first member did.
     pub at: Time,
@@ -41,21 +41,21 @@ pub struct Log {
     entries: BTreeMap<u64, Entry>,
     /// Digests of the state by applied index.
     states: BTreeMap<u64, (u64, String)>,
-    /// Who led in which term.
+    /// The leader of each term.
     leaders: BTreeMap<u64, u64>,
 }
 
 impl Log {
-    /// A member carried out an entry.
+    /// Records that a member applied an entry.
     ///
     /// # Errors
-    /// Another member, or this one before a restart, carried out something else there.
+    /// Another member, or this one before a restart, applied something else at that index.
     pub fn record(&mut self, member: u64, applied: Applied, at: Time) -> Result<(), String> {
         let index = applied.index;
         if let Some(known) = self.entries.get(&index) {
             if known.applied != applied {
                 return Err(format!(
-                    "member {member:x} carried out entry {index} differently:\n  it did {applied:?}\n  before {:?}",
+                    "member {member:x} applied entry {index} differently:\n it did {applied:?}\n before {:?}",
                     known.applied
                 ));
             }
@@ -65,10 +65,10 @@ impl Log {
         Ok(())
     }
 
-    /// A member's whole state after an entry, in short.
+    /// Records the digest of a member's state after an entry.
     ///
     /// # Errors
-    /// Another member had another one.
+    /// Another member had a different state.
     pub fn state(&mut self, member: u64, index: u64, digest: String) -> Result<(), String> {
         let (other, known) = self
             .states
@@ -82,7 +82,7 @@ impl Log {
         Ok(())
     }
 
-    /// A member says that it leads.
+    /// Records that a member became leader.
     ///
     /// # Errors
     /// Another one led in that term.

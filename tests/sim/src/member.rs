@@ -1,11 +1,11 @@
-//! A member: the real driver, log, state machine, hub and deadlines, in a shell that does what
-//! their threads do, on the run's clock, network and disk.
+//! A simulated member: the real Raft driver, WAL, state machine, watch hub and lease deadlines. Events on the simulated
+//! clock, network and disk replace their threads.
 //!
 //! ```text
 //! clients, links ──▶ inbox ──Round──▶ driver ──▶ jobs ──Written──▶ wal ──┐
 //!                      ▲                 │                              │ Persisted
 //!                      ├─────────────────┼──────────────────────────────┘
-//!                      │                 └──▶ tasks ──Work──▶ machine ──▶ hub, deadlines, answers
+//!                      │                 └──▶ tasks ──Work──▶ machine ──▶ hub, deadlines, responses
 //!                      └───────────────── Applied ◀─────────────┘
 //! ```
 
@@ -37,46 +37,46 @@ use store::wal::{SnapshotMark, Wal};
 use store::watch::{Hub, Stream};
 use tokio::sync::oneshot;
 
-use self::front::Waits;
-use self::leases::Ends;
+use self::front::Waiters;
+use self::leases::Expiries;
 use self::persist::Writing;
 use self::work::Task;
-use crate::agenda::{MS, Time};
-use crate::around::{Around, What};
+use crate::environment::{Environment, Scheduled};
 use crate::plan::{ELECTION_TICKS, TICK};
 use crate::plant::Plant;
 use crate::random::{Random, mix};
+use crate::timeline::{MS, Time};
 use crate::wire;
 
-/// The life of a member that is addressed whichever it is in.
-pub const ANY_LIFE: u64 = u64::MAX;
+/// Addresses a member in any incarnation.
+pub const ANY_INCARNATION: u64 = u64::MAX;
 
-/// What a member does next.
+/// An event for a member.
 #[derive(Clone, Debug)]
-pub enum Stage {
+pub enum Input {
     /// It starts.
     Boot,
     /// A tick of raft's clock.
     Tick,
-    /// The driver looks at what came in.
+    /// The driver handles its inbox.
     Round,
-    /// Nothing has come in since the round of this number.
+    /// The inbox has been idle since this round.
     Quiet(u64),
-    /// Reads have gathered.
+    /// The batching delay of reads has elapsed.
     Gathered,
-    /// It stands for election before its time.
-    Stand,
-    /// The disk is done.
+    /// It campaigns before its election timeout.
+    Campaign,
+    /// A WAL write completes.
     Written,
-    /// The state machine goes on.
+    /// The apply worker runs.
     Work,
     /// A checkpoint is written.
     Checkpoint,
-    /// Leases are looked at.
+    /// Checks for expired leases.
     Leases,
-    /// A client asks.
-    Ask(u64),
-    /// Another member passes on a client's wish to renew a lease.
+    /// A client request arrives.
+    Request(u64),
+    /// Another member forwards a lease renewal.
     Renew(u64),
     /// A message of another member.
     Message(Bytes),
@@ -84,36 +84,36 @@ pub enum Stage {
     SnapshotSent(u64, bool),
     /// A snapshot has arrived.
     SnapshotArrived(Received),
-    /// Somebody wants to change the membership.
+    /// A membership change is requested.
     Change(Vec<MemberChange>),
-    /// A client begins to watch, or goes on.
+    /// A client opens or resumes a watch.
     Watch(usize),
-    /// What a watch has to tell is picked up.
-    Look(usize),
+    /// A watch is polled for updates.
+    PollWatch(usize),
 }
 
 /// A simulated member.
 pub struct Member {
     /// Its id.
     pub id: u64,
-    /// Who it is, written at the head of its log.
+    /// The identity in its WAL's header.
     pub identity: Identity,
     /// Its disk, which survives it.
     pub disk: MemoryDisk,
     /// Checkpoints on the disk: the one of its state, and received ones.
     pub backends: Vec<Checkpoint>,
-    /// Goes up with each start and each end.
-    pub life: u64,
-    /// What it is when it runs.
+    /// Incremented at each start and each crash.
+    pub incarnation: u64,
+    /// Its volatile state, while it runs.
     pub running: Option<Running>,
-    /// It stands still.
+    /// Its process is paused.
     pub is_paused: bool,
-    /// What came while it stood still, and for which life.
-    pub stalled: Vec<(u64, Stage)>,
-    /// Mean time of a sync now.
+    /// Events that arrived during the pause, with their incarnation.
+    pub stalled: Vec<(u64, Input)>,
+    /// The current mean fsync latency.
     pub sync: Time,
-    /// Its log has been made.
-    is_made: bool,
+    /// Its WAL has been created.
+    has_wal: bool,
     /// It was removed from the cluster.
     pub is_removed: bool,
     random: Random,
@@ -149,7 +149,7 @@ pub struct Running {
     deadlines: Deadlines,
     /// The term in which it leads and has taken over the leases; 0 for none.
     led_in: u64,
-    ends: Ends,
+    expiries: Expiries,
     inbox: Vec<Event>,
     is_round_due: bool,
     rounds: u64,
@@ -160,18 +160,18 @@ pub struct Running {
     tasks: VecDeque<Task>,
     is_working: bool,
     checkpoint: Option<(CheckpointJob, SnapshotMark)>,
-    /// Who leads, as far as the rest of the member knows.
-    pub standing: LeaderStatus,
-    /// The commit index that the log keeps.
+    /// The leader, as published to the rest of the member.
+    pub leader_status: LeaderStatus,
+    /// The commit index in the WAL.
     durable_commit: u64,
     /// The last change of the configuration since the checkpoint.
     changed_at: u64,
-    /// Index and term of what the rest of the member knows to be applied.
+    /// The applied index and term, as published to the rest of the member.
     pub applied: (u64, u64),
-    waits: Waits,
+    waits: Waiters,
     streams: BTreeMap<usize, Stream>,
-    /// Decisions on the membership that raft has not been told of, if that bug is planted.
-    untold: Vec<Event>,
+    /// Membership changes that are withheld from Raft, if that bug is planted.
+    withheld: Vec<Event>,
     ticks: u64,
 }
 
@@ -183,31 +183,31 @@ impl Member {
             identity,
             disk: MemoryDisk::new(),
             backends: vec![Checkpoint::first()],
-            life: 0,
+            incarnation: 0,
             running: None,
             is_paused: false,
             stalled: Vec::new(),
             sync,
-            is_made: false,
+            has_wal: false,
             is_removed: false,
             random,
         }
     }
 
-    /// Does something, unless it is meant for an earlier life.
-    pub fn act(&mut self, life: u64, stage: Stage, around: &mut Around) {
-        if life != ANY_LIFE && life != self.life {
+    /// Handles an event, unless it is for an earlier incarnation.
+    pub fn act(&mut self, incarnation: u64, input: Input, env: &mut Environment) {
+        if incarnation != ANY_INCARNATION && incarnation != self.incarnation {
             return;
         }
         if self.is_paused {
-            self.stalled.push((life, stage));
+            self.stalled.push((incarnation, input));
             return;
         }
-        let result = match (stage, self.running.is_some()) {
-            (Stage::Boot, false) => self.boot(around),
-            (stage, true) => self.run(stage, around),
-            (stage, false) => {
-                self.unheard(stage, around);
+        let result = match (input, self.running.is_some()) {
+            (Input::Boot, false) => self.boot(env),
+            (input, true) => self.run(input, env),
+            (input, false) => {
+                self.handle_while_down(input, env);
                 Ok(())
             }
         };
@@ -215,99 +215,101 @@ impl Member {
             match failure {
                 Failure::Disk(_) if self.running.is_none() => {
                     self.disk.crash(Loss::Nothing, 0);
-                    self.start_later(around);
+                    self.start_later(env);
                 }
-                Failure::Disk(_) => self.crash(Loss::Nothing, around),
-                Failure::Broken(text) => around.breaks(format!("member {:x}: {text}", self.id)),
+                Failure::Disk(_) => self.crash(Loss::Nothing, env),
+                Failure::Broken(text) => {
+                    env.report_violation(format!("member {:x}: {text}", self.id))
+                }
             }
         }
     }
 
-    fn run(&mut self, stage: Stage, around: &mut Around) -> Result<(), Failure> {
-        match stage {
-            Stage::Boot => {}
-            Stage::Tick => self.tick(around),
-            Stage::Round => self.round(around)?,
-            Stage::Quiet(round) => self.quiet(round, around),
-            Stage::Gathered => self.gathered(around),
-            Stage::Stand => self.tell(Event::Campaign, around),
-            Stage::Written => self.written(around)?,
-            Stage::Work => self.work(around)?,
-            Stage::Checkpoint => self.checkpoint(around),
-            Stage::Leases => self.look_at_leases(around),
-            Stage::Ask(op) => self.ask(op, around),
-            Stage::Renew(op) => self.renew(op, around),
-            Stage::Message(bytes) => {
-                around.note_detail(|| format!("{:x} hears {}", self.id, wire::describe(&bytes)));
-                self.tell(Event::Message(bytes), around);
+    fn run(&mut self, input: Input, env: &mut Environment) -> Result<(), Failure> {
+        match input {
+            Input::Boot => {}
+            Input::Tick => self.tick(env),
+            Input::Round => self.round(env)?,
+            Input::Quiet(round) => self.quiet(round, env),
+            Input::Gathered => self.gathered(env),
+            Input::Campaign => self.enqueue(Event::Campaign, env),
+            Input::Written => self.written(env)?,
+            Input::Work => self.work(env)?,
+            Input::Checkpoint => self.checkpoint(env),
+            Input::Leases => self.expire_leases(env),
+            Input::Request(op) => self.handle_request(op, env),
+            Input::Renew(op) => self.renew(op, env),
+            Input::Message(bytes) => {
+                env.trace_detail(|| format!("{:x} receives {}", self.id, wire::describe(&bytes)));
+                self.enqueue(Event::Message(bytes), env);
             }
-            Stage::SnapshotSent(to, ok) => self.tell(Event::SnapshotSent { to, ok }, around),
-            Stage::SnapshotArrived(received) => self.arrived(received, around),
-            Stage::Change(changes) => self.change(&changes, around),
-            Stage::Watch(watch) => self.watch(watch, around),
-            Stage::Look(watch) => self.look(watch, around)?,
+            Input::SnapshotSent(to, ok) => self.enqueue(Event::SnapshotSent { to, ok }, env),
+            Input::SnapshotArrived(received) => self.arrived(received, env),
+            Input::Change(changes) => self.change(&changes, env),
+            Input::Watch(watch) => self.watch(watch, env),
+            Input::PollWatch(watch) => self.poll_watch(watch, env)?,
         }
-        self.settle(around);
+        self.settle(env);
         Ok(())
     }
 
-    /// Nobody is there to hear it.
-    fn unheard(&mut self, stage: Stage, around: &mut Around) {
-        match stage {
-            Stage::Ask(op) => around.answer_later(op, crate::history::Answer::Refused),
-            Stage::Watch(watch) => around.watch_broke(watch, self.id),
+    /// Handles an event for a member that is down.
+    fn handle_while_down(&mut self, input: Input, env: &mut Environment) {
+        match input {
+            Input::Request(op) => env.respond_later(op, crate::history::Response::Rejected),
+            Input::Watch(watch) => env.disconnect_watch(watch, self.id),
             _ => {}
         }
     }
 
-    fn later(&self, delay: Time, stage: Stage, around: &mut Around) {
-        let what = What::Member(self.id, self.life, stage);
-        around.agenda.after(delay, what);
+    fn later(&self, delay: Time, input: Input, env: &mut Environment) {
+        let what = Scheduled::Member(self.id, self.incarnation, input);
+        env.timeline.after(delay, what);
     }
 
     /// Puts something into the driver's inbox.
-    fn tell(&mut self, event: Event, around: &mut Around) {
+    fn enqueue(&mut self, event: Event, env: &mut Environment) {
         let Some(running) = &mut self.running else {
             return;
         };
         running.inbox.push(event);
         if !running.is_round_due {
             running.is_round_due = true;
-            let delay = self.random.around(40);
-            self.later(delay, Stage::Round, around);
+            let delay = self.random.with_mean(40);
+            self.later(delay, Input::Round, env);
         }
     }
 
-    /// Lets raft's clock leap.
-    pub fn leap(&mut self, ticks: u64, around: &mut Around) {
+    /// Advances Raft's clock by several ticks at once.
+    pub fn clock_jump(&mut self, ticks: u64, env: &mut Environment) {
         for _ in 0..ticks {
-            self.tell(Event::Tick, around);
+            self.enqueue(Event::Tick, env);
         }
     }
 
-    /// Orders a change of the membership.
-    fn change(&mut self, changes: &[MemberChange], around: &mut Around) {
+    /// Proposes a membership change.
+    fn change(&mut self, changes: &[MemberChange], env: &mut Environment) {
         let command = Command::Membership(Membership::new(changes, 2));
         let (waiter, _) = oneshot::channel();
         let event = Event::Change {
             changes: changes.iter().filter_map(MemberChange::for_raft).collect(),
-            data: command.encode(around.own_id()),
+            data: command.encode(env.own_id()),
             waiter,
         };
-        self.tell(event, around);
+        self.enqueue(event, env);
     }
 
-    /// Asks it to hand over its leadership.
-    pub fn transfer(&mut self, to: u64, around: &mut Around) {
-        self.tell(Event::Transfer(to), around);
+    /// Requests a leadership transfer.
+    pub fn transfer(&mut self, to: u64, env: &mut Environment) {
+        self.enqueue(Event::Transfer(to), env);
     }
 
-    fn tick(&mut self, around: &mut Around) {
-        self.later(TICK, Stage::Tick, around);
-        self.tell(Event::Tick, around);
+    fn tick(&mut self, env: &mut Environment) {
+        self.later(TICK, Input::Tick, env);
+        self.enqueue(Event::Tick, env);
     }
 
-    fn round(&mut self, around: &mut Around) -> Result<(), Failure> {
+    fn round(&mut self, env: &mut Environment) -> Result<(), Failure> {
         let Some(running) = &mut self.running else {
             return Ok(());
         };
@@ -315,16 +317,16 @@ impl Member {
         running.rounds += 1;
         let events = std::mem::take(&mut running.inbox);
         running.ticks += events.iter().filter(|e| matches!(e, Event::Tick)).count() as u64;
-        // raft draws this at random by itself.
-        let draw = mix(self.id ^ (self.life << 8) ^ (running.ticks / 10) << 32 ^ around.seed);
+        // raft-rs would draw this from an unseeded generator.
+        let draw = mix(self.id ^ (self.incarnation << 8) ^ (running.ticks / 10) << 32 ^ env.seed);
         let election = ELECTION_TICKS as u64 + draw % ELECTION_TICKS as u64;
         running.driver.set_election_timeout(election as usize);
         let actions = running.driver.handle(events);
-        self.carry(actions, around)
+        self.execute(actions, env)
     }
 
-    /// The driver wants to hear when nothing follows, or when reads have gathered.
-    fn ask_to_go_on(&mut self, actions: &Actions, around: &mut Around) {
+    /// Schedules the timers that the driver needs: for an idle inbox, and for batched reads.
+    fn schedule_timers(&mut self, actions: &Actions, env: &mut Environment) {
         let Some(running) = &mut self.running else {
             return;
         };
@@ -332,65 +334,64 @@ impl Member {
         running.is_gathering |= gathers;
         let round = running.rounds;
         if actions.is_commit_untold {
-            self.later(QUIET.as_micros() as Time, Stage::Quiet(round), around);
+            self.later(QUIET.as_micros() as Time, Input::Quiet(round), env);
         }
         if gathers {
-            self.later(GATHER.as_micros() as Time, Stage::Gathered, around);
+            self.later(GATHER.as_micros() as Time, Input::Gathered, env);
         }
     }
 
-    fn quiet(&mut self, round: u64, around: &mut Around) {
+    fn quiet(&mut self, round: u64, env: &mut Environment) {
         let running = self.running.as_ref();
         if running.is_some_and(|r| r.rounds == round && !r.is_round_due) {
-            self.tell(Event::Quiet, around);
+            self.enqueue(Event::Quiet, env);
         }
     }
 
-    fn gathered(&mut self, around: &mut Around) {
+    fn gathered(&mut self, env: &mut Environment) {
         if let Some(running) = &mut self.running {
             running.is_gathering = false;
-            self.tell(Event::Gathered, around);
+            self.enqueue(Event::Gathered, env);
         }
     }
 
-    fn carry(&mut self, actions: Actions, around: &mut Around) -> Result<(), Failure> {
-        self.ask_to_go_on(&actions, around);
+    fn execute(&mut self, actions: Actions, env: &mut Environment) -> Result<(), Failure> {
+        self.schedule_timers(&actions, env);
         let Some(running) = &mut self.running else {
             return Ok(());
         };
-        if let Some(standing) = actions.standing {
-            running.standing = standing;
-            around.note(|| format!("{:x} sees {standing:?}", self.id));
-            if standing.is_leader {
-                around
-                    .log
-                    .leads(self.id, standing.term)
+        if let Some(leader_status) = actions.standing {
+            running.leader_status = leader_status;
+            env.trace(|| format!("{:x} sees {leader_status:?}", self.id));
+            if leader_status.is_leader {
+                env.log
+                    .leads(self.id, leader_status.term)
                     .map_err(Failure::Broken)?;
             }
         }
         for (to, message) in actions.messages {
-            around.send(self.id, to, message);
+            env.send(self.id, to, message);
             // The transport reports some losses, and cannot always tell whether a message has arrived.
-            let is_cut = around.network.is_cut(self.id, to);
+            let is_cut = env.network.is_cut(self.id, to);
             if self.random.chance(if is_cut { 200 } else { 5 }) {
-                self.tell(Event::Unreachable(to), around);
+                self.enqueue(Event::Unreachable(to), env);
             }
         }
         for (to, message) in actions.snapshots {
-            self.send_snapshot(to, message, around);
+            self.send_snapshot(to, message, env);
         }
         let mut tasks = Vec::new();
         for job in actions.persist {
-            if self.has(Plant::AppliedBeforeCommit, around) && self.is_leader() {
+            if self.has(Plant::AppliedBeforeCommit, env) && self.is_leader() {
                 tasks.push(Task::Apply(work::uncommitted(&job.entries)));
             }
-            self.persist(store::raft::Job::Persist(job), around);
+            self.persist(store::raft::Job::Persist(job), env);
         }
         if let Some((mark, before)) = actions.cut {
-            self.persist(store::raft::Job::Cut { mark, before }, around);
+            self.persist(store::raft::Job::Cut { mark, before }, env);
         }
         for received in &actions.refused {
-            self.refuse(received, around);
+            self.reject_snapshot(received, env);
         }
         tasks.extend(actions.install.map(Task::Install));
         if !actions.apply.is_empty() {
@@ -401,23 +402,23 @@ impl Member {
             waiters: ready.waiters,
         }));
         for task in tasks {
-            self.give(task, around);
+            self.submit(task, env);
         }
         Ok(())
     }
 
-    /// Ends at once; what is on the disk survives as `loss` says.
-    pub fn crash(&mut self, loss: Loss, around: &mut Around) {
+    /// Crashes the member. `loss` decides what happens to unsynced data.
+    pub fn crash(&mut self, loss: Loss, env: &mut Environment) {
         let Some(mut running) = self.running.take() else {
             return;
         };
-        around.note(|| format!("{:x} ends, loses {loss:?}", self.id));
-        self.life += 1;
+        env.trace(|| format!("{:x} ends, loses {loss:?}", self.id));
+        self.incarnation += 1;
         self.is_paused = false;
-        for (_, stage) in std::mem::take(&mut self.stalled) {
-            self.unheard(stage, around);
+        for (_, input) in std::mem::take(&mut self.stalled) {
+            self.handle_while_down(input, env);
         }
-        self.break_off(&mut running);
+        self.tear_write(&mut running);
         let seed = self.random.draw();
         self.disk.crash(loss, seed);
         for Checkpoint { backend, .. } in &self.backends {
@@ -430,27 +431,27 @@ impl Member {
             backend.crash_before(kept, b"");
         }
         for (watch, _) in std::mem::take(&mut running.streams) {
-            around.watch_broke(watch, self.id);
+            env.disconnect_watch(watch, self.id);
         }
         for op in running.waits.ops() {
-            around.answer_later(op, crate::history::Answer::Unknown);
+            env.respond_later(op, crate::history::Response::Unknown);
         }
-        self.start_later(around);
+        self.start_later(env);
     }
 
     /// Starts again at once, soon, or much later.
-    fn start_later(&mut self, around: &mut Around) {
+    fn start_later(&mut self, env: &mut Environment) {
         let mean = match self.random.below(4) {
             0 => 5000 * MS,
             1 => 20 * MS,
             _ => 600 * MS,
         };
-        let delay = self.random.around(mean);
-        self.later(delay, Stage::Boot, around);
+        let delay = self.random.with_mean(mean);
+        self.later(delay, Input::Boot, env);
     }
 
-    /// What was being written is written in part.
-    fn break_off(&mut self, running: &mut Running) {
+    /// Applies a part of the write in flight.
+    fn tear_write(&mut self, running: &mut Running) {
         if let Some(writing) = running.writing.take()
             && self.random.chance(700)
         {
@@ -459,7 +460,7 @@ impl Member {
                 false => self.random.below(2),
             };
             self.disk.halt_after(changes);
-            // It fails in most cases, and nobody is left to be told.
+            // It usually fails, which does not matter after the crash.
             let _ = running.wal.append(writing.batch());
         }
         if let Some((job, _)) = running.checkpoint.take()
@@ -472,28 +473,30 @@ impl Member {
         }
     }
 
-    /// Goes on after a pause.
-    pub fn resume(&mut self, around: &mut Around) {
+    /// Resumes after a pause.
+    pub fn resume(&mut self, env: &mut Environment) {
         self.is_paused = false;
-        for (life, stage) in std::mem::take(&mut self.stalled) {
+        for (incarnation, input) in std::mem::take(&mut self.stalled) {
             let delay = self.random.below(300);
-            let what = What::Member(self.id, life, stage);
-            around.agenda.after(delay, what);
+            let what = Scheduled::Member(self.id, incarnation, input);
+            env.timeline.after(delay, what);
         }
     }
 
-    /// Whether it leads, as it believes.
+    /// Whether it considers itself the leader.
     pub fn is_leader(&self) -> bool {
-        self.running.as_ref().is_some_and(|r| r.standing.is_leader)
+        self.running
+            .as_ref()
+            .is_some_and(|r| r.leader_status.is_leader)
     }
 
-    /// Where a snapshot for this member would lie.
+    /// The path of an incoming snapshot.
     fn incoming(&self, index: u64, serial: u64) -> PathBuf {
         PathBuf::from(format!("/{:x}/incoming-{index}-{serial}", self.id))
     }
 
-    /// Whether it knows that this member has no vote, and will not forget it.
-    pub fn knows_without_a_vote(&self, id: u64) -> bool {
+    /// Whether it knows durably that member `id` is not a voter.
+    pub fn knows_non_voter(&self, id: u64) -> bool {
         self.running.as_ref().is_some_and(|running| {
             let conf = &running.state.read().conf;
             let votes = conf.voters.contains(&id) || conf.voters_outgoing.contains(&id);
@@ -501,7 +504,7 @@ impl Member {
         })
     }
 
-    fn has(&self, plant: Plant, around: &Around) -> bool {
-        around.plant == Some(plant)
+    fn has(&self, plant: Plant, env: &Environment) -> bool {
+        env.plant == Some(plant)
     }
 }

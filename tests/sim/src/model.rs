@@ -1,19 +1,19 @@
-//! What the store should do, said as plainly as possible and sharing no code with it: every version
-//! of every key in one map. Checks compare what members answered with what this answers.
+//! A reference model that shares no code with the store: every version of every key in one map. The checkers compare
+//! the members' responses with the model's.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use proto::etcdserverpb::request_op::Request as Asked;
+use proto::etcdserverpb::request_op::Request as OpRequest;
 use proto::etcdserverpb::response_op::Response;
 use proto::mvccpb::event::EventType;
 use proto::mvccpb::{Event, KeyValue};
 use store::apply::Reply;
 use store::command::Command;
 
-use crate::history::Refusal;
+use crate::history::Rejection;
 
 /// The reference model of the store.
 #[derive(Clone, Debug)]
@@ -22,11 +22,11 @@ pub struct Model {
     pub revision: i64,
     /// The last compaction, -1 before the first.
     pub compacted: i64,
-    /// Each key's states with the revision that made them; deletions leave nothing.
+    /// Each key's versions with their revisions; `None` is a tombstone.
     keys: BTreeMap<Bytes, Vec<(i64, Option<KeyValue>)>>,
     /// Seconds granted, by lease.
     leases: BTreeMap<i64, i64>,
-    /// Events of the command being carried out.
+    /// Events of the command being applied.
     events: Vec<Event>,
 }
 
@@ -42,19 +42,19 @@ impl Default for Model {
     }
 }
 
-/// What a command should bring about.
+/// The expected effects of a command.
 #[derive(Debug)]
 pub struct Expected {
-    /// The answer.
-    pub outcome: Result<Reply, Refusal>,
-    /// The events, without the pairs before.
+    /// The result.
+    pub outcome: Result<Reply, Rejection>,
+    /// The events, without `prev_kv`.
     pub events: Vec<Event>,
     /// Leases that are gone.
     pub gone: Vec<i64>,
 }
 
 impl Model {
-    /// Carries out a command that committed in `term`.
+    /// Applies a command that committed in `term`.
     pub fn apply(&mut self, command: &Command, term: u64) -> Expected {
         let mut gone = Vec::new();
         let outcome = match command {
@@ -111,10 +111,10 @@ impl Model {
         request: &pb::RangeRequest,
         newest: i64,
         compacted: i64,
-    ) -> Result<pb::RangeResponse, Refusal> {
+    ) -> Result<pb::RangeResponse, Rejection> {
         let revision = match request.revision {
-            wanted if wanted > newest => return Err(Refusal::Future),
-            wanted if wanted > 0 && wanted < compacted => return Err(Refusal::Compacted),
+            wanted if wanted > newest => return Err(Rejection::Future),
+            wanted if wanted > 0 && wanted < compacted => return Err(Rejection::Compacted),
             wanted if wanted > 0 => wanted,
             _ => newest,
         };
@@ -150,7 +150,7 @@ impl Model {
             false => &request.failure,
         };
         let ranges = branch.iter().filter_map(|op| match &op.request {
-            Some(Asked::RequestRange(range)) => self.range(range, newest, -1).ok(),
+            Some(OpRequest::RequestRange(range)) => self.range(range, newest, -1).ok(),
             _ => None,
         });
         pb::TxnResponse {
@@ -170,7 +170,7 @@ impl Model {
         })
     }
 
-    /// Where a write of this command stands; makes the new revision at the first one.
+    /// The revision of this command's writes. The first write increments it.
     fn advance(&mut self) -> i64 {
         if self.events.is_empty() {
             self.revision += 1;
@@ -178,13 +178,13 @@ impl Model {
         self.revision
     }
 
-    fn put(&mut self, request: &pb::PutRequest) -> Result<pb::PutResponse, Refusal> {
+    fn put(&mut self, request: &pb::PutRequest) -> Result<pb::PutResponse, Rejection> {
         if request.lease != 0 && !self.has_lease(request.lease) {
-            return Err(Refusal::LeaseNotFound);
+            return Err(Rejection::LeaseNotFound);
         }
-        let mut answer = self.write(request);
-        answer.header = header(self.revision);
-        Ok(answer)
+        let mut result = self.write(request);
+        result.header = header(self.revision);
+        Ok(result)
     }
 
     fn write(&mut self, request: &pb::PutRequest) -> pb::PutResponse {
@@ -250,12 +250,12 @@ impl Model {
     }
 
     fn delete(&mut self, request: &pb::DeleteRangeRequest) -> pb::DeleteRangeResponse {
-        let mut answer = self.erase(request);
-        answer.header = header(self.revision);
-        answer
+        let mut result = self.erase(request);
+        result.header = header(self.revision);
+        result
     }
 
-    fn txn(&mut self, request: &pb::TxnRequest) -> Result<pb::TxnResponse, Refusal> {
+    fn txn(&mut self, request: &pb::TxnRequest) -> Result<pb::TxnResponse, Rejection> {
         let begin = self.revision;
         let succeeded = request
             .compare
@@ -266,29 +266,29 @@ impl Model {
             false => &request.failure,
         };
         for op in branch {
-            if let Some(Asked::RequestPut(put)) = &op.request
+            if let Some(OpRequest::RequestPut(put)) = &op.request
                 && put.lease != 0
                 && !self.has_lease(put.lease)
             {
-                return Err(Refusal::LeaseNotFound);
+                return Err(Rejection::LeaseNotFound);
             }
         }
         let mut responses = Vec::new();
         for op in branch {
             responses.extend(match &op.request {
-                Some(Asked::RequestPut(put)) => {
-                    let mut answer = self.write(put);
-                    answer.header = header(self.revision);
-                    Some(response(Response::ResponsePut(answer)))
+                Some(OpRequest::RequestPut(put)) => {
+                    let mut result = self.write(put);
+                    result.header = header(self.revision);
+                    Some(response(Response::ResponsePut(result)))
                 }
-                Some(Asked::RequestDeleteRange(delete)) => {
-                    let answer = self.delete(delete);
-                    Some(response(Response::ResponseDeleteRange(answer)))
+                Some(OpRequest::RequestDeleteRange(delete)) => {
+                    let result = self.delete(delete);
+                    Some(response(Response::ResponseDeleteRange(result)))
                 }
-                Some(Asked::RequestRange(range)) => {
+                Some(OpRequest::RequestRange(range)) => {
                     let newest = self.revision;
-                    let answer = self.range(range, newest, self.compacted)?;
-                    Some(response(Response::ResponseRange(answer)))
+                    let result = self.range(range, newest, self.compacted)?;
+                    Some(response(Response::ResponseRange(result)))
                 }
                 // None of the clients nests transactions.
                 _ => None,
@@ -334,12 +334,12 @@ impl Model {
     fn compact(
         &mut self,
         request: &pb::CompactionRequest,
-    ) -> Result<pb::CompactionResponse, Refusal> {
+    ) -> Result<pb::CompactionResponse, Rejection> {
         if request.revision <= self.compacted {
-            return Err(Refusal::Compacted);
+            return Err(Rejection::Compacted);
         }
         if request.revision > self.revision {
-            return Err(Refusal::Future);
+            return Err(Rejection::Future);
         }
         self.compacted = request.revision;
         Ok(pb::CompactionResponse {
@@ -350,9 +350,9 @@ impl Model {
     fn grant(
         &mut self,
         request: &pb::LeaseGrantRequest,
-    ) -> Result<pb::LeaseGrantResponse, Refusal> {
+    ) -> Result<pb::LeaseGrantResponse, Rejection> {
         if self.has_lease(request.id) {
-            return Err(Refusal::LeaseExists);
+            return Err(Rejection::LeaseExists);
         }
         self.leases.insert(request.id, request.ttl);
         Ok(pb::LeaseGrantResponse {
@@ -363,8 +363,8 @@ impl Model {
         })
     }
 
-    fn revoke(&mut self, id: i64) -> Result<Option<pb::ResponseHeader>, Refusal> {
-        self.leases.remove(&id).ok_or(Refusal::LeaseNotFound)?;
+    fn revoke(&mut self, id: i64) -> Result<Option<pb::ResponseHeader>, Rejection> {
+        self.leases.remove(&id).ok_or(Rejection::LeaseNotFound)?;
         let now = self.revision;
         let attached: Vec<Bytes> = self
             .keys

@@ -2,25 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use crate::agenda::{MS, Time};
 use crate::random::Random;
+use crate::timeline::{MS, Time};
 
-/// How the links of a run behave.
+/// The network conditions of a run.
 #[derive(Clone, Debug)]
-pub struct Weather {
-    /// Mean delay of a message beyond the least.
+pub struct Conditions {
+    /// The mean delay above the minimum.
     pub delay: Time,
-    /// Lost messages of a thousand.
+    /// Lost messages, per mille.
     pub lost: u64,
-    /// Messages of a thousand that arrive twice.
+    /// Duplicated messages, per mille.
     pub doubled: u64,
-    /// Messages of a thousand that come very late.
+    /// Very late messages, per mille.
     pub late: u64,
 }
 
-impl Weather {
+impl Conditions {
     /// Nothing is lost.
-    pub fn fair() -> Self {
+    pub fn reliable() -> Self {
         Self {
             delay: MS / 2,
             lost: 0,
@@ -30,7 +30,7 @@ impl Weather {
     }
 }
 
-/// The least delay.
+/// The minimum delay.
 const DELAY_MIN: Time = 100;
 /// The mean delay of messages of a member whose links are slow.
 const DELAY_SLOW: Time = 30 * MS;
@@ -40,8 +40,8 @@ const DELAY_LATE: Time = 600 * MS;
 /// The simulated network between members.
 #[derive(Debug)]
 pub struct Network {
-    /// Of all links that are not cut.
-    pub weather: Weather,
+    /// Applies to all links that are not cut.
+    pub conditions: Conditions,
     /// Links that let nothing through, as (from, to).
     cut: BTreeSet<(u64, u64)>,
     /// Members whose messages take long.
@@ -51,9 +51,9 @@ pub struct Network {
 
 impl Network {
     /// Links without a cut.
-    pub fn new(weather: Weather, random: Random) -> Self {
+    pub fn new(conditions: Conditions, random: Random) -> Self {
         Self {
-            weather,
+            conditions,
             cut: BTreeSet::new(),
             slow: BTreeSet::new(),
             random,
@@ -65,40 +65,40 @@ impl Network {
         self.cut.insert((from, to));
     }
 
-    /// Lets the messages of a member take long.
+    /// Delays all messages from a member.
     pub fn slow(&mut self, from: u64) {
         self.slow.insert(from);
     }
 
-    /// Lets everything through again, and at once.
-    pub fn mend(&mut self) {
+    /// Removes all cuts and slow links.
+    pub fn heal(&mut self) {
         self.cut.clear();
         self.slow.clear();
     }
 
-    /// Whether a link lets anything through.
+    /// Whether a link is cut.
     pub fn is_cut(&self, from: u64, to: u64) -> bool {
         self.cut.contains(&(from, to))
     }
 
-    /// After which delays a message arrives; not at all, once, or twice.
+    /// The delay of each delivery of a message: none, one or two.
     pub fn delays(&mut self, from: u64, to: u64) -> Vec<Time> {
-        if self.is_cut(from, to) || self.random.chance(self.weather.lost) {
+        if self.is_cut(from, to) || self.random.chance(self.conditions.lost) {
             return Vec::new();
         }
         let mut delays = vec![self.delay(from)];
-        if self.random.chance(self.weather.doubled) {
+        if self.random.chance(self.conditions.doubled) {
             delays.push(self.delay(from));
         }
         delays
     }
 
     fn delay(&mut self, from: u64) -> Time {
-        let mean = match self.random.chance(self.weather.late) {
+        let mean = match self.random.chance(self.conditions.late) {
             true => DELAY_LATE,
             false if self.slow.contains(&from) => DELAY_SLOW,
-            false => self.weather.delay,
+            false => self.conditions.delay,
         };
-        DELAY_MIN + self.random.around(mean)
+        DELAY_MIN + self.random.with_mean(mean)
     }
 }

@@ -1,8 +1,8 @@
-//! What a seed decides before the run begins: how large, how busy and how unlucky the cluster is.
+//! The parameters that a seed determines before the run: cluster size, load and fault rates.
 
-use crate::agenda::{MS, SECOND, Time};
-use crate::network::Weather;
+use crate::network::Conditions;
 use crate::random::Random;
+use crate::timeline::{MS, SECOND, Time};
 
 /// A raft tick.
 pub const TICK: Time = 100 * MS;
@@ -12,27 +12,27 @@ pub const ELECTION_TICKS: usize = 10;
 /// The parameters of a run, derived from its seed.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// Members in the beginning.
+    /// The initial number of members.
     pub members: u64,
-    /// Candidates first ask if they could win.
+    /// Whether Raft's PreVote is enabled.
     pub pre_vote: bool,
-    /// How long there are faults; then all is well until the run settles.
-    pub trouble: Time,
+    /// How long faults are injected. Afterwards the cluster must converge.
+    pub fault_duration: Time,
     /// Clients that read and write.
     pub clients: usize,
     /// Clients that watch.
     pub watchers: usize,
     /// Different keys.
     pub keys: u64,
-    /// Mean time that a client thinks between two requests.
+    /// A client's mean delay between requests.
     pub think: Time,
     /// Bytes of values at most.
     pub value_bytes: u64,
-    /// The links.
-    pub weather: Weather,
-    /// Mean time of a sync.
+    /// The network conditions.
+    pub conditions: Conditions,
+    /// The mean fsync latency.
     pub sync: Time,
-    /// Mean time between a crash, a pause, and so on; see [`Faults`].
+    /// The fault rates.
     pub faults: Faults,
     /// Entries between checkpoints.
     pub checkpoint_entries: u64,
@@ -42,14 +42,14 @@ pub struct Plan {
     pub segment_bytes: u64,
 }
 
-/// How often what goes wrong, as weights; and the mean time between two of them.
+/// The relative weight of each fault, and their frequency.
 #[derive(Clone, Debug)]
 pub struct Faults {
-    /// Mean time between two.
+    /// The mean time between faults.
     pub every: Time,
     /// A member loses its power or its process.
     pub crash: u64,
-    /// A member stands still for a while.
+    /// A member is paused for a while.
     pub pause: u64,
     /// Links are cut.
     pub cut: u64,
@@ -59,13 +59,13 @@ pub struct Faults {
     pub full_disk: u64,
     /// A disk fails to sync.
     pub bad_disk: u64,
-    /// A member's clock leaps.
-    pub leap: u64,
+    /// A member's clock jumps.
+    pub clock_jump: u64,
     /// Leadership is handed over.
     pub transfer: u64,
     /// The membership changes.
     pub member: u64,
-    /// Two members stand for election at once while others lose their power.
+    /// Two members campaign at once while others lose power.
     pub duel: u64,
 }
 
@@ -80,13 +80,13 @@ impl Faults {
             slow_disk,
             full_disk,
             bad_disk,
-            leap,
+            clock_jump,
             transfer,
             member,
             duel,
         } = self;
         let disks = slow_disk + full_disk + bad_disk;
-        crash + pause + cut + disks + leap + transfer + member + duel
+        crash + pause + cut + disks + clock_jump + transfer + member + duel
     }
 }
 
@@ -98,12 +98,12 @@ impl Plan {
             1..=13 => 3,
             _ => 5,
         };
-        let calm_net = random.chance(400);
-        let weather = Weather {
+        let is_reliable = random.chance(400);
+        let conditions = Conditions {
             delay: random.between(200, 8 * MS),
-            lost: if calm_net { 0 } else { random.below(100) },
-            doubled: if calm_net { 0 } else { random.below(60) },
-            late: if calm_net { 0 } else { random.below(100) },
+            lost: if is_reliable { 0 } else { random.below(100) },
+            doubled: if is_reliable { 0 } else { random.below(60) },
+            late: if is_reliable { 0 } else { random.below(100) },
         };
         let mut weight = |often: u64| match random.chance(600) {
             true => 1 + random.below(often),
@@ -116,7 +116,7 @@ impl Plan {
             slow_disk: weight(3),
             full_disk: weight(2),
             bad_disk: weight(2),
-            leap: weight(2),
+            clock_jump: weight(2),
             transfer: weight(3),
             member: weight(4),
             duel: weight(4),
@@ -130,7 +130,7 @@ impl Plan {
         Self {
             members,
             pre_vote: random.chance(700),
-            trouble: random.between(6, 16) * SECOND,
+            fault_duration: random.between(6, 16) * SECOND,
             clients: random.between(2, 4) as usize,
             watchers: random.between(1, 3) as usize,
             keys: random.between(2, 8),
@@ -140,7 +140,7 @@ impl Plan {
             } else {
                 random.between(8, 700)
             },
-            weather,
+            conditions,
             sync: match random.chance(300) {
                 true => random.between(10 * MS, 80 * MS),
                 false => random.between(100, 4 * MS),

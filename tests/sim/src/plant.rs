@@ -4,35 +4,35 @@
 /// A planted bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Plant {
-    /// The log says that it is durable before it is.
+    /// The WAL reports durability before the fsync.
     AckBeforeSync,
-    /// The same, but only for members that follow.
+    /// A follower acknowledges before its fsync.
     FollowerAnswersBeforeSync,
-    /// Reads are served by whoever believes to lead, without asking the quorum.
+    /// A leader serves reads without confirming its leadership with a quorum.
     StaleReadIndex,
-    /// Reads are served before the state has come as far as the quorum said.
+    /// Reads do not wait until the read index is applied.
     ReadBeforeApplied,
-    /// A checkpoint names another applied index than that of its data.
+    /// A checkpoint's applied index does not match its data.
     AppliedIndexNotAtomic,
-    /// A member carries out an entry twice.
+    /// A member applies an entry twice.
     DoubleApply,
-    /// A proposal without an answer is proposed again.
+    /// A proposal without a response is proposed again.
     ProposedAgain,
     /// A watch that catches up misses what happened while it read the history.
     WatchGap,
-    /// A lease ends on the word of a leader that was replaced.
+    /// A deposed leader expires a lease.
     OldLeaderExpires,
-    /// A leader renews leases without asking whether it still leads.
+    /// A leader renews leases without confirming its leadership.
     OldLeaderRenews,
-    /// A new leader reckons with leases before it has carried out what was promised of them.
+    /// A new leader takes over leases before it has applied the entries of earlier terms.
     LeasesTakenOverEarly,
-    /// A vote is not written.
+    /// A vote is not persisted.
     VoteNotPersisted,
-    /// A received snapshot comes without the membership.
+    /// A received snapshot lacks the membership.
     SnapshotWithoutMembership,
-    /// Entries are carried out when they are written, before a quorum has them.
+    /// Entries are applied when they are written, before a quorum has them.
     AppliedBeforeCommit,
-    /// The log is cut before the checkpoint is durable.
+    /// The WAL is truncated before the checkpoint is durable.
     CutBeforeCheckpoint,
     /// A membership change takes effect late.
     ChangeLate,
@@ -41,7 +41,7 @@ pub enum Plant {
 }
 
 impl Plant {
-    /// Those that nobody has seen found yet; looked for only by name.
+    /// Bugs that the simulation has not found so far. They run only when named.
     pub const NOT_FOUND: &'static [Plant] = &[Plant::LeasesTakenOverEarly];
 
     /// All others.

@@ -1,4 +1,4 @@
-//! All chance in a run comes from here, so that a seed decides everything.
+//! The only source of randomness, so that the seed determines the whole run.
 
 /// A stream of random numbers (splitmix64): small, fast, the same everywhere.
 #[derive(Clone, Debug)]
@@ -12,7 +12,7 @@ impl Random {
         Self { state: seed }
     }
 
-    /// A stream of its own: what is drawn from it does not disturb this one.
+    /// An independent stream.
     pub fn fork(&mut self) -> Self {
         Self::new(self.draw())
     }
@@ -39,12 +39,12 @@ impl Random {
     }
 
     /// Many small numbers and few large ones, `mean` on average.
-    pub fn around(&mut self, mean: u64) -> u64 {
+    pub fn with_mean(&mut self, mean: u64) -> u64 {
         let unit = (self.below(1 << 53) as f64 + 1.0) / (1u64 << 53) as f64;
         (-unit.ln() * mean as f64) as u64
     }
 
-    /// One of them.
+    /// A random element.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
         match from.len() {
             0 => None,

@@ -1,4 +1,4 @@
-//! raft's messages as people read them. To members they are opaque bytes.
+//! Formats Raft messages for the trace. Members treat them as opaque bytes.
 
 /// raft's kinds of messages, by number.
 const KINDS: [&str; 19] = [

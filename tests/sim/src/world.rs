@@ -1,4 +1,4 @@
-//! A run: members, clients and trouble, until all is well and everything is settled.
+//! One run: members and clients under faults, then a fault-free phase until the cluster converges.
 
 mod membership;
 
@@ -12,51 +12,51 @@ use store::disk::memory::Loss;
 use store::metrics::Metrics;
 
 use self::membership::member;
-use crate::agenda::{MS, SECOND, Time};
-use crate::around::{Around, Notes, Watcher, What};
-use crate::check::{self, Watching};
+use crate::check::{self, WatchHistory};
 use crate::client::Client;
-use crate::history::Answer;
-use crate::member::{ANY_LIFE, Member as Node, Stage};
-use crate::network::Weather;
+use crate::environment::{Environment, Scheduled, Trace, Watcher};
+use crate::fault::FaultEvent;
+use crate::history::Response;
+use crate::member::{ANY_INCARNATION, Input, Member as Node};
+use crate::network::Conditions;
 use crate::plan::Plan;
 use crate::plant::Plant;
 use crate::random::Random;
-use crate::trouble::Trouble;
+use crate::timeline::{MS, SECOND, Time};
 
-/// How long after a failure of power two members stand for election at once.
+/// The delay between a power failure and two simultaneous campaigns.
 const DUEL: Time = 60 * MS;
-/// How long clients go on when all is well.
-const CALM: Time = 3 * SECOND;
-/// When all is well everything is settled after this time at the latest.
+/// How long clients continue after the faults end.
+const FAULT_FREE_LOAD: Time = 3 * SECOND;
+/// The timeout for convergence after the faults end.
 const SETTLED_MAX: Time = 60 * SECOND;
-/// How often it is looked at whether everything is settled.
+/// The interval between convergence checks.
 const SETTLED_INTERVAL: Time = 500 * MS;
-/// A run has no more steps than this; more are a loop.
+/// More steps than this indicate a livelock.
 const STEPS_MAX: u64 = 300_000;
 
-/// What a run did.
+/// Statistics of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// Everything that happened, mixed.
+    /// A hash of all events.
     pub digest: u64,
     /// Steps.
     pub steps: u64,
     /// Requests of clients.
     pub requests: u64,
-    /// Those that were answered with more than a shrug.
-    pub answered: u64,
+    /// Requests that were served, as opposed to rejected or timed out.
+    pub served: u64,
     /// Entries of the log.
     pub entries: u64,
     /// Terms with a leader.
     pub terms: u64,
-    /// Ends of members.
+    /// Member crashes.
     pub crashes: u64,
     /// Snapshots that members were sent.
     pub snapshots: u64,
-    /// Events that watchers were told of.
+    /// Events that watchers received.
     pub events: u64,
-    /// Leases that ran out.
+    /// Expired leases.
     pub expired: u64,
     /// Virtual microseconds.
     pub time: Time,
@@ -65,37 +65,37 @@ pub struct Report {
 pub(crate) struct World {
     members: BTreeMap<u64, Node>,
     clients: Vec<Client>,
-    around: Around,
+    env: Environment,
     random: Random,
-    is_calm: bool,
+    is_fault_free: bool,
     is_over: bool,
     settled_by: Time,
-    well: u32,
+    settled_checks: u32,
     report: Report,
     /// The newest member's id.
     newest: u64,
-    /// The members of the beginning, whom each new one is told.
-    founders: Vec<pb::Member>,
+    /// The initial cluster, which each new member is configured with.
+    initial_members: Vec<pb::Member>,
 }
 
 impl World {
     pub(crate) fn new(
         seed: u64,
         plant: Option<Plant>,
-        notes: Option<Notes>,
+        trace: Option<Trace>,
         metrics: Arc<Metrics>,
     ) -> Self {
         let mut random = Random::new(seed);
         let plan = Plan::of(&mut random);
-        let mut around = Around::new(seed, plan.clone(), plant, metrics, random.fork());
-        around.notes = notes;
-        around.note(|| format!("{plan:?}"));
+        let mut env = Environment::new(seed, plan.clone(), plant, metrics, random.fork());
+        env.trace = trace;
+        env.trace(|| format!("{plan:?}"));
         let ids: Vec<u64> = (1..=plan.members).collect();
-        let founders: Vec<pb::Member> = ids.iter().map(|id| member(*id)).collect();
+        let initial_members: Vec<pb::Member> = ids.iter().map(|id| member(*id)).collect();
         let identity = |member_id| Identity {
             cluster_id: 0xc1,
             member_id,
-            members: founders.clone(),
+            members: initial_members.clone(),
         };
         let members = ids
             .iter()
@@ -109,15 +109,15 @@ impl World {
         let mut world = Self {
             members,
             clients,
-            around,
+            env,
             random,
-            is_calm: false,
+            is_fault_free: false,
             is_over: false,
             settled_by: 0,
-            well: 0,
+            settled_checks: 0,
             report: Report::default(),
             newest: plan.members,
-            founders,
+            initial_members,
         };
         world.begin(&plan);
         world
@@ -126,24 +126,24 @@ impl World {
     fn begin(&mut self, plan: &Plan) {
         for id in self.members.keys() {
             let delay = self.random.below(200 * MS);
-            let what = What::Member(*id, ANY_LIFE, Stage::Boot);
-            self.around.agenda.after(delay, what);
+            let what = Scheduled::Member(*id, ANY_INCARNATION, Input::Boot);
+            self.env.timeline.after(delay, what);
         }
         for number in 0..plan.clients {
             let delay = 300 * MS + self.random.below(SECOND);
-            self.around.agenda.after(delay, What::Client(number));
+            self.env.timeline.after(delay, Scheduled::Client(number));
         }
         for number in 0..plan.watchers {
             let watcher = self.watcher(plan);
-            self.around.watching.push(watcher);
+            self.env.watching.push(watcher);
             let delay = self.random.below(4 * SECOND);
-            self.around.agenda.after(delay, What::Watcher(number));
+            self.env.timeline.after(delay, Scheduled::Watcher(number));
         }
-        let first = self.random.around(plan.faults.every);
-        let agenda = &mut self.around.agenda;
-        agenda.after(SECOND + first, What::Trouble(Trouble::Next));
-        agenda.after(plan.trouble, What::Calm);
-        agenda.after(SECOND, What::Trouble(Trouble::Membership));
+        let first = self.random.with_mean(plan.faults.every);
+        let timeline = &mut self.env.timeline;
+        timeline.after(SECOND + first, Scheduled::Fault(FaultEvent::Next));
+        timeline.after(plan.fault_duration, Scheduled::EndFaults);
+        timeline.after(SECOND, Scheduled::Fault(FaultEvent::Membership));
     }
 
     fn watcher(&mut self, plan: &Plan) -> Watcher {
@@ -154,7 +154,7 @@ impl World {
             _ => (Bytes::from_static(b"k"), Bytes::from_static(b"l")),
         };
         Watcher {
-            seen: Watching {
+            seen: WatchHistory {
                 key,
                 range_end,
                 prev_kv: self.random.chance(500),
@@ -164,7 +164,7 @@ impl World {
             },
             member: None,
             next: None,
-            slowness: match self.random.chance(300) {
+            poll_interval: match self.random.chance(300) {
                 true => 800 * MS,
                 false => 5 * MS,
             },
@@ -172,69 +172,70 @@ impl World {
         }
     }
 
-    /// Runs to the end, and judges.
+    /// Runs to the end and checks the result.
     pub(crate) fn run(mut self) -> Result<Report, String> {
-        while !self.is_over && self.around.broken.is_none() {
-            let Some(what) = self.around.agenda.take() else {
+        while !self.is_over && self.env.broken.is_none() {
+            let Some(what) = self.env.timeline.take() else {
                 break;
             };
             self.report.steps += 1;
             if self.report.steps > STEPS_MAX {
-                self.around.breaks("the run does not end".into());
+                self.env.report_violation("the run does not end".into());
             }
-            self.happens(what);
+            self.dispatch(what);
         }
-        let watching: Vec<Watching> = self
-            .around
+        let watching: Vec<WatchHistory> = self
+            .env
             .watching
             .iter()
             .map(|watcher| watcher.seen.clone())
             .collect();
-        let now = self.around.agenda.now();
+        let now = self.env.timeline.now();
         let mut report = self.report(&watching);
-        let result = match self.around.broken.take() {
+        let result = match self.env.broken.take() {
             Some(text) => Err(text),
-            None => check::all(&self.around.history, &self.around.log, &watching, Some(now))
+            None => check::all(&self.env.history, &self.env.log, &watching, Some(now))
                 .map(|replayed| report.expired = replayed.expired.len() as u64),
         };
         result.map(|()| report)
     }
 
-    fn report(&mut self, watching: &[Watching]) -> Report {
-        let around = &self.around;
-        let answered = |answer: &Answer| !matches!(answer, Answer::Unknown | Answer::Refused);
-        let ops = &around.history.ops;
+    fn report(&mut self, watching: &[WatchHistory]) -> Report {
+        let env = &self.env;
+        let served =
+            |response: &Response| !matches!(response, Response::Unknown | Response::Rejected);
+        let ops = &env.history.ops;
         Report {
-            digest: around.digest,
+            digest: env.digest,
             requests: ops.len() as u64,
-            answered: ops
+            served: ops
                 .iter()
-                .filter(|op| op.returned.as_ref().is_some_and(|(_, a)| answered(a)))
+                .filter(|op| op.returned.as_ref().is_some_and(|(_, a)| served(a)))
                 .count() as u64,
-            entries: around.log.last(),
-            terms: around.log.terms() as u64,
-            snapshots: around.snapshots.len() as u64,
+            entries: env.log.last(),
+            terms: env.log.terms() as u64,
+            snapshots: env.snapshots.len() as u64,
             events: watching.iter().map(|watch| watch.seen.len() as u64).sum(),
-            time: around.agenda.now(),
+            time: env.timeline.now(),
             ..self.report
         }
     }
 
-    fn happens(&mut self, what: What) {
+    fn dispatch(&mut self, what: Scheduled) {
         match what {
-            What::Member(id, life, stage) => {
-                self.around.mix(id ^ life << 8);
+            Scheduled::Member(id, incarnation, input) => {
+                self.env.mix(id ^ incarnation << 8);
                 if let Some(member) = self.members.get_mut(&id) {
-                    member.act(life, stage, &mut self.around);
+                    member.act(incarnation, input, &mut self.env);
                 }
             }
-            What::Client(number) => self.ask(number),
-            What::GiveUp(op) => self.answered(op, Answer::Unknown),
-            What::Answer(op, answer) => self.answered(op, answer),
-            What::Watcher(number) => self.watcher_moves(number),
-            What::Trouble(trouble) => self.trouble(trouble),
-            What::Calm => self.calm(),
-            What::Settled => self.look_if_settled(),
+            Scheduled::Client(number) => self.send_request(number),
+            Scheduled::Timeout(op) => self.deliver_response(op, Response::Unknown),
+            Scheduled::Response(op, response) => self.deliver_response(op, response),
+            Scheduled::Watcher(number) => self.watcher_moves(number),
+            Scheduled::Fault(fault) => self.handle_fault(fault),
+            Scheduled::EndFaults => self.end_faults(),
+            Scheduled::Settled => self.check_settled(),
         }
     }
 
@@ -243,98 +244,95 @@ impl World {
         members.map(|member| member.id).collect()
     }
 
-    fn ask(&mut self, number: usize) {
-        let now = self.around.agenda.now();
-        if self.is_calm && now + SETTLED_MAX > self.settled_by + CALM {
+    fn send_request(&mut self, number: usize) {
+        let now = self.env.timeline.now();
+        if self.is_fault_free && now + SETTLED_MAX > self.settled_by + FAULT_FREE_LOAD {
             return;
         }
         let members = self.present();
         let client = &mut self.clients[number];
-        client.turn(&members, false);
-        let request = client.wants(&self.around.plan, now);
-        let op = self
-            .around
-            .history
-            .call(number, client.member, request, now);
-        client.asked = Some(op);
-        let (way, patience) = (client.way(), client.patience());
-        let to = What::Member(client.member, ANY_LIFE, Stage::Ask(op));
-        self.around.agenda.after(way, to);
-        self.around.agenda.after(patience, What::GiveUp(op));
+        client.switch_member(&members, false);
+        let request = client.next_request(&self.env.plan, now);
+        let op = self.env.history.call(number, client.member, request, now);
+        client.pending = Some(op);
+        let (latency, timeout) = (client.latency(), client.timeout());
+        let to = Scheduled::Member(client.member, ANY_INCARNATION, Input::Request(op));
+        self.env.timeline.after(latency, to);
+        self.env.timeline.after(timeout, Scheduled::Timeout(op));
     }
 
-    fn answered(&mut self, op: u64, answer: Answer) {
-        let now = self.around.agenda.now();
-        self.around.mix(op);
-        if !self.around.history.answer(op, answer.clone(), now) {
+    fn deliver_response(&mut self, op: u64, response: Response) {
+        let now = self.env.timeline.now();
+        self.env.mix(op);
+        if !self.env.history.respond(op, response.clone(), now) {
             return;
         }
-        let Some(asked) = self.around.history.get(op) else {
+        let Some(pending) = self.env.history.get(op) else {
             return;
         };
-        let (number, request) = (asked.client, asked.request.clone());
+        let (number, request) = (pending.client, pending.request.clone());
         let members = self.present();
         let client = &mut self.clients[number];
-        client.asked = None;
-        client.learns(&request, &answer);
-        if matches!(answer, Answer::Unknown | Answer::Refused) {
-            client.turn(&members, true);
+        client.pending = None;
+        client.observe(&request, &response);
+        if matches!(response, Response::Unknown | Response::Rejected) {
+            client.switch_member(&members, true);
         }
-        let delay = client.thinks(&self.around.plan);
-        self.around.agenda.after(delay, What::Client(number));
+        let delay = client.think_time(&self.env.plan);
+        self.env.timeline.after(delay, Scheduled::Client(number));
     }
 
-    /// A watcher goes to a member, or leaves one for another.
+    /// Connects a watcher to a member, or moves it to another.
     fn watcher_moves(&mut self, number: usize) {
         let members = self.present();
         let Some(to) = self.random.pick(&members).copied() else {
             return;
         };
-        let watcher = &mut self.around.watching[number];
-        // Whoever was to look at it where it stood may end before it does.
+        let watcher = &mut self.env.watching[number];
+        // The previous member may crash before its scheduled poll.
         watcher.is_due = false;
         if let Some(from) = watcher.member.replace(to)
             && let Some(member) = self.members.get_mut(&from)
         {
             member.unwatch(number);
         }
-        let what = What::Member(to, ANY_LIFE, Stage::Watch(number));
-        self.around.agenda.after(MS, what);
-        if !self.is_calm && self.random.chance(300) {
-            let delay = self.random.around(3 * SECOND);
-            self.around.agenda.after(delay, What::Watcher(number));
+        let what = Scheduled::Member(to, ANY_INCARNATION, Input::Watch(number));
+        self.env.timeline.after(MS, what);
+        if !self.is_fault_free && self.random.chance(300) {
+            let delay = self.random.with_mean(3 * SECOND);
+            self.env.timeline.after(delay, Scheduled::Watcher(number));
         }
     }
 
-    fn trouble(&mut self, trouble: Trouble) {
-        match trouble {
-            Trouble::Next => {
-                if self.is_calm {
+    fn handle_fault(&mut self, fault: FaultEvent) {
+        match fault {
+            FaultEvent::Next => {
+                if self.is_fault_free {
                     return;
                 }
-                self.next_trouble();
-                let delay = self.random.around(self.around.plan.faults.every);
-                let next = What::Trouble(Trouble::Next);
-                self.around.agenda.after(delay, next);
+                self.next_fault();
+                let delay = self.random.with_mean(self.env.plan.faults.every);
+                let next = Scheduled::Fault(FaultEvent::Next);
+                self.env.timeline.after(delay, next);
             }
-            Trouble::Resume(id) => {
+            FaultEvent::Resume(id) => {
                 if let Some(member) = self.members.get_mut(&id) {
-                    member.resume(&mut self.around);
+                    member.resume(&mut self.env);
                 }
             }
-            Trouble::Membership => self.follow_membership(),
-            Trouble::Flicker(id) => self.flicker(id),
-            Trouble::Mend => {
-                self.around.note(|| "links are mended".into());
-                self.around.network.mend();
+            FaultEvent::Membership => self.follow_membership(),
+            FaultEvent::Flicker(id) => self.flicker(id),
+            FaultEvent::Heal => {
+                self.env.trace(|| "links are healed".into());
+                self.env.network.heal();
             }
-            Trouble::FastDisk(id) => {
-                let sync = self.around.plan.sync;
+            FaultEvent::FastDisk(id) => {
+                let sync = self.env.plan.sync;
                 if let Some(member) = self.members.get_mut(&id) {
                     member.sync = sync;
                 }
             }
-            Trouble::RoomyDisk(id) => {
+            FaultEvent::FreeDisk(id) => {
                 if let Some(member) = self.members.get_mut(&id) {
                     member.disk.set_capacity(None);
                     member.disk.fill_after(None);
@@ -343,8 +341,8 @@ impl World {
         }
     }
 
-    fn next_trouble(&mut self) {
-        let faults = self.around.plan.faults.clone();
+    fn next_fault(&mut self) {
+        let faults = self.env.plan.faults.clone();
         if faults.sum() == 0 {
             return;
         }
@@ -366,7 +364,7 @@ impl World {
             faults.slow_disk,
             faults.full_disk,
             faults.bad_disk,
-            faults.leap,
+            faults.clock_jump,
             faults.transfer,
             faults.member,
             faults.duel,
@@ -381,7 +379,7 @@ impl World {
             Some(3) => self.slow_disk(id),
             Some(4) => self.full_disk(id),
             Some(5) => self.bad_disk(id),
-            Some(6) => self.leap(id),
+            Some(6) => self.clock_jump(id),
             Some(7) => self.transfer(id),
             Some(8) => self.change_members(),
             Some(9) => self.duel(),
@@ -419,14 +417,13 @@ impl World {
         for id in victims {
             if let Some(member) = self.members.get_mut(&id) {
                 self.report.crashes += u64::from(member.running.is_some());
-                member.crash(loss, &mut self.around);
+                member.crash(loss, &mut self.env);
             }
         }
     }
 
-    /// The power fails everywhere for a moment. Then two members who cannot hear each other stand for
-    /// election at the same time, one behind slow links, while the others fail once more, for no
-    /// longer than it takes to forget what they did not write.
+    /// After a cluster-wide power failure, two members that are partitioned from each other campaign at once, one over
+    /// slow links. Meanwhile the others briefly lose power again, and with it any vote that they did not persist.
     fn duel(&mut self) {
         let all = self.present();
         let first = self.random.pick(&all).copied();
@@ -434,26 +431,29 @@ impl World {
         let Some((first, second)) = first.zip(second).filter(|(a, b)| a != b) else {
             return;
         };
-        self.around
-            .note(|| format!("{first:x} and {second:x} are to stand at once"));
+        self.env
+            .trace(|| format!("{first:x} and {second:x} will campaign at once"));
         for id in &all {
             self.flicker(*id);
         }
-        let network = &mut self.around.network;
+        let network = &mut self.env.network;
         network.cut(first, second);
         network.cut(second, first);
         network.slow(second);
-        let agenda = &mut self.around.agenda;
+        let timeline = &mut self.env.timeline;
         for id in all {
             if id == first || id == second {
-                agenda.after(DUEL, What::Member(id, ANY_LIFE, Stage::Stand));
+                timeline.after(
+                    DUEL,
+                    Scheduled::Member(id, ANY_INCARNATION, Input::Campaign),
+                );
             } else if self.random.chance(800) {
                 let delay = DUEL + self.random.below(100 * MS);
-                agenda.after(delay, What::Trouble(Trouble::Flicker(id)));
+                timeline.after(delay, Scheduled::Fault(FaultEvent::Flicker(id)));
             }
         }
-        let length = DUEL + 100 * MS + self.random.around(400 * MS);
-        agenda.after(length, What::Trouble(Trouble::Mend));
+        let length = DUEL + 100 * MS + self.random.with_mean(400 * MS);
+        timeline.after(length, Scheduled::Fault(FaultEvent::Heal));
     }
 
     /// A member loses its power, and has it back at once.
@@ -462,24 +462,24 @@ impl World {
             && !member.is_removed
         {
             self.report.crashes += u64::from(member.running.is_some());
-            member.crash(Loss::All, &mut self.around);
+            member.crash(Loss::All, &mut self.env);
             let delay = self.random.below(2 * MS);
-            let boot = What::Member(id, ANY_LIFE, Stage::Boot);
-            self.around.agenda.after(delay, boot);
+            let boot = Scheduled::Member(id, ANY_INCARNATION, Input::Boot);
+            self.env.timeline.after(delay, boot);
         }
     }
 
     fn pause(&mut self, id: u64) {
-        let length = 50 * MS + self.random.around(2 * SECOND);
+        let length = 50 * MS + self.random.with_mean(2 * SECOND);
         if let Some(member) = self.members.get_mut(&id)
             && member.running.is_some()
             && !member.is_paused
         {
             member.is_paused = true;
-            self.around
-                .note(|| format!("{id:x} stands still for {} ms", length / MS));
-            let resume = What::Trouble(Trouble::Resume(id));
-            self.around.agenda.after(length, resume);
+            self.env
+                .trace(|| format!("{id:x} is paused for {} ms", length / MS));
+            let resume = Scheduled::Fault(FaultEvent::Resume(id));
+            self.env.timeline.after(length, resume);
         }
     }
 
@@ -501,42 +501,42 @@ impl World {
                 }
                 let is_outward = inside.contains(a);
                 if (is_outward && outwards) || (!is_outward && inwards) {
-                    self.around.network.cut(*a, *b);
+                    self.env.network.cut(*a, *b);
                 }
             }
         }
-        self.around
-            .note(|| format!("cut off: {inside:?}, inwards {inwards}, outwards {outwards}"));
-        let length = 100 * MS + self.random.around(2500 * MS);
-        let mend = What::Trouble(Trouble::Mend);
-        self.around.agenda.after(length, mend);
+        self.env
+            .trace(|| format!("cut off: {inside:?}, inwards {inwards}, outwards {outwards}"));
+        let length = 100 * MS + self.random.with_mean(2500 * MS);
+        let heal = Scheduled::Fault(FaultEvent::Heal);
+        self.env.timeline.after(length, heal);
     }
 
     fn slow_disk(&mut self, id: u64) {
         let sync = self.random.between(20, 800) * MS;
-        let length = 100 * MS + self.random.around(3 * SECOND);
+        let length = 100 * MS + self.random.with_mean(3 * SECOND);
         self.slow_disk_for(id, sync, length);
     }
 
     fn slow_disk_for(&mut self, id: u64, sync: Time, length: Time) {
         if let Some(member) = self.members.get_mut(&id) {
             member.sync = sync;
-            self.around
-                .note(|| format!("{id:x} has a slow disk, {} ms", sync / MS));
-            let fast = What::Trouble(Trouble::FastDisk(id));
-            self.around.agenda.after(length, fast);
+            self.env
+                .trace(|| format!("{id:x} has a slow disk, {} ms", sync / MS));
+            let fast = Scheduled::Fault(FaultEvent::FastDisk(id));
+            self.env.timeline.after(length, fast);
         }
     }
 
     fn full_disk(&mut self, id: u64) {
         let bytes = self.random.below(20_000);
-        let length = 100 * MS + self.random.around(2 * SECOND);
+        let length = 100 * MS + self.random.with_mean(2 * SECOND);
         if let Some(member) = self.members.get_mut(&id) {
             member.disk.set_capacity(Some(0));
             member.disk.fill_after(Some(bytes));
-            self.around.note(|| format!("{id:x} has a full disk"));
-            let roomy = What::Trouble(Trouble::RoomyDisk(id));
-            self.around.agenda.after(length, roomy);
+            self.env.trace(|| format!("{id:x} has a full disk"));
+            let freed = Scheduled::Fault(FaultEvent::FreeDisk(id));
+            self.env.timeline.after(length, freed);
         }
     }
 
@@ -547,15 +547,15 @@ impl World {
                 return;
             }
             member.disk.fail_sync_after(Some(syncs));
-            self.around.note(|| format!("{id:x} has a bad disk"));
+            self.env.trace(|| format!("{id:x} has a bad disk"));
         }
     }
 
-    fn leap(&mut self, id: u64) {
+    fn clock_jump(&mut self, id: u64) {
         let ticks = self.random.between(2, 30);
         if let Some(member) = self.members.get_mut(&id) {
-            member.leap(ticks, &mut self.around);
-            self.around.note(|| format!("{id:x} leaps {ticks} ticks"));
+            member.clock_jump(ticks, &mut self.env);
+            self.env.trace(|| format!("{id:x} jumps {ticks} ticks"));
         }
     }
 
@@ -565,44 +565,46 @@ impl World {
             return;
         };
         if let Some(member) = self.members.get_mut(&leader) {
-            member.transfer(to, &mut self.around);
-            self.around
-                .note(|| format!("{leader:x} is to hand over to {to:x}"));
+            member.transfer(to, &mut self.env);
+            self.env
+                .trace(|| format!("{leader:x} will transfer leadership to {to:x}"));
         }
     }
 
-    /// Everything is mended.
-    fn calm(&mut self) {
-        self.around.note(|| "from here on all is well".into());
-        self.is_calm = true;
-        self.around.network.mend();
-        self.around.network.weather = Weather::fair();
-        let sync = self.around.plan.sync;
+    /// Ends all faults.
+    fn end_faults(&mut self) {
+        self.env.trace(|| "all faults end".into());
+        self.is_fault_free = true;
+        self.env.network.heal();
+        self.env.network.conditions = Conditions::reliable();
+        let sync = self.env.plan.sync;
         for member in self.members.values_mut() {
             member.sync = sync;
             member.disk.set_capacity(None);
             member.disk.fill_after(None);
             member.disk.fail_sync_after(None);
             if member.is_paused {
-                member.resume(&mut self.around);
+                member.resume(&mut self.env);
             }
         }
-        self.settled_by = self.around.agenda.now() + SETTLED_MAX;
-        self.around.agenda.after(CALM + 2 * SECOND, What::Settled);
+        self.settled_by = self.env.timeline.now() + SETTLED_MAX;
+        self.env
+            .timeline
+            .after(FAULT_FREE_LOAD + 2 * SECOND, Scheduled::Settled);
     }
 
-    fn look_if_settled(&mut self) {
+    fn check_settled(&mut self) {
         match self.unsettled() {
             None => {
-                self.well += 1;
-                // Messages may still be under way.
-                if self.well > 2 {
+                self.settled_checks += 1;
+                // Messages may still be in flight.
+                if self.settled_checks > 2 {
                     let members: Vec<&mut Node> = self.members.values_mut().collect();
                     for member in members {
                         if !member.is_removed
-                            && let Err(failure) = member.digest_state(&mut self.around)
+                            && let Err(failure) = member.digest_state(&mut self.env)
                         {
-                            self.around.breaks(format!("{failure:?}"));
+                            self.env.report_violation(format!("{failure:?}"));
                         }
                     }
                     self.is_over = true;
@@ -610,21 +612,22 @@ impl World {
                 }
             }
             Some(reason) => {
-                self.well = 0;
-                if self.around.agenda.now() > self.settled_by {
-                    self.around
-                        .breaks(format!("when all is well, it does not settle: {reason}"));
+                self.settled_checks = 0;
+                if self.env.timeline.now() > self.settled_by {
+                    self.env.report_violation(format!(
+                        "no convergence after the faults ended: {reason}"
+                    ));
                     return;
                 }
             }
         }
-        let agenda = &mut self.around.agenda;
-        agenda.after(SETTLED_INTERVAL, What::Settled);
+        let timeline = &mut self.env.timeline;
+        timeline.after(SETTLED_INTERVAL, Scheduled::Settled);
     }
 
-    /// What is still to come, if anything.
+    /// Why the cluster has not converged yet, if it has not.
     fn unsettled(&self) -> Option<String> {
-        let last = self.around.log.last();
+        let last = self.env.log.last();
         if let Some((members, is_joint)) = self.membership() {
             let is_known = |id| self.members.get(&id).is_some_and(|m: &Node| !m.is_removed);
             if is_joint || !members.iter().all(|member| is_known(member.id)) {
@@ -645,7 +648,7 @@ impl World {
                     member.id, running.applied
                 ));
             }
-            leaders.insert(running.standing.leader);
+            leaders.insert(running.leader_status.leader);
             let leases = running.state.read().leases.iter().len();
             if leases > 0 {
                 return Some(format!("member {:x} has {leases} leases", member.id));
@@ -654,14 +657,14 @@ impl World {
         if leaders.len() != 1 || leaders.contains(&0) {
             return Some(format!("leaders are {leaders:?}"));
         }
-        if let Some(client) = self.clients.iter().find(|client| client.asked.is_some()) {
-            return Some(format!("request {:?} is under way", client.asked));
+        if let Some(client) = self.clients.iter().find(|client| client.pending.is_some()) {
+            return Some(format!("request {:?} is in flight", client.pending));
         }
-        let homeless = self.around.watching.iter().any(|w| w.member.is_none());
-        if homeless {
+        let is_disconnected = self.env.watching.iter().any(|w| w.member.is_none());
+        if is_disconnected {
             return Some("a watch has no member".into());
         }
-        let is_due = self.around.watching.iter().any(|watch| watch.is_due);
-        is_due.then(|| "a watch has not been looked at".into())
+        let is_due = self.env.watching.iter().any(|watch| watch.is_due);
+        is_due.then(|| "a watch has not been polled".into())
     }
 }

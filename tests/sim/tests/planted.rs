@@ -1,11 +1,8 @@
-//! The judges find what is planted: each bug within a thousand seeds.
+//! The checkers must find each planted bug within a thousand seeds.
 //!
-//! `PINTLE_SIM_PLANT` names one bug to look for alone, with all it tells.
-#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
-#![allow(
-    clippy::print_stdout,
-    reason = "the report of a failed run goes to whoever runs it"
-)]
+//! `PINTLE_SIM_PLANT` selects one bug and prints its trace.
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+#![allow(clippy::print_stdout, reason = "the report of a failed run is printed")]
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -13,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use sim::Plant;
 use store::metrics::Metrics;
 
-/// A bug that is not found by then is not found.
+/// The number of seeds within which each bug must be found.
 const SEEDS_MAX: u64 = 1_000;
 
 #[test]
@@ -36,7 +33,7 @@ fn each_planted_bug_is_found() {
             scope.spawn(|| {
                 let metrics = Arc::new(Metrics::new(false).unwrap());
                 while let Some(plant) = plants.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    if !look_for(*plant, wanted.is_some(), &metrics) {
+                    if !search(*plant, wanted.is_some(), &metrics) {
                         missed.lock().unwrap().push(*plant);
                     }
                 }
@@ -47,7 +44,7 @@ fn each_planted_bug_is_found() {
     assert!(missed.is_empty(), "not found: {missed:?}");
 }
 
-fn look_for(plant: Plant, with_notes: bool, metrics: &Arc<Metrics>) -> bool {
+fn search(plant: Plant, with_trace: bool, metrics: &Arc<Metrics>) -> bool {
     let found = (1..=SEEDS_MAX)
         .find_map(|seed| Some((seed, sim::run(seed, Some(plant), false, metrics).err()?)));
     let Some((seed, violation)) = found else {
@@ -55,8 +52,8 @@ fn look_for(plant: Plant, with_notes: bool, metrics: &Arc<Metrics>) -> bool {
     };
     let text: String = violation.text.chars().take(300).collect();
     println!("{plant:?}: {seed} seeds: {text}");
-    if with_notes && let Err(again) = sim::run(seed, Some(plant), true, metrics) {
-        println!("{}\n{}", again.notes.join("\n"), again.text);
+    if with_trace && let Err(again) = sim::run(seed, Some(plant), true, metrics) {
+        println!("{}\n{}", again.trace.join("\n"), again.text);
     }
     true
 }

@@ -1,12 +1,9 @@
-//! Runs of many seeds: none may break a promise.
+//! Runs many seeds, none of which may violate a guarantee.
 //!
-//! `PINTLE_SIM_SEEDS` sets how many (from `PINTLE_SIM_FIRST` on), `PINTLE_SIM_SEED` repeats one with all it
-//! tells, `PINTLE_SIM_FIRST` sets the first of many.
-#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
-#![allow(
-    clippy::print_stdout,
-    reason = "the report of a failed run goes to whoever runs it"
-)]
+//! `PINTLE_SIM_SEEDS` sets their number and `PINTLE_SIM_FIRST` the first. `PINTLE_SIM_SEED` replays one with its full
+//! trace.
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+#![allow(clippy::print_stdout, reason = "the report of a failed run is printed")]
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,15 +12,15 @@ use std::time::Instant;
 use sim::{Report, Violation};
 use store::metrics::Metrics;
 
-/// Seeds when nobody asks for another number.
+/// The default number of seeds.
 const SEEDS: u64 = 200;
 /// Seeds that are run twice.
 const SEEDS_TWICE: u64 = 25;
-/// Lines of what happened that a report of one among many seeds shows.
-const NOTES_MAX: usize = 400;
+/// The number of trace lines in the report of a multi-seed run.
+const TRACE_LINES_MAX: usize = 400;
 
 #[test]
-fn no_seed_breaks_a_promise() {
+fn no_seed_violates_a_guarantee() {
     sim::quiet();
     let metrics = Arc::new(Metrics::new(false).unwrap());
     if let Some(seed) = number("PINTLE_SIM_SEED") {
@@ -72,7 +69,7 @@ fn work(first: u64, seeds: u64, next: &AtomicU64, failed: &AtomicBool) -> Sums {
                 }
                 let again = sim::run(seed, None, true, &metrics);
                 match again {
-                    Err(violation) => println!("{}", describe(seed, &violation, NOTES_MAX)),
+                    Err(violation) => println!("{}", describe(seed, &violation, TRACE_LINES_MAX)),
                     Ok(_) => println!("seed {seed} failed once, and not again"),
                 }
             }
@@ -85,16 +82,16 @@ fn a_seed_replays_exactly() {
     sim::quiet();
     let metrics = Arc::new(Metrics::new(false).unwrap());
     for seed in 1..=SEEDS_TWICE {
-        let run = |notes| sim::run(seed, None, notes, &metrics).map_err(|v| v.text);
+        let run = |trace| sim::run(seed, None, trace, &metrics).map_err(|v| v.text);
         assert_eq!(run(false), run(true), "seed {seed}");
     }
 }
 
-fn describe(seed: u64, violation: &Violation, notes_max: usize) -> String {
-    let from = violation.notes.len().saturating_sub(notes_max);
+fn describe(seed: u64, violation: &Violation, lines_max: usize) -> String {
+    let from = violation.trace.len().saturating_sub(lines_max);
     format!(
         "{}\nseed {seed}, commit {}: {}\nagain: PINTLE_SIM_SEED={seed} cargo test --release -p sim --test seeds",
-        violation.notes[from..].join("\n"),
+        violation.trace[from..].join("\n"),
         commit(),
         violation.text
     )
@@ -116,7 +113,7 @@ fn number(name: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name}={text}")))
 }
 
-/// What many runs did.
+/// Totals over many runs.
 #[derive(Clone, Copy, Debug, Default)]
 #[allow(dead_code, reason = "only printed")]
 struct Sums {
@@ -124,12 +121,12 @@ struct Sums {
     failed: u64,
     steps: u64,
     requests: u64,
-    answered: u64,
+    served: u64,
     entries: u64,
     terms: u64,
     crashes: u64,
     snapshots: u64,
-    told: u64,
+    received: u64,
     expired: u64,
     seconds: u64,
 }
@@ -141,12 +138,12 @@ impl From<Report> for Sums {
             failed: 0,
             steps: report.steps,
             requests: report.requests,
-            answered: report.answered,
+            served: report.served,
             entries: report.entries,
             terms: report.terms,
             crashes: report.crashes,
             snapshots: report.snapshots,
-            told: report.events,
+            received: report.events,
             expired: report.expired,
             seconds: report.time / 1_000_000,
         }
@@ -160,12 +157,12 @@ impl Sums {
             failed: self.failed + other.failed,
             steps: self.steps + other.steps,
             requests: self.requests + other.requests,
-            answered: self.answered + other.answered,
+            served: self.served + other.served,
             entries: self.entries + other.entries,
             terms: self.terms + other.terms,
             crashes: self.crashes + other.crashes,
             snapshots: self.snapshots + other.snapshots,
-            told: self.told + other.told,
+            received: self.received + other.received,
             expired: self.expired + other.expired,
             seconds: self.seconds + other.seconds,
         }

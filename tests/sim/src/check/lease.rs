@@ -1,40 +1,40 @@
-//! Leases, by the client's own clock: a grant or renewal that was acknowledged promises the lease's
-//! time from the moment it was asked for. Until then only a revocation may end it; once it has
-//! ended nobody renews it; and in the end it does end.
+//! Lease guarantees, by the client's clock. An acknowledged grant or renewal promises the TTL from the time of the
+//! request, and only a revocation may end the lease earlier. An ended lease cannot be renewed, and an unrenewed one
+//! eventually expires.
 
-use crate::agenda::{SECOND, Time};
-use crate::history::{Answer, History, Op, Request};
+use crate::history::{History, Op, Request, Response};
+use crate::timeline::{SECOND, Time};
 use store::apply::Reply;
 
 use super::replay::Replayed;
 
-/// A lease that nobody renews ends so much later than promised at most, once all is well: a
-/// change of leader gives it its whole time again, and ends are looked for twice a second.
+/// How late a lease may expire once the faults have ended: a leader change restores its full TTL, and expiry is checked
+/// twice a second.
 const LATE_MAX: Time = 10 * SECOND;
 
-/// Checks all leases; `end` is the time of a settled end of the run.
+/// Checks all leases. `end` is the end time of the run, if it converged.
 ///
 /// # Errors
-/// What is wrong.
+/// A description of the violation.
 pub fn leases(history: &History, replayed: &Replayed, end: Option<Time>) -> Result<(), String> {
     for op in &history.ops {
-        let Some((returned, answer)) = &op.returned else {
+        let Some((returned, response)) = &op.returned else {
             continue;
         };
-        match (&op.request, answer) {
-            (Request::Grant(request), Answer::Ordered(Ok(Reply::LeaseGrant(granted)))) => {
+        match (&op.request, response) {
+            (Request::Grant(request), Response::Ordered(Ok(Reply::LeaseGrant(granted)))) => {
                 promised(request.id, granted.ttl, op, replayed, end)?;
             }
-            (Request::KeepAlive(id), Answer::Renewed(0)) => {
+            (Request::KeepAlive(id), Response::Renewed(0)) => {
                 let gone = replayed.gone.get(id).is_some_and(|at| at <= returned);
                 let known = replayed.granted.get(id).is_some_and(|at| *at <= op.called);
                 if known && !gone {
-                    return Err(format!("told that a lease is gone which is not: {op:?}"));
+                    return Err(format!("a live lease was reported as not found: {op:?}"));
                 }
             }
-            (Request::KeepAlive(id), Answer::Renewed(ttl)) => {
+            (Request::KeepAlive(id), Response::Renewed(ttl)) => {
                 if !replayed.granted.contains_key(id) {
-                    return Err(format!("renewed a lease that never was: {op:?}"));
+                    return Err(format!("renewed a lease that was never granted: {op:?}"));
                 }
                 if replayed.gone.get(id).is_some_and(|at| *at < op.called) {
                     return Err(format!("renewed a lease that had ended: {op:?}"));

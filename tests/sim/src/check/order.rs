@@ -1,24 +1,24 @@
-//! Linearizability. Writes are ordered by their places in the log; a read stands behind the write
-//! that made the revision it saw, and before the next one. What is left to check is that this
-//! order agrees with time: whatever ended before a request began comes before it.
+//! Linearizability. Writes are ordered by log index. A read is ordered after the write that created its revision, and
+//! before the next one. It remains to check that this order respects real time: whatever completed before a request
+//! began must precede it.
 //!
 //! ```text
-//! called      floor: the highest place of all that has ended
-//! write       its place must lie behind the floor
-//! read        takes the first place it may have that is not before the floor; there must be one
+//! called      floor: the highest position of all that has ended
+//! write       its position must be after the floor
+//! read        takes the first position it may have that is not before the floor; there must be one
 //! ```
 //! Since the order is known but for the freedom of reads, one pass over the history decides
 //! (n log n), where a search would be needed otherwise. What reads saw is compared with the model.
 
-use crate::agenda::Time;
-use crate::history::{Answer, History, Op, Refusal, Request};
+use crate::history::{History, Op, Rejection, Request, Response};
+use crate::timeline::Time;
 
 use super::replay::Replayed;
 
 /// Checks all requests but those about time (see `lease`).
 ///
 /// # Errors
-/// What is wrong.
+/// A description of the violation.
 pub fn order(history: &History, replayed: &Replayed) -> Result<(), String> {
     let mut moments: Vec<(Time, bool, &Op)> = Vec::with_capacity(2 * history.ops.len());
     for op in &history.ops {
@@ -27,73 +27,75 @@ pub fn order(history: &History, replayed: &Replayed) -> Result<(), String> {
             moments.push((*at, false, op));
         }
     }
-    // Of what happens at the same time, calls come first: they overlap.
+    // At equal times calls sort before returns, so that the operations overlap.
     moments.sort_by_key(|(at, is_call, op)| (*at, !is_call, op.id));
     let mut floor = 0;
-    let mut places = vec![0; history.ops.len() + 1];
+    let mut positions = vec![0; history.ops.len() + 1];
     for (_, is_call, op) in moments {
-        let place = &mut places[op.id as usize];
+        let position = &mut positions[op.id as usize];
         if is_call {
-            *place = place_of(op, floor, replayed)?;
+            *position = position_of(op, floor, replayed)?;
         } else {
-            floor = floor.max(*place);
+            floor = floor.max(*position);
         }
     }
     Ok(())
 }
 
-/// The first place an op may have; 0 for one that binds nobody.
-fn place_of(op: &Op, floor: u64, replayed: &Replayed) -> Result<u64, String> {
+/// The earliest log position that an operation can have; 0 if it constrains no other.
+fn position_of(op: &Op, floor: u64, replayed: &Replayed) -> Result<u64, String> {
     if let Some(&index) = replayed.index_of_op.get(&op.id) {
         if index <= floor {
             return Err(format!(
-                "carried out by entry {index} before it was asked for, since entry {floor} was seen by then: {op:?}"
+                "applied by entry {index} before it was requested, since entry {floor} was seen by then: {op:?}"
             ));
         }
         return match &op.returned {
-            Some((_, Answer::Ordered(_))) => Ok(index),
+            Some((_, Response::Ordered(_))) => Ok(index),
             _ => Ok(0),
         };
     }
     match (&op.request, &op.returned) {
-        (Request::Range(request), Some((returned, Answer::Range(answer)))) => {
-            let revision = match answer {
+        (Request::Range(request), Some((returned, Response::Range(response)))) => {
+            let revision = match response {
                 Ok(range) => range.header.as_ref().map_or(0, |header| header.revision),
-                Err(Refusal::Compacted) => {
+                Err(Rejection::Compacted) => {
                     let wanted = request.revision;
-                    let excuse = replayed
+                    let is_justified = replayed
                         .compactions
                         .iter()
                         .any(|(_, at, when)| *at > wanted && when <= returned);
-                    return match excuse {
+                    return match is_justified {
                         true => Ok(0),
-                        false => Err(format!("nobody compacted what was refused: {op:?}")),
+                        false => Err(format!(
+                            "rejected as compacted without such a compaction: {op:?}"
+                        )),
                     };
                 }
-                // The asker was ahead of a member that is behind.
-                Err(Refusal::Future) if request.serializable => return Ok(0),
-                Err(_) => return Err(format!("refused without a reason: {op:?}")),
+                // The client was ahead of a lagging member.
+                Err(Rejection::Future) if request.serializable => return Ok(0),
+                Err(_) => return Err(format!("rejected without a reason: {op:?}")),
             };
             let expected = replayed.model.range(request, revision, -1);
-            if answer != &expected {
+            if response != &expected {
                 return Err(format!("should have read {expected:?}: {op:?}"));
             }
-            place_of_read(op, revision, request.serializable, floor, replayed)
+            position_of_read(op, revision, request.serializable, floor, replayed)
         }
-        (Request::Txn(request), Some((_, Answer::Read(Ok(answer))))) => {
-            let revision = answer.header.as_ref().map_or(0, |header| header.revision);
+        (Request::Txn(request), Some((_, Response::Read(Ok(response))))) => {
+            let revision = response.header.as_ref().map_or(0, |header| header.revision);
             let expected = replayed.model.read(request, revision);
-            if answer != &expected {
+            if response != &expected {
                 return Err(format!("should have read {expected:?}: {op:?}"));
             }
             let serializable = store::apply::is_serializable(request);
-            place_of_read(op, revision, serializable, floor, replayed)
+            position_of_read(op, revision, serializable, floor, replayed)
         }
         _ => Ok(0),
     }
 }
 
-fn place_of_read(
+fn position_of_read(
     op: &Op,
     revision: i64,
     serializable: bool,
@@ -101,14 +103,14 @@ fn place_of_read(
     replayed: &Replayed,
 ) -> Result<u64, String> {
     let Some((first, last)) = replayed.positions(revision) else {
-        return Err(format!("read a revision that never was: {op:?}"));
+        return Err(format!("read a revision that never existed: {op:?}"));
     };
     if serializable {
         return Ok(0);
     }
     if last < floor {
         return Err(format!(
-            "stale read: it saw nothing behind entry {last}, but entry {floor} was seen before it was asked for: {op:?}"
+            "stale read: it saw nothing after entry {last}, but entry {floor} was seen before it was requested: {op:?}"
         ));
     }
     Ok(first.max(floor))

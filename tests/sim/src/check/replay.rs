@@ -1,22 +1,22 @@
-//! The common log against the model: every entry does what it should, revisions grow one by one,
-//! every acknowledged request stands in the log just once, and was answered rightly.
+//! Replays the log on the model. Every entry must have the expected effect, revisions must be consecutive, and every
+//! acknowledged request must be in the log once, with the right response.
 
 use std::collections::BTreeMap;
 
 use proto::mvccpb::{Event, KeyValue};
 use store::command::Command;
 
-use crate::agenda::Time;
-use crate::history::{Answer, History, Op, Request};
+use crate::history::{History, Op, Request, Response};
 use crate::log::{Entry, Log};
 use crate::model::Model;
+use crate::timeline::Time;
 
-/// The log as the other checks look at it.
+/// The replayed log, indexed for the other checkers.
 #[derive(Debug, Default)]
 pub struct Replayed {
-    /// All states.
+    /// The model, with its whole history.
     pub model: Model,
-    /// Where each client's request stands.
+    /// The log index of each client request.
     pub index_of_op: BTreeMap<u64, u64>,
     /// The entry that made each revision.
     pub index_of_revision: BTreeMap<i64, u64>,
@@ -24,30 +24,30 @@ pub struct Replayed {
     pub last: u64,
     /// Events by revision.
     pub events: BTreeMap<i64, Vec<Event>>,
-    /// Compactions: index, revision and when first carried out.
+    /// Compactions: index, revision, and when first applied.
     pub compactions: Vec<(u64, i64, Time)>,
-    /// When each lease began and ended: the time of the first member that saw so.
+    /// When each lease was granted, on the first member that applied it.
     pub granted: BTreeMap<i64, Time>,
-    /// See above.
+    /// When each lease was revoked or expired, likewise.
     pub gone: BTreeMap<i64, Time>,
-    /// Leases that ended because their time ran out.
+    /// When each expired lease expired.
     pub expired: BTreeMap<i64, Time>,
 }
 
-/// Carries out the log.
+/// Applies the log to the model.
 ///
 /// # Errors
-/// What is wrong.
+/// A description of the violation.
 pub fn replay(history: &History, log: &Log) -> Result<Replayed, String> {
     let mut replayed = Replayed::default();
     for entry in log.entries() {
         if entry.applied.index != replayed.last + 1 {
-            return Err(format!("nobody carried out entry {}", replayed.last + 1));
+            return Err(format!("no member applied entry {}", replayed.last + 1));
         }
         replayed.last += 1;
         replayed.entry(history, entry)?;
     }
-    replayed.check_answers(history)?;
+    replayed.check_responses(history)?;
     let orphans = replayed.model.orphans();
     match orphans.is_empty() {
         true => Ok(replayed),
@@ -66,28 +66,28 @@ impl Replayed {
         if let Some(op) = history.get(id) {
             if let Some(before) = self.index_of_op.insert(id, index) {
                 return Err(format!(
-                    "request {id} was carried out twice, by entries {before} and {index}: {op:?}"
+                    "request {id} was applied twice, by entries {before} and {index}: {op:?}"
                 ));
             }
             if encoded(op).as_ref() != Some(&applied.data) {
-                return Err(format!("entry {index} is not what was asked for by {op:?}"));
+                return Err(format!("entry {index} does not match the request {op:?}"));
             }
         }
         let expected = self.model.apply(&command, applied.term);
         if let Some(op) = history.get(id)
-            && let Some((_, Answer::Ordered(told))) = &op.returned
-            && *told != expected.outcome
+            && let Some((_, Response::Ordered(received))) = &op.returned
+            && *received != expected.outcome
         {
             return Err(format!(
-                "entry {index} came to {:?}, but its client was told {op:?}",
+                "entry {index} resulted in {:?}, but its client received {op:?}",
                 expected.outcome
             ));
         }
-        // Of members the model knows nothing: that all do the same is seen elsewhere.
+        // The model has no membership. The log checks that members agree on it.
         let is_known = !matches!(command, Command::Membership(_));
         if is_known && Some(&expected.outcome) != applied.outcome.as_ref() {
             return Err(format!(
-                "entry {index} ({command:?}) came to {:?}, not to {:?}",
+                "entry {index} ({command:?}) resulted in {:?}, not in {:?}",
                 applied.outcome, expected.outcome
             ));
         }
@@ -120,16 +120,16 @@ impl Replayed {
         Ok(())
     }
 
-    fn check_answers(&self, history: &History) -> Result<(), String> {
+    fn check_responses(&self, history: &History) -> Result<(), String> {
         for op in &history.ops {
-            let Some((_, answer)) = &op.returned else {
+            let Some((_, response)) = &op.returned else {
                 continue;
             };
-            match (answer, self.index_of_op.get(&op.id)) {
-                (Answer::Refused, Some(index)) => {
-                    return Err(format!("refused, but carried out by entry {index}: {op:?}"));
+            match (response, self.index_of_op.get(&op.id)) {
+                (Response::Rejected, Some(index)) => {
+                    return Err(format!("rejected, but applied by entry {index}: {op:?}"));
                 }
-                (Answer::Ordered(_), None) => {
+                (Response::Ordered(_), None) => {
                     return Err(format!("an acknowledged request is lost: {op:?}"));
                 }
                 _ => {}
@@ -138,8 +138,7 @@ impl Replayed {
         Ok(())
     }
 
-    /// The position in the log of what was visible at `revision`: from this entry up to the last
-    /// one before the next revision.
+    /// The first and last log index at which `revision` was current.
     pub fn positions(&self, revision: i64) -> Option<(u64, u64)> {
         let first = match revision {
             1 => 0,
@@ -149,20 +148,20 @@ impl Replayed {
         Some((first, next.map_or(self.last, |next| next - 1)))
     }
 
-    /// The highest compaction carried out up to an entry.
+    /// The compact revision as of an entry.
     pub fn compacted_at(&self, index: u64) -> i64 {
         let upto = self.compactions.iter().take_while(|(at, ..)| *at <= index);
         upto.map(|(_, revision, _)| *revision).max().unwrap_or(-1)
     }
 
-    /// The pair before an event.
+    /// An event's `prev_kv`.
     pub fn previous(&self, event: &Event) -> Option<&KeyValue> {
         let kv = event.kv.as_ref()?;
         self.model.at(&kv.key, kv.mod_revision - 1)
     }
 }
 
-/// An event without the pair before, which members look up only where it is asked for.
+/// An event without `prev_kv`, which members fill in only on request.
 pub(super) fn without_previous(event: &Event) -> Event {
     Event {
         prev_kv: None,
@@ -170,12 +169,12 @@ pub(super) fn without_previous(event: &Event) -> Event {
     }
 }
 
-/// What an op looks like in the log.
+/// An operation's encoded log entry.
 fn encoded(op: &Op) -> Option<bytes::Bytes> {
     command_of(&op.request).map(|command| command.encode(op.id))
 }
 
-/// The command that a request becomes, unless it is only read.
+/// The command for a request, unless it is read-only.
 pub fn command_of(request: &Request) -> Option<Command> {
     Some(match request {
         Request::Put(request) => Command::Put(request.clone()),

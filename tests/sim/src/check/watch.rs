@@ -1,35 +1,35 @@
-//! Watches: what a client was told, across breaks, restarts and other members, has to be exactly
-//! what happened to its keys, in order, each revision whole, from where it began.
+//! Watch guarantees: across disconnects, restarts and member changes, a client must receive exactly the events of its
+//! keys from its start revision, in order and in whole revisions.
 
 use bytes::Bytes;
 use proto::mvccpb::Event;
 use proto::mvccpb::event::EventType;
 
-use crate::agenda::Time;
+use crate::timeline::Time;
 
 use super::replay::{Replayed, without_previous};
 
-/// What a client watches, and what it was told.
+/// A watch request and the updates that its client received.
 #[derive(Clone, Debug)]
-pub struct Watching {
+pub struct WatchHistory {
     /// First key.
     pub key: Bytes,
     /// As in a range request.
     pub range_end: Bytes,
-    /// Pairs before are asked for.
+    /// Whether previous key-values are requested.
     pub prev_kv: bool,
     /// Puts are left out.
     pub no_put: bool,
     /// Deletions are left out.
     pub no_delete: bool,
-    /// In order.
+    /// The updates, in order.
     pub seen: Vec<(Time, Seen)>,
 }
 
-/// One thing that a watching client learned.
+/// One update that a watch received.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Seen {
-    /// The watch begins behind this revision.
+    /// The watch starts after this revision.
     Begun(i64),
     /// Events.
     Events {
@@ -38,32 +38,36 @@ pub enum Seen {
         /// The events.
         events: Vec<Event>,
     },
-    /// Everything up to this revision has been told.
+    /// All events up to this revision have been sent.
     Progress(i64),
-    /// What would come next is compacted; it goes on from this revision.
+    /// The next revision is compacted; the watch resumes from this one.
     Compacted(i64),
 }
 
-/// Checks all watches; `is_settled` when each of them must have been told everything.
+/// Checks all watches. With `is_settled`, each must have received all events.
 ///
 /// # Errors
-/// What is wrong.
-pub fn watches(watching: &[Watching], replayed: &Replayed, is_settled: bool) -> Result<(), String> {
+/// A description of the violation.
+pub fn watches(
+    watching: &[WatchHistory],
+    replayed: &Replayed,
+    is_settled: bool,
+) -> Result<(), String> {
     watching.iter().enumerate().try_for_each(|(number, watch)| {
         check(watch, replayed, is_settled)
             .map_err(|error| format!("watch {number} ({}): {error}", describe(watch)))
     })
 }
 
-fn check(watch: &Watching, replayed: &Replayed, is_settled: bool) -> Result<(), String> {
+fn check(watch: &WatchHistory, replayed: &Replayed, is_settled: bool) -> Result<(), String> {
     let mut next = None;
     for (at, seen) in &watch.seen {
         match (seen, next) {
             (Seen::Begun(revision), None) => next = Some(revision + 1),
             (Seen::Begun(_), Some(_)) => return Err("it began twice".into()),
-            (_, None) => return Err("it was told something before it began".into()),
+            (_, None) => return Err("it received an update before it began".into()),
             (Seen::Events { revision, events }, Some(from)) => {
-                next = Some(told(watch, from, *revision, events, *at, replayed)?);
+                next = Some(check_events(watch, from, *revision, events, *at, replayed)?);
             }
             (Seen::Progress(revision), Some(from)) => {
                 nothing_missing(watch, from, *revision, replayed)?;
@@ -89,9 +93,9 @@ fn check(watch: &Watching, replayed: &Replayed, is_settled: bool) -> Result<(), 
     }
 }
 
-/// Checks one message, and returns the revision to go on from.
-fn told(
-    watch: &Watching,
+/// Checks one response and returns the next expected revision.
+fn check_events(
+    watch: &WatchHistory,
     from: i64,
     revision: i64,
     events: &[Event],
@@ -100,17 +104,17 @@ fn told(
 ) -> Result<i64, String> {
     let last = events.iter().filter_map(|e| e.kv.as_ref()).next_back();
     let Some(last) = last.map(|kv| kv.mod_revision) else {
-        return Err("it was told of nothing".into());
+        return Err("it received an empty response".into());
     };
     if last > revision {
-        return Err(format!("it was told of {last} at revision {revision}"));
+        return Err(format!("it received {last} at revision {revision}"));
     }
     let expected = wanted(watch, from, last, replayed);
     let plain: Vec<Event> = events.iter().map(without_previous).collect();
     let is_equal = plain.iter().eq(expected.iter().copied());
     if !is_equal {
         return Err(format!(
-            "from {from} on it was told of {:?} instead of {:?}",
+            "from {from} on it received {:?} instead of {:?}",
             plain.iter().map(brief).collect::<Vec<_>>(),
             expected.iter().map(|e| brief(e)).collect::<Vec<_>>()
         ));
@@ -121,7 +125,12 @@ fn told(
     Ok(last + 1)
 }
 
-fn previous(watch: &Watching, event: &Event, at: Time, replayed: &Replayed) -> Result<(), String> {
+fn previous(
+    watch: &WatchHistory,
+    event: &Event,
+    at: Time,
+    replayed: &Replayed,
+) -> Result<(), String> {
     let expected = replayed.previous(event).filter(|_| watch.prev_kv);
     let made = event.kv.as_ref().map_or(0, |kv| kv.mod_revision);
     let may_be_gone = replayed
@@ -132,14 +141,14 @@ fn previous(watch: &Watching, event: &Event, at: Time, replayed: &Replayed) -> R
     match is_right {
         true => Ok(()),
         false => Err(format!(
-            "before the event at {made} stood {expected:?}, not {:?}",
+            "prev_kv of the event at {made} must be {expected:?}, not {:?}",
             event.prev_kv
         )),
     }
 }
 
 fn nothing_missing(
-    watch: &Watching,
+    watch: &WatchHistory,
     from: i64,
     to: i64,
     replayed: &Replayed,
@@ -148,14 +157,14 @@ fn nothing_missing(
     match missing.is_empty() {
         true => Ok(()),
         false => Err(format!(
-            "by revision {to} it was not told of {:?}",
+            "by revision {to} it had not received {:?}",
             missing.iter().map(|e| brief(e)).collect::<Vec<_>>()
         )),
     }
 }
 
 /// The events that concern a watch, from one revision to another.
-fn wanted<'a>(watch: &Watching, from: i64, to: i64, replayed: &'a Replayed) -> Vec<&'a Event> {
+fn wanted<'a>(watch: &WatchHistory, from: i64, to: i64, replayed: &'a Replayed) -> Vec<&'a Event> {
     if from > to {
         return Vec::new();
     }
@@ -163,7 +172,7 @@ fn wanted<'a>(watch: &Watching, from: i64, to: i64, replayed: &'a Replayed) -> V
     events.filter(|event| concerns(watch, event)).collect()
 }
 
-fn concerns(watch: &Watching, event: &Event) -> bool {
+fn concerns(watch: &WatchHistory, event: &Event) -> bool {
     let Some(kv) = &event.kv else { return false };
     let in_range = match watch.range_end.as_ref() {
         b"" => kv.key == watch.key,
@@ -183,7 +192,7 @@ fn brief(event: &Event) -> String {
     format!("{:?} {key}@{}", event.r#type(), kv.mod_revision)
 }
 
-fn describe(watch: &Watching) -> String {
+fn describe(watch: &WatchHistory) -> String {
     format!(
         "{:?}..{:?}{}",
         watch.key,

@@ -1,4 +1,4 @@
-//! From what is on the disk to a member that runs, as `store::member::open` does it.
+//! Starts a member from its disk, as `store::member::open` does.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -16,40 +16,40 @@ use store::raft::{Boot, Driver, Event, Settings};
 use store::wal::{self, Wal};
 use store::watch::Hub;
 
-use super::front::Waits;
+use super::front::Waiters;
 use super::work::{CHUNK_BYTES, INLINE_BYTES_MAX};
-use super::{Checkpoint, Member, Running, Stage};
-use crate::agenda::MS;
-use crate::around::Around;
+use super::{Checkpoint, Input, Member, Running};
+use crate::environment::Environment;
 use crate::plan::{ELECTION_TICKS, TICK};
+use crate::timeline::MS;
 
-/// Why a member does not go on.
+/// Why a member stops.
 #[derive(Debug)]
 pub enum Failure {
-    /// Its disk failed, as disks do.
+    /// An injected disk failure.
     Disk(String),
-    /// Something that must not happen.
+    /// A broken invariant.
     Broken(String),
 }
 
 impl Member {
-    pub(super) fn boot(&mut self, around: &mut Around) -> Result<(), Failure> {
+    pub(super) fn boot(&mut self, env: &mut Environment) -> Result<(), Failure> {
         if self.is_removed {
             return Ok(());
         }
-        self.life += 1;
+        self.incarnation += 1;
         let broken = |what: &str, error: &dyn std::fmt::Display| {
             Failure::Broken(format!("it does not start: {what}: {error}"))
         };
         let dir = format!("/{:x}/wal", self.id);
         let dir = Path::new(&dir);
         let options = wal::Options {
-            segment_bytes: around.plan.segment_bytes,
+            segment_bytes: env.plan.segment_bytes,
             unsafe_no_fsync: false,
         };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let opened = match Wal::open(disk.clone(), dir, options.clone()) {
-            Err(wal::Error::Empty { .. } | wal::Error::Io { .. }) if !self.is_made => {
+            Err(wal::Error::Empty { .. } | wal::Error::Io { .. }) if !self.has_wal => {
                 let metadata = self.identity.encode_to_vec();
                 Wal::create(disk.clone(), dir, &metadata, options.clone())
                     .and_then(|_| Wal::open(disk, dir, options))
@@ -62,7 +62,7 @@ impl Member {
             }
             _ => broken("the log", &error),
         })?;
-        self.is_made = true;
+        self.has_wal = true;
         let mark = replay.snapshot.as_ref().map_or(0, |mark| mark.index);
         let backend = self.current_backend(mark);
         let meta = match backend.get(META_KEY).map_err(|e| broken("meta", &e))? {
@@ -99,22 +99,22 @@ impl Member {
         let settings = Settings {
             id: self.id,
             election_ticks: ELECTION_TICKS,
-            pre_vote: around.plan.pre_vote,
+            pre_vote: env.plan.pre_vote,
             read_retry_ticks: 5,
-            catchup_entries: around.plan.catchup_entries,
+            catchup_entries: env.plan.catchup_entries,
             nonce: self.random.draw(),
         };
         let mut driver = Driver::new(settings, &boot, Some(Arc::new(wal.reader())))
             .map_err(|e| broken("raft", &e))?;
-        if self.has(crate::plant::Plant::CampaignBeforeSync, around) {
+        if self.has(crate::plant::Plant::CampaignBeforeSync, env) {
             driver.plant_campaign_before_sync();
         }
         let state = Arc::new(RwLock::new(state));
         let replay_end = boot.tail.last().map_or(0, |(entry, _)| entry.index);
-        let entries = Some(around.plan.checkpoint_entries);
+        let entries = Some(env.plan.checkpoint_entries);
         let machine = Machine::new(state.clone(), replay_end, entries);
-        let hub = Arc::new(Hub::new(state.clone(), around.metrics.clone()));
-        around.note(|| {
+        let hub = Arc::new(Hub::new(state.clone(), env.metrics.clone()));
+        env.trace(|| {
             format!(
                 "{:x} starts at {applied:?}, its log ends at {last}, {:?}",
                 self.id, boot.conf
@@ -129,7 +129,7 @@ impl Member {
             hub,
             deadlines: Default::default(),
             led_in: 0,
-            ends: BTreeMap::new(),
+            expiries: BTreeMap::new(),
             inbox: Vec::new(),
             is_round_due: false,
             rounds: 0,
@@ -140,7 +140,7 @@ impl Member {
             tasks: VecDeque::new(),
             is_working: false,
             checkpoint: None,
-            standing: LeaderStatus {
+            leader_status: LeaderStatus {
                 term: boot.term,
                 leader: 0,
                 is_leader: false,
@@ -149,23 +149,23 @@ impl Member {
             durable_commit: boot.commit,
             changed_at: 0,
             applied,
-            waits: Waits::default(),
+            waits: Waiters::default(),
             streams: BTreeMap::new(),
-            untold: Vec::new(),
+            withheld: Vec::new(),
             ticks: 0,
         });
         if boot.conf.is_sole_voter(self.id) {
-            self.tell(Event::Campaign, around);
+            self.enqueue(Event::Campaign, env);
         }
         let phase = self.random.below(TICK);
-        self.later(phase, Stage::Tick, around);
+        self.later(phase, Input::Tick, env);
         let phase = self.random.below(500 * MS);
-        self.later(phase, Stage::Leases, around);
+        self.later(phase, Input::Leases, env);
         Ok(())
     }
 
-    /// The checkpoint that the log goes on from, chosen as `store::snapshot_transfer::current` does: a
-    /// received one may have been named by the log, or left behind by it. Others are removed.
+    /// The checkpoint from which the WAL continues, chosen as `store::snapshot_transfer::current` does: the WAL may or
+    /// may not refer to a received one. Others are removed.
     fn current_backend(&mut self, mark: u64) -> Arc<MemoryBackend> {
         let mut candidates: Vec<&Checkpoint> = self.backends.iter().collect();
         candidates.retain(|candidate| candidate.index <= mark);

@@ -1,4 +1,4 @@
-//! The front door: what the services do with a client's request.
+//! Client request handling, as in the store's gRPC services.
 
 use store::apply::{Outcome, Reply, execute_readonly};
 use store::lease::{Noted, Renewal};
@@ -10,20 +10,20 @@ use tokio::sync::oneshot::error::TryRecvError;
 use proto::etcdserverpb as pb;
 use store::command::{Command, LeaseCheckpoint};
 
-use super::{ANY_LIFE, Member, Stage};
-use crate::agenda::MS;
-use crate::around::{Around, What};
+use super::{ANY_INCARNATION, Input, Member};
 use crate::check::command_of;
-use crate::history::{Answer, Refusal, Request};
+use crate::environment::{Environment, Scheduled};
+use crate::history::{Rejection, Request, Response};
 use crate::plant::Plant;
+use crate::timeline::MS;
 
-/// Who waits for what.
+/// Pending requests.
 #[derive(Default)]
-pub(super) struct Waits {
+pub(super) struct Waiters {
     ordered: Vec<(u64, oneshot::Receiver<Result<Outcome, ProposeError>>)>,
     reads: Vec<(u64, oneshot::Receiver<Result<(), ReadError>>)>,
-    /// Renewals: once leadership is confirmed, once a checkpoint is taken back (and which), once
-    /// an end is decided.
+    /// Lease renewals that wait for confirmed leadership, for a lease checkpoint to be cleared, or for the outcome of
+    /// an expiry.
     renewals: Vec<Renewing>,
     /// Proposals to be repeated, if that bug is planted.
     again: Vec<(u64, u64)>,
@@ -31,19 +31,19 @@ pub(super) struct Waits {
 
 struct Renewing {
     op: u64,
-    taken_back: Option<Noted>,
-    on: On,
+    cleared_checkpoint: Option<Noted>,
+    on: Awaiting,
 }
 
-enum On {
+enum Awaiting {
     Leadership(oneshot::Receiver<Result<(), ReadError>>),
-    TakenBack(Noted, oneshot::Receiver<Result<Outcome, ProposeError>>),
+    CheckpointCleared(Noted, oneshot::Receiver<Result<Outcome, ProposeError>>),
     Gone,
     Ready,
 }
 
-impl Waits {
-    /// The requests under way.
+impl Waiters {
+    /// The requests in flight.
     pub(super) fn ops(&self) -> Vec<u64> {
         let ordered = self.ordered.iter().map(|(op, _)| *op);
         let reads = self.reads.iter().map(|(op, _)| *op);
@@ -54,44 +54,44 @@ impl Waits {
 
 impl Member {
     /// A client's request has arrived.
-    pub(super) fn ask(&mut self, op: u64, around: &mut Around) {
-        let Some(request) = around.history.get(op).map(|op| op.request.clone()) else {
+    pub(super) fn handle_request(&mut self, op: u64, env: &mut Environment) {
+        let Some(request) = env.history.get(op).map(|op| op.request.clone()) else {
             return;
         };
         if let Some(command) = command_of(&request) {
-            self.order(op, &command, around);
+            self.order(op, &command, env);
             return;
         }
         let is_serializable = match &request {
             Request::KeepAlive(_) => {
-                self.renew_or_pass_on(op, around);
+                self.renew_or_forward(op, env);
                 return;
             }
             Request::Range(range) => range.serializable,
             Request::Txn(txn) => store::apply::is_serializable(txn),
             _ => false,
         };
-        let trusts_itself = self.has(Plant::StaleReadIndex, around) && self.is_leader();
+        let trusts_itself = self.has(Plant::StaleReadIndex, env) && self.is_leader();
         if is_serializable || trusts_itself {
-            let answer = self.read(&request);
-            around.answer_later(op, answer);
+            let response = self.read(&request);
+            env.respond_later(op, response);
             return;
         }
         let (waiter, ready) = oneshot::channel();
         if let Some(running) = &mut self.running {
             running.waits.reads.push((op, ready));
         }
-        self.tell(Event::Read(waiter), around);
+        self.enqueue(Event::Read(waiter), env);
     }
 
-    fn order(&mut self, op: u64, command: &Command, around: &mut Around) {
-        let now = around.agenda.now();
-        let again = self.has(Plant::ProposedAgain, around);
+    fn order(&mut self, op: u64, command: &Command, env: &mut Environment) {
+        let now = env.timeline.now();
+        let again = self.has(Plant::ProposedAgain, env);
         let Some(running) = &mut self.running else {
             return;
         };
         if running.is_full {
-            around.answer_later(op, Answer::Refused);
+            env.respond_later(op, Response::Rejected);
             return;
         }
         let (waiter, outcome) = oneshot::channel();
@@ -100,19 +100,19 @@ impl Member {
             running.waits.again.push((op, now + 400 * MS));
         }
         let data = command.encode(op);
-        self.tell(Event::Propose { data, waiter }, around);
+        self.enqueue(Event::Propose { data, waiter }, env);
     }
 
-    fn read(&self, request: &Request) -> Answer {
+    fn read(&self, request: &Request) -> Response {
         let Some(running) = &self.running else {
-            return Answer::Unknown;
+            return Response::Unknown;
         };
         let state = running.state.read();
         let revision = state.store.revision();
         match request {
             Request::Range(range) => {
                 let found = state.store.range(&RangeQuery::from(range));
-                Answer::Range(match found {
+                Response::Range(match found {
                     Ok(found) => Ok(pb::RangeResponse {
                         header: Some(pb::ResponseHeader {
                             revision,
@@ -122,75 +122,75 @@ impl Member {
                         more: found.more,
                         count: found.count,
                     }),
-                    Err(error) => Err(Refusal::from(&store::apply::Error::from(error))),
+                    Err(error) => Err(Rejection::from(&store::apply::Error::from(error))),
                 })
             }
             Request::Txn(txn) => {
-                Answer::Read(execute_readonly(&state, txn).map_err(|e| Refusal::from(&e)))
+                Response::Read(execute_readonly(&state, txn).map_err(|e| Rejection::from(&e)))
             }
-            _ => Answer::Refused,
+            _ => Response::Rejected,
         }
     }
 
     /// Only the leader renews.
-    fn renew_or_pass_on(&mut self, op: u64, around: &mut Around) {
+    fn renew_or_forward(&mut self, op: u64, env: &mut Environment) {
         let Some(running) = &self.running else {
             return;
         };
-        let leader = running.standing.leader;
-        if running.standing.is_leader {
-            self.renew(op, around);
-        } else if leader == 0 || around.network.is_cut(self.id, leader) {
-            around.answer_later(op, Answer::Refused);
+        let leader = running.leader_status.leader;
+        if running.leader_status.is_leader {
+            self.renew(op, env);
+        } else if leader == 0 || env.network.is_cut(self.id, leader) {
+            env.respond_later(op, Response::Rejected);
         } else {
-            let delay = 100 + self.random.around(around.network.weather.delay);
-            let what = What::Member(leader, ANY_LIFE, Stage::Renew(op));
-            around.agenda.after(delay, what);
+            let delay = 100 + self.random.with_mean(env.network.conditions.delay);
+            let what = Scheduled::Member(leader, ANY_INCARNATION, Input::Renew(op));
+            env.timeline.after(delay, what);
         }
     }
 
-    /// A wish to renew a lease has reached the member that may lead.
-    pub(super) fn renew(&mut self, op: u64, around: &mut Around) {
-        if !self.take_over(around) {
-            around.answer_later(op, Answer::Refused);
+    /// Handles a lease renewal on the presumed leader.
+    pub(super) fn renew(&mut self, op: u64, env: &mut Environment) {
+        if !self.take_over(env) {
+            env.respond_later(op, Response::Rejected);
             return;
         }
-        let on = if self.has(Plant::OldLeaderRenews, around) {
-            On::Ready
+        let on = if self.has(Plant::OldLeaderRenews, env) {
+            Awaiting::Ready
         } else {
             let (waiter, ready) = oneshot::channel();
-            self.tell(Event::Read(waiter), around);
-            On::Leadership(ready)
+            self.enqueue(Event::Read(waiter), env);
+            Awaiting::Leadership(ready)
         };
         if let Some(running) = &mut self.running {
             running.waits.renewals.push(Renewing {
                 op,
-                taken_back: None,
+                cleared_checkpoint: None,
                 on,
             });
         }
     }
 
-    /// Answers whoever need not wait any longer.
-    pub(super) fn settle(&mut self, around: &mut Around) {
+    /// Responds to the requests that have completed.
+    pub(super) fn settle(&mut self, env: &mut Environment) {
         let Some(running) = &mut self.running else {
             return;
         };
         running.waits.ordered.retain_mut(|(op, outcome)| {
-            let answer = match outcome.try_recv() {
+            let response = match outcome.try_recv() {
                 Err(TryRecvError::Empty) => return true,
-                Err(TryRecvError::Closed) => Answer::Unknown,
-                Ok(Ok(Ok(reply))) => Answer::Ordered(Ok(reply)),
-                Ok(Ok(Err(error))) => Answer::Ordered(Err(Refusal::from(&error))),
+                Err(TryRecvError::Closed) => Response::Unknown,
+                Ok(Ok(Ok(reply))) => Response::Ordered(Ok(reply)),
+                Ok(Ok(Err(error))) => Response::Ordered(Err(Rejection::from(&error))),
                 Ok(Err(error)) => match error {
                     ProposeError::NoLeader
                     | ProposeError::TooManyRequests
                     | ProposeError::TooLarge
-                    | ProposeError::NoSpace => Answer::Refused,
-                    _ => Answer::Unknown,
+                    | ProposeError::NoSpace => Response::Rejected,
+                    _ => Response::Unknown,
                 },
             };
-            around.answer_later(*op, answer);
+            env.respond_later(*op, response);
             false
         });
         let mut ready = Vec::new();
@@ -198,21 +198,21 @@ impl Member {
             match waiter.try_recv() {
                 Err(TryRecvError::Empty) => return true,
                 Ok(Ok(())) => ready.push(*op),
-                _ => around.answer_later(*op, Answer::Refused),
+                _ => env.respond_later(*op, Response::Rejected),
             }
             false
         });
         for op in ready {
-            if let Some(asked) = around.history.get(op) {
-                let answer = self.read(&asked.request.clone());
-                around.answer_later(op, answer);
+            if let Some(pending) = env.history.get(op) {
+                let response = self.read(&pending.request.clone());
+                env.respond_later(op, response);
             }
         }
-        self.settle_renewals(around);
-        self.propose_again(around);
+        self.settle_renewals(env);
+        self.propose_again(env);
     }
 
-    fn settle_renewals(&mut self, around: &mut Around) {
+    fn settle_renewals(&mut self, env: &mut Environment) {
         let Some(running) = &mut self.running else {
             return;
         };
@@ -220,7 +220,7 @@ impl Member {
             return;
         }
         for renewing in std::mem::take(&mut running.waits.renewals) {
-            if let Some(renewing) = self.settle_renewal(renewing, around)
+            if let Some(renewing) = self.settle_renewal(renewing, env)
                 && let Some(running) = &mut self.running
             {
                 running.waits.renewals.push(renewing);
@@ -228,39 +228,43 @@ impl Member {
         }
     }
 
-    /// What is still waited for, if anything.
-    fn settle_renewal(&mut self, mut renewing: Renewing, around: &mut Around) -> Option<Renewing> {
+    /// Advances a renewal, and returns it if it is still pending.
+    fn settle_renewal(
+        &mut self,
+        mut renewing: Renewing,
+        env: &mut Environment,
+    ) -> Option<Renewing> {
         let op = renewing.op;
-        let asked = around.history.get(op)?;
-        // Who stopped waiting is let go.
-        if asked.returned.is_some() {
+        let pending = env.history.get(op)?;
+        // Drop it if the client has timed out.
+        if pending.returned.is_some() {
             return None;
         }
-        let Request::KeepAlive(lease) = asked.request else {
+        let Request::KeepAlive(lease) = pending.request else {
             return None;
         };
         let is_ready = match &mut renewing.on {
-            On::Ready | On::Gone => true,
-            On::Leadership(ready) => match ready.try_recv() {
+            Awaiting::Ready | Awaiting::Gone => true,
+            Awaiting::Leadership(ready) => match ready.try_recv() {
                 Err(TryRecvError::Empty) => false,
-                Ok(Ok(())) if self.take_over(around) => true,
+                Ok(Ok(())) if self.take_over(env) => true,
                 _ => {
-                    around.answer_later(op, Answer::Refused);
+                    env.respond_later(op, Response::Rejected);
                     return None;
                 }
             },
-            On::TakenBack(checkpoint, outcome) => match outcome.try_recv() {
+            Awaiting::CheckpointCleared(checkpoint, outcome) => match outcome.try_recv() {
                 Err(TryRecvError::Empty) => false,
                 Ok(Ok(Ok(Reply::Fenced))) => {
-                    around.answer_later(op, Answer::Refused);
+                    env.respond_later(op, Response::Rejected);
                     return None;
                 }
                 Ok(Ok(Ok(_))) => {
-                    renewing.taken_back = Some(*checkpoint);
+                    renewing.cleared_checkpoint = Some(*checkpoint);
                     true
                 }
                 _ => {
-                    around.answer_later(op, Answer::Unknown);
+                    env.respond_later(op, Response::Unknown);
                     return None;
                 }
             },
@@ -268,31 +272,34 @@ impl Member {
         if !is_ready {
             return Some(renewing);
         }
-        let now = around.agenda.now() / MS;
+        let now = env.timeline.now() / MS;
         let running = self.running.as_mut()?;
-        renewing.on = match running.deadlines.renew(lease, renewing.taken_back, now) {
+        renewing.on = match running
+            .deadlines
+            .renew(lease, renewing.cleared_checkpoint, now)
+        {
             Renewal::Renewed(ttl) => {
-                around.answer_later(op, Answer::Renewed(ttl));
+                env.respond_later(op, Response::Renewed(ttl));
                 return None;
             }
             Renewal::Unknown => {
-                around.answer_later(op, Answer::Renewed(0));
+                env.respond_later(op, Response::Renewed(0));
                 return None;
             }
-            Renewal::Ending => On::Gone,
+            Renewal::Ending => Awaiting::Gone,
             Renewal::TakeBack(checkpoint) => {
                 let leases = vec![checkpoint.lease.left(0)];
                 let term = running.led_in;
                 let command = Command::LeaseCheckpoint(LeaseCheckpoint { term, leases });
-                let outcome = self.propose(&command, around);
-                On::TakenBack(checkpoint, outcome)
+                let outcome = self.propose(&command, env);
+                Awaiting::CheckpointCleared(checkpoint, outcome)
             }
         };
         Some(renewing)
     }
 
-    fn propose_again(&mut self, around: &mut Around) {
-        let now = around.agenda.now();
+    fn propose_again(&mut self, env: &mut Environment) {
+        let now = env.timeline.now();
         let Some(running) = &mut self.running else {
             return;
         };
@@ -300,8 +307,8 @@ impl Member {
         for (op, _) in due.collect::<Vec<_>>() {
             let is_waiting = running.waits.ordered.iter().any(|(other, _)| *other == op);
             if is_waiting
-                && let Some(asked) = around.history.get(op)
-                && let Some(command) = command_of(&asked.request)
+                && let Some(pending) = env.history.get(op)
+                && let Some(command) = command_of(&pending.request)
             {
                 let (waiter, outcome) = oneshot::channel();
                 running.waits.ordered.retain(|(other, _)| *other != op);

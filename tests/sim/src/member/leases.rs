@@ -8,36 +8,37 @@ use store::lease::{Due, Which};
 use store::raft::{Event, ProposeError};
 use tokio::sync::oneshot;
 
-use super::{Member, Stage};
-use crate::agenda::{MS, SECOND, Time};
-use crate::around::Around;
+use super::{Input, Member};
+use crate::environment::Environment;
 use crate::plant::Plant;
+use crate::timeline::{MS, SECOND, Time};
 
-/// How often deadlines are looked at.
+/// The interval between expiry checks.
 const INTERVAL: Time = 500 * MS;
-/// Leases that end in one look at most.
+/// The most leases that one check expires.
 const DUE_MAX: usize = 500;
-/// How long an end may stay without an answer.
+/// The timeout of an expiry proposal.
 const TIMEOUT: Time = 7 * SECOND;
 
-/// Ends that have been proposed: since when, and the answer to come.
-pub(super) type Ends = BTreeMap<Which, (Time, oneshot::Receiver<Result<Outcome, ProposeError>>)>;
+/// Expiry proposals in flight, with their start time and result channel.
+pub(super) type Expiries =
+    BTreeMap<Which, (Time, oneshot::Receiver<Result<Outcome, ProposeError>>)>;
 
 impl Member {
-    pub(super) fn look_at_leases(&mut self, around: &mut Around) {
-        self.later(INTERVAL, Stage::Leases, around);
-        self.look_for_space();
-        self.see_ends(around);
-        let now = around.agenda.now() / MS;
+    pub(super) fn expire_leases(&mut self, env: &mut Environment) {
+        self.later(INTERVAL, Input::Leases, env);
+        self.probe_space();
+        self.poll_expiries(env);
+        let now = env.timeline.now() / MS;
         let Some(running) = &mut self.running else {
             return;
         };
-        if !running.standing.is_leader {
+        if !running.leader_status.is_leader {
             running.led_in = 0;
             return;
         }
-        let term = running.standing.term;
-        if !self.take_over(around) {
+        let term = running.leader_status.term;
+        if !self.take_over(env) {
             return;
         }
         let Some(running) = &mut self.running else {
@@ -45,7 +46,7 @@ impl Member {
         };
         let due = running.deadlines.due(now, DUE_MAX);
         if !due.is_empty() {
-            around.note_detail(|| format!("{:x} finds leases due: {due:?}", self.id));
+            env.trace_detail(|| format!("{:x} finds leases due: {due:?}", self.id));
         }
         let mut leases = Vec::new();
         for due in due {
@@ -54,29 +55,31 @@ impl Member {
                 Due::Expire(lease) => {
                     let Which { id, granted } = lease;
                     let end = LeaseExpire { term, id, granted };
-                    let answer = self.propose(&Command::LeaseExpire(end), around);
+                    let response = self.propose(&Command::LeaseExpire(end), env);
                     if let Some(running) = &mut self.running {
-                        running.ends.insert(lease, (around.agenda.now(), answer));
+                        running
+                            .expiries
+                            .insert(lease, (env.timeline.now(), response));
                     }
                 }
             }
         }
         if !leases.is_empty() {
             let command = Command::LeaseCheckpoint(LeaseCheckpoint { term, leases });
-            drop(self.propose(&command, around));
+            drop(self.propose(&command, env));
         }
     }
 
-    /// A new leader gives each lease what the table says it has left, once per term, as soon as its
-    /// state holds all that its predecessors promised. Whether it has done so.
-    pub(super) fn take_over(&mut self, around: &mut Around) -> bool {
-        let now = around.agenda.now() / MS;
+    /// Once per term, a new leader resets each lease's deadline from its stored TTL, as soon as it has applied all
+    /// entries of earlier terms. Returns whether that has happened.
+    pub(super) fn take_over(&mut self, env: &mut Environment) -> bool {
+        let now = env.timeline.now() / MS;
         let Some(running) = &mut self.running else {
             return false;
         };
-        let term = running.standing.term;
-        let early = around.plant == Some(Plant::LeasesTakenOverEarly);
-        if !running.standing.is_leader || (running.applied.1 != term && !early) {
+        let term = running.leader_status.term;
+        let early = env.plant == Some(Plant::LeasesTakenOverEarly);
+        if !running.leader_status.is_leader || (running.applied.1 != term && !early) {
             return false;
         }
         if running.led_in != term {
@@ -84,20 +87,20 @@ impl Member {
             let state = running.state.read();
             running.deadlines.take_over(&state.leases, now);
             let taken: Vec<_> = state.leases.iter().collect();
-            around.note_detail(|| format!("{:x} takes over {taken:?}", self.id));
+            env.trace_detail(|| format!("{:x} takes over {taken:?}", self.id));
         }
         true
     }
 
-    fn see_ends(&mut self, around: &mut Around) {
-        let now = around.agenda.now();
+    fn poll_expiries(&mut self, env: &mut Environment) {
+        let now = env.timeline.now();
         let Some(running) = &mut self.running else {
             return;
         };
         let mut failed = Vec::new();
         running
-            .ends
-            .retain(|id, (since, answer)| match answer.try_recv() {
+            .expiries
+            .retain(|id, (since, response)| match response.try_recv() {
                 Ok(Ok(Ok(_) | Err(store::apply::Error::Lease(_)))) => false,
                 Err(oneshot::error::TryRecvError::Empty) if now < *since + TIMEOUT => true,
                 _ => {
@@ -110,15 +113,15 @@ impl Member {
         }
     }
 
-    /// Orders a command of the member itself.
+    /// Proposes an internal command.
     pub(super) fn propose(
         &mut self,
         command: &Command,
-        around: &mut Around,
+        env: &mut Environment,
     ) -> oneshot::Receiver<Result<Outcome, ProposeError>> {
-        let (waiter, answer) = oneshot::channel();
-        let data = command.encode(around.own_id());
-        self.tell(Event::Propose { data, waiter }, around);
-        answer
+        let (waiter, response) = oneshot::channel();
+        let data = command.encode(env.own_id());
+        self.enqueue(Event::Propose { data, waiter }, env);
+        response
     }
 }

@@ -1,17 +1,17 @@
-//! The log's thread: everything that waits becomes one append and one sync.
+//! The simulated WAL thread: all queued jobs become one append and one fsync.
 
 use store::raft::{Event, Gathered, Job, gather};
 use store::wal::{self, Batch};
 
-use super::{Failure, Member, Stage};
-use crate::agenda::{MS, Time};
-use crate::around::Around;
+use super::{Failure, Input, Member};
+use crate::environment::Environment;
 use crate::plant::Plant;
+use crate::timeline::{MS, Time};
 
 /// How long to wait before a full disk is tried again; as long as the real thread waits.
 const RETRY: Time = 200 * MS;
 
-/// An append under way.
+/// An append in flight.
 pub(super) struct Writing {
     gathered: Gathered,
     /// Reported before it was done.
@@ -25,15 +25,15 @@ impl Writing {
 }
 
 impl Member {
-    pub(super) fn persist(&mut self, job: Job, around: &mut Around) {
+    pub(super) fn persist(&mut self, job: Job, env: &mut Environment) {
         if let Some(running) = &mut self.running {
             running.jobs.push_back(job);
-            self.write_on(around);
+            self.start_write(env);
         }
     }
 
-    /// Begins the next append if none is under way.
-    fn write_on(&mut self, around: &mut Around) {
+    /// Starts the next append unless one is in flight.
+    fn start_write(&mut self, env: &mut Environment) {
         let is_leader = self.is_leader();
         let Some(running) = &mut self.running else {
             return;
@@ -42,12 +42,12 @@ impl Member {
             return;
         }
         let mut gathered = gather(&mut running.jobs);
-        if around.plant == Some(Plant::VoteNotPersisted)
+        if env.plant == Some(Plant::VoteNotPersisted)
             && let Some(hard_state) = &mut gathered.batch.hard_state
         {
             hard_state.vote = 0;
         }
-        let early = match around.plant {
+        let early = match env.plant {
             Some(Plant::AckBeforeSync) => true,
             Some(Plant::FollowerAnswersBeforeSync) => !is_leader,
             _ => false,
@@ -59,14 +59,14 @@ impl Member {
         });
         if let Some(number) = number {
             let positions = Vec::new();
-            self.tell(Event::Persisted { number, positions }, around);
+            self.enqueue(Event::Persisted { number, positions }, env);
         }
-        let delay = 20 + self.random.around(self.sync);
-        self.later(delay, Stage::Written, around);
+        let delay = 20 + self.random.with_mean(self.sync);
+        self.later(delay, Input::Written, env);
     }
 
-    /// The disk did what it was told, or did not.
-    pub(super) fn written(&mut self, around: &mut Around) -> Result<(), Failure> {
+    /// Handles the completion or failure of a write.
+    pub(super) fn written(&mut self, env: &mut Environment) -> Result<(), Failure> {
         let Some(running) = &mut self.running else {
             return Ok(());
         };
@@ -78,7 +78,7 @@ impl Member {
             Err(wal::Error::NoSpace { .. }) => {
                 running.is_full = true;
                 running.writing = Some(writing);
-                self.later(RETRY, Stage::Written, around);
+                self.later(RETRY, Input::Written, env);
                 return Ok(());
             }
             Err(error @ wal::Error::Order { .. }) => {
@@ -101,14 +101,14 @@ impl Member {
         if let Some(number) = writing.gathered.number
             && !writing.is_reported
         {
-            self.tell(Event::Persisted { number, positions }, around);
+            self.enqueue(Event::Persisted { number, positions }, env);
         }
-        self.write_on(around);
+        self.start_write(env);
         Ok(())
     }
 
-    /// While nothing is written nobody would notice that there is room again.
-    pub(super) fn look_for_space(&mut self) {
+    /// Probes for free space, which would go unnoticed without writes.
+    pub(super) fn probe_space(&mut self) {
         if let Some(running) = &mut self.running
             && running.is_full
             && running.writing.is_none()

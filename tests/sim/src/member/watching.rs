@@ -3,24 +3,24 @@
 use futures::FutureExt;
 use store::watch::{Spec, Stream, Update};
 
-use super::{Failure, Member, Stage};
-use crate::agenda::MS;
-use crate::around::Around;
+use super::{Failure, Input, Member};
 use crate::check::Seen;
+use crate::environment::Environment;
 use crate::plant::Plant;
+use crate::timeline::MS;
 
-/// Steps of reading history in one look at most.
+/// The most catch-up steps per poll.
 const STEPS_MAX: usize = 50;
 
 impl Member {
-    /// Opens a watch where its client stands.
-    pub(super) fn watch(&mut self, number: usize, around: &mut Around) {
-        let plant = around.plant;
-        let now = around.agenda.now();
+    /// Opens a watch at its client's next revision.
+    pub(super) fn watch(&mut self, number: usize, env: &mut Environment) {
+        let plant = env.plant;
+        let now = env.timeline.now();
         let Some(running) = &mut self.running else {
             return;
         };
-        let watch = &mut around.watching[number];
+        let watch = &mut env.watching[number];
         if watch.member != Some(self.id) {
             return;
         }
@@ -37,8 +37,8 @@ impl Member {
             no_delete: watch.seen.no_delete,
             prev_kv: watch.seen.prev_kv,
         };
-        around.note(|| format!("watch {number} begins at {start} with {:x}", self.id));
-        let watch = &mut around.watching[number];
+        env.trace(|| format!("watch {number} begins at {start} with {:x}", self.id));
+        let watch = &mut env.watching[number];
         match stream.create(0, spec) {
             Ok((_, revision)) => {
                 if watch.next.is_none() {
@@ -46,40 +46,44 @@ impl Member {
                     watch.seen.seen.push((now, Seen::Begun(revision)));
                 }
                 running.streams.insert(number, stream);
-                self.later(MS, Stage::Look(number), around);
+                self.later(MS, Input::PollWatch(number), env);
             }
-            Err(error) => around.breaks(format!("a watch was refused: {error}")),
+            Err(error) => env.report_violation(format!("a watch was refused: {error}")),
         }
     }
 
-    /// Lets all watches be looked at soon.
-    pub(super) fn look_soon(&mut self, around: &mut Around) {
+    /// Schedules a poll of every watch.
+    pub(super) fn schedule_watch_polls(&mut self, env: &mut Environment) {
         let Some(running) = &self.running else {
             return;
         };
         let numbers: Vec<usize> = running.streams.keys().copied().collect();
         for number in numbers {
-            let watch = &mut around.watching[number];
+            let watch = &mut env.watching[number];
             if !watch.is_due {
                 watch.is_due = true;
-                let mean = watch.slowness;
-                let delay = self.random.around(mean);
-                self.later(delay, Stage::Look(number), around);
+                let mean = watch.poll_interval;
+                let delay = self.random.with_mean(mean);
+                self.later(delay, Input::PollWatch(number), env);
             }
         }
     }
 
-    /// The client gives the watch up here.
+    /// Cancels the client's watch on this member.
     pub fn unwatch(&mut self, number: usize) {
         if let Some(running) = &mut self.running {
             running.streams.remove(&number);
         }
     }
 
-    pub(super) fn look(&mut self, number: usize, around: &mut Around) -> Result<(), Failure> {
-        around.note_detail(|| format!("watch {number} is looked at by {:x}", self.id));
-        let now = around.agenda.now();
-        around.watching[number].is_due = false;
+    pub(super) fn poll_watch(
+        &mut self,
+        number: usize,
+        env: &mut Environment,
+    ) -> Result<(), Failure> {
+        env.trace_detail(|| format!("watch {number} is polled on {:x}", self.id));
+        let now = env.timeline.now();
+        env.watching[number].is_due = false;
         let Some(running) = &mut self.running else {
             return Ok(());
         };
@@ -88,7 +92,7 @@ impl Member {
         };
         for _ in 0..STEPS_MAX {
             let update = match stream.try_next().now_or_never() {
-                // It read some history and wants to let others have their turn.
+                // It yielded during catch-up.
                 None => continue,
                 Some(Ok(None)) => break,
                 Some(Ok(Some(update))) => update,
@@ -96,8 +100,8 @@ impl Member {
                     return Err(Failure::Broken(format!("watch {number}: {error}")));
                 }
             };
-            around.note_detail(|| format!("watch {number} is told {update:?}"));
-            let watch = &mut around.watching[number];
+            env.trace_detail(|| format!("watch {number} receives {update:?}"));
+            let watch = &mut env.watching[number];
             match update {
                 Update::Events {
                     revision, events, ..
@@ -115,7 +119,7 @@ impl Member {
                     let seen = Seen::Compacted(compact_revision);
                     watch.seen.seen.push((now, seen));
                     running.streams.remove(&number);
-                    around.watch_broke(number, self.id);
+                    env.disconnect_watch(number, self.id);
                     return Ok(());
                 }
             }
@@ -123,8 +127,8 @@ impl Member {
         if self.random.chance(200)
             && let Some(revision) = stream.progress()
         {
-            around.note_detail(|| format!("watch {number} has progressed to {revision}"));
-            let watch = &mut around.watching[number];
+            env.trace_detail(|| format!("watch {number} has progressed to {revision}"));
+            let watch = &mut env.watching[number];
             watch.next = watch.next.map(|next| next.max(revision + 1));
             watch.seen.seen.push((now, Seen::Progress(revision)));
         }

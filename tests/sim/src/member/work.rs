@@ -1,4 +1,4 @@
-//! The state machine's thread: entries, reads, checkpoints, compaction.
+//! The simulated apply thread: entries, reads, checkpoints, compaction.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,19 +14,19 @@ use store::raft::{Committed, Event, Kind, Received};
 use store::{read, wal};
 use tokio::sync::oneshot;
 
-use super::{Checkpoint, Failure, Member, Running, Stage};
-use crate::agenda::MS;
-use crate::around::{Around, What};
-use crate::history::Refusal;
+use super::{Checkpoint, Failure, Input, Member, Running};
+use crate::environment::{Environment, Scheduled};
+use crate::history::Rejection;
 use crate::log::Applied;
 use crate::plant::Plant;
+use crate::timeline::MS;
 
 /// Bytes of a chunk of a checkpoint: small, so that there are several.
 pub(super) const CHUNK_BYTES: usize = 2048;
 /// Bytes of values that stay in memory: few, so that most are read back.
 pub(super) const INLINE_BYTES_MAX: usize = 4096;
 
-/// What the thread is told.
+/// A task for the apply thread.
 pub(super) enum Task {
     Apply(VecDeque<Committed>),
     Read {
@@ -37,19 +37,19 @@ pub(super) enum Task {
 }
 
 impl Member {
-    pub(super) fn give(&mut self, task: Task, around: &mut Around) {
+    pub(super) fn submit(&mut self, task: Task, env: &mut Environment) {
         let Some(running) = &mut self.running else {
             return;
         };
         running.tasks.push_back(task);
         if !running.is_working {
             running.is_working = true;
-            let delay = self.random.around(60);
-            self.later(delay, Stage::Work, around);
+            let delay = self.random.with_mean(60);
+            self.later(delay, Input::Work, env);
         }
     }
 
-    pub(super) fn work(&mut self, around: &mut Around) -> Result<(), Failure> {
+    pub(super) fn work(&mut self, env: &mut Environment) -> Result<(), Failure> {
         let Some(running) = &mut self.running else {
             return Ok(());
         };
@@ -62,36 +62,36 @@ impl Member {
                 if !entries.is_empty() {
                     running.tasks.push_front(Task::Apply(entries));
                 }
-                self.apply(batch, around)?;
+                self.apply(batch, env)?;
             }
             Some(Task::Read { index, waiters }) => {
-                let index = match around.plant {
+                let index = match env.plant {
                     Some(Plant::ReadBeforeApplied) => 0,
                     _ => index,
                 };
                 running.machine.read(index, waiters);
             }
-            Some(Task::Install(received)) => self.install(received, around)?,
+            Some(Task::Install(received)) => self.install(received, env)?,
         }
-        self.after_work(around)
+        self.after_work(env)
     }
 
-    fn after_work(&mut self, around: &mut Around) -> Result<(), Failure> {
+    fn after_work(&mut self, env: &mut Environment) -> Result<(), Failure> {
         let Some(running) = &mut self.running else {
             return Ok(());
         };
         for waiter in running.machine.readable(running.applied.0) {
-            // Who no longer waits needs no answer.
+            // The waiter may have timed out.
             let _ = waiter.send(Ok(()));
         }
         if running.checkpoint.is_none()
             && let Some((job, mark)) = running.machine.begin_checkpoint()
         {
             running.checkpoint = Some((job, mark.clone()));
-            let delay = MS + self.random.around(40 * MS);
-            self.later(delay, Stage::Checkpoint, around);
-            if self.has(Plant::CutBeforeCheckpoint, around) {
-                self.tell(Event::Checkpointed(mark), around);
+            let delay = MS + self.random.with_mean(40 * MS);
+            self.later(delay, Input::Checkpoint, env);
+            if self.has(Plant::CutBeforeCheckpoint, env) {
+                self.enqueue(Event::Checkpointed(mark), env);
             }
         }
         self.compact();
@@ -100,8 +100,8 @@ impl Member {
         };
         if !running.tasks.is_empty() && !running.is_working {
             running.is_working = true;
-            let delay = 20 + self.random.around(60);
-            self.later(delay, Stage::Work, around);
+            let delay = 20 + self.random.with_mean(60);
+            self.later(delay, Input::Work, env);
         }
         Ok(())
     }
@@ -122,31 +122,30 @@ impl Member {
         }
     }
 
-    fn apply(&mut self, batch: Vec<Committed>, around: &mut Around) -> Result<(), Failure> {
+    fn apply(&mut self, batch: Vec<Committed>, env: &mut Environment) -> Result<(), Failure> {
         let id = self.id;
-        let now = around.agenda.now();
+        let now = env.timeline.now();
         for mut entry in batch {
             let Some(running) = &mut self.running else {
                 return Ok(());
             };
-            if around.plant == Some(Plant::AppliedBeforeCommit)
-                && entry.index != running.applied.0 + 1
+            if env.plant == Some(Plant::AppliedBeforeCommit) && entry.index != running.applied.0 + 1
             {
                 continue;
             }
-            if around.plant == Some(Plant::OldLeaderExpires) {
+            if env.plant == Some(Plant::OldLeaderExpires) {
                 unfence(&mut entry);
             }
             let (index, term, data) = (entry.index, entry.term, entry.data.clone());
-            let asked = entry.waiter.take();
-            let (sender, mut told) = oneshot::channel();
+            let original_waiter = entry.waiter.take();
+            let (sender, mut receiver) = oneshot::channel();
             entry.waiter = Some(sender);
-            let twice = around.plant == Some(Plant::DoubleApply)
+            let twice = env.plant == Some(Plant::DoubleApply)
                 && store::command::request_id(&data) % 64 == 7
                 && !data.is_empty();
             let mut applied = running.machine.apply(vec![entry]);
             if twice {
-                again(&running.state, (index, term), &data, &mut applied.effects);
+                apply_again(&running.state, (index, term), &data, &mut applied.effects);
             }
             let outcome = applied.answers.pop();
             let mut events = Vec::new();
@@ -166,7 +165,7 @@ impl Member {
             }
             let seen = outcome.as_ref().map(|(_, outcome)| match outcome {
                 Ok(reply) => Ok(reply.clone()),
-                Err(error) => Err(Refusal::from(error)),
+                Err(error) => Err(Rejection::from(error)),
             });
             let revision = running.state.read().store.revision();
             let record = Applied {
@@ -177,45 +176,42 @@ impl Member {
                 events,
                 revision,
             };
-            around
-                .log
-                .record(id, record, now)
-                .map_err(Failure::Broken)?;
+            env.log.record(id, record, now).map_err(Failure::Broken)?;
             if !published.is_empty() {
                 running.hub.publish(published);
             }
             running.applied = applied.last;
-            running.inbox.append(&mut running.untold);
+            running.inbox.append(&mut running.withheld);
             for (index, conf) in applied.changed {
                 running.changed_at = index;
-                let is_late = around.plant == Some(Plant::ChangeLate);
+                let is_late = env.plant == Some(Plant::ChangeLate);
                 let to = match is_late {
-                    true => &mut running.untold,
+                    true => &mut running.withheld,
                     false => &mut running.inbox,
                 };
                 to.push(Event::Changed { index, conf });
             }
-            drop(told.try_recv());
-            if let (Some(waiter), Some((_, outcome))) = (asked, outcome) {
+            drop(receiver.try_recv());
+            if let (Some(waiter), Some((_, outcome))) = (original_waiter, outcome) {
                 let _ = waiter.send(Ok(outcome));
             }
-            self.tell(Event::Applied(index), around);
-            self.compare_state(index, around)?;
+            self.enqueue(Event::Applied(index), env);
+            self.compare_state(index, env)?;
         }
-        self.look_soon(around);
+        self.schedule_watch_polls(env);
         Ok(())
     }
 
     /// Now and then the whole state is compared with that of others at the same index.
-    fn compare_state(&mut self, index: u64, around: &mut Around) -> Result<(), Failure> {
+    fn compare_state(&mut self, index: u64, env: &mut Environment) -> Result<(), Failure> {
         if index.is_multiple_of(16) {
-            self.digest_state(around)?;
+            self.digest_state(env)?;
         }
         Ok(())
     }
 
     /// Compares the whole state with that of others at the same index.
-    pub fn digest_state(&mut self, around: &mut Around) -> Result<(), Failure> {
+    pub fn digest_state(&mut self, env: &mut Environment) -> Result<(), Failure> {
         let Some(running) = &self.running else {
             return Ok(());
         };
@@ -225,14 +221,13 @@ impl Member {
             .hash_kv(0)
             .map_err(|error| Failure::Broken(error.to_string()))?;
         let digest = format!("{hash:?}, {:?}", Meta::of(&state));
-        around
-            .log
+        env.log
             .state(self.id, state.applied.0, digest)
             .map_err(Failure::Broken)
     }
 
-    /// The job of a checkpoint comes to its end.
-    pub(super) fn checkpoint(&mut self, around: &mut Around) {
+    /// Completes a checkpoint.
+    pub(super) fn checkpoint(&mut self, env: &mut Environment) {
         let Some(running) = &mut self.running else {
             return;
         };
@@ -242,14 +237,14 @@ impl Member {
         let result = job.run();
         let counts = running.machine.checkpointed(result);
         if counts {
-            if self.has(Plant::AppliedIndexNotAtomic, around) {
+            if self.has(Plant::AppliedIndexNotAtomic, env) {
                 self.tear_meta(&mark);
             }
-            self.tell(Event::Checkpointed(mark), around);
+            self.enqueue(Event::Checkpointed(mark), env);
         }
     }
 
-    /// Writes the index of the checkpoint's state apart from the state itself.
+    /// Writes the checkpoint's applied index separately from its data.
     fn tear_meta(&self, mark: &store::wal::SnapshotMark) {
         let Some(Running {
             current: backend, ..
@@ -268,24 +263,25 @@ impl Member {
     }
 
     /// Sends all state to a member that has fallen behind too far.
-    pub(super) fn send_snapshot(&mut self, to: u64, message: Bytes, around: &mut Around) {
-        let delay = 2 * MS + self.random.around(80 * MS);
-        let lost = self.random.chance(100) || around.network.is_cut(self.id, to);
+    pub(super) fn send_snapshot(&mut self, to: u64, message: Bytes, env: &mut Environment) {
+        let delay = 2 * MS + self.random.with_mean(80 * MS);
+        let lost = self.random.chance(100) || env.network.is_cut(self.id, to);
         let view = match lost {
             true => None,
-            false => self.view(message, around),
+            false => self.view(message, env),
         };
         let ok = view.is_some();
-        around.note(|| format!("{:x} sends {to:x} a snapshot, arrives: {ok}", self.id));
+        env.trace(|| format!("{:x} sends {to:x} a snapshot, arrives: {ok}", self.id));
         if let Some(received) = view {
-            let what = What::Member(to, super::ANY_LIFE, Stage::SnapshotArrived(received));
-            around.agenda.after(delay, what);
+            let what =
+                Scheduled::Member(to, super::ANY_INCARNATION, Input::SnapshotArrived(received));
+            env.timeline.after(delay, what);
         }
-        self.later(delay + MS, Stage::SnapshotSent(to, ok), around);
+        self.later(delay + MS, Input::SnapshotSent(to, ok), env);
     }
 
     /// A copy of the whole state, as another member would receive it.
-    fn view(&mut self, message: Bytes, around: &mut Around) -> Option<Received> {
+    fn view(&mut self, message: Bytes, env: &mut Environment) -> Option<Received> {
         let running = self.running.as_mut()?;
         let mut state = running.state.write();
         let mut meta = Meta::of(&state);
@@ -297,7 +293,7 @@ impl Member {
         export
             .run(|rev, tombstone, kv| import.push(rev, tombstone, &kv))
             .ok()?;
-        if around.plant == Some(Plant::SnapshotWithoutMembership) {
+        if env.plant == Some(Plant::SnapshotWithoutMembership) {
             meta.members.clear();
             meta.voters.clear();
             meta.learners.clear();
@@ -308,7 +304,7 @@ impl Member {
         drop(state);
         let serial = self.random.draw();
         let path = self.incoming(meta.applied_index, serial);
-        around.snapshots.insert(path.clone(), backend);
+        env.snapshots.insert(path.clone(), backend);
         Some(Received {
             message,
             index: meta.applied_index,
@@ -318,20 +314,20 @@ impl Member {
         })
     }
 
-    /// A snapshot has arrived whole, and is durable before raft hears of it.
-    pub(super) fn arrived(&mut self, received: Received, around: &mut Around) {
-        if let Some(backend) = around.snapshots.get(&received.path) {
+    /// Handles a complete snapshot, which is durable before Raft sees it.
+    pub(super) fn arrived(&mut self, received: Received, env: &mut Environment) {
+        if let Some(backend) = env.snapshots.get(&received.path) {
             self.backends.push(Checkpoint {
                 index: received.index,
                 backend: backend.clone(),
             });
         }
-        self.tell(Event::Install(received), around);
+        self.enqueue(Event::Install(received), env);
     }
 
-    /// A received snapshot is of no use.
-    pub(super) fn refuse(&mut self, received: &Received, around: &Around) {
-        if let Some(backend) = around.snapshots.get(&received.path) {
+    /// Discards a snapshot that Raft rejected.
+    pub(super) fn reject_snapshot(&mut self, received: &Received, env: &Environment) {
+        if let Some(backend) = env.snapshots.get(&received.path) {
             self.discard(backend);
         }
     }
@@ -340,17 +336,17 @@ impl Member {
         self.backends.retain(|c| !Arc::ptr_eq(&c.backend, backend));
     }
 
-    /// A received snapshot takes the place of the state.
-    fn install(&mut self, received: Received, around: &mut Around) -> Result<(), Failure> {
+    /// Replaces the state with a received snapshot.
+    fn install(&mut self, received: Received, env: &mut Environment) -> Result<(), Failure> {
         let broken = |text: String| Failure::Broken(format!("a snapshot cannot be used: {text}"));
         let Some(running) = &mut self.running else {
             return Ok(());
         };
-        let backend = around
+        let backend = env
             .snapshots
             .get(&received.path)
             .cloned()
-            .ok_or_else(|| broken("it is not there".into()))?;
+            .ok_or_else(|| broken("it is missing".into()))?;
         let bytes = backend
             .get(META_KEY)
             .ok()
@@ -366,7 +362,7 @@ impl Member {
         let state = meta.restore(store).map_err(|e| broken(e.to_string()))?;
         running.applied = state.applied;
         running.changed_at = 0;
-        let now = around.agenda.now() / MS;
+        let now = env.timeline.now() / MS;
         running.deadlines = Default::default();
         running.deadlines.take_over(&state.leases, now);
         running.led_in = 0;
@@ -375,10 +371,10 @@ impl Member {
         running.hub.jumped();
         let replaced = std::mem::replace(&mut running.current, backend);
         self.discard(&replaced);
-        around.note(|| format!("{:x} is at {} by a snapshot", self.id, received.index));
-        self.tell(Event::Applied(received.index), around);
-        self.look_soon(around);
-        self.digest_state(around)
+        env.trace(|| format!("{:x} is at {} by a snapshot", self.id, received.index));
+        self.enqueue(Event::Applied(received.index), env);
+        self.schedule_watch_polls(env);
+        self.digest_state(env)
     }
 }
 
@@ -396,7 +392,7 @@ pub(super) fn uncommitted(entries: &[wal::Entry]) -> VecDeque<Committed> {
     committed.collect()
 }
 
-/// Takes the fence off the end of a lease.
+/// Removes the term fence from a lease expiry.
 fn unfence(entry: &mut Committed) {
     if entry.data.is_empty() {
         return;
@@ -408,21 +404,21 @@ fn unfence(entry: &mut Committed) {
     }
 }
 
-/// Carries out a command a second time.
-fn again(
+/// Applies a command a second time.
+fn apply_again(
     state: &store::apply::Shared,
     (index, term): (u64, u64),
     data: &Bytes,
     effects: &mut store::apply::Effects,
 ) {
     if let Ok((_, command)) = Command::decode(data) {
-        let place = store::apply::EntryContext {
+        let context = store::apply::EntryContext {
             index,
             term,
             entry: data,
             position: None,
             caller: &store::auth::Caller::default(),
         };
-        let _ = store::apply::apply(&mut state.write(), place, command, effects);
+        let _ = store::apply::apply(&mut state.write(), context, command, effects);
     }
 }

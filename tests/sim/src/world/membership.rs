@@ -6,10 +6,10 @@ use store::cluster::{MemberChange, Members};
 use store::disk::memory::Loss;
 
 use super::World;
-use crate::agenda::MS;
-use crate::around::What;
-use crate::member::{ANY_LIFE, Member as Node, Stage};
-use crate::trouble::Trouble;
+use crate::environment::Scheduled;
+use crate::fault::FaultEvent;
+use crate::member::{ANY_INCARNATION, Input, Member as Node};
+use crate::timeline::MS;
 
 impl World {
     /// Requests a membership change from the leader, half of the time while the followers' disks are slow.
@@ -58,15 +58,15 @@ impl World {
                 self.slow_disk_for(id, sync, 4 * sync);
             }
         }
-        self.around
-            .note(|| format!("wanted of {leader:x}: {changes:?}"));
-        let what = What::Member(leader, ANY_LIFE, Stage::Change(changes));
-        self.around.agenda.after(MS, what);
+        self.env
+            .trace(|| format!("requested of {leader:x}: {changes:?}"));
+        let what = Scheduled::Member(leader, ANY_INCARNATION, Input::Change(changes));
+        self.env.timeline.after(MS, what);
     }
 
     /// Whether this run removes voters until one is left.
     fn shrinks(&self) -> bool {
-        self.around.seed.is_multiple_of(4)
+        self.env.seed.is_multiple_of(4)
     }
 
     fn added(&mut self, is_learner: bool) -> MemberChange {
@@ -76,7 +76,7 @@ impl World {
         MemberChange::Add(store::cluster::Member::from(member))
     }
 
-    /// The members, as whoever is furthest knows them, and whether a change is under way.
+    /// The membership on the member with the highest applied index, and whether it is a joint configuration.
     pub(super) fn membership(&self) -> Option<(Members, bool)> {
         let running = self.members.values().filter_map(|m| m.running.as_ref());
         let furthest = running.max_by_key(|running| running.applied)?;
@@ -84,10 +84,10 @@ impl World {
         Some((state.members.clone(), state.conf.is_joint()))
     }
 
-    /// Starts members that have been added, and ends those that have been removed.
+    /// Starts added members and stops removed ones.
     pub(super) fn follow_membership(&mut self) {
-        let every = What::Trouble(Trouble::Membership);
-        self.around.agenda.after(200 * MS, every);
+        let every = Scheduled::Fault(FaultEvent::Membership);
+        self.env.timeline.after(200 * MS, every);
         let Some((members, _)) = self.membership() else {
             return;
         };
@@ -98,14 +98,14 @@ impl World {
             let identity = Identity {
                 cluster_id: 0xc1,
                 member_id: added.id,
-                members: self.founders.clone(),
+                members: self.initial_members.clone(),
             };
-            let sync = self.around.plan.sync;
+            let sync = self.env.plan.sync;
             let member = Node::new(identity, sync, self.random.fork());
             self.members.insert(added.id, member);
-            let what = What::Member(added.id, ANY_LIFE, Stage::Boot);
-            let delay = self.random.around(300 * MS);
-            self.around.agenda.after(delay, what);
+            let what = Scheduled::Member(added.id, ANY_INCARNATION, Input::Boot);
+            let delay = self.random.with_mean(300 * MS);
+            self.env.timeline.after(delay, what);
         }
         for id in members.removed() {
             let is_known = self.is_known_to_be_removed(id, &members);
@@ -115,19 +115,19 @@ impl World {
                 && self.random.chance(500)
             {
                 member.is_removed = true;
-                member.crash(Loss::Nothing, &mut self.around);
-                self.around.note(|| format!("{id:x} is removed"));
+                member.crash(Loss::Nothing, &mut self.env);
+                self.env.trace(|| format!("{id:x} is removed"));
             }
         }
     }
 
-    /// A member that is removed goes on until a majority of those who stay know that it has no vote
-    /// any more: before, they may need it to learn so.
+    /// A removed member keeps running until a majority of the remaining voters know of its removal, since they may need
+    /// its vote to learn of it.
     fn is_known_to_be_removed(&self, id: u64, members: &Members) -> bool {
         let voters: Vec<u64> = members.voters().map(|voter| voter.id).collect();
         let knows = |voter: &&u64| {
             let voter = self.members.get(voter);
-            voter.is_some_and(|voter| voter.knows_without_a_vote(id))
+            voter.is_some_and(|voter| voter.knows_non_voter(id))
         };
         voters.iter().filter(knows).count() > voters.len() / 2
     }

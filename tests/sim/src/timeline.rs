@@ -1,4 +1,4 @@
-//! The one clock: what happens when, in an order that the seed alone decides.
+//! The simulated clock and its event queue, whose order depends only on the seed.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -10,9 +10,9 @@ pub const MS: Time = 1_000;
 /// A second.
 pub const SECOND: Time = 1_000_000;
 
-/// Things to come. Of two at the same time the one that was put in first comes first.
+/// Scheduled events. Those with the same time run in insertion order.
 #[derive(Debug)]
-pub struct Agenda<T> {
+pub struct Timeline<T> {
     now: Time,
     entered: u64,
     heap: BinaryHeap<Reverse<Slot<T>>>,
@@ -45,7 +45,7 @@ impl<T> Ord for Slot<T> {
     }
 }
 
-impl<T> Default for Agenda<T> {
+impl<T> Default for Timeline<T> {
     fn default() -> Self {
         Self {
             now: 0,
@@ -55,13 +55,13 @@ impl<T> Default for Agenda<T> {
     }
 }
 
-impl<T> Agenda<T> {
-    /// The time.
+impl<T> Timeline<T> {
+    /// The current time.
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// Lets something happen after `delay`.
+    /// Schedules an event after `delay`.
     pub fn after(&mut self, delay: Time, what: T) {
         self.entered += 1;
         self.heap.push(Reverse(Slot {
@@ -71,7 +71,7 @@ impl<T> Agenda<T> {
         }));
     }
 
-    /// The next thing; the clock moves on to it.
+    /// Pops the next event and advances the clock to it.
     pub fn take(&mut self) -> Option<T> {
         let Reverse(slot) = self.heap.pop()?;
         self.now = slot.at;

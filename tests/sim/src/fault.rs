@@ -1,0 +1,20 @@
+//! Fault events.
+
+/// The start or end of a fault.
+#[derive(Clone, Debug)]
+pub enum FaultEvent {
+    /// Injects the next random fault.
+    Next,
+    /// Starts added members and stops removed ones.
+    Membership,
+    /// A paused member resumes.
+    Resume(u64),
+    /// A member loses its power for a moment.
+    Flicker(u64),
+    /// Cut links are healed.
+    Heal,
+    /// A disk is as fast as before.
+    FastDisk(u64),
+    /// A full disk has free space again.
+    FreeDisk(u64),
+}
