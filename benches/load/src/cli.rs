@@ -12,7 +12,7 @@ use crate::earlier::EARLIER;
 use crate::server::Binary;
 use crate::workload::Workload;
 
-/// Where etcd's binaries are looked for when nothing else is said.
+/// The default directory of etcd's binaries.
 const PEERS_DIRECTORY: &str = "target/peers";
 
 /// Runs the same load on Pintle's store and on etcd, and compares them
@@ -126,7 +126,7 @@ impl Options {
         })
     }
 
-    /// The same with an earlier build of our server in etcd's place.
+    /// The conditions with an earlier build of our server instead of etcd.
     pub fn beside_earlier(&self, path: &Path) -> anyhow::Result<Conditions> {
         Ok(Conditions {
             theirs: self.binary(EARLIER, path.to_owned(), &self.ours_arg)?,
@@ -155,8 +155,8 @@ impl Options {
 
 fn find_etcd() -> anyhow::Result<PathBuf> {
     let peers = std::env::var_os("PINTLE_PEERS_DIR").map_or(PEERS_DIRECTORY.into(), PathBuf::from);
-    let places = [peers.join("etcd"), peers.join("bin/etcd")];
-    places
+    let paths = [peers.join("etcd"), peers.join("bin/etcd")];
+    paths
         .into_iter()
         .find(|path| path.is_file())
         .with_context(|| format!("no etcd in {}, name one with --theirs", peers.display()))

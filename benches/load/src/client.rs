@@ -79,13 +79,13 @@ pub enum CallError {
     Connect {
         /// The server's client address.
         address: SocketAddr,
-        /// What the system said.
+        /// The OS error.
         source: std::io::Error,
     },
     /// The connection or stream broke.
     #[error("connection broke: {0}")]
     Http2(#[from] h2::Error),
-    /// The server answered with an error.
+    /// The server returned an error status.
     #[error("gRPC status {code}: {message}")]
     Status {
         /// The number in `grpc-status`.
@@ -93,19 +93,19 @@ pub enum CallError {
         /// `grpc-message`, percent-encoded as received.
         message: String,
     },
-    /// Something that is no gRPC came back.
+    /// The response is not gRPC.
     #[error("not a gRPC reply: {0}")]
     Protocol(String),
     /// The body is not made of protobuf messages.
     #[error(transparent)]
     Malformed(#[from] Malformed),
-    /// A correct frame with a wrong answer: the server lost or invented something.
+    /// A well-formed response with wrong content.
     #[error("unexpected response: {0}")]
     Wrong(String),
 }
 
 impl CallError {
-    /// Whether this is how etcd refuses what it has no room for; the error loses its code on the way.
+    /// Whether this is etcd's "too many requests" error, which arrives without its status code.
     pub fn is_too_many_requests(&self) -> bool {
         self.is("2", "etcdserver: too many requests")
     }
@@ -141,7 +141,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects to a server's client port and leaves a task behind that moves the frames.
+    /// Connects to a server's client port and spawns the task that drives the connection.
     pub async fn open(address: SocketAddr) -> Result<Self, CallError> {
         let connect = |source| CallError::Connect { address, source };
         let tcp = TcpStream::connect(address).await.map_err(connect)?;
@@ -170,7 +170,7 @@ impl Connection {
         })
     }
 
-    /// `count` connections to these servers in turn, more when that makes them even.
+    /// Opens `count` connections round-robin, rounded up so that each server has the same number.
     pub async fn pool(addresses: &[SocketAddr], count: usize) -> Result<Vec<Self>, CallError> {
         let count = count.max(1).next_multiple_of(addresses.len());
         let mut pool = Vec::with_capacity(count);
@@ -212,8 +212,8 @@ impl Connection {
         Ok(messages)
     }
 
-    /// A stream both ways. etcd's server answers with headers before the first request, or only
-    /// with its first reply; so the headers are awaited with the first reply.
+    /// Opens a bidirectional stream. The server may send headers before the first request or only with its first
+    /// response, so they are awaited with that response.
     pub async fn duplex(&mut self, rpc: Rpc) -> Result<Duplex, CallError> {
         let (response, send) = self.start(rpc, false).await?;
         Ok(Duplex {
@@ -260,7 +260,7 @@ impl Duplex {
         Ok(self.send.send_data(body, false)?)
     }
 
-    /// The next reply; the server ending the stream is an error, as no workload asks for it.
+    /// The next response. The end of the stream is an error, since no workload expects it.
     pub async fn next(&mut self) -> Result<Outline, CallError> {
         if let DuplexState::Opening(response, shape) = &mut self.state {
             let shape = *shape;
@@ -300,7 +300,7 @@ impl Replies {
         })
     }
 
-    /// The next message, or `None` behind the trailers of a call that succeeded.
+    /// The next message, or `None` after the trailers of a successful call.
     async fn next(&mut self) -> Result<Option<Outline>, CallError> {
         loop {
             if let Some(outline) = self.ready.pop_front() {

@@ -14,15 +14,15 @@ use tokio::task::JoinSet;
 
 use crate::client::{CallError, Connection, Rpc};
 use crate::server::usage::Usage;
-use crate::server::{Binary, Seat, Server, Startup};
+use crate::server::{Binary, Ports, Server, Startup};
 use crate::window::Servers;
 
 /// How long the members may take to agree on a leader once all of them are ready.
-const LEADER_WITHIN: Duration = Duration::from_secs(30);
-/// Ports handed out by the kernel can be taken by somebody else before a server binds them.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
+/// Another process can take an ephemeral port before the server binds it.
 const START_ATTEMPTS: usize = 3;
-/// Between two looks at something that is about to change.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Which members a workload's clients talk to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -34,8 +34,7 @@ pub enum Connect {
 }
 
 impl Connect {
-    /// One client alone shows the way of a request through the leader; many are spread as those
-    /// of a service are.
+    /// A single client connects to the leader, for the shortest path. Many are spread over all members.
     pub fn usual(clients: usize) -> Self {
         match clients {
             0 | 1 => Self::Leader,
@@ -44,7 +43,7 @@ impl Connect {
     }
 }
 
-/// Who leads, and since which election.
+/// The leader and its term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leadership {
     /// Where its clients connect.
@@ -57,7 +56,7 @@ pub struct Leadership {
 #[derive(Debug)]
 pub struct Cluster {
     members: Vec<Server>,
-    seats: Vec<Seat>,
+    member_ports: Vec<Ports>,
     binary: Binary,
     startup: Startup,
     directory: TempDir,
@@ -70,12 +69,12 @@ impl Cluster {
         let mut attempt = 1;
         loop {
             let directory = fresh_directory(binary)?;
-            let seats = Seat::free(nodes.max(1))?;
-            match launch(binary, &seats, directory.path()).await {
+            let member_ports = Ports::free(nodes.max(1))?;
+            match launch(binary, &member_ports, directory.path()).await {
                 Ok((members, startup)) => {
                     let cluster = Self {
                         members,
-                        seats,
+                        member_ports,
                         binary: binary.clone(),
                         startup,
                         directory,
@@ -88,17 +87,17 @@ impl Cluster {
         }
     }
 
-    /// Ends all members as an operator would (SIGTERM) and starts them again where they were.
+    /// Stops all members with SIGTERM and restarts them with the same ports and data.
     pub async fn restart(&mut self) -> anyhow::Result<()> {
         for member in &mut self.members {
-            member.ask_to_end()?;
+            member.terminate()?;
         }
         for member in &mut self.members {
-            member.ended().await?;
+            member.await_exit().await?;
         }
         let mut attempt = 1;
         loop {
-            match launch(&self.binary, &self.seats, self.directory.path()).await {
+            match launch(&self.binary, &self.member_ports, self.directory.path()).await {
                 Ok(started) => {
                     (self.members, self.startup) = started;
                     break;
@@ -110,7 +109,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Opens `count` connections, more when that makes them even over the members.
+    /// Opens `count` connections, rounded up so that each member has the same number.
     pub async fn pool(&self, connect: Connect, count: usize) -> anyhow::Result<Vec<Connection>> {
         Ok(Connection::pool(&self.addresses(connect).await?, count).await?)
     }
@@ -128,7 +127,7 @@ impl Cluster {
         self.members.len()
     }
 
-    /// How the last start went: the times of the slowest member, the CPU of all.
+    /// The last startup: the times of the slowest member, and the CPU time of all.
     pub fn startup(&self) -> Startup {
         self.startup
     }
@@ -143,9 +142,9 @@ impl Cluster {
         self.members[0].version().await
     }
 
-    /// The leader all members agree on; they are given some time for that.
+    /// Waits until all members agree on a leader.
     pub async fn leadership(&self) -> anyhow::Result<Leadership> {
-        let deadline = Instant::now() + LEADER_WITHIN;
+        let deadline = Instant::now() + LEADER_TIMEOUT;
         loop {
             let mut views = Vec::with_capacity(self.members.len());
             for member in &self.members {
@@ -155,9 +154,9 @@ impl Cluster {
                 return Ok(leadership);
             }
             if Instant::now() > deadline {
-                bail!("no leader that all members agree on within {LEADER_WITHIN:?}: {views:?}");
+                bail!("no leader that all members agree on within {LEADER_TIMEOUT:?}: {views:?}");
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -177,7 +176,7 @@ impl Servers for Cluster {
     }
 }
 
-/// What one member says of itself and of the leader.
+/// One member's Status: its ID, leader and term.
 #[derive(Debug, Clone, Copy)]
 struct View {
     address: SocketAddr,
@@ -199,8 +198,7 @@ async fn view(address: SocketAddr) -> Result<View, CallError> {
     })
 }
 
-/// The leader, if every view names the same member in the same term and that member is one of
-/// those that were asked.
+/// The leader, if all views agree on it and on the term, and it is one of the queried members.
 fn agreed(views: &[View]) -> Option<Leadership> {
     let first = views.first()?;
     let same = |view: &View| (view.leader, view.term) == (first.leader, first.term);
@@ -229,21 +227,21 @@ fn fresh_directory(binary: &Binary) -> anyhow::Result<TempDir> {
         })
 }
 
-/// Starts a member in each seat at the same moment and waits until all are ready.
+/// Starts all members at once and waits until they are ready.
 async fn launch(
     binary: &Binary,
-    seats: &[Seat],
+    member_ports: &[Ports],
     directory: &Path,
 ) -> anyhow::Result<(Vec<Server>, Startup)> {
     let mut starting = JoinSet::new();
-    for at in 0..seats.len() {
-        let mut server = Server::spawn(binary, seats, at, directory)?;
+    for at in 0..member_ports.len() {
+        let mut server = Server::spawn(binary, member_ports, at, directory)?;
         starting.spawn(async move {
             let startup = server.ready().await?;
             anyhow::Ok((at, server, startup))
         });
     }
-    let mut members = Vec::with_capacity(seats.len());
+    let mut members = Vec::with_capacity(member_ports.len());
     let mut whole = Startup::default();
     while let Some(started) = starting.join_next().await {
         match started.map_err(anyhow::Error::from).flatten() {
@@ -252,7 +250,7 @@ async fn launch(
                 members.push((at, server));
             }
             Err(error) => {
-                // The others must have let go of ports and directory before anybody tries again.
+                // The others must release their ports and directories before a retry.
                 starting.shutdown().await;
                 return Err(error);
             }
@@ -265,8 +263,7 @@ async fn launch(
     ))
 }
 
-/// Counts an attempt that failed because somebody was faster with a port; any other failure, and
-/// too many of these, are for the caller.
+/// Counts an attempt that failed on a port conflict. Returns any other error, and this one after too many attempts.
 fn retry_or_fail(attempt: &mut usize, error: anyhow::Error, binary: &Binary) -> anyhow::Result<()> {
     let port_was_taken = format!("{error:#}").contains("address already in use");
     if port_was_taken && *attempt < START_ATTEMPTS {

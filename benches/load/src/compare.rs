@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use futures::future::join_all;
 
 use crate::cluster::Cluster;
-use crate::metric::{Figures, Metric, Row};
+use crate::metric::{Measurements, Metric, Row};
 use crate::server::Binary;
 use crate::turns::Turns;
 use crate::workload::{Stage, Workload};
@@ -16,18 +16,18 @@ use crate::workload::{Stage, Workload};
 /// A workload with the name of its rows.
 #[derive(Debug, Clone)]
 pub struct Case {
-    /// What its row is called, or what the names of its phases' rows start with.
+    /// The row's name, or the prefix of its phases' row names.
     pub name: String,
     /// What to run.
     pub workload: Workload,
-    /// Members of the cluster, where it is to have others than all have.
+    /// Overrides the cluster size.
     pub members: Option<usize>,
-    /// Cases that follow one another with the same group run beside each other, in [`Turns`].
+    /// Consecutive cases of the same group are interleaved, in [`Turns`].
     pub group: Option<&'static str>,
 }
 
 impl Case {
-    /// One that runs by itself, with as many members as all have.
+    /// A case without a group, at the default cluster size.
     pub fn new(name: &str, workload: Workload) -> Self {
         Self {
             name: name.to_owned(),
@@ -55,11 +55,11 @@ pub struct Conditions {
     pub nodes: usize,
     /// Rounds of each workload: in each, one run on each side.
     pub repeat: usize,
-    /// The rest between a window's end and the reading of memory and written bytes.
+    /// The delay between the end of a window and reading memory and written bytes.
     pub settle: Duration,
 }
 
-/// One value for each round that had one: a side's figure, or the ratio of both sides'.
+/// One value per successful round: a side's measurement, or the ratio of both.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Samples(pub BTreeMap<usize, f64>);
 
@@ -80,7 +80,7 @@ impl Samples {
         }
     }
 
-    /// These divided by `others`, round by round. `None` when no round has both, or the others are nothing.
+    /// Divides by `others`, round by round. `None` if no round has both values and a nonzero divisor.
     pub fn by(&self, others: &Self) -> Option<Self> {
         let both = self.0.iter().filter_map(|(round, value)| {
             let other = others.0.get(round).filter(|other| **other > 0.0)?;
@@ -99,7 +99,7 @@ impl Samples {
     }
 }
 
-/// All that one side showed for one row.
+/// One side's samples for one row.
 pub type Measured = BTreeMap<Metric, Samples>;
 
 /// One row of the table: both sides' runs.
@@ -107,23 +107,22 @@ pub type Measured = BTreeMap<Metric, Samples>;
 pub struct Compared {
     /// The row's name.
     pub name: String,
-    /// Our figures.
+    /// Our results.
     pub ours: Measured,
-    /// etcd's figures.
+    /// etcd's results.
     pub theirs: Measured,
-    /// What went wrong, with its side.
+    /// The errors, each with its side.
     pub errors: Vec<String>,
 }
 
 impl Compared {
-    /// Ours divided by theirs, round by round: the two runs of a round follow one another, so what
-    /// else the machine was doing is much the same for both. `None` when no round has a figure of
-    /// both sides, or etcd's is nothing.
+    /// Ours divided by theirs, round by round. The two runs of a round are consecutive, so they see similar background
+    /// load. `None` if no round has both values and a nonzero one for etcd.
     pub fn ratios(&self, metric: Metric) -> Option<Samples> {
         self.ours.get(&metric)?.by(self.theirs.get(&metric)?)
     }
 
-    /// What a goal is held against: the ratios, or our figures where these say enough.
+    /// The values that a goal applies to: the ratios, or our own values for a standalone metric.
     pub fn judged(&self, metric: Metric) -> Option<Samples> {
         if metric.stands_alone() {
             self.ours.get(&metric).cloned()
@@ -133,10 +132,9 @@ impl Compared {
     }
 }
 
-/// Runs all cases, round after round, telling `progress` what is under way, and adds their rows to `all` run by run,
-/// so that a caller who drops this future midway keeps what was measured. A run that fails leaves
-/// its error in the row and the others go on: one broken workload must not hide the rest of a long
-/// table.
+/// Runs all cases for all rounds, and reports to `progress`. Rows are added to `all` after each run, so that a caller
+/// who drops this future keeps the partial results. A failed run records its error in its row and does not stop the
+/// others.
 pub async fn run(
     cases: &[Case],
     conditions: &Conditions,
@@ -158,7 +156,7 @@ pub(crate) async fn run_round(
     progress: &mut impl Write,
 ) -> anyhow::Result<()> {
     let mut sides = [&conditions.ours, &conditions.theirs];
-    // Who goes first alternates, so that a machine that tires or warms up is fair.
+    // Alternate the order, so that drift of the machine affects both sides.
     sides.rotate_left(round % 2);
     for group in cases.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
         for side in sides {
@@ -177,7 +175,7 @@ pub(crate) async fn run_round(
     Ok(())
 }
 
-/// One run of each case on one side; that of a case which failed is a row with its error.
+/// Runs each case once on one side. A failed case yields a row with its error.
 async fn in_turns(cases: &[Case], binary: &Binary, conditions: &Conditions) -> Vec<Row> {
     let turns = Turns::of(cases.len());
     let runs = cases.iter().map(async |case| {
@@ -185,7 +183,7 @@ async fn in_turns(cases: &[Case], binary: &Binary, conditions: &Conditions) -> V
         rows.unwrap_or_else(|error| {
             vec![Row {
                 name: case.name.clone(),
-                figures: Figures::new(),
+                measurements: Measurements::new(),
                 error: Some(format!("{error:#}")),
             }]
         })
@@ -226,16 +224,20 @@ fn row_named<'a>(rows: &'a mut Vec<Compared>, name: &str) -> &'a mut Compared {
     &mut rows[at]
 }
 
-/// Adds what a run of `side` showed for one row.
+/// Adds one run's results for `side` to its row.
 pub fn add(rows: &mut Vec<Compared>, side: &str, round: usize, row: Row) {
     let compared = row_named(rows, &row.name);
-    let figures = if side == crate::OURS {
+    let measurements = if side == crate::OURS {
         &mut compared.ours
     } else {
         &mut compared.theirs
     };
-    for (metric, value) in row.figures {
-        figures.entry(metric).or_default().0.insert(round, value);
+    for (metric, value) in row.measurements {
+        measurements
+            .entry(metric)
+            .or_default()
+            .0
+            .insert(round, value);
     }
     if let Some(error) = row.error {
         compared.errors.push(format!("{side}: {error}"));

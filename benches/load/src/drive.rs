@@ -17,21 +17,21 @@ pub use self::quota::{Budget, Quota};
 
 /// Requests before the window get numbers from here on, so that the measured ones start at 0.
 const WARMUP_NUMBERS: u64 = 1 << 40;
-/// A client that was refused asks again within this time.
+/// The maximum backoff after a rejection.
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-/// What a reply has to say about the revision, given the last one this client saw.
+/// How a response's revision must relate to the last one that this client saw.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
     /// A write: greater than the last.
     Greater,
     /// A linearizable read: not less than the last.
     NotLess,
-    /// A serializable read or a call that says nothing of order: any revision.
+    /// A serializable read, or a call without ordering guarantees: any revision.
     Any,
 }
 
-/// One kind of request: what the `number`th looks like and what its reply must hold.
+/// One kind of request: builds the `number`th request and checks its response.
 pub trait Operation: Send + Sync + 'static {
     /// The call and its framed message.
     fn call(&self, number: u64) -> (Rpc, Bytes);
@@ -39,25 +39,26 @@ pub trait Operation: Send + Sync + 'static {
     /// What the revision of its reply must be.
     fn order(&self, number: u64) -> Order;
 
-    /// Whether the reply is right, apart from its revision; the text says what is wrong.
+    /// Checks the response, apart from its revision.
     fn check(&self, number: u64, reply: &Outline) -> Result<(), String>;
 
-    /// Whether more of it is asked than a server can do: then refusals and timeouts are counted, and the client goes on.
+    /// Whether it deliberately overloads the server. Rejections and timeouts are then counted, and the client
+    /// continues.
     fn is_overload(&self) -> bool {
         false
     }
 }
 
-/// What a loop did.
+/// The results of a closed loop.
 #[derive(Debug)]
 pub struct Outcome {
-    /// Requests answered rightly.
+    /// Requests with a correct response.
     pub done: u64,
     /// Requests that failed.
     pub failed: u64,
-    /// Requests of an overload that were turned away as too many.
+    /// Requests that an overloaded server rejected.
     pub refused: u64,
-    /// Of those done, the writes.
+    /// The successful writes.
     pub writes: u64,
     /// The first failure.
     pub error: Option<String>,
@@ -66,7 +67,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Nothing done yet.
+    /// An empty outcome.
     pub fn empty() -> Self {
         Self {
             done: 0,
@@ -79,7 +80,7 @@ impl Outcome {
         }
     }
 
-    /// Requests that were made, whatever came of them.
+    /// All requests, whatever their result.
     pub fn tried(&self) -> u64 {
         self.done + self.failed + self.refused
     }
@@ -102,29 +103,29 @@ impl Outcome {
 
 /// An outcome that many clients add to.
 #[derive(Debug)]
-pub struct Tally(Mutex<Outcome>);
+pub struct SharedOutcome(Mutex<Outcome>);
 
-impl Tally {
-    /// Nothing done yet.
+impl SharedOutcome {
+    /// An empty outcome.
     pub fn empty() -> Self {
         Self(Mutex::new(Outcome::empty()))
     }
 
-    /// The outcome so far, to add to; not to be held while waiting for anything.
+    /// Locks the outcome. Do not hold the guard across an await.
     pub fn lock(&self) -> MutexGuard<'_, Outcome> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The outcome so far, which then starts anew.
+    /// Returns the outcome and resets it.
     pub fn take(&self) -> Outcome {
         std::mem::replace(&mut *self.lock(), Outcome::empty())
     }
 }
 
-/// What the clients of one loop share.
+/// State shared by the clients of one loop.
 struct Shared<O> {
     operation: Arc<O>,
-    tally: Tally,
+    totals: SharedOutcome,
 }
 
 /// One client of a loop.
@@ -133,15 +134,15 @@ struct Client {
     last_revision: i64,
 }
 
-/// The clients of a loop that can stop and go on.
+/// The clients of a resumable closed loop.
 pub struct Clients<O> {
     shared: Arc<Shared<O>>,
-    /// Those that have not failed.
+    /// The clients that have not failed.
     clients: Vec<Client>,
 }
 
 impl<O: Operation> Clients<O> {
-    /// So many, spread over `pool`.
+    /// Creates `clients` clients, spread over `pool`.
     pub fn new(pool: &[Connection], clients: usize, operation: &Arc<O>) -> Self {
         let client = |at| Client {
             connection: Connection::clone(&pool[at % pool.len()]),
@@ -150,21 +151,21 @@ impl<O: Operation> Clients<O> {
         Self {
             shared: Arc::new(Shared {
                 operation: operation.clone(),
-                tally: Tally::empty(),
+                totals: SharedOutcome::empty(),
             }),
             clients: (0..clients).map(client).collect(),
         }
     }
 
     /// Makes the next requests, until the budget is used up.
-    pub async fn go_on(&mut self, budget: Budget) {
-        let made = self.shared.tally.lock().tried();
+    pub async fn resume(&mut self, budget: Budget) {
+        let made = self.shared.totals.lock().tried();
         self.run(&Arc::new(Quota::from(made, budget))).await;
     }
 
-    /// What they have done.
+    /// Their accumulated outcome.
     pub fn outcome(self) -> Outcome {
-        self.shared.tally.take()
+        self.shared.totals.take()
     }
 
     async fn run(&mut self, quota: &Arc<Quota>) {
@@ -189,7 +190,7 @@ pub async fn closed_loop<O: Operation>(
     closed_loop_of(pool, clients, operation, &Arc::new(Quota::new(budget))).await
 }
 
-/// The same before the window: connections, caches and stacks grow to size.
+/// Runs a closed loop before the window, to warm up connections, caches and stacks.
 pub async fn warm_up<O: Operation>(
     pool: &[Connection],
     clients: usize,
@@ -200,7 +201,7 @@ pub async fn warm_up<O: Operation>(
     closed_loop_of(pool, clients, operation, &Arc::new(quota)).await
 }
 
-/// The same for as long as `quota` gives numbers, which somebody else can end.
+/// Runs a closed loop until `quota` is exhausted or ended.
 pub async fn closed_loop_of<O: Operation>(
     pool: &[Connection],
     clients: usize,
@@ -212,7 +213,7 @@ pub async fn closed_loop_of<O: Operation>(
     clients.outcome()
 }
 
-/// Gives the client back unless it has failed.
+/// Returns the client unless it has failed.
 async fn one_client<O: Operation>(
     shared: Arc<Shared<O>>,
     quota: Arc<Quota>,
@@ -233,20 +234,20 @@ async fn one_client<O: Operation>(
         match checked {
             Ok(revision) => {
                 client.last_revision = revision;
-                let mut outcome = shared.tally.lock();
+                let mut outcome = shared.totals.lock();
                 outcome.record(latency);
                 outcome.writes += u64::from(order == Order::Greater);
             }
             Err(error) if shared.operation.is_overload() && error.is_too_many_requests() => {
-                shared.tally.lock().refused += 1;
+                shared.totals.lock().refused += 1;
                 let part = mix(0, number) as f64 / u64::MAX as f64;
                 tokio::time::sleep(BACKOFF_MAX.mul_f64(part)).await;
             }
             Err(error) if shared.operation.is_overload() && error.is_timeout() => {
-                shared.tally.lock().failed += 1;
+                shared.totals.lock().failed += 1;
             }
             Err(error) => {
-                shared.tally.lock().fail(&error);
+                shared.totals.lock().fail(&error);
                 return None;
             }
         }

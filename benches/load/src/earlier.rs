@@ -16,13 +16,13 @@ use crate::report::{show_extremes, show_ratio};
 /// The name of the earlier build's side.
 pub const EARLIER: &str = "earlier";
 
-/// So many rounds are run of a workload that stays in doubt.
+/// The most rounds for an inconclusive workload.
 const ROUNDS: usize = 7;
 
 /// Runs the cases that have goals on both builds, the earlier one being `conditions.theirs`, and writes a table to `out`.
 ///
 /// # Errors
-/// A run failed, or a figure with a goal has fallen behind; these are named.
+/// A run failed, or a metric with a goal has regressed. The error names them.
 pub async fn compare(
     cases: &[Case],
     goals: &[Goal],
@@ -33,21 +33,21 @@ pub async fn compare(
     let run = async |round, cases: &[Case], rows: &mut Vec<Compared>| {
         compare::run_round(round, cases, conditions, rows, progress).await
     };
-    let figures = measure(cases, goals, conditions.repeat, run).await?;
+    let comparisons = measure(cases, goals, conditions.repeat, run).await?;
     writeln!(out)?;
-    table(&figures).plain(out)?;
-    judge(&figures)
+    table(&comparisons).plain(out)?;
+    check(&comparisons)
 }
 
-/// A figure with a goal, and what both builds showed.
-struct Figure {
+/// Both builds' results for one goal.
+struct Comparison {
     goal: Goal,
     row: Compared,
     /// The median of the rounds' ratios, ours to the earlier build's.
     ratio: f64,
 }
 
-impl Figure {
+impl Comparison {
     fn of(goal: Goal, rows: &[Compared]) -> anyhow::Result<Self> {
         let row = rows.iter().find(|row| row.name == goal.row);
         let (row, ratios) = row
@@ -57,7 +57,7 @@ impl Figure {
         Ok(Self { goal, row, ratio })
     }
 
-    /// How many times as bad ours is.
+    /// The factor by which ours is worse.
     fn worse(&self) -> f64 {
         match self.goal.metric.more_is_better() {
             true => self.ratio.recip(),
@@ -65,46 +65,48 @@ impl Figure {
         }
     }
 
-    /// Whether it is more than half of the way to a drop, so that noise may be hiding one.
-    fn is_in_doubt(&self) -> bool {
+    /// Whether it is more than halfway to a regression, so that noise may be hiding one.
+    fn is_inconclusive(&self) -> bool {
         self.worse() > tolerance(self.goal.metric).sqrt()
     }
 
-    fn has_fallen(&self) -> bool {
+    fn has_regressed(&self) -> bool {
         self.worse() > tolerance(self.goal.metric)
     }
 }
 
-/// Has `run` add `at_least` so many rounds of each case that has goals, and further ones while one of its figures is in doubt.
+/// Runs `at_least` rounds of each case that has goals, and more while one of its results is inconclusive.
 async fn measure(
     cases: &[Case],
     goals: &[Goal],
     at_least: usize,
     mut run: impl AsyncFnMut(usize, &[Case], &mut Vec<Compared>) -> anyhow::Result<()>,
-) -> anyhow::Result<Vec<Figure>> {
+) -> anyhow::Result<Vec<Comparison>> {
     let has_goal = |case: &Case| goals.iter().any(|goal| case.has_row(goal.row));
-    let is_asked = |goal: &&Goal| cases.iter().any(|case| case.has_row(goal.row));
+    let is_selected = |goal: &&Goal| cases.iter().any(|case| case.has_row(goal.row));
     let mut open: Vec<Case> = cases.iter().filter(|it| has_goal(it)).cloned().collect();
     ensure!(!open.is_empty(), "none of these rows has a goal to compare");
-    let (mut rows, mut figures) = (Vec::new(), Vec::new());
+    let (mut rows, mut comparisons) = (Vec::new(), Vec::new());
     for round in 0..ROUNDS.max(at_least) {
         run(round, &open, &mut rows).await?;
         if let Some(row) = rows.iter().find(|row| !row.errors.is_empty()) {
             bail!("{}: {}", row.name, row.errors.join("; "));
         }
-        let asked = goals.iter().filter(is_asked);
-        figures = asked
-            .map(|goal| Figure::of(*goal, &rows))
+        let selected = goals.iter().filter(is_selected);
+        comparisons = selected
+            .map(|goal| Comparison::of(*goal, &rows))
             .collect::<anyhow::Result<_>>()?;
         open.retain(|case| {
-            let doubts = |figure: &Figure| case.has_row(figure.goal.row) && figure.is_in_doubt();
-            round + 1 < at_least || figures.iter().any(doubts)
+            let needs_rerun = |comparison: &Comparison| {
+                case.has_row(comparison.goal.row) && comparison.is_inconclusive()
+            };
+            round + 1 < at_least || comparisons.iter().any(needs_rerun)
         });
     }
-    Ok(figures)
+    Ok(comparisons)
 }
 
-fn table(figures: &[Figure]) -> Grid {
+fn table(comparisons: &[Comparison]) -> Grid {
     let head = [
         "workload",
         "figure",
@@ -116,10 +118,10 @@ fn table(figures: &[Figure]) -> Grid {
         "verdict",
     ];
     let mut grid = Grid::new(head.map(str::to_owned).to_vec(), 2);
-    for figure in figures {
-        let (row, metric) = (&figure.row, figure.goal.metric);
+    for comparison in comparisons {
+        let (row, metric) = (&comparison.row, comparison.goal.metric);
         let ratios = row.ratios(metric).unwrap_or_default();
-        let verdict = match figure.has_fallen() {
+        let verdict = match comparison.has_regressed() {
             true => "regressed",
             false => "holds",
         };
@@ -128,7 +130,7 @@ fn table(figures: &[Figure]) -> Grid {
             metric.title().to_owned(),
             metric.show(row.ours[&metric].median()),
             metric.show(row.theirs[&metric].median()),
-            show_ratio(figure.ratio),
+            show_ratio(comparison.ratio),
             show_extremes(&ratios),
             ratios.0.len().to_string(),
             verdict.to_owned(),
@@ -137,14 +139,20 @@ fn table(figures: &[Figure]) -> Grid {
     grid
 }
 
-fn judge(figures: &[Figure]) -> anyhow::Result<()> {
-    let line = |Figure { goal, ratio, .. }: &Figure| {
+fn check(comparisons: &[Comparison]) -> anyhow::Result<()> {
+    let line = |Comparison { goal, ratio, .. }: &Comparison| {
         let (title, ratio) = (goal.metric.title(), show_ratio(*ratio));
         format!("{}, {title}: {ratio} of the earlier build's", goal.row)
     };
-    let fallen = figures.iter().filter(|figure| figure.has_fallen());
-    let fallen: Vec<String> = fallen.map(line).collect();
-    ensure!(fallen.is_empty(), "regressed:\n  {}", fallen.join("\n  "));
+    let regressed = comparisons
+        .iter()
+        .filter(|comparison| comparison.has_regressed());
+    let regressed: Vec<String> = regressed.map(line).collect();
+    ensure!(
+        regressed.is_empty(),
+        "regressed:\n  {}",
+        regressed.join("\n  ")
+    );
     Ok(())
 }
 

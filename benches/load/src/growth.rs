@@ -1,6 +1,6 @@
 //! Scalability sweeps: one workload with a growing number of keys, clients or watchers, as tables and charts.
 
-mod picture;
+mod chart;
 
 use std::path::Path;
 
@@ -14,12 +14,12 @@ use crate::workload::put::Put;
 use crate::workload::range::Range;
 use crate::workload::watch::Watch;
 use crate::workload::{Traffic, Workload};
-use picture::{Line, Picture};
+use chart::{Chart, Line};
 
-/// For how long each load goes on at most, in seconds.
+/// The maximum duration of each load, in seconds.
 const SECONDS: f64 = 3.0;
 
-/// Up to a million keys an operation costs half as much again as among ten thousand, at most.
+/// With up to a million keys, an operation costs at most 1.5 times as much as with ten thousand.
 pub const GOALS: &[Goal] = &[
     flat("put: 100000 keys"),
     flat("put: 1000000 keys"),
@@ -40,75 +40,75 @@ const fn flat(row: &'static str) -> Goal {
     goal(row, Metric::TimesFirstCpu, None, 1.5)
 }
 
-/// One kind of work with more and more of one thing.
+/// One workload at increasing values of one parameter.
 #[derive(Debug, Clone)]
 pub struct Sweep {
-    /// The work.
+    /// The workload's name.
     pub work: &'static str,
-    /// The thing.
-    pub thing: &'static str,
-    /// What is drawn, a picture for each.
+    /// The parameter's name.
+    pub parameter: &'static str,
+    /// The metrics to plot, one chart each.
     pub metrics: &'static [Metric],
-    /// How many of the thing, and the work with them.
+    /// Each value of the parameter, with its workload.
     pub points: Vec<(u32, Workload)>,
 }
 
 impl Sweep {
     fn new(
         work: &'static str,
-        thing: &'static str,
+        parameter: &'static str,
         counts: &[u32],
         make: impl Fn(u32) -> Workload,
     ) -> Self {
         Self {
             work,
-            thing,
+            parameter,
             metrics: &[Metric::CpuUsPerOp],
             points: counts.iter().map(|count| (*count, make(*count))).collect(),
         }
     }
 
-    /// What the row of a point is called.
+    /// The row name of a point.
     fn row(&self, count: u32) -> String {
-        format!("{}: {count} {}", self.work, self.thing)
+        format!("{}: {count} {}", self.work, self.parameter)
     }
 
-    /// What is to be run.
+    /// The cases to run.
     pub fn cases(&self) -> impl Iterator<Item = Case> {
         self.points.iter().map(|(count, workload)| Case {
             name: self.row(*count),
             workload: workload.clone(),
-            members: (self.thing == MEMBERS).then_some(*count as usize),
-            group: (self.thing == KEYS).then_some(self.work),
+            members: (self.parameter == MEMBERS).then_some(*count as usize),
+            group: (self.parameter == KEYS).then_some(self.work),
         })
     }
 
-    /// The name of a picture's file.
+    /// A chart's file name.
     fn file(&self, metric: Metric) -> String {
         let what = match metric {
             Metric::CpuUsPerOp => self.work,
             other => other.title(),
         };
-        format!("{what} by {}.svg", self.thing).replace([' ', '/'], "-")
+        format!("{what} by {}.svg", self.parameter).replace([' ', '/'], "-")
     }
 
-    fn picture(&self, metric: Metric, rows: &[Compared]) -> Picture {
-        let line = |name, figures: fn(&Compared) -> &Measured| {
+    fn chart(&self, metric: Metric, rows: &[Compared]) -> Chart {
+        let line = |name, measurements: fn(&Compared) -> &Measured| {
             let point = |(count, _): &(u32, Workload)| {
                 let name = self.row(*count);
                 let row = rows.iter().find(|row| row.name == name)?;
-                let figure = figures(row).get(&metric)?.median();
-                Some((f64::from(*count), figure)).filter(|_| figure > 0.0)
+                let median = measurements(row).get(&metric)?.median();
+                Some((f64::from(*count), median)).filter(|_| median > 0.0)
             };
             Line {
                 name,
                 points: self.points.iter().filter_map(point).collect(),
             }
         };
-        Picture {
+        Chart {
             title: self.work.to_owned(),
-            across: self.thing.to_owned(),
-            up: metric.title().to_owned(),
+            x_axis: self.parameter.to_owned(),
+            y_axis: metric.title().to_owned(),
             lines: [
                 line(crate::OURS, |row| &row.ours),
                 line(crate::THEIRS, |row| &row.theirs),
@@ -125,9 +125,9 @@ fn traffic(clients: usize) -> Traffic {
     }
 }
 
-/// Events told while there are so many keys.
+/// A watch workload on a store with `filled` keys.
 fn watch(watchers: u32, filled: u32) -> Workload {
-    // As many events come of a few changes as of many where few look.
+    // More watchers get fewer changes, to keep the number of events similar.
     let total = (20_000_000 / u64::from(watchers)).clamp(1_000, 20_000);
     Workload::Watch(Watch {
         watchers: watchers.into(),
@@ -138,12 +138,12 @@ fn watch(watchers: u32, filled: u32) -> Workload {
     })
 }
 
-/// The sweeps with goals: their points take turns.
+/// The parameter of the sweeps with goals, whose points are interleaved.
 const KEYS: &str = "keys";
-/// What all other sweeps have as many of as `--nodes` says.
+/// The cluster size parameter. Other sweeps take the size from `--nodes`.
 const MEMBERS: &str = "members";
 
-/// All of them, with so many keys at most.
+/// All sweeps, with at most `keys_max` keys.
 pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
     let mut all_keys = vec![10_000, 100_000, 1_000_000, 10_000_000];
     all_keys.retain(|keys| *keys <= keys_max);
@@ -242,12 +242,12 @@ pub fn sweeps(keys_max: u32) -> Vec<Sweep> {
 
 /// Adds to each row how its cost compares with that at the first point of its sweep.
 pub fn relate(sweeps: &[Sweep], rows: &mut [Compared]) {
-    let relate = |figures: &mut Measured, first: &Measured| {
-        let costs = figures
+    let relate = |measurements: &mut Measured, first: &Measured| {
+        let costs = measurements
             .get(&Metric::CpuUsPerOp)
             .zip(first.get(&Metric::CpuUsPerOp));
         let times = costs.and_then(|(cost, first)| cost.by(first));
-        figures.extend(times.map(|times| (Metric::TimesFirstCpu, times)));
+        measurements.extend(times.map(|times| (Metric::TimesFirstCpu, times)));
     };
     for sweep in sweeps {
         let names: Vec<String> = sweep.cases().map(|case| case.name).collect();
@@ -265,25 +265,24 @@ pub fn relate(sweeps: &[Sweep], rows: &mut [Compared]) {
     }
 }
 
-/// Draws what was measured, a file for each of them.
+/// Writes one chart per sweep and metric.
 ///
 /// # Errors
 /// A file cannot be written.
-pub fn draw(sweeps: &[Sweep], rows: &[Compared], folder: &Path) -> anyhow::Result<()> {
-    std::fs::create_dir_all(folder)
-        .with_context(|| format!("cannot create {}", folder.display()))?;
+pub fn draw(sweeps: &[Sweep], rows: &[Compared], dir: &Path) -> anyhow::Result<()> {
+    std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     let all = sweeps.iter().flat_map(|sweep| {
         let metrics = sweep.metrics.iter();
         metrics.map(move |metric| (sweep, *metric))
     });
     for (sweep, metric) in all {
-        let picture = sweep.picture(metric, rows);
-        // One that was interrupted may have nothing to show.
-        if picture.lines.iter().all(|line| line.points.is_empty()) {
+        let chart = sweep.chart(metric, rows);
+        // An interrupted sweep may have no data.
+        if chart.lines.iter().all(|line| line.points.is_empty()) {
             continue;
         }
-        let text = picture.svg()?;
-        crate::write_file(&folder.join(sweep.file(metric)), |file| {
+        let text = chart.svg()?;
+        crate::write_file(&dir.join(sweep.file(metric)), |file| {
             std::io::Write::write_all(file, text.as_bytes())
         })?;
     }

@@ -3,10 +3,10 @@
 
 use bytes::Bytes;
 
-/// What every generated key starts with.
+/// The prefix of all generated keys.
 const PREFIX: &str = "load/";
 
-/// The first key behind all generated ones.
+/// The end of the range of generated keys.
 pub const RANGE_END: &[u8] = b"load0";
 
 /// The start of all generated keys.
@@ -25,8 +25,8 @@ pub fn mix(seed: u64, number: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// Distinct values begin at so many places of one random string: neighbours in a store have next to nothing in common.
-const PLACES: usize = 16 << 20;
+/// Distinct values start at this many offsets of one random string, so that neighbouring values barely overlap.
+const OFFSETS: usize = 16 << 20;
 
 fn random_bytes(seed: u64, len: usize) -> Bytes {
     let byte = |at| mix(!seed, at).to_le_bytes()[0];
@@ -60,7 +60,7 @@ impl Keys {
     /// With another value for each put, so that a store gains nothing by compressing them.
     pub fn with_distinct_values(self) -> Self {
         Self {
-            values: random_bytes(self.seed, self.value_size + PLACES),
+            values: random_bytes(self.seed, self.value_size + OFFSETS),
             ..self
         }
     }
@@ -86,12 +86,12 @@ impl Keys {
 
     /// The value of the `number`th put.
     pub fn value(&self, number: u64) -> Bytes {
-        let places = self.values.len() - self.value_size + 1;
-        let from = self.dice(number, places as u64) as usize;
+        let offsets = self.values.len() - self.value_size + 1;
+        let from = self.dice(number, offsets as u64) as usize;
         self.values.slice(from..from + self.value_size)
     }
 
-    /// A number in `0..bound` that goes with the `number`th request, apart from its key.
+    /// A pseudorandom number in `0..bound` for the `number`th request, independent of its key.
     pub fn dice(&self, number: u64, bound: u64) -> u64 {
         mix(self.seed ^ 0x5bd1_e995, number) % bound
     }

@@ -15,7 +15,7 @@ use crate::metric::Metric;
 use crate::plan::Goal;
 use crate::report::show_ratio;
 
-/// What is read of a report.
+/// The fields that are read from an earlier report.
 #[derive(Debug, Deserialize)]
 struct Earlier {
     about: About,
@@ -25,7 +25,7 @@ struct Earlier {
 
 #[derive(Debug, Deserialize)]
 struct About {
-    /// RFC 3339, in UTC: what is later sorts behind.
+    /// RFC 3339 in UTC, which sorts chronologically.
     began: String,
     kernel: String,
     nodes: usize,
@@ -60,7 +60,7 @@ impl Earlier {
         self.goals.iter().find(same)?.ratio
     }
 
-    /// Our figures of a row.
+    /// Our samples for a row.
     fn ours(&self, row: &str, metric: Metric) -> Option<Samples> {
         let row = self.rows.iter().find(|recorded| recorded.name == row)?;
         let side = row.metrics.get(&metric)?.ours.as_ref()?;
@@ -68,11 +68,11 @@ impl Earlier {
     }
 }
 
-/// Below this ratio of processor times the two sides do not do the same kind of work: one walks through memory where
-/// the other only answers, and a busy machine does not slow both alike.
+/// Below this CPU time ratio the two sides do different kinds of work (one scans memory, the other only responds), and
+/// a busy machine does not slow both alike.
 const UNLIKE_WORK: f64 = 0.1;
 
-/// By how much a ratio has to be worse before it counts. What was counted repeats well, what a clock said does not.
+/// The factor by which a ratio must worsen to count. Counters are reproducible; timings are not.
 pub(crate) fn tolerance(metric: Metric) -> f64 {
     match metric {
         Metric::CpuUsPerOp | Metric::WrittenBytesPerOp | Metric::RssMib | Metric::PeakRssMib => {
@@ -82,22 +82,26 @@ pub(crate) fn tolerance(metric: Metric) -> f64 {
     }
 }
 
-/// Fails, naming them, when there are figures that [have fallen behind](fallen_behind).
+/// Fails if there are [`regressions`], and names them.
 ///
 /// # Errors
-/// As [`fallen_behind`], and that.
+/// A regression, or an error of [`regressions`].
 pub fn compare(path: &Path, nodes: usize, rows: &[Compared], goals: &[Goal]) -> anyhow::Result<()> {
-    let fallen = fallen_behind(path, nodes, rows, goals)?;
-    ensure!(fallen.is_empty(), "regressed:\n  {}", fallen.join("\n  "));
+    let regressed = regressions(path, nodes, rows, goals)?;
+    ensure!(
+        regressed.is_empty(),
+        "regressed:\n  {}",
+        regressed.join("\n  ")
+    );
     Ok(())
 }
 
-/// The figures with a goal that are clearly worse than in the newest report at `path`, a file of `--json` or a folder of
-/// them, that has them for as many members; a line for each, and one that names the report.
+/// Finds the metrics with a goal that are clearly worse than in the newest matching report for this cluster size.
+/// `path` is a `--json` file or a directory of them. Returns one line per metric, and one that names the report.
 ///
 /// # Errors
-/// The path cannot be read. Files that are no reports are passed over.
-pub fn fallen_behind(
+/// The path cannot be read. Files that are not reports are skipped.
+pub fn regressions(
     path: &Path,
     nodes: usize,
     rows: &[Compared],
@@ -114,20 +118,20 @@ pub fn fallen_behind(
     let Some(last) = last else {
         return Ok(Vec::new());
     };
-    let mut fallen: Vec<String> = goals
+    let mut regressed: Vec<String> = goals
         .iter()
-        .filter_map(|goal| fall(&last, rows, goal))
+        .filter_map(|goal| regression(&last, rows, goal))
         .collect();
-    if !fallen.is_empty() {
+    if !regressed.is_empty() {
         let About { began, kernel, .. } = &last.about;
-        fallen.push(format!(
+        regressed.push(format!(
             "compared with the run of {began} on Linux {kernel}"
         ));
     }
-    Ok(fallen)
+    Ok(regressed)
 }
 
-fn fall(last: &Earlier, rows: &[Compared], goal: &Goal) -> Option<String> {
+fn regression(last: &Earlier, rows: &[Compared], goal: &Goal) -> Option<String> {
     let then = last.ratio(goal)?;
     let row = rows.iter().find(|row| row.name == goal.row)?;
     let is_unlike = goal.metric == Metric::CpuUsPerOp && then < UNLIKE_WORK;
@@ -136,7 +140,7 @@ fn fall(last: &Earlier, rows: &[Compared], goal: &Goal) -> Option<String> {
         _ => (then, row.judged(goal.metric)?, ""),
     };
     let (least, most) = now.extremes();
-    // Only what every round says is more than noise.
+    // Only a regression in every round is more than noise.
     let (best, worse) = if goal.metric.more_is_better() {
         (most, then / most)
     } else {
@@ -153,7 +157,7 @@ fn fall(last: &Earlier, rows: &[Compared], goal: &Goal) -> Option<String> {
     })
 }
 
-/// Our processor time divided by the generator's in the same run: the median of the earlier rounds, and these rounds.
+/// Our CPU time divided by the generator's in the same run: the median of the earlier rounds, and these rounds.
 fn beside_the_generator(last: &Earlier, row: &Compared) -> Option<(f64, Samples)> {
     let (server, generator) = (Metric::CpuUsPerOp, Metric::GeneratorCpuUsPerOp);
     let earlier = |metric| last.ours(&row.name, metric);

@@ -43,8 +43,8 @@ pub const OURS: &str = "ours";
 /// The name of the other side.
 pub const THEIRS: &str = "etcd";
 
-/// Does what the command line says: figures to `out`, progress to `progress`. Fails when
-/// anything was answered wrongly, after the report is written.
+/// Runs the command, with results to `out` and progress to `progress`. If any response was wrong, it fails after
+/// writing the report.
 pub async fn run(cli: &Cli, out: &mut impl Write, progress: &mut impl Write) -> anyhow::Result<()> {
     let (cases, goals) = plan(cli)?;
     let options = &cli.options;
@@ -70,7 +70,7 @@ pub async fn run(cli: &Cli, out: &mut impl Write, progress: &mut impl Write) -> 
     if let What::Growth { keys, .. } = &cli.what {
         growth::relate(&growth::sweeps(*keys), &mut rows);
     }
-    // What was measured until then took its time, so it is told in any case.
+    // Report partial results too, since they took long to measure.
     if let Some(about) = &about {
         let report = Report {
             rows: &rows,
@@ -99,7 +99,7 @@ pub async fn run(cli: &Cli, out: &mut impl Write, progress: &mut impl Write) -> 
     })
 }
 
-/// What ends a measurement before its time.
+/// The signals that interrupt a measurement.
 struct Signals {
     interrupt: Signal,
     terminate: Signal,
@@ -113,7 +113,7 @@ impl Signals {
         })
     }
 
-    /// Drops `measure` when one comes, which kills its servers and removes their directories.
+    /// Drops `measure` on a signal, which kills its servers and removes their directories.
     async fn end(
         &mut self,
         measure: impl Future<Output = anyhow::Result<()>>,
@@ -143,7 +143,7 @@ fn plan(cli: &Cli) -> anyhow::Result<(Vec<Case>, &'static [Goal])> {
     }
 }
 
-/// Those whose names contain one of these, or all if nothing is asked for.
+/// The cases whose names contain one of `only`; all if it is empty.
 fn wanted(mut cases: Vec<Case>, only: &[String]) -> anyhow::Result<Vec<Case>> {
     cases.retain(|case| only.is_empty() || only.iter().any(|part| case.name.contains(part)));
     if cases.is_empty() {
@@ -170,7 +170,7 @@ fn write_report(
     Ok(())
 }
 
-/// Makes a file of what `write` puts out.
+/// Writes the output of `write` to a file.
 pub fn write_file(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> std::io::Result<()>,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// One figure of one run. The order is the order of the table's columns.
+/// A quantity that a run measures, in the order of the table's columns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Metric {
@@ -14,17 +14,17 @@ pub enum Metric {
     P50Us,
     /// 99th percentile of the latency of an operation.
     P99Us,
-    /// How many times as long the 99th percentile is as it was without what is measured here.
+    /// The 99th percentile relative to that without the measured background work.
     TimesQuietP99,
     /// How long the store's own work took beside the load.
     TookMs,
-    /// The server's user and system time, all threads, over the measured window, per operation;
-    /// of a cluster, as all figures of processes here, the sum over its members.
+    /// The server's user and system time per operation, over all threads and the whole window. Like all process
+    /// metrics, it is summed over the members.
     CpuUsPerOp,
-    /// How many times as much that is as at the first point of its sweep, in the same round.
+    /// CPU time relative to the first point of the sweep, in the same round.
     TimesFirstCpu,
-    /// What the server caused to be written to disk, per operation. Includes one second of rest
-    /// after the window, so that writing a moment later does not look like writing less.
+    /// Bytes that the server wrote to disk, per operation. It includes one second after the window, so that deferred
+    /// writes count.
     WrittenBytesPerOp,
     /// The server's resident memory one second after the window.
     RssMib,
@@ -32,25 +32,25 @@ pub enum Metric {
     PeakRssMib,
     /// From starting the process to its client port accepting a connection.
     ListeningMs,
-    /// From starting the process to `/readyz` answering 200.
+    /// From starting the process until `/readyz` returns 200.
     ReadyMs,
     /// The server's CPU time from its start until it was ready.
     StartCpuMs,
-    /// What the generator itself used per operation: it shares the machine with the server.
+    /// The generator's own CPU time per operation; it shares the machine with the server.
     GeneratorCpuUsPerOp,
-    /// The part of the machine's cores that neither the server nor the generator was using during
-    /// the window, but somebody else: times are only worth something where this is small.
+    /// The share of the machine's CPU that other processes used during the window. Timings are meaningful only if it is
+    /// small.
     OthersCpuPercent,
     /// Elections of a leader during the window; every one of them stops a cluster for a moment.
     Elections,
-    /// Operations turned away as too many, in per cent of those tried.
+    /// Operations rejected as too many requests, in per cent of those tried.
     RefusedPercent,
     /// Failed operations in per cent of those tried.
     ErrorPercent,
 }
 
 impl Metric {
-    /// The head of the metric's column.
+    /// The metric's column header.
     pub fn title(self) -> &'static str {
         match self {
             Self::OpsPerSecond => "ops/s",
@@ -74,7 +74,7 @@ impl Metric {
         }
     }
 
-    /// The figure in the unit of the title.
+    /// Formats a value in the unit of the title.
     pub fn show(self, value: f64) -> String {
         let value = match self {
             Self::P50Us | Self::P99Us => value / 1_000.0,
@@ -93,7 +93,7 @@ impl Metric {
         }
     }
 
-    /// Whether a ratio of ours to theirs says anything about the servers.
+    /// Whether the ratio of ours to theirs is meaningful.
     pub fn is_compared(self) -> bool {
         !matches!(
             self,
@@ -106,12 +106,12 @@ impl Metric {
         )
     }
 
-    /// Whether a figure says enough without the other side's.
+    /// Whether a value is meaningful without the other side's.
     pub fn stands_alone(self) -> bool {
         matches!(self, Self::TimesQuietP99 | Self::TimesFirstCpu)
     }
 
-    /// Whether a greater figure is the better one.
+    /// Whether a greater value is better.
     pub fn more_is_better(self) -> bool {
         self == Self::OpsPerSecond
     }
@@ -133,16 +133,16 @@ fn thousands(value: f64) -> String {
     text
 }
 
-/// The figures of one row of one run.
-pub type Figures = BTreeMap<Metric, f64>;
+/// The values of one row of one run.
+pub type Measurements = BTreeMap<Metric, f64>;
 
 /// One row of one run: most workloads have one, a workload with phases has one for each.
 #[derive(Debug, Clone)]
 pub struct Row {
     /// What was measured, the same on both sides and in every run.
     pub name: String,
-    /// The figures.
-    pub figures: Figures,
-    /// The first thing that went wrong, if anything did.
+    /// The measured values.
+    pub measurements: Measurements,
+    /// The first error, if any.
     pub error: Option<String>,
 }

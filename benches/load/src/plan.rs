@@ -16,17 +16,16 @@ use crate::workload::upkeep::Upkeep;
 use crate::workload::watch::Watch;
 use crate::workload::watch_latency::WatchLatency;
 
-/// What the ratio of ours to etcd's has to reach: at most so much, or, where more is better, at
-/// least so much.
+/// A target for the ratio of ours to etcd's: an upper bound, or a lower one where more is better.
 #[derive(Debug, Clone, Copy)]
 pub struct Goal {
     /// The row, by its name.
     pub row: &'static str,
     /// What is compared.
     pub metric: Metric,
-    /// The least to reach before anything else is built on the store; `None`: only the goal.
+    /// A weaker, minimum acceptable ratio, if there is one.
     pub bar: Option<f64>,
-    /// What the project is for.
+    /// The target ratio.
     pub goal: f64,
 }
 
@@ -86,7 +85,7 @@ pub(crate) const fn goal(row: &'static str, metric: Metric, bar: Option<f64>, go
     }
 }
 
-/// What one node has to reach.
+/// The goals for one member.
 pub const GOALS: &[Goal] = &[
     goal(PUT_1, Metric::P50Us, None, 0.6),
     goal(PUT_1, Metric::CpuUsPerOp, None, 0.35),
@@ -127,7 +126,7 @@ pub const GOALS: &[Goal] = &[
     goal("1M revisions: snapshot", Metric::TimesQuietP99, None, 2.0),
 ];
 
-/// What three nodes have to reach.
+/// The goals for three members.
 pub const CLUSTER_GOALS: &[Goal] = &[
     goal(CLUSTER_PUT_1, Metric::CpuUsPerOp, Some(0.7), 0.35),
     goal(CLUSTER_PUT_1, Metric::OpsPerSecond, Some(1.2), 1.5),
@@ -149,8 +148,8 @@ fn total(clients: usize, total: u64) -> Traffic {
     }
 }
 
-/// The same, but over after so many seconds, even if the machine is too busy for the number. Only
-/// for loads whose cost for each request does not depend on how many came before.
+/// Like `total`, but with a time limit for busy machines. Only for loads whose cost per request does not depend on the
+/// number of earlier requests.
 fn total_within(clients: usize, requests: u64, seconds: f64) -> Traffic {
     Traffic {
         seconds: Some(seconds),
@@ -185,7 +184,7 @@ fn get(consistency: Consistency, traffic: Traffic) -> Workload {
     })
 }
 
-/// The table for clusters of so many nodes, and what they have to reach.
+/// The cases and goals for a cluster of this size.
 pub fn table(nodes: usize) -> (Vec<Case>, &'static [Goal]) {
     match nodes {
         1 => (single(), GOALS),
@@ -279,7 +278,7 @@ fn single() -> Vec<Case> {
     ]
 }
 
-/// More and more clients that put, from as many as keep a store busy to far too many, and some others beside them.
+/// Increasing numbers of writers, from saturation to overload, with some other clients beside them.
 pub fn overload() -> Vec<Case> {
     let sizes: [(usize, &[usize]); 2] = [
         (256, &[1_000, 5_000, 20_000, 100_000]),
@@ -295,7 +294,7 @@ pub fn overload() -> Vec<Case> {
     cases
 }
 
-/// Every workload for a moment. What it prints says nothing about speed.
+/// A smoke test of every workload. Its timings are meaningless.
 pub fn quick() -> Vec<Case> {
     let small = |clients| Traffic {
         key_space_size: 1_000,
@@ -365,7 +364,7 @@ fn watchers(watchers: usize, total: u64, rate: f64) -> WatchLatency {
     }
 }
 
-/// 1,000 watchers on 100 keys, and so many changes.
+/// 1,000 watchers on 100 keys, with `total` changes.
 pub(crate) fn watch(total: u64) -> Watch {
     Watch {
         watchers: 1_000,
@@ -381,7 +380,7 @@ pub(crate) fn watch(total: u64) -> Watch {
     }
 }
 
-/// So many prefixes with a watcher each who wants previous pairs, too; and so many changes.
+/// One watcher with `prev_kv` on each prefix, with `total` changes.
 pub(crate) fn prefixes(prefixes: u64, total: u64) -> Watch {
     Watch {
         watchers: prefixes,

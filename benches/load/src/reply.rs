@@ -1,9 +1,9 @@
 //! Streaming scanner for gRPC responses, which checks them without decoding the protobuf.
 //!
-//! A load generator that decodes every message pays as much as the server it measures. What it
-//! needs to know fits in an [`Outline`]: the revision in the header, the member that answered and,
-//! for each field of the message, how often it occurred or what number it held. The walk steps over everything else by
-//! its length and keeps no bytes, however large the reply and wherever its chunks are cut.
+//! A load generator that decodes every message costs as much as the server that it measures. It needs only an
+//! [`Outline`]: the header's revision and member ID and, for each field, its number of occurrences or its integer
+//! value. The walker skips everything else by its length and buffers no payload, whatever the response's size and chunk
+//! boundaries.
 //!
 //! ```text
 //! gRPC frame   | 0 | length: u32, big endian | message                      |
@@ -11,7 +11,7 @@
 //! tag          field << 3 | wire type (0 varint, 1 eight bytes, 2 length-prefixed, 5 four bytes)
 //! ```
 //! Field 1 of every etcd reply is its `ResponseHeader`, whose field 2 is the id of the member that
-//! answered and whose field 3 is the revision.
+//! responded and whose field 3 is the revision.
 
 #[cfg(test)]
 mod tests;
@@ -24,10 +24,10 @@ const FIELDS: usize = 12;
 /// Longest header the walk gathers; a real one has at most 44 bytes.
 const HEADER_BYTES_MAX: usize = 128;
 
-/// What a reply that is not a protobuf message in a gRPC frame gets.
+/// Why a response is not a protobuf message in a gRPC frame.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum Malformed {
-    /// The frame says it is compressed, which was never asked for.
+    /// The frame is compressed, although compression was not negotiated.
     #[error("compressed gRPC message")]
     Compressed,
     /// A varint of more than ten bytes, a wire type that does not exist, or an oversized header.
@@ -63,7 +63,7 @@ impl Outline {
     }
 }
 
-/// Whether the fields of interest stand in the message itself or in its only field.
+/// Whether the fields of interest are in the message itself or in its only field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
     /// `RangeResponse`, `PutResponse`, `WatchResponse`, ….
@@ -87,11 +87,11 @@ pub struct Walker {
     carry: Vec<u8>,
 }
 
-/// One step over the bytes at hand.
+/// The result of parsing one element.
 enum Step {
-    /// So many bytes are dealt with.
+    /// This many bytes were consumed.
     Took(usize),
-    /// The element goes on in the next chunk.
+    /// The element continues in the next chunk.
     Short,
 }
 
@@ -119,7 +119,7 @@ impl Walker {
             self.carry.extend_from_slice(&chunk[taken..]);
             return Ok(());
         }
-        // Something small was cut: complete it with the start of this chunk, go on in place.
+        // Complete the split element with the start of this chunk, then continue without copying.
         let mut joined = std::mem::take(&mut self.carry);
         let old = joined.len();
         let borrowed = chunk.len().min(HEADER_BYTES_MAX);
@@ -145,7 +145,7 @@ impl Walker {
         Ok(())
     }
 
-    /// Walks as far as `bytes` reach and returns how many of them are dealt with.
+    /// Parses as much of `bytes` as possible and returns the number consumed.
     fn walk(
         &mut self,
         bytes: &[u8],
@@ -274,7 +274,7 @@ impl Walker {
     }
 }
 
-/// The varint that starts `bytes` and its length; `None` when it goes on behind their end.
+/// The varint at the start of `bytes` and its length; `None` if it is incomplete.
 fn varint(bytes: &[u8]) -> Result<Option<(u64, usize)>, Malformed> {
     let mut number = 0u64;
     for (at, byte) in bytes.iter().take(10).enumerate() {

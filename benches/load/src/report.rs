@@ -13,8 +13,8 @@ use crate::plan::Goal;
 
 pub use self::json::json;
 
-/// The columns of the table of figures.
-const FIGURE_COLUMNS: [Metric; 17] = [
+/// The columns of the results table.
+const RESULT_COLUMNS: [Metric; 17] = [
     Metric::OpsPerSecond,
     Metric::P50Us,
     Metric::P99Us,
@@ -39,9 +39,9 @@ const FIGURE_COLUMNS: [Metric; 17] = [
 pub struct Report<'a> {
     /// The rows.
     pub rows: &'a [Compared],
-    /// What they have to reach; empty for a single workload.
+    /// Their goals; empty for a single workload.
     pub goals: &'a [Goal],
-    /// The head of the Markdown.
+    /// The Markdown heading.
     pub title: &'a str,
     /// The name of the other side.
     pub theirs: &'a str,
@@ -56,7 +56,7 @@ impl Report<'_> {
             writeln!(out, "{name}: {value}")?;
         }
         writeln!(out)?;
-        self.figures().plain(out)?;
+        self.measurements().plain(out)?;
         if !self.goals.is_empty() {
             writeln!(out)?;
             self.goals().plain(out)?;
@@ -79,7 +79,7 @@ impl Report<'_> {
             self.goals().markdown(out)?;
         }
         writeln!(out, "\n## Figures\n")?;
-        self.figures().markdown(out)?;
+        self.measurements().markdown(out)?;
         writeln!(
             out,
             "\nEach figure is the median of its side's runs. Each ratio is the median of the ratios of \
@@ -102,19 +102,19 @@ impl Report<'_> {
     }
 
     /// Four lines for each row: both sides, the ratio and, of several rounds, its extremes.
-    fn figures(&self) -> Grid {
+    fn measurements(&self) -> Grid {
         let mut head = vec!["workload".to_owned(), String::new()];
-        head.extend(FIGURE_COLUMNS.map(|metric| metric.title().to_owned()));
+        head.extend(RESULT_COLUMNS.map(|metric| metric.title().to_owned()));
         let mut grid = Grid::new(head, 2);
         for row in self.rows {
             let line = |side: &str, name: &str, cell: &dyn Fn(Metric) -> Option<String>| {
                 let mut line = vec![name.to_owned(), side.to_owned()];
-                line.extend(FIGURE_COLUMNS.map(|metric| cell(metric).unwrap_or_default()));
+                line.extend(RESULT_COLUMNS.map(|metric| cell(metric).unwrap_or_default()));
                 line
             };
-            let show = |figures: &Measured| {
-                let figures = figures.clone();
-                move |metric: Metric| Some(metric.show(figures.get(&metric)?.median()))
+            let show = |measurements: &Measured| {
+                let measurements = measurements.clone();
+                move |metric: Metric| Some(metric.show(measurements.get(&metric)?.median()))
             };
             grid.push(line(crate::OURS, &row.name, &show(&row.ours)));
             grid.push(line(self.theirs, "", &show(&row.theirs)));
@@ -148,8 +148,8 @@ impl Report<'_> {
             let Some(row) = self.rows.iter().find(|row| row.name == goal.row) else {
                 continue;
             };
-            let median = |figures: &Measured| {
-                figures
+            let median = |measurements: &Measured| {
+                measurements
                     .get(&goal.metric)
                     .map_or_else(String::new, |samples| goal.metric.show(samples.median()))
             };
@@ -182,7 +182,7 @@ pub fn verdict(ratio: Option<f64>, goal: &Goal) -> &'static str {
     }
 }
 
-/// A ratio as the tables write it: small ones with more places.
+/// Formats a ratio, with more decimals for small ones.
 pub(crate) fn show_ratio(ratio: f64) -> String {
     if ratio < 0.1 {
         format!("{ratio:.4}x")
@@ -191,7 +191,7 @@ pub(crate) fn show_ratio(ratio: f64) -> String {
     }
 }
 
-/// How far the rounds' ratios lie apart; of one round there is nothing to say.
+/// The range of the rounds' ratios; empty for a single round.
 pub(crate) fn show_extremes(ratios: &Samples) -> String {
     if ratios.0.len() < 2 {
         return String::new();

@@ -15,9 +15,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use self::usage::Usage;
 
 /// How long a server may take until it is ready; a restart with a million keys takes seconds.
-const READY_WITHIN: Duration = Duration::from_secs(180);
-/// How long a server may take to end after SIGTERM.
-const STOP_WITHIN: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(180);
+/// How long a server may take to exit after SIGTERM.
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A binary to measure and where it may put its data.
 #[derive(Debug, Clone)]
@@ -30,13 +30,13 @@ pub struct Binary {
     pub arguments: Vec<String>,
     /// Where data directories are made; must be a real disk.
     pub directory: PathBuf,
-    /// How much longer each sync of the disk takes than it does.
+    /// Extra latency added to each fsync.
     pub slower_sync: Duration,
 }
 
 impl Binary {
-    /// The command line that runs it with these arguments. A slow disk is played by `strace`, which holds back the
-    /// answers to syncs and leaves all other system calls alone; the server stays the child.
+    /// The command line that runs it with these arguments. `strace` simulates a slow disk by delaying the return of
+    /// sync calls only; the server stays the direct child.
     fn command(&self, arguments: Vec<String>) -> (PathBuf, Vec<String>) {
         if self.slower_sync.is_zero() {
             return (self.path.clone(), arguments);
@@ -57,19 +57,19 @@ impl Binary {
     }
 }
 
-/// How a start went.
+/// The timings of a start.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Startup {
     /// Until the client port accepted a connection.
     pub listening: Duration,
-    /// Until `/readyz` answered 200.
+    /// Until `/readyz` returned 200.
     pub ready: Duration,
     /// The process's CPU time by then.
     pub cpu: Duration,
 }
 
 impl Startup {
-    /// Both starts as one: done when the later one is, and paid for by both.
+    /// Combines two starts: the later times, and the sum of CPU time.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -82,13 +82,13 @@ impl Startup {
 
 /// The ports of one member.
 #[derive(Debug, Clone, Copy)]
-pub struct Seat {
+pub struct Ports {
     client: u16,
     peer: u16,
 }
 
-impl Seat {
-    /// Seats for `count` members, on ports nobody listens on now.
+impl Ports {
+    /// Currently free ports for `count` members.
     pub fn free(count: usize) -> anyhow::Result<Vec<Self>> {
         // All are held until all are known: the kernel must not hand out one of them twice.
         let listeners = (0..count * 2)
@@ -130,20 +130,19 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts the member that sits at `seats[at]`, with its data in a folder of its own below
-    /// `directory`; [`Server::ready`] waits for it.
+    /// Starts member `at`, with its data in a subdirectory of `directory`. [`Server::ready`] waits for it.
     pub fn spawn(
         binary: &Binary,
-        seats: &[Seat],
+        member_ports: &[Ports],
         at: usize,
         directory: &Path,
     ) -> anyhow::Result<Self> {
         let name = member_name(at);
-        let mut arguments = arguments(&directory.join(&name), seats, at);
+        let mut arguments = arguments(&directory.join(&name), member_ports, at);
         arguments.extend_from_slice(&binary.arguments);
         let log = directory.join(format!("{name}.log"));
         let (program, arguments) = binary.command(arguments);
-        Self::run(&program, &arguments, seats[at].address(), log)
+        Self::run(&program, &arguments, member_ports[at].address(), log)
     }
 
     /// Starts a program that will listen at `address`; what it prints goes to `log`.
@@ -173,17 +172,17 @@ impl Server {
 
     /// Waits until it listens and then until it is ready, both counted from its start.
     pub async fn ready(&mut self) -> anyhow::Result<Startup> {
-        let deadline = self.began + READY_WITHIN;
+        let deadline = self.began + READY_TIMEOUT;
         let listening = loop {
             if ready::accepts(self.address).await {
                 break self.began.elapsed();
             }
             self.check()?;
-            ready::pause(deadline).await?;
+            ready::await_next_poll(deadline).await?;
         };
         while !ready::is_ready(self.address).await {
             self.check()?;
-            ready::pause(deadline).await?;
+            ready::await_next_poll(deadline).await?;
         }
         Ok(Startup {
             listening,
@@ -197,12 +196,12 @@ impl Server {
         self.address
     }
 
-    /// What the process has used up to now.
+    /// The process's resource usage so far.
     pub fn usage(&self) -> anyhow::Result<Usage> {
         Usage::of(&self.child.id().to_string())
     }
 
-    /// Makes the peak of resident memory start anew.
+    /// Resets the peak RSS.
     pub fn reset_peak(&self) -> anyhow::Result<()> {
         usage::reset_peak(self.child.id())
     }
@@ -211,7 +210,7 @@ impl Server {
     pub async fn version(&self) -> anyhow::Result<String> {
         let (status, body) = ready::get(self.address, "/version").await?;
         if status != 200 {
-            bail!("/version answered {status}");
+            bail!("/version returned {status}");
         }
         Ok(body)
     }
@@ -222,22 +221,22 @@ impl Server {
             let log = std::fs::read_to_string(&self.log).unwrap_or_default();
             let lines = log.lines().rev().take(10).collect::<Vec<_>>();
             let tail = lines.into_iter().rev().collect::<Vec<_>>().join("\n");
-            bail!("the server ended with {status}; its last output:\n{tail}");
+            bail!("the server exited with {status}; its last output:\n{tail}");
         }
         Ok(())
     }
 
     /// Sends SIGTERM.
-    pub fn ask_to_end(&self) -> anyhow::Result<()> {
+    pub fn terminate(&self) -> anyhow::Result<()> {
         kill_process(Pid::from_child(&self.child), Signal::TERM).context("cannot send SIGTERM")
     }
 
-    /// Waits for the end.
-    pub async fn ended(&mut self) -> anyhow::Result<()> {
-        let asked = Instant::now();
+    /// Waits for the exit.
+    pub async fn await_exit(&mut self) -> anyhow::Result<()> {
+        let since = Instant::now();
         while self.child.try_wait()?.is_none() {
-            if asked.elapsed() > STOP_WITHIN {
-                bail!("the server still runs {STOP_WITHIN:?} after SIGTERM");
+            if since.elapsed() > STOP_TIMEOUT {
+                bail!("the server still runs {STOP_TIMEOUT:?} after SIGTERM");
             }
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
@@ -247,7 +246,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Neither can fail in a way that anything could be done about: it is gone already.
+        // Both fail only if the process is already gone.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -259,12 +258,12 @@ fn member_name(at: usize) -> String {
 
 /// The command line both servers get: etcd's flags, a quota wide enough for the million keys, and
 /// no log lines about slow requests, which would be part of what is written.
-fn arguments(data: &Path, seats: &[Seat], at: usize) -> Vec<String> {
-    let (client, peer) = (seats[at].client_url(), seats[at].peer_url());
-    let cluster = seats
+fn arguments(data: &Path, member_ports: &[Ports], at: usize) -> Vec<String> {
+    let (client, peer) = (member_ports[at].client_url(), member_ports[at].peer_url());
+    let cluster = member_ports
         .iter()
         .enumerate()
-        .map(|(at, seat)| format!("{}={}", member_name(at), seat.peer_url()))
+        .map(|(at, member)| format!("{}={}", member_name(at), member.peer_url()))
         .collect::<Vec<_>>();
     vec![
         format!("--name={}", member_name(at)),

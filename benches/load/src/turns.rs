@@ -10,10 +10,10 @@ use tokio::sync::Semaphore;
 
 use crate::drive::Budget;
 
-/// How long a turn is at most, of a load that is bounded by time.
+/// The longest time slice of a time-bounded load.
 const TURN: Duration = Duration::from_millis(250);
 
-/// The machine, which one run has at a time; they get it in the order in which they have asked.
+/// Time-slices the machine between runs, in FIFO order.
 #[derive(Debug)]
 pub struct Turns {
     machine: Semaphore,
@@ -21,7 +21,7 @@ pub struct Turns {
 }
 
 impl Turns {
-    /// For so many runs.
+    /// For this many runs.
     pub fn of(runs: usize) -> Self {
         Self {
             machine: Semaphore::new(1),
@@ -29,7 +29,7 @@ impl Turns {
         }
     }
 
-    /// Waits for the machine, and has it until `run` is over, but for the turns that it passes.
+    /// Waits for a turn and keeps it until `run` ends, except while it calls [`Turns::pass`].
     pub async fn join<T>(&self, run: impl Future<Output = T>) -> T {
         self.take().await;
         let result = run.await;
@@ -48,7 +48,7 @@ impl Turns {
         self.runs > 1
     }
 
-    /// A load's budget, turn by turn. One that counts requests is not divided.
+    /// Splits a time budget into turns. A request budget is not split.
     pub fn divide(&self, mut budget: Budget) -> impl Iterator<Item = Budget> {
         let mut turns = 1;
         if let (true, None, Some(time)) = (self.is_shared(), budget.total, &mut budget.time) {

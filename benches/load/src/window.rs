@@ -5,18 +5,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::drive::Outcome;
-use crate::metric::{Figures, Metric, Row};
+use crate::metric::{Measurements, Metric, Row};
 use crate::server::usage::{Usage, machine_busy};
 
-/// The servers whose accounts are kept: one process or several, taken as one.
+/// The measured server processes, taken together.
 pub trait Servers: Sync {
-    /// What they have used together up to now.
+    /// Their total resource usage so far.
     fn usage(&self) -> anyhow::Result<Usage>;
 
-    /// Makes the peaks of resident memory start anew.
+    /// Resets their peak RSS.
     fn reset_peak(&self) -> anyhow::Result<()>;
 
-    /// The term of their leader, which every election raises; `None` where nobody is elected.
+    /// The leader's term, which every election raises; `None` without Raft.
     fn term(&self) -> impl Future<Output = anyhow::Result<Option<u64>>> + Send;
 }
 
@@ -25,20 +25,20 @@ pub trait Servers: Sync {
 pub struct Window<'a, S> {
     cluster: &'a S,
     began: Instant,
-    before: Accounts,
+    before: Counters,
     term: Option<u64>,
     settle: Duration,
 }
 
-/// Who has used how much up to one moment.
+/// A reading of all resource counters.
 #[derive(Debug)]
-struct Accounts {
+struct Counters {
     servers: Usage,
     own: Usage,
     machine: Duration,
 }
 
-impl Accounts {
+impl Counters {
     fn read(cluster: &impl Servers) -> anyhow::Result<Self> {
         Ok(Self {
             servers: cluster.usage()?,
@@ -49,9 +49,8 @@ impl Accounts {
 }
 
 impl<'a, S: Servers> Window<'a, S> {
-    /// Opens the window on `cluster` after a rest, so that what its preparation left to do is not
-    /// charged to the load. The same rest, `settle`, is taken after the window, before memory and
-    /// written bytes are read.
+    /// Opens the window on `cluster` after a delay of `settle`, so that work left over from the preparation is not
+    /// charged to the load. The same delay follows the window, before memory and written bytes are read.
     pub async fn open(cluster: &'a S, settle: Duration) -> anyhow::Result<Self> {
         tokio::time::sleep(settle).await;
         let term = cluster.term().await?;
@@ -59,18 +58,18 @@ impl<'a, S: Servers> Window<'a, S> {
         Ok(Self {
             cluster,
             term,
-            before: Accounts::read(cluster)?,
+            before: Counters::read(cluster)?,
             began: Instant::now(),
             settle,
         })
     }
 
-    /// Leaves the time that others take `meanwhile` out of the window, and what the generator and the machine do for them.
-    /// What the servers do meanwhile counts: it may be work that the load has left them.
+    /// Excludes `meanwhile` from the window's duration, and from the generator's and the machine's CPU time. The
+    /// servers' usage still counts, since it may be deferred work of this load.
     pub async fn leave_out(&mut self, meanwhile: impl Future<Output = ()>) -> anyhow::Result<()> {
-        let (began, before) = (Instant::now(), Accounts::read(self.cluster)?);
+        let (began, before) = (Instant::now(), Counters::read(self.cluster)?);
         meanwhile.await;
-        let after = Accounts::read(self.cluster)?;
+        let after = Counters::read(self.cluster)?;
         let servers = after.servers.cpu.saturating_sub(before.servers.cpu);
         self.before.machine += after.machine.saturating_sub(before.machine + servers);
         self.before.own.cpu += after.own.cpu.saturating_sub(before.own.cpu);
@@ -81,7 +80,7 @@ impl<'a, S: Servers> Window<'a, S> {
     /// Closes the window now and makes its row.
     pub async fn close(self, name: &str, outcome: Outcome) -> anyhow::Result<Row> {
         let seconds = self.began.elapsed().as_secs_f64();
-        let after = Accounts::read(self.cluster)?;
+        let after = Counters::read(self.cluster)?;
         tokio::time::sleep(self.settle).await;
         let settled = self.cluster.usage()?;
 
@@ -93,7 +92,7 @@ impl<'a, S: Servers> Window<'a, S> {
         let cores = std::thread::available_parallelism()?.get() as f64;
         let written = settled.written_bytes - self.before.servers.written_bytes;
         let microseconds_each = |time: Duration| time.as_secs_f64() * 1e6 / operations;
-        let mut figures = Figures::from([
+        let mut measurements = Measurements::from([
             (Metric::CpuUsPerOp, microseconds_each(servers)),
             (Metric::GeneratorCpuUsPerOp, microseconds_each(own)),
             (
@@ -106,38 +105,38 @@ impl<'a, S: Servers> Window<'a, S> {
         ]);
         if let (Some(before), Some(now)) = (self.term, self.cluster.term().await?) {
             let elections = now.saturating_sub(before);
-            figures.insert(Metric::Elections, elections as f64);
+            measurements.insert(Metric::Elections, elections as f64);
         }
         let mut row = seen(name, outcome, seconds);
-        row.figures.append(&mut figures);
+        row.measurements.append(&mut measurements);
         Ok(row)
     }
 }
 
-/// The row of what the clients of one loop saw in so many seconds.
+/// The row with the client-side results of one loop that took `seconds`.
 pub fn seen(name: &str, outcome: Outcome, seconds: f64) -> Row {
     let tried = outcome.tried().max(1) as f64;
-    let mut figures = Figures::from([
+    let mut measurements = Measurements::from([
         (Metric::OpsPerSecond, outcome.done as f64 / seconds),
         (Metric::ErrorPercent, outcome.failed as f64 * 100.0 / tried),
     ]);
     if outcome.refused > 0 {
-        figures.insert(
+        measurements.insert(
             Metric::RefusedPercent,
             outcome.refused as f64 * 100.0 / tried,
         );
     }
     if !outcome.latencies.is_empty() {
         let quantile = |quantile| outcome.latencies.value_at_quantile(quantile) as f64 / 1e3;
-        figures.insert(Metric::P50Us, quantile(0.50));
-        figures.insert(Metric::P99Us, quantile(0.99));
+        measurements.insert(Metric::P50Us, quantile(0.50));
+        measurements.insert(Metric::P99Us, quantile(0.99));
     }
     let error = outcome
         .error
         .or_else(|| (outcome.done == 0).then(|| "no operation completed".to_owned()));
     Row {
         name: name.to_owned(),
-        figures,
+        measurements,
         error,
     }
 }

@@ -1,8 +1,8 @@
 //! Benchmark workloads, one file each, and their shared options.
 //!
-//! Each gets a [`Stage`] with a cluster on empty directories, prepares it, opens a window, runs, and
-//! returns one row for each of its phases. Checks stand beside the load: revisions must grow, counts must
-//! be exact, and after writes the store's revision must have advanced by exactly their number.
+//! Each gets a [`Stage`] with an empty cluster, prepares it, opens a window, runs, and returns one row per phase. It
+//! also checks the responses: revisions must grow, counts must be exact, and the store's revision must advance by
+//! exactly the number of writes.
 
 pub mod crowd;
 mod fill;
@@ -166,7 +166,7 @@ impl Workload {
         }
     }
 
-    /// What a single workload's row is called.
+    /// The row name of a single workload.
     pub fn name(&self) -> String {
         match self {
             Self::Put(put) => format!("put, {}", put.traffic.describe()),

@@ -39,7 +39,7 @@ fn main() -> ExitCode {
     match run(&Options::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Nothing is left to tell anybody when stderr is gone.
+            // A failure to write to stderr cannot be reported.
             let _ = writeln!(stderr(), "login: {error:#}");
             ExitCode::FAILURE
         }
@@ -59,7 +59,7 @@ async fn run(options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Logins for each second of the server's processor time.
+/// Logins per second of the server's CPU time.
 async fn measure(name: &str, binary: PathBuf, options: &Options) -> anyhow::Result<f64> {
     let server = Server::start(binary, &[])?;
     let channel = Channel::from_shared(server.client_url())?.connect().await?;
@@ -129,18 +129,18 @@ async fn log_in(channel: &Channel) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The processor time that a process has taken, user and system.
+/// A process's user and system CPU time.
 fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     // The name, which may hold anything, ends with the last bracket.
-    let (_, figures) = stat.rsplit_once(')').context("malformed /proc/*/stat")?;
-    let figures: Vec<&str> = figures.split_whitespace().collect();
+    let (_, stat_fields) = stat.rsplit_once(')').context("malformed /proc/*/stat")?;
+    let stat_fields: Vec<&str> = stat_fields.split_whitespace().collect();
     let ticks = |at: usize| -> anyhow::Result<f64> {
-        Ok(figures
+        Ok(stat_fields
             .get(at)
             .context("missing CPU time field in /proc/*/stat")?
             .parse()?)
     };
-    // utime and stime are the 14th and 15th field; the state, behind the name, is the third.
+    // utime and stime are the 14th and 15th field; the state, after the name, is the third.
     Ok((ticks(11)? + ticks(12)?) / TICKS)
 }

@@ -1,4 +1,4 @@
-//! Who counts as the leader.
+//! Tests of leader detection.
 
 use std::net::Ipv4Addr;
 
@@ -21,7 +21,7 @@ fn the_leader_is_the_member_that_all_name() {
 }
 
 #[test]
-fn there_is_none_while_anybody_disagrees() {
+fn there_is_no_leader_while_members_disagree() {
     let no_leader = [view(1, 10, 0, 3), view(2, 20, 0, 3)];
     let other_leader = [view(1, 10, 20, 3), view(2, 20, 10, 3)];
     let other_term = [view(1, 10, 20, 3), view(2, 20, 20, 4)];

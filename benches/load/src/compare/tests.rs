@@ -46,7 +46,7 @@ fn runs_are_compared_within_their_round() {
 }
 
 #[test]
-fn a_run_that_failed_takes_only_its_round_along() {
+fn a_failed_run_drops_only_its_round() {
     let theirs = Samples(BTreeMap::from([(0, 20.0), (2, 60.0)]));
     let ratios = row(samples(&[10.0, 12.0, 30.0]), theirs)
         .ratios(Metric::CpuUsPerOp)

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// When a loop ends: at so many requests, after so long, or at whichever comes first.
+/// A loop's limit: a number of requests, a duration, or whichever is reached first.
 #[derive(Debug, Clone, Copy)]
 pub struct Budget {
     /// Requests to make; `None`: no bound.
@@ -30,7 +30,7 @@ impl Budget {
     }
 }
 
-/// The numbers of a loop's requests, each given once, until the budget is used up or somebody ends it.
+/// Hands out unique request numbers until the budget is used up or [`Quota::end`] is called.
 #[derive(Debug)]
 pub struct Quota {
     next: AtomicU64,

@@ -1,4 +1,4 @@
-//! The loop over a real connection, against a server that answers as each test wants.
+//! The closed loop over a real connection, against a fake server.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -139,7 +139,7 @@ async fn every_request_of_the_budget_is_made_once() {
 }
 
 #[tokio::test]
-async fn a_revision_that_does_not_grow_is_a_wrong_answer() {
+async fn a_revision_that_does_not_grow_is_an_error() {
     let pool = connect(3).await;
     let outcome = closed_loop(&pool, 1, &Arc::new(Calls::of(Rpc::Put)), Budget::total(500)).await;
     assert_eq!((outcome.done, outcome.failed), (2, 1));
@@ -150,11 +150,11 @@ async fn a_revision_that_does_not_grow_is_a_wrong_answer() {
 }
 
 #[tokio::test]
-async fn clients_go_on_with_the_next_number_and_remember_their_revision() {
+async fn resumed_clients_keep_their_numbering_and_revision() {
     let (pool, calls) = (connect(5).await, Arc::new(Calls::of(Rpc::Put)));
     let mut clients = Clients::new(&pool, 1, &calls);
     for _ in 0..4 {
-        clients.go_on(Budget::total(2)).await;
+        clients.resume(Budget::total(2)).await;
     }
     // The first put of the third turn finds the revision stuck, and that is the client's last.
     assert_eq!(*calls.numbers.lock().unwrap(), [0, 1, 2, 3, 4]);
@@ -163,7 +163,7 @@ async fn clients_go_on_with_the_next_number_and_remember_their_revision() {
 }
 
 #[tokio::test]
-async fn a_status_ends_each_client_once() {
+async fn an_error_status_stops_each_client_once() {
     let pool = connect(3).await;
     let outcome = closed_loop(
         &pool,

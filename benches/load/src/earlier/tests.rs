@@ -1,4 +1,4 @@
-//! Rounds whose ratios are given: who is run again, and what counts as a drop.
+//! Tests with given ratios: which cases are rerun, and what counts as a regression.
 
 use super::*;
 use crate::metric::{Metric, Row};
@@ -18,16 +18,16 @@ fn cases(names: &[&str]) -> Vec<Case> {
 fn row(goal: Goal, value: f64) -> Row {
     Row {
         name: goal.row.to_owned(),
-        figures: [(goal.metric, value)].into(),
+        measurements: [(goal.metric, value)].into(),
         error: None,
     }
 }
 
-/// The cases that were run and the verdict, where round by round our figures are so many times the earlier build's.
+/// The cases that were run and the verdict, given each round's ratio of ours to the earlier build.
 async fn outcome(at_least: usize, cpu: &[f64], rate: &[f64]) -> (String, Result<(), String>) {
     let mut ran = Vec::new();
     let run = async |round: usize, cases: &[Case], rows: &mut Vec<Compared>| {
-        // The machine is another in each round.
+        // The machine's speed differs in each round.
         let earlier = 10.0 * (round + 1) as f64;
         for case in cases {
             ran.push(case.name.clone());
@@ -40,13 +40,13 @@ async fn outcome(at_least: usize, cpu: &[f64], rate: &[f64]) -> (String, Result<
         }
         Ok(())
     };
-    let figures = measure(&cases(&["put", "key", "keys"]), &[CPU, RATE], at_least, run).await;
-    let verdict = judge(&figures.unwrap()).map_err(|error| error.to_string());
+    let measurements = measure(&cases(&["put", "key", "keys"]), &[CPU, RATE], at_least, run).await;
+    let verdict = check(&measurements.unwrap()).map_err(|error| error.to_string());
     (ran.join(" "), verdict)
 }
 
 #[tokio::test]
-async fn what_is_as_good_or_better_is_run_once_and_what_has_no_goal_not_at_all() {
+async fn unregressed_cases_run_once_and_those_without_goals_never() {
     assert_eq!(
         outcome(1, &[1.1], &[0.8]).await,
         ("put keys".into(), Ok(()))
@@ -58,7 +58,7 @@ async fn what_is_as_good_or_better_is_run_once_and_what_has_no_goal_not_at_all()
 }
 
 #[tokio::test]
-async fn rounds_that_are_asked_for_are_run_without_a_doubt() {
+async fn the_requested_rounds_always_run() {
     let (ran, verdict) = outcome(2, &[1.0; 2], &[1.0; 2]).await;
     assert_eq!((ran.as_str(), verdict), ("put keys put keys", Ok(())));
 }
@@ -70,7 +70,7 @@ async fn a_bad_round_is_outvoted() {
 }
 
 #[tokio::test]
-async fn good_rounds_do_not_hide_a_drop() {
+async fn good_rounds_do_not_hide_a_regression() {
     let (_, verdict) = outcome(1, &[1.15, 1.4, 1.3, 0.9, 1.5, 1.3, 1.2], &[1.0]).await;
     assert_eq!(
         verdict.unwrap_err(),
@@ -79,7 +79,7 @@ async fn good_rounds_do_not_hide_a_drop() {
 }
 
 #[tokio::test]
-async fn a_rate_falls_behind_when_it_is_less_than_half() {
+async fn a_rate_regresses_when_it_is_less_than_half() {
     assert_eq!(outcome(1, &[1.24; ROUNDS], &[0.51; ROUNDS]).await.1, Ok(()));
     assert_eq!(
         outcome(1, &[1.0], &[0.49; ROUNDS]).await.1.unwrap_err(),
@@ -88,15 +88,15 @@ async fn a_rate_falls_behind_when_it_is_less_than_half() {
 }
 
 #[tokio::test]
-async fn what_could_not_be_compared_does_not_pass() {
+async fn a_missing_comparison_fails() {
     let failure = async |name, earlier: Row| {
         let run = async |round, _: &[Case], rows: &mut Vec<Compared>| {
             compare::add(rows, crate::OURS, round, row(CPU, 1.0));
             compare::add(rows, EARLIER, round, earlier.clone());
             Ok(())
         };
-        let figures = measure(&cases(&[name]), &[CPU], 1, run).await;
-        figures.err().unwrap().to_string()
+        let measurements = measure(&cases(&[name]), &[CPU], 1, run).await;
+        measurements.err().unwrap().to_string()
     };
     let broken = Row {
         error: Some("no leader".into()),

@@ -4,10 +4,10 @@ use super::*;
 use crate::compare::Samples;
 
 #[test]
-fn what_was_measured_is_drawn() {
+fn measured_sweeps_are_plotted() {
     let sweeps = sweeps(1_000_000);
     let sweep = &sweeps[0];
-    let figures = |value: f64| {
+    let measurements = |value: f64| {
         let samples = Samples(BTreeMap::from([(0, value)]));
         BTreeMap::from([(Metric::CpuUsPerOp, samples)])
     };
@@ -16,30 +16,30 @@ fn what_was_measured_is_drawn() {
         .zip([30.0, 31.0, 35.0])
         .map(|(case, cpu)| Compared {
             name: case.name,
-            ours: figures(cpu),
-            theirs: figures(cpu * 2.0),
+            ours: measurements(cpu),
+            theirs: measurements(cpu * 2.0),
             errors: Vec::new(),
         })
         .collect();
-    let picture = sweep.picture(Metric::CpuUsPerOp, &rows);
+    let chart = sweep.chart(Metric::CpuUsPerOp, &rows);
     assert_eq!(
-        picture.lines[1].points,
+        chart.lines[1].points,
         [(10_000.0, 60.0), (100_000.0, 62.0), (1_000_000.0, 70.0)]
     );
-    let folder = tempfile::tempdir().unwrap();
-    draw(&sweeps, &rows, folder.path()).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    draw(&sweeps, &rows, dir.path()).unwrap();
     // The others have nothing to show.
-    let files = std::fs::read_dir(folder.path()).unwrap();
+    let files = std::fs::read_dir(dir.path()).unwrap();
     let files: Vec<_> = files.map(|file| file.unwrap().file_name()).collect();
     assert_eq!(files, ["put-by-keys.svg"]);
-    let text = std::fs::read_to_string(folder.path().join("put-by-keys.svg")).unwrap();
+    let text = std::fs::read_to_string(dir.path().join("put-by-keys.svg")).unwrap();
     for part in ["<svg", "ours", "etcd", "keys", "CPU us/op", "</svg>"] {
         assert!(text.contains(part), "{part}");
     }
 }
 
 #[test]
-fn rows_and_files_have_names_of_their_own() {
+fn row_and_file_names_are_unique() {
     let sweeps = sweeps(10_000_000);
     let mut names: Vec<String> = sweeps
         .iter()
@@ -79,7 +79,7 @@ fn every_row_with_a_goal_takes_turns_with_the_first_of_its_sweep() {
 }
 
 #[test]
-fn a_cost_is_judged_by_that_of_the_first_point_in_the_same_round() {
+fn a_cost_is_relative_to_the_first_point_in_the_same_round() {
     let row = |name: &str, costs: [f64; 2]| Compared {
         name: name.to_owned(),
         ours: BTreeMap::from([(

@@ -1,4 +1,4 @@
-//! Only a real drop is told, and only against the newest run of the same kind.
+//! Only real regressions are reported, and only against the newest comparable run.
 
 use serde_json::json;
 
@@ -51,19 +51,19 @@ fn now(cpu: [f64; 2], rate: f64) -> Vec<Compared> {
 }
 
 #[test]
-fn what_is_clearly_worse_than_the_newest_run_is_told() {
-    let folder = tempfile::tempdir().unwrap();
-    let write = |name: &str, text: String| std::fs::write(folder.path().join(name), text).unwrap();
+fn a_clear_regression_against_the_newest_run_is_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: String| std::fs::write(dir.path().join(name), text).unwrap();
     write("old.json", report("2026-01-01T00:00:00Z", 1, 0.1, 9.0));
     write("new.json", report("2026-02-01T00:00:00Z", 1, 0.5, 2.0));
     write("three.json", report("2026-03-01T00:00:00Z", 3, 0.1, 9.0));
     write("else.json", "{}".into());
     write("notes.md", "nothing".into());
-    let fallen = |rows: &[Compared]| fallen_behind(folder.path(), 1, rows, &[CPU, RATE]).unwrap();
+    let regressed = |rows: &[Compared]| regressions(dir.path(), 1, rows, &[CPU, RATE]).unwrap();
 
-    assert_eq!(fallen(&now([0.6, 0.9], 1.1)), [""; 0]);
+    assert_eq!(regressed(&now([0.6, 0.9], 1.1)), [""; 0]);
     assert_eq!(
-        fallen(&now([0.7, 0.9], 0.9)),
+        regressed(&now([0.7, 0.9], 0.9)),
         [
             "put, CPU us/op: 0.50x before, at best 0.70x now",
             "put, ops/s: 2.00x before, at best 0.90x now",
@@ -73,38 +73,38 @@ fn what_is_clearly_worse_than_the_newest_run_is_told() {
 }
 
 #[test]
-fn work_of_another_kind_than_etcds_is_measured_by_the_generator() {
-    let folder = tempfile::tempdir().unwrap();
-    let last = folder.path().join("last.json");
-    let fallen = |then: f64, cpu: f64, generator: Option<f64>| {
+fn work_unlike_etcds_is_normalized_by_the_generator() {
+    let dir = tempfile::tempdir().unwrap();
+    let last = dir.path().join("last.json");
+    let regressed = |then: f64, cpu: f64, generator: Option<f64>| {
         std::fs::write(&last, report("2026-01-01T00:00:00Z", 1, then, 1.0)).unwrap();
         let mut rows = now([cpu; 2], 1.0);
         let beside = |cpu| (Metric::GeneratorCpuUsPerOp, Samples([(0, cpu)].into()));
         rows[0].ours.extend(generator.map(beside));
-        let fallen = fallen_behind(&last, 1, &rows, &[CPU]).unwrap();
-        fallen.into_iter().next()
+        let regressed = regressions(&last, 1, &rows, &[CPU]).unwrap();
+        regressed.into_iter().next()
     };
 
     // Only etcd got cheaper.
-    assert_eq!(fallen(0.0007, 0.0010, Some(0.0005)), None);
-    // We got dearer, and etcd as well.
+    assert_eq!(regressed(0.0007, 0.0010, Some(0.0005)), None);
+    // Both servers got more expensive.
     assert_eq!(
-        fallen(0.0007, 0.0007, Some(0.0007 / 2.6)).unwrap(),
+        regressed(0.0007, 0.0007, Some(0.0007 / 2.6)).unwrap(),
         "put, CPU us/op relative to the generator: 2.00x before, at best 2.60x now"
     );
     assert_eq!(
-        fallen(0.0007, 0.0010, None).unwrap(),
+        regressed(0.0007, 0.0010, None).unwrap(),
         "put, CPU us/op: 0.0007x before, at best 0.0010x now"
     );
     assert_eq!(
-        fallen(0.5, 0.7, Some(0.35)).unwrap(),
+        regressed(0.5, 0.7, Some(0.35)).unwrap(),
         "put, CPU us/op: 0.50x before, at best 0.70x now"
     );
 }
 
-/// A report that cannot be read is passed over, and then nothing ever falls behind.
+/// An unreadable report is skipped, which would hide every regression.
 #[test]
-fn the_results_that_are_kept_can_be_read() {
+fn the_committed_results_can_be_read() {
     let results = Path::new(env!("CARGO_MANIFEST_DIR")).join("../results");
     let tables = files(&results).unwrap();
     assert!(!tables.is_empty());
@@ -120,10 +120,10 @@ fn the_results_that_are_kept_can_be_read() {
 }
 
 #[test]
-fn without_earlier_results_there_is_nothing_to_tell() {
-    let folder = tempfile::tempdir().unwrap();
+fn without_earlier_results_nothing_is_reported() {
+    let dir = tempfile::tempdir().unwrap();
     let rows = now([9.0, 9.0], 0.1);
-    let fallen = |path: &Path| fallen_behind(path, 1, &rows, &[CPU]);
-    assert_eq!(fallen(folder.path()).unwrap(), [""; 0]);
-    assert!(fallen(&folder.path().join("nowhere")).is_err());
+    let regressed = |path: &Path| regressions(path, 1, &rows, &[CPU]);
+    assert_eq!(regressed(dir.path()).unwrap(), [""; 0]);
+    assert!(regressed(&dir.path().join("nowhere")).is_err());
 }

@@ -19,7 +19,7 @@ fn every_goal_has_its_row() {
 }
 
 #[test]
-fn whoever_reaches_a_goal_reaches_its_bar() {
+fn reaching_a_goal_implies_reaching_its_bar() {
     for goal in GOALS.iter().chain(CLUSTER_GOALS) {
         let reached = |bar| goal.reaches(goal.goal, bar);
         assert!(goal.bar.is_none_or(reached), "{}", goal.row);
@@ -29,7 +29,7 @@ fn whoever_reaches_a_goal_reaches_its_bar() {
 }
 
 #[test]
-fn a_rate_is_to_be_greater_and_a_cost_smaller() {
+fn goals_are_lower_bounds_for_rates_and_upper_bounds_for_costs() {
     let rate = goal("row", Metric::OpsPerSecond, None, 1.5);
     assert!(rate.reaches(1.6, 1.5) && !rate.reaches(1.4, 1.5));
     assert_eq!(rate.condition(1.5), ">= 1.5");

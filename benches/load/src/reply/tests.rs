@@ -62,7 +62,7 @@ fn every_cut_gives_the_same_outline() {
 }
 
 #[test]
-fn a_wrapped_reply_is_seen_through() {
+fn a_wrapped_response_is_unwrapped() {
     let wrapped = RangeStreamResponse {
         range_response: Some(range(5)),
     };
@@ -76,7 +76,7 @@ fn a_wrapped_reply_is_seen_through() {
 }
 
 #[test]
-fn nonsense_is_refused() {
+fn malformed_input_is_rejected() {
     let feed = |bytes: &[u8]| {
         let mut walker = Walker::new(Shape::Plain);
         walker

@@ -2,12 +2,12 @@
 
 use std::io::Write;
 
-/// Rows of cells below a head.
+/// A table with a header row.
 #[derive(Debug)]
 pub struct Grid {
     head: Vec<String>,
     rows: Vec<Vec<String>>,
-    /// So many columns at the left hold text; the others hold figures and stand at the right.
+    /// The number of leading text columns. The others are numeric and right-aligned.
     text_columns: usize,
 }
 

@@ -32,12 +32,12 @@ fn row(row: &Compared) -> Value {
     let mut metrics = Map::new();
     let measured = row.ours.keys().chain(row.theirs.keys());
     for metric in measured.copied().collect::<std::collections::BTreeSet<_>>() {
-        let figures = json!({
+        let measurements = json!({
             "ours": row.ours.get(&metric).map(samples),
             "etcd": row.theirs.get(&metric).map(samples),
             "ratio": row.ratios(metric).as_ref().map(samples),
         });
-        metrics.insert(name(metric), figures);
+        metrics.insert(name(metric), measurements);
     }
     json!({ "name": row.name, "metrics": metrics, "errors": row.errors })
 }

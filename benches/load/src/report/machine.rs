@@ -16,7 +16,7 @@ const IN_MEMORY: [u32; 2] = [0x0102_1994, 0x8584_58f6];
 pub struct About {
     /// When it began, UTC.
     pub began: String,
-    /// Processor cores.
+    /// CPU cores.
     pub cores: usize,
     /// Memory in MiB.
     pub memory_mib: u64,
@@ -26,14 +26,14 @@ pub struct About {
     pub nodes: usize,
     /// Rounds of each workload: in each, one run on each side.
     pub repeat: usize,
-    /// What our binary's `/version` says.
+    /// Our binary's `/version`.
     pub ours: String,
-    /// What etcd's says.
+    /// etcd's `/version`.
     pub theirs: String,
 }
 
 impl About {
-    /// Looks at the machine and starts each cluster once.
+    /// Inspects the machine and starts each cluster once, for its version.
     pub async fn gather(conditions: &Conditions) -> anyhow::Result<Self> {
         let nodes = conditions.nodes;
         let version = async |binary| Cluster::start(binary, nodes).await?.version().await;
@@ -42,7 +42,7 @@ impl About {
         Self::here(nodes, conditions.repeat, ours, theirs)
     }
 
-    /// Looks at the machine; `ours` and `theirs` say what was started.
+    /// Inspects the machine. `ours` and `theirs` describe the servers.
     pub fn here(nodes: usize, repeat: usize, ours: String, theirs: String) -> anyhow::Result<Self> {
         let uname = rustix::system::uname();
         let memory = rustix::system::sysinfo();
@@ -60,7 +60,7 @@ impl About {
         })
     }
 
-    /// Name and value of each condition, for people.
+    /// The name and value of each condition, for display.
     pub fn lines(&self) -> Vec<(&'static str, String)> {
         let members = match self.nodes {
             1 => "1".into(),
@@ -92,7 +92,7 @@ impl About {
     }
 }
 
-/// Refuses a directory whose writes never reach a disk: its figures would be worth nothing.
+/// Rejects an in-memory file system, on which the results would be meaningless.
 pub fn check_disk(directory: &Path) -> anyhow::Result<()> {
     let kind = rustix::fs::statfs(directory)?.f_type;
     if IN_MEMORY

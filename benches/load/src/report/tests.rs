@@ -1,4 +1,4 @@
-//! The tables say what was measured.
+//! Tests of the report formats.
 
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ fn a_rate_is_judged_the_other_way() {
 }
 
 #[test]
-fn markdown_holds_figures_goals_and_errors() {
+fn markdown_holds_results_goals_and_errors() {
     let (rows, about) = ([row()], about());
     let report = Report {
         rows: &rows,

@@ -7,24 +7,24 @@ use anyhow::{Context as _, bail};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// Between two looks at a server that is starting: the resolution of the times measured.
-const LOOK_EVERY: Duration = Duration::from_millis(1);
+/// The polling interval during startup, and so the resolution of its timings.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Waits for the next look, or fails past the deadline.
-pub(super) async fn pause(deadline: Instant) -> anyhow::Result<()> {
+/// Sleeps until the next poll, or fails after the deadline.
+pub(super) async fn await_next_poll(deadline: Instant) -> anyhow::Result<()> {
     if Instant::now() > deadline {
         bail!("timed out waiting for the server to become ready");
     }
-    tokio::time::sleep(LOOK_EVERY).await;
+    tokio::time::sleep(POLL_INTERVAL).await;
     Ok(())
 }
 
-/// Whether somebody listens.
+/// Whether the port accepts connections.
 pub(super) async fn accepts(address: SocketAddr) -> bool {
     TcpStream::connect(address).await.is_ok()
 }
 
-/// Whether `/readyz` answers 200.
+/// Whether `/readyz` returns 200.
 pub(super) async fn is_ready(address: SocketAddr) -> bool {
     matches!(get(address, "/readyz").await, Ok((200, _)))
 }

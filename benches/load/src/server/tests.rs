@@ -1,11 +1,11 @@
-//! What members are told.
+//! Tests of the members' flags and ports.
 
 use super::*;
 
 #[test]
-fn every_member_is_told_of_all() {
-    let seats = [(1, 2), (3, 4)].map(|(client, peer)| Seat { client, peer });
-    let arguments = arguments(Path::new("data"), &seats, 1);
+fn every_member_gets_the_whole_initial_cluster() {
+    let member_ports = [(1, 2), (3, 4)].map(|(client, peer)| Ports { client, peer });
+    let arguments = arguments(Path::new("data"), &member_ports, 1);
     for wanted in [
         "--name=member2",
         "--data-dir=data",
@@ -18,9 +18,11 @@ fn every_member_is_told_of_all() {
 }
 
 #[test]
-fn seats_share_no_port() {
-    let seats = Seat::free(7).unwrap();
-    let ports = seats.iter().flat_map(|seat| [seat.client, seat.peer]);
+fn members_share_no_port() {
+    let member_ports = Ports::free(7).unwrap();
+    let ports = member_ports
+        .iter()
+        .flat_map(|member| [member.client, member.peer]);
     assert_eq!(ports.collect::<std::collections::BTreeSet<_>>().len(), 14);
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 
-/// The state of one process's accounts; the difference of two is what a window cost.
+/// A process's resource counters. The difference of two readings is a window's cost.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Usage {
     /// User and system time of all its threads, those that ended included (`stat`; the clock
@@ -20,7 +20,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Reads the accounts of `process`, a process id or `self`.
+    /// Reads the counters of `process`, a PID or `self`.
     pub fn of(process: &str) -> anyhow::Result<Self> {
         let read = |file: &str| {
             let path = format!("/proc/{process}/{file}");
@@ -49,7 +49,7 @@ impl Sum for Usage {
     }
 }
 
-/// The time all cores of the machine have been busy since it started, for whomever.
+/// The busy time of all cores since boot.
 pub fn machine_busy() -> anyhow::Result<Duration> {
     let path = "/proc/stat";
     let stat = std::fs::read_to_string(path).with_context(|| format!("cannot read {path}"))?;
@@ -57,7 +57,7 @@ pub fn machine_busy() -> anyhow::Result<Duration> {
     Ok(Duration::from_secs(ticks) / clock_ticks_per_second())
 }
 
-/// Makes `VmHWM` start anew from the present resident memory.
+/// Resets `VmHWM` to the current RSS.
 pub(super) fn reset_peak(process: u32) -> anyhow::Result<()> {
     let path = format!("/proc/{process}/clear_refs");
     std::fs::write(&path, "5").with_context(|| format!("cannot write {path}"))
@@ -68,7 +68,7 @@ fn clock_ticks_per_second() -> u32 {
 }
 
 /// `utime + stime`, fields 14 and 15. The second field is a name in parentheses that may hold
-/// anything, so counting starts behind the last of them.
+/// anything, so counting starts after the last of them.
 fn cpu_ticks(stat: &str) -> Option<u64> {
     let (_, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_ascii_whitespace().skip(11);
@@ -88,7 +88,7 @@ fn busy_ticks(stat: &str) -> Option<u64> {
     Some(user + nice + system + irq + softirq + steal)
 }
 
-/// The number behind `label` at a line's start.
+/// The number after `label` at the start of a line.
 fn labelled(text: &str, label: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(label))?;
     line.split_ascii_whitespace().next()?.parse().ok()

@@ -5,7 +5,7 @@ use futures::future::join_all;
 use super::*;
 
 #[tokio::test]
-async fn runs_alternate_and_one_that_ends_early_holds_nobody_up() {
+async fn runs_alternate_and_one_that_ends_early_blocks_no_other() {
     let (turns, seen) = (&Turns::of(3), &RefCell::new(String::new()));
     let run = |(name, count)| {
         turns.join(async move {

@@ -2,7 +2,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
 
-/// Has worked for so many milliseconds.
+/// A fake server with this many milliseconds of CPU time.
 #[derive(Debug, Default)]
 struct Worker(AtomicU64);
 
@@ -24,7 +24,7 @@ impl Servers for Worker {
 }
 
 #[tokio::test]
-async fn work_that_a_server_puts_off_until_anothers_turn_is_counted() {
+async fn work_deferred_to_another_runs_turn_is_counted() {
     let server = Worker::default();
     let work = |milliseconds| server.0.fetch_add(milliseconds, Ordering::Relaxed);
     work(1_000);
@@ -39,11 +39,11 @@ async fn work_that_a_server_puts_off_until_anothers_turn_is_counted() {
         ..Outcome::empty()
     };
     let row = window.close("put", outcome).await.unwrap();
-    assert_eq!(row.figures[&Metric::CpuUsPerOp].round(), 50.0);
+    assert_eq!(row.measurements[&Metric::CpuUsPerOp].round(), 50.0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_time_of_anothers_turn_is_no_part_of_the_window() {
+async fn another_runs_turn_is_excluded_from_the_window() {
     let server = Worker::default();
     let pass = |seconds| tokio::time::advance(Duration::from_secs(seconds));
     let mut window = Window::open(&server, Duration::ZERO).await.unwrap();
@@ -55,5 +55,5 @@ async fn the_time_of_anothers_turn_is_no_part_of_the_window() {
         ..Outcome::empty()
     };
     let row = window.close("put", outcome).await.unwrap();
-    assert_eq!(row.figures[&Metric::OpsPerSecond], 250.0);
+    assert_eq!(row.measurements[&Metric::OpsPerSecond], 250.0);
 }

@@ -22,7 +22,7 @@ use crate::metric::Row;
 use crate::reply::Outline;
 use crate::window::seen;
 
-/// Bytes in each value that the others find.
+/// The size of the values that the other clients read.
 const VALUE_SIZE: usize = 256;
 /// Leases that the others renew.
 const LEASES: u64 = 1_000;
@@ -65,7 +65,7 @@ impl Crowd {
         }
     }
 
-    /// The others read `keys` while the crowd does `puts`.
+    /// Runs the other clients on `keys` while the writers run `puts`.
     async fn beside(
         &self,
         stage: &Stage<'_>,
@@ -90,7 +90,7 @@ impl Crowd {
             limit: self.limit,
             budget: self.budget(),
         };
-        // On a thread of their own: in the crowd's they would wait for the generator, not for the store.
+        // On their own thread: on the writers' they would wait for the generator, not for the store.
         let others = tokio::task::spawn_blocking(move || {
             tokio::runtime::Builder::new_current_thread()
                 .enable_all()
@@ -102,7 +102,7 @@ impl Crowd {
             bail!("the other clients ended before they began");
         }
         let window = stage.window().await?;
-        // They are there, since they have said so, and what they say in the end tells why if not.
+        // They have reported ready. If they have failed since, their result has the cause.
         let _ = go.send(());
         let outcome = closed_loop(&pool, writers, &puts, self.budget()).await;
         let mut rows = vec![window.close(&stage.phase("put"), outcome).await?];
@@ -120,7 +120,7 @@ impl Crowd {
     }
 }
 
-/// Puts beyond what a store can do.
+/// Puts that overload the store.
 struct Excess(Keys);
 
 impl Operation for Excess {
@@ -146,10 +146,10 @@ impl Operation for Excess {
     }
 }
 
-/// Those who do not write.
+/// The clients that do not write.
 struct Others {
     addresses: Vec<SocketAddr>,
-    /// Those who list, as many who get, and twice as many who renew.
+    /// The number of listing clients. As many get single keys, and twice as many renew leases.
     clients: usize,
     keys: Keys,
     limit: u64,
@@ -157,7 +157,7 @@ struct Others {
 }
 
 impl Others {
-    /// What each kind of them saw.
+    /// Returns the outcome of each kind of client.
     async fn run(
         self,
         prepared: oneshot::Sender<()>,

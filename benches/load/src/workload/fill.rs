@@ -13,7 +13,7 @@ use crate::reply::Outline;
 
 /// Puts in one transaction; etcd allows 128.
 const BATCH: u64 = 100;
-/// Transactions under way at a time.
+/// Transactions in flight.
 const CLIENTS: usize = 16;
 
 /// Puts every key of `keys` once, in transactions of [`BATCH`].

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 
 use super::stage::Stage;
 use crate::client::{CallError, Connection, Duplex, Rpc, framed};
-use crate::drive::{Budget, Operation, Order, Outcome, Quota, Tally, closed_loop};
+use crate::drive::{Budget, Operation, Order, Outcome, Quota, SharedOutcome, closed_loop};
 use crate::metric::Row;
 use crate::reply::Outline;
 
@@ -50,7 +50,7 @@ impl LeaseKeepalive {
 pub(super) struct Renewers(Vec<(Duplex, Vec<u64>)>);
 
 impl Renewers {
-    /// Grants as many leases, and opens a stream for each client.
+    /// Grants the leases and opens a stream for each client.
     pub(super) async fn open(
         pool: &[Connection],
         leases: u64,
@@ -73,17 +73,17 @@ impl Renewers {
 
     /// Each renews its leases in turn.
     pub(super) async fn run(self, quota: &Arc<Quota>) -> Outcome {
-        let tally = Arc::new(Tally::empty());
+        let totals = Arc::new(SharedOutcome::empty());
         let mut tasks = JoinSet::new();
         for (stream, leases) in self.0 {
-            tasks.spawn(keep_alive(quota.clone(), tally.clone(), stream, leases));
+            tasks.spawn(keep_alive(quota.clone(), totals.clone(), stream, leases));
         }
         while let Some(task) = tasks.join_next().await {
             if let Err(error) = task.expect("nothing here panics or is cancelled") {
-                tally.lock().fail(&error);
+                totals.lock().fail(&error);
             }
         }
-        tally.take()
+        totals.take()
     }
 }
 
@@ -111,10 +111,10 @@ impl Operation for Grants {
     }
 }
 
-/// Goes round the client's leases until all requests are made.
+/// Renews the client's leases round-robin until the quota is used up.
 async fn keep_alive(
     quota: Arc<Quota>,
-    tally: Arc<Tally>,
+    totals: Arc<SharedOutcome>,
     mut stream: Duplex,
     leases: Vec<u64>,
 ) -> Result<(), CallError> {
@@ -131,7 +131,7 @@ async fn keep_alive(
                 "lease {lease} was not kept alive"
             )));
         }
-        tally.lock().record(began.elapsed());
+        totals.lock().record(began.elapsed());
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ use crate::keys::Keys;
 use crate::metric::Row;
 use crate::reply::Outline;
 
-/// Long enough for the CPU clock, which ticks every 10 ms, to tell ten entries' cost.
+/// Long enough to measure the cost of ten entries with a CPU clock that ticks every 10 ms.
 const LIMIT_BUDGET: Budget = Budget {
     total: Some(20_000),
     time: Some(Duration::from_secs(4)),
@@ -50,7 +50,7 @@ impl Million {
     pub(super) async fn run(&self, stage: &mut Stage<'_>) -> anyhow::Result<Vec<Row>> {
         let mut rows = vec![self.load(stage).await?];
         stage.cluster.restart().await?;
-        // Memory now is that of the store at rest with all keys in it.
+        // This is the memory of the idle store with all keys.
         rows.push(stage.at_rest(&stage.phase("restart"), stage.settle).await?);
         rows.push(self.read_first(stage).await?);
         // Each way of reading everything starts from a fresh process, so that the memory the

@@ -61,7 +61,7 @@ impl Range {
         stage.measure(&self.traffic, self.reads(keys)).await
     }
 
-    /// Its reads, of keys that are all there.
+    /// The read operation. All keys must exist.
     pub(super) fn reads(&self, keys: Keys) -> Reads {
         Reads {
             keys,

@@ -10,40 +10,40 @@ use crate::client::Connection;
 use crate::cluster::{Cluster, Connect};
 use crate::drive::{Clients, Operation, warm_up};
 use crate::keys::Keys;
-use crate::metric::{Figures, Metric, Row};
+use crate::metric::{Measurements, Metric, Row};
 use crate::turns::Turns;
 use crate::window::{Servers as _, Window};
 
 /// Connections that fill a store.
 const FILL_CONNECTIONS: usize = 4;
 
-/// How often a cluster is looked at that is to come to rest, and what its processes may have worked meanwhile: etcd
-/// commits every 100 ms, and the processor's clock ticks every 10 ms.
-const LOOK: Duration = Duration::from_millis(500);
-const AT_REST: Duration = Duration::from_millis(20);
-/// How long what follows on filling a store may take.
-const REST_WITHIN: Duration = Duration::from_secs(60);
+/// The polling interval while waiting for an idle cluster, and the CPU time per interval that counts as idle: etcd
+/// commits every 100 ms, and the CPU clock ticks every 10 ms.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const IDLE_CPU_MAX: Duration = Duration::from_millis(20);
+/// The timeout for background work after filling a store.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster with empty directories, and what is to be measured on it.
 #[derive(Debug)]
 pub struct Stage<'a> {
-    /// What the row is called, or what the names of the phases' rows start with.
+    /// The row's name, or the prefix of its phases' row names.
     pub name: &'a str,
     /// The cluster.
     pub cluster: &'a mut Cluster,
-    /// The rest between a window's end and the reading of memory and written bytes.
+    /// The delay between the end of a window and reading memory and written bytes.
     pub settle: Duration,
-    /// With whom it shares the machine; it is its turn.
+    /// The time-slicing with other runs. This run holds the turn.
     pub turns: &'a Turns,
 }
 
 impl Stage<'_> {
-    /// What the row of one phase is called.
+    /// The row name of one phase.
     pub(super) fn phase(&self, phase: &str) -> String {
         format!("{}: {phase}", self.name)
     }
 
-    /// Connections for as many clients of the usual kind.
+    /// Connections for this many clients, distributed as [`Connect::usual`] decides.
     pub(super) async fn pool(
         &self,
         clients: usize,
@@ -54,33 +54,33 @@ impl Stage<'_> {
             .await
     }
 
-    /// Puts every key once, and returns when all members have all of them and are at rest: what they do with them later
-    /// belongs to no request that is measured.
+    /// Puts every key once and waits until all members have them and are idle, so that deferred work is not charged to
+    /// the measured requests.
     pub(super) async fn fill(&self, keys: &Keys) -> anyhow::Result<()> {
         let pool = self.cluster.pool(Connect::All, FILL_CONNECTIONS).await?;
         fill::fill(&pool, keys).await?;
         for connection in &pool {
             fill::revision(connection).await?;
         }
-        let rest = self.comes_to_rest();
-        tokio::time::timeout(REST_WITHIN, rest)
+        let rest = self.await_idle();
+        tokio::time::timeout(IDLE_TIMEOUT, rest)
             .await
             .context("store did not become idle after the prefill")?
     }
 
-    async fn comes_to_rest(&self) -> anyhow::Result<()> {
+    async fn await_idle(&self) -> anyhow::Result<()> {
         let mut before = self.cluster.usage()?.cpu;
         loop {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             let now = self.cluster.usage()?.cpu;
-            if now.saturating_sub(before) <= AT_REST {
+            if now.saturating_sub(before) <= IDLE_CPU_MAX {
                 return Ok(());
             }
             before = now;
         }
     }
 
-    /// Opens the window, when those with whom it takes turns are prepared too.
+    /// Opens the window once the interleaved runs are prepared too.
     pub(super) async fn window(&self) -> anyhow::Result<Window<'_, Cluster>> {
         self.turns.pass().await;
         Window::open(self.cluster, self.settle).await
@@ -94,13 +94,13 @@ impl Stage<'_> {
         }
     }
 
-    /// Rests, and takes the cluster's memory and how its last start went as the figures of a row.
+    /// Waits for `rest`, then returns a row with the cluster's memory and its last startup timings.
     pub(super) async fn at_rest(&self, name: &str, rest: Duration) -> anyhow::Result<Row> {
         tokio::time::sleep(rest.max(self.settle)).await;
         let startup = self.cluster.startup();
         let usage = self.cluster.usage()?;
         let milliseconds = |time: Duration| time.as_secs_f64() * 1e3;
-        let figures = Figures::from([
+        let measurements = Measurements::from([
             (Metric::ListeningMs, milliseconds(startup.listening)),
             (Metric::ReadyMs, milliseconds(startup.ready)),
             (Metric::StartCpuMs, milliseconds(startup.cpu)),
@@ -109,7 +109,7 @@ impl Stage<'_> {
         ]);
         Ok(Row {
             name: name.to_owned(),
-            figures,
+            measurements,
             error: None,
         })
     }
@@ -132,10 +132,10 @@ impl Stage<'_> {
         let before = fill::revision(&pool[0]).await?;
         let mut window = self.window().await?;
         let mut clients = Clients::new(&pool, clients, &operation);
-        // Nobody's load has another's opening or closing between two of its turns.
+        // No run opens or closes its window between two turns of another.
         self.pass(&mut window).await?;
         for budget in self.turns.divide(traffic.budget()) {
-            clients.go_on(budget).await;
+            clients.resume(budget).await;
             self.pass(&mut window).await?;
         }
         let outcome = clients.outcome();

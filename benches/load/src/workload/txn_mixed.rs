@@ -81,7 +81,7 @@ impl Operation for Mixed {
     }
 
     fn check(&self, number: u64, reply: &Outline) -> Result<(), String> {
-        // A read's entries are inside the response; that they are there shows in its size.
+        // A read's entries are nested in the response, so check them by its size.
         let entries = self.limit.min(self.keys.space()) as usize;
         let least = entries * self.keys.value(0).len();
         if !self.is_put(number) && reply.bytes < least {

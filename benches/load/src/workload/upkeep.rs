@@ -60,11 +60,11 @@ impl Upkeep {
         let snapshot = read_snapshot(connection);
         rows.push(self.beside(stage, &puts, "snapshot", snapshot).await?);
 
-        let quiet = rows[0].figures.get(&Metric::P99Us).copied();
+        let quiet = rows[0].measurements.get(&Metric::P99Us).copied();
         for row in &mut rows[1..] {
-            if let (Some(quiet), Some(p99)) = (quiet, row.figures.get(&Metric::P99Us)) {
+            if let (Some(quiet), Some(p99)) = (quiet, row.measurements.get(&Metric::P99Us)) {
                 let times = p99 / quiet;
-                row.figures.insert(Metric::TimesQuietP99, times);
+                row.measurements.insert(Metric::TimesQuietP99, times);
             }
         }
         Ok(rows)
@@ -97,12 +97,13 @@ impl Upkeep {
             outcome.fail(&error);
         }
         let mut row = window.close(&stage.phase(phase), outcome).await?;
-        row.figures.insert(Metric::TookMs, took.as_secs_f64() * 1e3);
+        row.measurements
+            .insert(Metric::TookMs, took.as_secs_f64() * 1e3);
         Ok(row)
     }
 }
 
-/// Compacts all there is, and waits until it is gone from the disk.
+/// Compacts at the latest revision and waits for the physical compaction.
 async fn compact(mut connection: Connection) -> Result<(), CallError> {
     let compaction = CompactionRequest {
         revision: fill::revision(&connection).await?,

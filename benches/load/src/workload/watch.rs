@@ -17,7 +17,7 @@ use crate::keys::Keys;
 use crate::metric::Row;
 
 /// How long a stream may be silent before its missing events count as lost.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const EVENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The workload's settings.
 #[derive(Debug, Clone, Args)]
@@ -144,16 +144,16 @@ pub(super) async fn open(
 
 /// The number of events in the next reply.
 pub(super) async fn next_events(duplex: &mut Duplex) -> Result<u64, CallError> {
-    let reply = tokio::time::timeout(SILENCE_MAX, duplex.next())
+    let reply = tokio::time::timeout(EVENT_TIMEOUT, duplex.next())
         .await
-        .map_err(|_| CallError::Wrong(format!("no event for {SILENCE_MAX:?}")))??;
+        .map_err(|_| CallError::Wrong(format!("no event for {EVENT_TIMEOUT:?}")))??;
     if reply.number(4) == 1 {
         return Err(CallError::Wrong("the watcher was cancelled".into()));
     }
     Ok(reply.occurrences(11))
 }
 
-/// Reads until `expected` events have come; one more is as wrong as one missing.
+/// Reads exactly `expected` events; more is an error too.
 async fn count_events(mut duplex: Duplex, expected: u64) -> Result<u64, CallError> {
     let mut seen = 0;
     while seen < expected {

@@ -16,7 +16,7 @@ use super::put::Puts;
 use super::stage::Stage;
 use super::watch::{next_events, open};
 use crate::client::{CallError, Duplex};
-use crate::drive::{Operation as _, Tally};
+use crate::drive::{Operation as _, SharedOutcome};
 use crate::keys::Keys;
 use crate::metric::Row;
 
@@ -60,7 +60,7 @@ impl WatchLatency {
         let shared = Arc::new(Shared {
             began: Instant::now(),
             sent_at: (0..self.total).map(|_| AtomicU64::new(0)).collect(),
-            tally: Tally::empty(),
+            totals: SharedOutcome::empty(),
             delivered: watch::Sender::new(0),
         });
         let mut readers = JoinSet::new();
@@ -83,29 +83,29 @@ impl WatchLatency {
                     _ = delivered.wait_for(|delivered| *delivered >= everywhere) => (),
                     Some(reader) = readers.join_next() => {
                         if let Err(error) = reader? {
-                            shared.tally.lock().fail(&error);
+                            shared.totals.lock().fail(&error);
                             break;
                         }
                     }
                 }
             }
         }
-        let failed = shared.tally.lock().failed > 0;
+        let failed = shared.totals.lock().failed > 0;
         while !failed && let Some(reader) = readers.join_next().await {
             if let Err(error) = reader? {
-                shared.tally.lock().fail(&error);
+                shared.totals.lock().fail(&error);
             }
         }
-        Ok(vec![window.close(stage.name, shared.tally.take()).await?])
+        Ok(vec![window.close(stage.name, shared.totals.take()).await?])
     }
 }
 
-/// What the putter and the readers share.
+/// State shared by the writer and the readers.
 struct Shared {
     began: Instant,
     /// When each put was sent, in nanoseconds since `began`.
     sent_at: Vec<AtomicU64>,
-    tally: Tally,
+    totals: SharedOutcome,
     /// Events delivered to all watchers together.
     delivered: watch::Sender<u64>,
 }
@@ -131,7 +131,7 @@ async fn read(shared: Arc<Shared>, mut duplex: Duplex) -> Result<(), CallError> 
                 return Err(CallError::Wrong("an event before its put".into()));
             };
             shared
-                .tally
+                .totals
                 .lock()
                 .record(Duration::from_nanos(now.saturating_sub(sent_at)));
             seen += 1;

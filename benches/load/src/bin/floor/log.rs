@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::fs::{FallocateFlags, OFlags};
 
-/// The room that is reserved; behind its end writing begins anew.
+/// The preallocated size. Writes wrap around at the end.
 const FILE_BYTES: u64 = 64 << 20;
 
 #[repr(align(512))]
@@ -35,7 +35,7 @@ impl Log {
         Ok(Self { file, written })
     }
 
-    /// Waits for the disk where it is called: waking another thread would cost more.
+    /// Blocks the calling thread on the disk, since waking another thread would cost more.
     pub(crate) fn append(&self) -> io::Result<()> {
         let bytes = SECTOR.0.len() as u64;
         let at = self.written.fetch_add(bytes, Ordering::Relaxed) % FILE_BYTES;

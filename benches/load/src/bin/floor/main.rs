@@ -41,7 +41,7 @@ const LEADER: u64 = 1;
 
 const ABSENT: &str = "not implemented by the floor server";
 
-/// Calls that nobody makes, as `async_trait` would write them.
+/// Unimplemented RPCs, in the form that `async_trait` generates.
 macro_rules! absent {
     ($($method:ident($request:ty) -> $response:ty;)*) => {$(
         fn $method<'s, 'f>(
@@ -63,7 +63,7 @@ struct Floor {
     followers: Followers,
     log: Option<Log>,
     revision: AtomicI64,
-    /// The first that was put stands for all.
+    /// The first value that was put, which is returned for every key.
     value: OnceLock<Bytes>,
     events: broadcast::Sender<(i64, KeyValue)>,
 }
@@ -76,8 +76,8 @@ async fn main() -> anyhow::Result<()> {
     let (name, cluster) = (flag("--name=")?, flag("--initial-cluster=")?);
     let members = cluster.split(',').filter_map(|one| one.split_once('='));
     let (names, urls): (Vec<&str>, Vec<&str>) = members.unzip();
-    let place = names.iter().position(|one| *one == name);
-    let member = LEADER + place.context("--name is not in --initial-cluster")? as u64;
+    let index = names.iter().position(|one| *one == name);
+    let member = LEADER + index.context("--name is not in --initial-cluster")? as u64;
     let floor = Arc::new(Floor {
         member,
         followers: match member {
@@ -108,7 +108,7 @@ async fn main() -> anyhow::Result<()> {
     Ok(server.add_routes(routes).serve(address).await?)
 }
 
-/// The rest of the argument that begins so. All others that a store is given have no meaning here.
+/// The rest of the argument that starts with `start`. Other etcd flags are ignored.
 fn flag(start: &str) -> anyhow::Result<String> {
     std::env::args()
         .find_map(|argument| argument.strip_prefix(start).map(str::to_owned))
@@ -129,12 +129,12 @@ impl Floor {
         self.revision.load(Ordering::Relaxed)
     }
 
-    /// Does what makes a put durable, if that is asked for.
+    /// Makes a put durable, if that is enabled.
     fn keep(&self) -> Result<(), Status> {
         Ok(self.log.as_ref().map_or(Ok(()), Log::append)?)
     }
 
-    /// Says that the pair was put; returns the revision.
+    /// Notifies watchers of a put and returns its revision.
     fn put(&self, key: Bytes, value: Bytes) -> i64 {
         let revision = self.revision.fetch_add(1, Ordering::Relaxed) + 1;
         self.value.get_or_init(|| value.clone());
@@ -146,7 +146,7 @@ impl Floor {
             version: 1,
             lease: 0,
         };
-        // Nobody may be watching.
+        // There may be no watcher.
         let _ = self.events.send((revision, kv));
         revision
     }
@@ -240,7 +240,7 @@ impl pb::kv_server::Kv for Floor {
 impl pb::watch_server::Watch for Floor {
     type WatchStream = BoxStream<'static, Result<pb::WatchResponse, Status>>;
 
-    /// Every watcher is told of every put.
+    /// Every watcher receives every put.
     async fn watch(
         &self,
         request: Request<Streaming<pb::WatchRequest>>,

@@ -15,23 +15,23 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::{ABSENT, Floor, absent};
 
-/// Between two attempts to reach a member that is still starting.
+/// The retry interval for a member that is still starting.
 const RETRY: Duration = Duration::from_millis(5);
 /// Puts that wait to be sent to one member; with more, their clients wait.
 const WAITING_MAX: usize = 1024;
 
-/// The other members, as the leader has them.
+/// The leader's connections to the other members.
 #[derive(Default)]
 pub(crate) struct Followers {
     streams: Vec<mpsc::Sender<MessageBatch>>,
-    /// The last revision that each has answered.
-    answered: watch::Sender<Vec<u64>>,
+    /// The last revision that each has acknowledged.
+    acknowledged: watch::Sender<Vec<u64>>,
 }
 
 impl Followers {
-    /// Waits until all are there.
+    /// Waits until all are connected.
     pub(crate) async fn connect(urls: &[&str]) -> anyhow::Result<Self> {
-        let answered = watch::Sender::new(vec![0; urls.len()]);
+        let acknowledged = watch::Sender::new(vec![0; urls.len()]);
         let mut streams = Vec::new();
         for (at, url) in urls.iter().enumerate() {
             let mut client = loop {
@@ -42,25 +42,28 @@ impl Followers {
             };
             let (stream, batches) = mpsc::channel(WAITING_MAX);
             let receipts = client.messages(ReceiverStream::new(batches));
-            let (mut receipts, answered) = (receipts.await?.into_inner(), answered.clone());
+            let (mut receipts, acknowledged) = (receipts.await?.into_inner(), acknowledged.clone());
             tokio::spawn(async move {
                 while let Ok(Some(receipt)) = receipts.message().await {
-                    answered.send_modify(|all| all[at] = all[at].max(receipt.probe));
+                    acknowledged.send_modify(|all| all[at] = all[at].max(receipt.probe));
                 }
             });
             streams.push(stream);
         }
-        Ok(Self { streams, answered })
+        Ok(Self {
+            streams,
+            acknowledged,
+        })
     }
 
-    /// Has a value on its way when it returns.
+    /// Queues a value for every follower.
     pub(crate) async fn send(&self, revision: u64, value: &Bytes) {
         for stream in &self.streams {
             let batch = MessageBatch {
                 messages: vec![value.clone()],
                 probe: revision,
             };
-            // One that is gone never answers.
+            // A dead follower simply never acknowledges.
             let _ = stream.send(batch).await;
         }
         if !self.streams.is_empty() {
@@ -68,18 +71,18 @@ impl Followers {
         }
     }
 
-    /// Waits until so many have answered that they and the leader are a majority.
+    /// Waits until a majority, including the leader, has acknowledged `revision`.
     pub(crate) async fn quorum(&self, revision: u64) {
         let enough = self.streams.len().div_ceil(2);
         if enough > 0 {
             let have = |all: &Vec<u64>| all.iter().filter(|last| **last >= revision).count();
-            let mut answered = self.answered.subscribe();
-            let _ = answered.wait_for(|all| have(all) >= enough).await;
+            let mut acknowledged = self.acknowledged.subscribe();
+            let _ = acknowledged.wait_for(|all| have(all) >= enough).await;
         }
     }
 }
 
-/// What the leader calls.
+/// The follower's peer service.
 pub(crate) struct Follower(pub(crate) Arc<Floor>);
 
 #[tonic::async_trait]

@@ -1,9 +1,9 @@
-//! `/proc` as it looks, and as it looks when a process has an odd name.
+//! Parsing of `/proc`, also for a process with an odd name.
 
 use super::*;
 
 #[test]
-fn stat_is_counted_behind_the_name() {
+fn stat_fields_are_counted_after_the_name() {
     let stat = "7 (a) b (c)) S 1 7 7 0 -1 4194560 100 0 0 0 123 45 9 9 20 0 1 0 100 1 1";
     assert_eq!(cpu_ticks(stat), Some(168));
     assert_eq!(cpu_ticks("7 (etcd) S 1"), None);
@@ -18,13 +18,13 @@ fn labels_are_found_at_line_starts() {
 }
 
 #[test]
-fn this_process_has_used_something() {
+fn this_process_has_nonzero_usage() {
     let usage = Usage::of("self").unwrap();
     assert!(usage.rss_kib > 0 && usage.peak_kib >= usage.rss_kib);
 }
 
 #[test]
-fn busy_is_all_but_idle_and_waiting() {
+fn busy_is_all_but_idle_and_iowait() {
     let stat = "cpu  100 20 30 4000 500 6 7 8 90 10\ncpu0 1 1 1 1 1 1 1 1 1 1\n";
     assert_eq!(busy_ticks(stat), Some(171));
     assert_eq!(busy_ticks("cpu  100 20 30\n"), None);

@@ -10,10 +10,10 @@ use plotters::prelude::{
 
 /// In pixels.
 const SIZE: (u32, u32) = (560, 320);
-/// Readable on white, and apart for those who do not tell red from green.
+/// Readable on white, and with red-green colour blindness.
 const COLOURS: [RGBColor; 2] = [RGBColor(0, 90, 180), RGBColor(220, 120, 0)];
 
-/// What one side showed.
+/// One side's data series.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Line {
     pub(super) name: &'static str,
@@ -23,16 +23,16 @@ pub(super) struct Line {
 
 /// A chart of one sweep.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Picture {
+pub(super) struct Chart {
     pub(super) title: String,
-    /// What the horizontal axis counts.
-    pub(super) across: String,
-    /// What the vertical axis counts.
-    pub(super) up: String,
+    /// The x axis label.
+    pub(super) x_axis: String,
+    /// The y axis label.
+    pub(super) y_axis: String,
     pub(super) lines: [Line; 2],
 }
 
-impl Picture {
+impl Chart {
     /// The least and the greatest of a coordinate.
     fn range(&self, coordinate: fn(&(f64, f64)) -> f64) -> Range<f64> {
         let points = || self.lines.iter().flat_map(|line| &line.points);
@@ -41,7 +41,7 @@ impl Picture {
         least..most
     }
 
-    /// Where no line is: below the end that is higher.
+    /// A free corner for the legend: below the higher end of the lines.
     fn corner(&self) -> SeriesLabelPosition {
         let points = &self.lines[0].points;
         let ends = points.first().zip(points.last());
@@ -51,7 +51,7 @@ impl Picture {
         }
     }
 
-    /// Draws it. There has to be a point.
+    /// Renders the chart, which must have at least one point.
     ///
     /// # Errors
     /// It cannot be drawn.
@@ -65,24 +65,24 @@ impl Picture {
     fn draw(&self, text: &mut String) -> Result<(), Box<dyn std::error::Error>> {
         let area = SVGBackend::with_string(text, SIZE).into_drawing_area();
         area.fill(&WHITE)?;
-        let across = self.range(|point| point.0);
-        let across = (across.start / 1.1..across.end * 1.1).log_scale();
-        // Whole decades, which alone are sure to have their numbers at the axis.
-        let up = self.range(|point| point.1);
+        let x_axis = self.range(|point| point.0);
+        let x_axis = (x_axis.start / 1.1..x_axis.end * 1.1).log_scale();
+        // Round to powers of ten, since only they are sure to get axis labels.
+        let y_axis = self.range(|point| point.1);
         let decade = |exponent: f64| 10_f64.powf(exponent);
-        let up = decade(up.start.log10().floor())..decade(up.end.log10().floor() + 1.0);
+        let y_axis = decade(y_axis.start.log10().floor())..decade(y_axis.end.log10().floor() + 1.0);
         let mut chart = ChartBuilder::on(&area)
             .caption(&self.title, ("sans-serif", 18))
             .margin(12)
             .x_label_area_size(40)
             .y_label_area_size(60)
-            .build_cartesian_2d(across, up.log_scale())?;
+            .build_cartesian_2d(x_axis, y_axis.log_scale())?;
         chart
             .configure_mesh()
-            .x_desc(&self.across)
-            .y_desc(&self.up)
+            .x_desc(&self.x_axis)
+            .y_desc(&self.y_axis)
             .x_label_formatter(&|count| format!("{count:.0}"))
-            .y_label_formatter(&|figure| figure.to_string())
+            .y_label_formatter(&|value| value.to_string())
             .draw()?;
         for (line, colour) in self.lines.iter().zip(COLOURS) {
             let series = LineSeries::new(line.points.iter().copied(), colour).point_size(3);
