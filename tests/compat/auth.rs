@@ -1,10 +1,7 @@
-//! Users, roles and what they permit: random calls by random callers, to both servers, must be
-//! answered alike. `PINTLE_COMPAT_SEEDS` and `PINTLE_COMPAT_REQUESTS` as in [`crate::random`].
+//! Users, roles and permissions: random calls by random callers must get the same responses from both servers.
+//! `PINTLE_COMPAT_SEEDS` and `PINTLE_COMPAT_REQUESTS` apply as in [`crate::random`].
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of a test fail it by panicking, as the test itself does"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod call;
 mod generate;
@@ -22,10 +19,10 @@ use self::generate::Generator;
 use crate::pair::Servers;
 use crate::random::Plan;
 
-/// How many calls are told before the one that was answered differently.
-const TOLD: usize = 30;
+/// How many calls before a difference are shown.
+const SHOWN_MAX: usize = 30;
 
-/// One server, and the tokens that it gave.
+/// One server and the tokens that it issued.
 struct Side {
     _server: harness::Server,
     channel: Channel,
@@ -50,27 +47,27 @@ impl Side {
         }
     }
 
-    /// What was answered, without what each server makes up by itself.
+    /// Returns the response with server-generated values masked.
     async fn send(&mut self, by: &Caller, call: &Call) -> String {
         let token = match by {
-            Caller::Nobody => None,
+            Caller::Anonymous => None,
             Caller::Token(text) => Some(text.clone()),
-            // Who has never had one shows one that nobody has.
+            // A user that never logged in sends an invalid token.
             Caller::User(name) => Some(self.tokens.get(name).cloned().unwrap_or("none.1".into())),
         };
-        let (answer, given) = send::send(&self.channel, token.as_deref(), call).await;
+        let (response, given) = send::send(&self.channel, token.as_deref(), call).await;
         if let (Some(token), Call::Authenticate(request)) = (given, call) {
             self.tokens.insert(request.name.clone(), token);
         }
-        answer
+        response
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn callers_may_do_the_same() {
+async fn both_servers_grant_the_same_permissions() {
     let servers = Servers::find().unwrap();
     let plan = Plan::from_env().unwrap();
-    let (mut refused, mut denied) = (0, 0);
+    let (mut rejected, mut denied) = (0, 0);
     let calls = plan.requests * plan.seeds.len();
     for seed in plan.seeds {
         let mut ours = Side::start(&servers.a).await;
@@ -79,25 +76,25 @@ async fn callers_may_do_the_same() {
         let mut history = Vec::new();
         for _ in 0..plan.requests {
             let (by, call) = generator.next();
-            let answers = tokio::join!(ours.send(&by, &call), real.send(&by, &call));
-            generator.learn(&call, &answers.1);
-            refused += usize::from(answers.1.starts_with("Err"));
-            denied += usize::from(answers.1.contains("PermissionDenied"));
-            history.push(format!("{by:?}: {call:?}\n    {}", answers.1));
-            if answers.0 != answers.1 {
+            let responses = tokio::join!(ours.send(&by, &call), real.send(&by, &call));
+            generator.learn(&call, &responses.1);
+            rejected += usize::from(responses.1.starts_with("Err"));
+            denied += usize::from(responses.1.contains("PermissionDenied"));
+            history.push(format!("{by:?}: {call:?}\n    {}", responses.1));
+            if responses.0 != responses.1 {
                 let mut report = format!("seed {seed}, call {}:\n", history.len());
-                for line in &history[history.len().saturating_sub(TOLD)..] {
+                for line in &history[history.len().saturating_sub(SHOWN_MAX)..] {
                     writeln!(report, "{line}").unwrap();
                 }
                 panic!(
                     "{report}--- etcd:\n{}\n--- under test:\n{}",
-                    answers.1, answers.0
+                    responses.1, responses.0
                 );
             }
         }
     }
-    // A test in which nothing is permitted, or everything, would show nothing.
-    let share = refused * 100 / calls;
+    // The test is meaningless if all calls are allowed, or all denied.
+    let share = rejected * 100 / calls;
     assert!((10..80).contains(&share), "{share} % refused");
     assert!(
         denied > calls / 200,

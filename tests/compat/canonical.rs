@@ -1,4 +1,4 @@
-//! Takes out of a reply what may differ between two correct servers, or between two runs of one.
+//! Masks the parts of a response that may differ between two correct servers, or between two runs of one.
 //!
 //! | What | Becomes |
 //! |---|---|
@@ -26,10 +26,10 @@ use crate::step::Step;
 /// Go's sort keeps the order of ties up to this many elements.
 const STABLE: usize = 12;
 
-/// How many bytes a request's size may differ by for the lengths of the ids in it.
+/// Tolerance for a request's size, in bytes, since the IDs in it vary in length.
 const IDS: u64 = 64;
 
-/// Brings one side's outcome into the canonical form.
+/// Canonicalizes one side's outcome.
 pub(crate) fn outcome(step: &Step, outcome: &mut Outcome) {
     let Outcome::Reply(reply) = outcome else {
         return;
@@ -56,16 +56,15 @@ pub(crate) fn outcome(step: &Step, outcome: &mut Outcome) {
     }
 }
 
-/// The size that a message about a too large message tells.
+/// The size reported by a "message larger than max" error.
 fn size(message: &str) -> Option<u64> {
     let rest = message.strip_prefix("grpc: received message larger than max (")?;
     rest.split(' ').next()?.parse().ok()
 }
 
-/// Makes A's outcome equal to B's where it is near enough.
+/// Makes A's outcome equal to B's where it is within tolerance.
 ///
-/// `any_ttl`: the lease may have been renewed on the way, by etcd's own lock service or by a
-/// restart, so its remaining time tells nothing.
+/// `any_ttl` ignores the remaining TTL, for a lease that etcd's lock service or a restart may have renewed.
 pub(crate) fn reconcile(a: &mut Outcome, b: &Outcome, any_ttl: bool) {
     if let (Outcome::Error { message: a, .. }, Outcome::Error { message: b, .. }) = (&mut *a, b)
         && let (Some(size_a), Some(size_b)) = (size(a), size(b))
@@ -85,7 +84,7 @@ pub(crate) fn reconcile(a: &mut Outcome, b: &Outcome, any_ttl: bool) {
     }
 }
 
-/// A storage version: etcd brings it up to date some seconds after its start.
+/// Truncates a storage version, which etcd updates some seconds after its start.
 fn short(version: &mut String) {
     if version.starts_with("3.") {
         version.truncate(1);
@@ -110,8 +109,8 @@ fn status(reply: &mut pb::StatusResponse) {
     let term = reply.header.as_ref().map(|_| reply.raft_term);
     reply.raft_term = u64::from(term.is_some_and(|term| term > 0));
     for error in &mut reply.errors {
-        // "memberID:<number> alarm:NOSPACE": the number is this member's or one of a request, and
-        // Go's text form of a message has one space or two, so that nobody relies on it.
+        // "memberID:<number> alarm:NOSPACE": the number is this member's or one from a request. Go's protobuf text
+        // format deliberately varies between one space and two.
         *error = error.split_whitespace().collect::<Vec<_>>().join(" ");
         if let Some((head, tail)) = error.split_once(' ')
             && let Some(id) = head.strip_prefix("memberID:")
@@ -165,7 +164,7 @@ fn range(request: &pb::RangeRequest, reply: &mut pb::RangeResponse) {
         let cut = reply.more && from + ties == kvs.len();
         let group = &mut kvs[from..from + ties];
         if cut {
-            // Which of the ties the limit left out is anybody's guess.
+            // Which ties the limit cuts off is unspecified.
             group.fill(KeyValue::default());
         }
         group.sort_by(|x, y| x.key.cmp(&y.key));
@@ -173,7 +172,7 @@ fn range(request: &pb::RangeRequest, reply: &mut pb::RangeResponse) {
     }
 }
 
-/// Compares what a sort looks at. The values of `keys_only` replies are gone: all are a tie then.
+/// Compares by the sort target. `keys_only` responses have no values, so all tie by value.
 fn by(target: SortTarget, x: &KeyValue, y: &KeyValue) -> Ordering {
     match target {
         SortTarget::Key => x.key.cmp(&y.key),

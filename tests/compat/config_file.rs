@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use crate::pair::Servers;
 
-/// Each sets `heartbeat-interval` to 1000, which the default election timeout is too short for. The
-/// server says so with the value, and ends.
+/// Each sets `heartbeat-interval` to 1000, which is too long for the default election timeout. The server exits with an
+/// error that includes the value.
 const FORMS: [&str; 21] = [
     "$: 1000\npre-vote: yes\nenable-pprof: N\nclient-transport-security: {auto-tls: off}",
     "$: 1\n$: 1000",

@@ -1,4 +1,4 @@
-//! How two outcomes differ, told so that one can mend it at once.
+//! Reports of differences between two outcomes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -6,16 +6,16 @@ use std::fmt::Write as _;
 use crate::reply::Outcome;
 use crate::step::Step;
 
-/// Longest line of a report; values of a megabyte are not worth a megabyte of text.
+/// Report lines are truncated to this length, since values can be a megabyte long.
 const LINE: usize = 300;
 
-/// A step to which the sides gave different outcomes.
+/// A step whose outcomes differ between the sides.
 #[derive(Clone, Debug)]
 pub(crate) struct Difference {
     pub(crate) step: Step,
     pub(crate) a: Outcome,
     pub(crate) b: Outcome,
-    /// In short, what is different: the name of a field, or the two errors.
+    /// A summary: the name of the differing field, or the two errors.
     pub(crate) kind: String,
 }
 
@@ -25,20 +25,20 @@ impl Difference {
         Difference { step, a, b, kind }
     }
 
-    /// What makes two differences one.
+    /// The key by which differences are grouped.
     pub(crate) fn group(&self) -> (String, String) {
         (self.step.rpc().to_owned(), self.kind.clone())
     }
 
-    /// True when the sides can go on: the step only reads, or neither side did it.
-    pub(crate) fn leaves_state_alone(&self) -> bool {
-        let refused = |outcome: &Outcome| matches!(outcome, Outcome::Error { .. });
+    /// Whether the run can continue: the step is read-only, or failed on both sides.
+    pub(crate) fn leaves_state_unchanged(&self) -> bool {
+        let rejected = |outcome: &Outcome| matches!(outcome, Outcome::Error { .. });
         let lost = self.kind.contains("transport error") || self.kind.contains("connect error");
-        !lost && (self.step.only_reads() || (refused(&self.a) && refused(&self.b)))
+        !lost && (self.step.only_reads() || (rejected(&self.a) && rejected(&self.b)))
     }
 
     /// The request and the lines in which the replies differ.
-    pub(crate) fn tell(&self) -> String {
+    pub(crate) fn report(&self) -> String {
         let mut text = format!("request: {}\n", cut(&format!("{:?}", self.step), 2000));
         let (a, b) = (format!("{:#?}", self.a), format!("{:#?}", self.b));
         let (a, b): (Vec<_>, Vec<_>) = (a.lines().collect(), b.lines().collect());
@@ -84,7 +84,7 @@ fn first_unequal(a: &[&str], b: &[&str]) -> usize {
 
 fn kind(a: &Outcome, b: &Outcome) -> String {
     match (a, b) {
-        (a, b) if a == b => format!("both servers ended: {}", short(a)),
+        (a, b) if a == b => format!("both servers exited: {}", short(a)),
         (Outcome::Reply(_), Outcome::Reply(_)) => {
             let (a, b) = (format!("{a:#?}"), format!("{b:#?}"));
             let (a, b): (Vec<_>, Vec<_>) = (a.lines().collect(), b.lines().collect());
@@ -127,7 +127,7 @@ impl Groups {
     }
 
     /// The counts first, then the examples.
-    pub(crate) fn tell(&self) -> String {
+    pub(crate) fn report(&self) -> String {
         let mut text = String::new();
         let total: usize = self.groups.values().map(|(count, _)| count).sum();
         let _ = writeln!(text, "{total} differences of {} kinds", self.groups.len());

@@ -1,11 +1,11 @@
-//! Known facts, one case each: the steps go to both sides, which must agree, and the last outcome
-//! must be what the case says, so that a wrong fact is found out too. Where ours is another server
-//! by design, the case says what each of them brings.
+//! Directed test cases for known etcd behaviour. The steps run on both sides, which must agree, and the last outcome
+//! must match the case's expectation, which also catches a wrong expectation. For a deliberate difference, the case has
+//! one expectation per side.
 //!
 //! Every case starts on a store without keys, leases, alarms and watches; its steps get the
 //! revision the store has then. Only compactions outlast a case.
 //!
-//! `PINTLE_COMPAT_SHOW=1` tells every outcome.
+//! `PINTLE_COMPAT_SHOW=1` prints every outcome.
 
 mod build;
 mod compaction;
@@ -34,36 +34,36 @@ use crate::pair::{Pair, Servers};
 use crate::reply::{Outcome, Reply};
 use crate::step::{Step, WatchStep};
 
-/// A fact and how to see it.
+/// Named steps and their expected outcome.
 struct Case {
     name: &'static str,
     steps: fn(i64) -> Vec<Step>,
     expect: Expect,
-    /// What ours brings instead, where it is another server by design.
+    /// Pintle's behaviour, if it differs deliberately.
     ours: Option<Ours>,
 }
 
 /// How the server under test differs.
 enum Ours {
-    /// The last step brings this; the steps before it may differ as well.
-    Brings(Expect),
-    /// Etcd is not asked, since it does not survive the last step; the expectation is ours.
-    Alone,
+    /// The last step has this outcome; earlier steps may differ as well.
+    Returns(Expect),
+    /// The case runs only on Pintle, since its last step crashes etcd.
+    Only,
 }
 
-/// What the last step must bring.
+/// The expected outcome of the last step.
 #[derive(Clone, Copy)]
 enum Expect {
-    /// This status.
-    Refused(Code, &'static str),
-    /// A reply for which this is true; the number is the revision at the start of the case.
-    Holds(fn(&Reply, i64) -> bool),
+    /// This error status.
+    Rejected(Code, &'static str),
+    /// A response that satisfies the predicate, which also gets the revision at the start of the case.
+    Satisfies(fn(&Reply, i64) -> bool),
     /// One of the two, depending on timing.
     Either(&'static Expect, &'static Expect),
-    /// Nothing, for as long as one waits.
+    /// No response before the timeout.
     Blocks,
-    /// The connection is lost, because the server ends.
-    Ends,
+    /// The connection is lost, because the server crashes.
+    Crashes,
 }
 
 /// Cases that share a pair of servers with these flags.
@@ -81,34 +81,34 @@ fn case(name: &'static str, steps: fn(i64) -> Vec<Step>, expect: Expect) -> Case
     }
 }
 
-/// A fact of two servers that differ by design.
-fn apart(name: &'static str, steps: fn(i64) -> Vec<Step>, ours: Expect, etcd: Expect) -> Case {
+/// A case in which the servers differ deliberately.
+fn differs(name: &'static str, steps: fn(i64) -> Vec<Step>, ours: Expect, etcd: Expect) -> Case {
     Case {
-        ours: Some(Ours::Brings(ours)),
+        ours: Some(Ours::Returns(ours)),
         ..case(name, steps, etcd)
     }
 }
 
-/// A fact of our server alone, at what etcd ends with a crash.
-fn alone(name: &'static str, steps: fn(i64) -> Vec<Step>, ours: Expect) -> Case {
+/// A case that runs only on Pintle, because it crashes etcd.
+fn pintle_only(name: &'static str, steps: fn(i64) -> Vec<Step>, ours: Expect) -> Case {
     Case {
-        ours: Some(Ours::Alone),
+        ours: Some(Ours::Only),
         ..case(name, steps, ours)
     }
 }
 
-fn refused(
+fn rejected(
     name: &'static str,
     steps: fn(i64) -> Vec<Step>,
     code: Code,
     message: &'static str,
 ) -> Case {
-    let expect = Expect::Refused(code, message);
+    let expect = Expect::Rejected(code, message);
     case(name, steps, expect)
 }
 
 fn holds(name: &'static str, steps: fn(i64) -> Vec<Step>, check: fn(&Reply, i64) -> bool) -> Case {
-    let expect = Expect::Holds(check);
+    let expect = Expect::Satisfies(check);
     case(name, steps, expect)
 }
 
@@ -117,12 +117,10 @@ fn blocks(name: &'static str, steps: fn(i64) -> Vec<Step>) -> Case {
     case(name, steps, expect)
 }
 
-/// Range, Put and DeleteRange.
 pub(crate) fn kv() -> Group {
     group(&[], [range::cases(), write::cases()])
 }
 
-/// Txn.
 pub(crate) fn txn() -> Group {
     group(&[], [txn::cases(), txn_checks::cases()])
 }
@@ -132,12 +130,10 @@ pub(crate) fn compaction() -> Group {
     group(&[], [compaction::cases(), watch_history::cases()])
 }
 
-/// Leases.
 pub(crate) fn leases() -> Group {
     group(&[], [leases::cases(), expiry::cases()])
 }
 
-/// Watches.
 pub(crate) fn watch() -> Group {
     let flags = &["--watch-progress-notify-interval=300ms"];
     group(flags, [watch::cases()])
@@ -163,7 +159,7 @@ pub(crate) fn locks() -> Group {
     group(&[], [locks::cases()])
 }
 
-/// What is below the messages.
+/// The gRPC transport.
 pub(crate) fn wire() -> Group {
     group(&[], [wire::cases()])
 }
@@ -175,7 +171,7 @@ fn group<const N: usize>(flags: &'static [&'static str], cases: [Vec<Case>; N]) 
     }
 }
 
-/// Goes through a group; fails with all cases that do not hold.
+/// Runs a group and reports all failed cases.
 pub(crate) async fn check(group: Group) -> anyhow::Result<()> {
     let servers = Servers::find()?.flags(group.flags);
     let mut pair = Pair::start(&servers).await?;
@@ -184,17 +180,17 @@ pub(crate) async fn check(group: Group) -> anyhow::Result<()> {
     let total = group.cases.len();
     for case in group.cases {
         let result = match &case.ours {
-            None => alike(&mut pair, &case).await,
-            Some(Ours::Brings(_)) if servers.a == servers.b => alike(&mut pair, &case).await,
-            Some(Ours::Alone) if servers.a == servers.b => continue,
-            Some(Ours::Brings(ours)) => each(&mut pair, &case, ours).await,
-            Some(Ours::Alone) => ours_alone(&mut pair, &case).await,
+            None => check_same(&mut pair, &case).await,
+            Some(Ours::Returns(_)) if servers.a == servers.b => check_same(&mut pair, &case).await,
+            Some(Ours::Only) if servers.a == servers.b => continue,
+            Some(Ours::Returns(ours)) => check_each(&mut pair, &case, ours).await,
+            Some(Ours::Only) => check_pintle_only(&mut pair, &case).await,
         };
         if let Err(text) = &result {
             failed += 1;
             let _ = writeln!(report, "=== {}\n{text}", case.name);
         }
-        if result.is_err() || matches!(case.ours, Some(Ours::Brings(_))) {
+        if result.is_err() || matches!(case.ours, Some(Ours::Returns(_))) {
             pair = Pair::start(&servers).await?;
         }
     }
@@ -202,42 +198,43 @@ pub(crate) async fn check(group: Group) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Both sides bring the same.
-async fn alike(pair: &mut Pair, case: &Case) -> Result<(), String> {
+/// Checks that both sides have the same, expected outcome.
+async fn check_same(pair: &mut Pair, case: &Case) -> Result<(), String> {
     let revision = clean(pair).await?;
     let mut last = Outcome::Blocked;
     for step in (case.steps)(revision) {
         last = pair
             .run(&step)
             .await
-            .map_err(|difference| format!("{}\n{}", difference.kind, difference.tell()))?;
+            .map_err(|difference| format!("{}\n{}", difference.kind, difference.report()))?;
     }
     show(case, &last);
-    judge(&case.expect, &last, revision).map_err(|shown| format!("on both sides: {shown}"))
+    check_outcome(&case.expect, &last, revision).map_err(|shown| format!("on both sides: {shown}"))
 }
 
-/// Each side brings its own.
-async fn each(pair: &mut Pair, case: &Case, ours: &Expect) -> Result<(), String> {
+/// Checks each side against its own expectation.
+async fn check_each(pair: &mut Pair, case: &Case, ours: &Expect) -> Result<(), String> {
     let revision = clean(pair).await?;
     let mut last = (Outcome::Blocked, Outcome::Blocked);
     for step in (case.steps)(revision) {
-        last = pair.run_apart(&step).await;
+        last = pair.run_without_comparing(&step).await;
     }
     show(case, &last.0);
-    judge(ours, &last.0, revision).map_err(|shown| format!("on our side: {shown}"))?;
+    check_outcome(ours, &last.0, revision).map_err(|shown| format!("on our side: {shown}"))?;
     show(case, &last.1);
-    judge(&case.expect, &last.1, revision).map_err(|shown| format!("on etcd's side: {shown}"))
+    check_outcome(&case.expect, &last.1, revision)
+        .map_err(|shown| format!("on etcd's side: {shown}"))
 }
 
-/// Our side alone brings it, and changes nothing.
-async fn ours_alone(pair: &mut Pair, case: &Case) -> Result<(), String> {
+/// Checks only Pintle, whose state must not change.
+async fn check_pintle_only(pair: &mut Pair, case: &Case) -> Result<(), String> {
     let revision = clean(pair).await?;
     let mut last = Outcome::Blocked;
     for step in (case.steps)(revision) {
         last = pair.run_ours(&step).await;
     }
     show(case, &last);
-    judge(&case.expect, &last, revision).map_err(|shown| format!("on our side: {shown}"))
+    check_outcome(&case.expect, &last, revision).map_err(|shown| format!("on our side: {shown}"))
 }
 
 fn show(case: &Case, last: &Outcome) {
@@ -247,18 +244,19 @@ fn show(case: &Case, last: &Outcome) {
     }
 }
 
-fn judge(expect: &Expect, last: &Outcome, revision: i64) -> Result<(), String> {
+fn check_outcome(expect: &Expect, last: &Outcome, revision: i64) -> Result<(), String> {
     let good = match (expect, last) {
-        (Expect::Refused(code, text), Outcome::Error { code: c, message }) => {
+        (Expect::Rejected(code, text), Outcome::Error { code: c, message }) => {
             code == c && text == message
         }
-        (Expect::Holds(check), Outcome::Reply(reply)) => check(reply, revision),
+        (Expect::Satisfies(check), Outcome::Reply(reply)) => check(reply, revision),
         (Expect::Either(one, other), _) => {
-            judge(one, last, revision).is_ok() || judge(other, last, revision).is_ok()
+            check_outcome(one, last, revision).is_ok()
+                || check_outcome(other, last, revision).is_ok()
         }
         (Expect::Blocks, Outcome::Blocked) => true,
         // As in `Side::is_gone`.
-        (Expect::Ends, Outcome::Error { message, .. }) => message.contains("error"),
+        (Expect::Crashes, Outcome::Error { message, .. }) => message.contains("error"),
         _ => false,
     };
     if good {
@@ -268,7 +266,7 @@ fn judge(expect: &Expect, last: &Outcome, revision: i64) -> Result<(), String> {
     Err(format!("not as expected: {shown}"))
 }
 
-/// Takes everything away; gives the revision.
+/// Removes all keys, leases, alarms and watches, and returns the revision.
 async fn clean(pair: &mut Pair) -> Result<i64, String> {
     for stream in 0..4 {
         run(pair, Step::Watch(WatchStep::Close { stream })).await?;
@@ -300,6 +298,6 @@ async fn run(pair: &mut Pair, step: Step) -> Result<Reply, String> {
     match pair.run(&step).await {
         Ok(Outcome::Reply(reply)) => Ok(*reply),
         Ok(other) => Err(format!("cannot clean up: {step:?}: {other:?}")),
-        Err(difference) => Err(format!("while cleaning up: {}", difference.tell())),
+        Err(difference) => Err(format!("while cleaning up: {}", difference.report())),
     }
 }

@@ -1,9 +1,6 @@
-//! The API over JSON: the same HTTP requests to both servers.
+//! The gRPC JSON gateway: the same HTTP requests to both servers.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of a test fail it by panicking, as the test itself does"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -15,10 +12,10 @@ use serde_json::Value;
 
 use crate::pair::Servers;
 
-/// How long an answer may take.
+/// The response timeout.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Requests, each with its method, path, and body; headers stand before the body, one in brackets each.
+/// One request per line: method, path, headers in brackets, and body.
 const REQUESTS: &str = r#"
 POST /v3/kv/put {"key":"Zm9v","value":"YmFy"}
 POST /v3/kv/put {"key":"Zm9v","value":"YmF6","prev_kv":true}
@@ -113,7 +110,7 @@ POST /v3/lease/keepalive [Grpc-Timeout: 1S] {"ID":"7"}
 POST /v3/lease/keepalive {"ID":"7"} {"ID":{}} {"ID":"7"}
 "#;
 
-/// The same of users and roles, by themselves. `{token}` is what the last login gave.
+/// Requests for users and roles, which run separately. `{token}` is the token of the last login.
 const AUTH: &str = r#"
 POST /v3/kv/put {"key":"YQ==","value":"MQ=="}
 POST /v3/auth/status {}
@@ -168,12 +165,12 @@ POST /v3/auth/disable {}
 POST /v3/kv/range [Authorization: {token}] {"key":"YQ=="}
 "#;
 
-/// A watch, and what it says after some of the requests.
+/// A watch, which is compared after some of the requests.
 const WATCH: &str =
     r#"{"create_request":{"key":"Zm9v","start_revision":"1"}} {"progress_request":{}}"#;
 
 #[test]
-fn json_gets_the_same_answers() {
+fn json_requests_get_the_same_responses() {
     let servers = Servers::find().unwrap();
     let [ours, real] =
         [servers.a, servers.b].map(|binary| Server::start_with(Options::new(binary)).unwrap());
@@ -186,7 +183,7 @@ fn json_gets_the_same_answers() {
 }
 
 #[test]
-fn json_is_asked_who_it_is_by_both() {
+fn json_requests_are_authenticated_as_by_etcd() {
     let servers = Servers::find().unwrap();
     let [ours, real] =
         [servers.a, servers.b].map(|binary| Server::start_with(Options::new(binary)).unwrap());
@@ -194,31 +191,34 @@ fn json_is_asked_who_it_is_by_both() {
     assert!(report.is_empty(), "{report}");
 }
 
-/// What is answered differently, of requests that are lines.
+/// Sends each line of `requests` to both servers and returns the differences.
 fn compare(ours: &Server, real: &Server, requests: &str) -> String {
     let mut report = String::new();
     let mut tokens = [String::new(), String::new()];
     for line in requests.lines().filter(|line| !line.is_empty()) {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for (server, token) in [ours, real].into_iter().zip(&mut tokens) {
-            let mut answer = ask(&server.endpoint(), &line.replace("{token}", token));
-            for value in &mut answer.2 {
+            let mut response = round_trip(&server.endpoint(), &line.replace("{token}", token));
+            for value in &mut response.2 {
                 if let Some(given) = value.get_mut("token") {
                     *token = given.as_str().unwrap().to_owned();
                     *given = "own".into();
                 }
             }
-            answers.push(answer);
+            responses.push(response);
         }
-        if answers[0] != answers[1] {
-            report += &format!("\n{line}\n ours: {:?}\n etcd: {:?}", answers[0], answers[1]);
+        if responses[0] != responses[1] {
+            report += &format!(
+                "\n{line}\n ours: {:?}\n etcd: {:?}",
+                responses[0], responses[1]
+            );
         }
     }
     report
 }
 
 /// Status, the headers that matter, and the body.
-type Answer = (u16, BTreeMap<String, String>, Vec<Value>);
+type HttpResponse = (u16, BTreeMap<String, String>, Vec<Value>);
 
 pub(crate) fn send(endpoint: &str, line: &str) -> BufReader<TcpStream> {
     let (method, rest) = line.split_once(' ').unwrap();
@@ -233,7 +233,7 @@ pub(crate) fn send(endpoint: &str, line: &str) -> BufReader<TcpStream> {
         body = rest;
     }
     let length = body.len();
-    // An answer of HTTP/1.0 comes without chunks.
+    // HTTP/1.0 avoids a chunked response.
     let request = format!(
         "{method} {path} HTTP/1.0\r\nHost: localhost\r\n{head}Content-Length: {length}\r\n\r\n{body}"
     );
@@ -243,8 +243,8 @@ pub(crate) fn send(endpoint: &str, line: &str) -> BufReader<TcpStream> {
     BufReader::new(stream)
 }
 
-pub(crate) fn head(answer: &mut BufReader<TcpStream>) -> (u16, BTreeMap<String, String>) {
-    let mut lines = answer.lines().map(Result::unwrap);
+pub(crate) fn head(response: &mut BufReader<TcpStream>) -> (u16, BTreeMap<String, String>) {
+    let mut lines = response.lines().map(Result::unwrap);
     let status = lines.next().unwrap();
     let status = status.split(' ').nth(1).unwrap().parse().unwrap();
     let headers = lines
@@ -259,11 +259,11 @@ pub(crate) fn head(answer: &mut BufReader<TcpStream>) -> (u16, BTreeMap<String, 
     (status, headers)
 }
 
-pub(crate) fn ask(endpoint: &str, line: &str) -> Answer {
-    let mut answer = send(endpoint, line);
-    let (status, headers) = head(&mut answer);
+pub(crate) fn round_trip(endpoint: &str, line: &str) -> HttpResponse {
+    let mut response = send(endpoint, line);
+    let (status, headers) = head(&mut response);
     let mut body = String::new();
-    let read = answer.read_to_string(&mut body);
+    let read = response.read_to_string(&mut body);
     assert!(read.is_ok(), "{line}: {read:?} after {body}");
     let mut values: Vec<Value> = serde_json::Deserializer::from_str(&body)
         .into_iter()
@@ -273,11 +273,11 @@ pub(crate) fn ask(endpoint: &str, line: &str) -> Answer {
     (status, headers, values)
 }
 
-/// The first three lines of a watch: that it is made, the history, and how far it is.
-fn watch(endpoint: &str) -> Answer {
-    let mut answer = send(endpoint, &format!("POST /v3/watch {WATCH}"));
-    let (status, headers) = head(&mut answer);
-    let mut values: Vec<Value> = answer
+/// The first three messages of a watch: created, past events, and progress.
+fn watch(endpoint: &str) -> HttpResponse {
+    let mut response = send(endpoint, &format!("POST /v3/watch {WATCH}"));
+    let (status, headers) = head(&mut response);
+    let mut values: Vec<Value> = response
         .lines()
         .take(2)
         .map(|line| serde_json::from_str(&line.unwrap()).unwrap())
@@ -286,9 +286,9 @@ fn watch(endpoint: &str) -> Answer {
     (status, headers, values)
 }
 
-/// Replaces what each server makes up, or measures.
+/// Masks server-generated and measured values.
 pub(crate) fn mask(value: &mut Value) {
-    const OWN: [&str; 13] = [
+    const GENERATED_FIELDS: [&str; 13] = [
         "cluster_id",
         "member_id",
         "leader",
@@ -307,11 +307,12 @@ pub(crate) fn mask(value: &mut Value) {
         Value::Object(fields) => {
             for (key, value) in fields {
                 let is_long = key == "ID" && value.as_str().is_some_and(|id| id.len() > 10);
-                let is_spelled = key == "message" && value.as_str().is_some_and(is_of_encoder);
+                let is_syntax_error =
+                    key == "message" && value.as_str().is_some_and(is_json_syntax_error);
                 if value == CUT_OFF {
                     *value = "context deadline exceeded".into();
                 }
-                match OWN.contains(&key.as_str()) || is_long || is_spelled {
+                match GENERATED_FIELDS.contains(&key.as_str()) || is_long || is_syntax_error {
                     true => *value = "own".into(),
                     false => mask(value),
                 }
@@ -322,10 +323,10 @@ pub(crate) fn mask(value: &mut Value) {
     }
 }
 
-/// What Go's gateway says of a stream whose time is over, if its server notices before it does.
+/// The error of Go's gateway for a stream whose deadline the server notices first.
 const CUT_OFF: &str = "stream terminated by RST_STREAM with error code: CANCEL";
 
-/// Go's library of JSON says where in the text the fault is, and in words of its own.
-fn is_of_encoder(message: &str) -> bool {
+/// Whether this is a syntax error of Go's JSON library, whose wording and position are not compared.
+fn is_json_syntax_error(message: &str) -> bool {
     message.starts_with("proto:") || message.starts_with("invalid character")
 }

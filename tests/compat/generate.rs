@@ -1,9 +1,8 @@
-//! Makes random steps from a seed. The replies steer it, so that most requests are valid and the
-//! state goes on; about a quarter of all requests are nasty on purpose.
+//! Generates random steps from a seed. Responses feed back into it, so that most requests are valid and the state
+//! advances; about a quarter are deliberate edge cases.
 //!
-//! The generator takes care that the outcome does not depend on time: a lease either lives for
-//! longer than a run or is revoked by the very next step, and everything that a server does in the
-//! background is waited for before the next step could meet it half done.
+//! Outcomes must not depend on timing: a lease either outlives the run or is revoked by the next step, and a server's
+//! background work is awaited before a step could observe it.
 
 mod elections;
 mod keys;
@@ -23,32 +22,31 @@ use crate::reply::{Outcome, Reply};
 use crate::step::{Step, WatchStep};
 use model::Model;
 
-/// The stream of the watch over all keys that goes along with everything.
+/// The stream of the background watch over all keys.
 const BACKGROUND: u8 = 9;
 
-/// Steps between two looks at what the background watch brought.
-const LOOK_EVERY: usize = 200;
+/// Steps between comparisons of the background watch.
+const COMPARE_EVERY: usize = 200;
 
-/// Looks between two restarts of the servers.
+/// Such comparisons between restarts of the servers.
 const RESTART_EVERY: usize = 4;
 
-/// How likely a request is nasty.
-const NASTY: f64 = 0.25;
+/// The probability that a request is an edge case.
+const EDGE_CASE_RATE: f64 = 0.25;
 
-/// An endless row of steps.
+/// An endless sequence of steps.
 #[derive(Debug)]
 pub(crate) struct Generator {
     rng: StdRng,
     model: Model,
     /// Steps that must come before any other.
     pending: VecDeque<Step>,
-    since_look: usize,
-    looks: usize,
+    since_comparison: usize,
+    comparisons: usize,
     background: bool,
 }
 
 impl Generator {
-    /// The row of this seed.
     pub(crate) fn new(seed: u64) -> Generator {
         let mut rng = StdRng::seed_from_u64(seed);
         let model = Model::new(rng.random_bool(0.5));
@@ -56,29 +54,31 @@ impl Generator {
             rng,
             model,
             pending: VecDeque::new(),
-            since_look: 0,
-            looks: 0,
+            since_comparison: 0,
+            comparisons: 0,
             background: false,
         }
     }
 
-    /// Forgets everything about the servers, which are new ones.
+    /// Resets the model for a fresh pair of servers.
     pub(crate) fn restart(&mut self) {
         self.model = Model::new(self.rng.random_bool(0.5));
         self.pending.clear();
         self.background = false;
-        self.since_look = 0;
+        self.since_comparison = 0;
     }
 
-    /// The newest revision that a reply told.
+    /// The newest revision seen in a response.
     pub(crate) fn newest_revision(&self) -> i64 {
         self.model.revision
     }
 
-    /// Steps to do when no more come: they leave nothing uncompared.
+    /// The final steps, which compare all remaining state.
     pub(crate) fn finish(&mut self) -> Vec<Step> {
         let mut rest: Vec<Step> = self.pending.drain(..).collect();
-        rest.push(Step::Quiesce { patient: true });
+        rest.push(Step::Quiesce {
+            await_catch_up: true,
+        });
         rest.push(Step::HashKv {
             request: proto::etcdserverpb::HashKvRequest { revision: 0 },
             comparable: !self.model.picked_stored,
@@ -95,19 +95,21 @@ impl Generator {
             self.background = true;
             return watches::everything(BACKGROUND);
         }
-        self.since_look += 1;
-        if self.since_look >= LOOK_EVERY {
-            self.since_look = 0;
-            self.looks += 1;
+        self.since_comparison += 1;
+        if self.since_comparison >= COMPARE_EVERY {
+            self.since_comparison = 0;
+            self.comparisons += 1;
             let round = self.watch_round();
             self.pending.extend(round);
-            // A server with an alarm does not become healthy, for which a start waits.
-            if self.looks.is_multiple_of(RESTART_EVERY) && self.model.alarms.is_empty() {
+            // A restart waits for health, which an active alarm prevents.
+            if self.comparisons.is_multiple_of(RESTART_EVERY) && self.model.alarms.is_empty() {
                 self.pending
                     .push_back(Step::Watch(WatchStep::Close { stream: BACKGROUND }));
                 self.pending.push_back(Step::Restart);
             }
-            return Step::Quiesce { patient: false };
+            return Step::Quiesce {
+                await_catch_up: false,
+            };
         }
         let mut steps = self.random().into_iter();
         let first = steps.next().expect("every draw gives a step");
@@ -115,14 +117,14 @@ impl Generator {
         first
     }
 
-    /// Learns from what both sides agreed on.
+    /// Updates the model from an outcome on which both sides agreed.
     pub(crate) fn observe(&mut self, step: &Step, outcome: &Outcome) {
         self.model.observe(step, outcome);
         if let Some(Reply::Campaign(reply)) = outcome.reply()
             && let Some(leader) = &reply.leader
         {
-            let reign = self.reign(leader);
-            self.pending.extend(reign);
+            let leader_steps = self.leader_steps(leader);
+            self.pending.extend(leader_steps);
         }
         let closes =
             matches!(step, Step::Watch(WatchStep::Close { stream }) if *stream == BACKGROUND);
@@ -131,8 +133,8 @@ impl Generator {
         }
     }
 
-    fn nasty(&mut self) -> bool {
-        self.rng.random_bool(NASTY)
+    fn edge_case(&mut self) -> bool {
+        self.rng.random_bool(EDGE_CASE_RATE)
     }
 
     /// One request, with what must follow it.

@@ -1,9 +1,9 @@
-//! Names that both sides share for what each server picks by itself.
+//! Placeholders for server-generated IDs, shared by both sides.
 //!
 //! A lease id that a server picked is called `PICKED + n` in steps and in compared replies, also
 //! inside the keys of locks and elections, which end in `/<lease id in hex>`. The member's own id
 //! is called [`THIS_MEMBER`]. A header's cluster id, member id and term become 1 when they are the
-//! ones this server always gives, stay 0 when they are 0, and become [`CHANGED`] otherwise.
+//! ones this server always returns, stay 0 when they are 0, and become [`CHANGED`] otherwise.
 
 use std::collections::HashMap;
 
@@ -18,7 +18,7 @@ pub(crate) const PICKED: i64 = 0x5eed_0000_0000_0000;
 /// The placeholder of the id of the one member.
 pub(crate) const THIS_MEMBER: u64 = 0x5e1f_0000_0000_0000;
 
-/// An id in a header that is not the one this server gave before.
+/// Replaces a header ID that differs from the one this server returned before.
 pub(crate) const CHANGED: u64 = 99;
 
 /// True for a placeholder.
@@ -26,7 +26,7 @@ pub(crate) fn is_picked(lease: i64) -> bool {
     (PICKED..PICKED + 0x1_0000_0000).contains(&lease)
 }
 
-/// What one side calls things.
+/// One side's mapping between real IDs and placeholders.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ids {
     cluster: u64,
@@ -37,7 +37,7 @@ pub(crate) struct Ids {
 }
 
 impl Ids {
-    /// The ids that the header shows are the ones this side must always give.
+    /// Takes the expected cluster ID, member ID and term from `header`.
     pub(crate) fn new(header: &ResponseHeader) -> Ids {
         Ids {
             cluster: header.cluster_id,
@@ -52,23 +52,23 @@ impl Ids {
         self.term = header.raft_term;
     }
 
-    /// True when the side has not yet picked an id for this placeholder.
+    /// Whether the side has not yet picked an id for this placeholder.
     pub(crate) fn is_open(&self, lease: i64) -> bool {
         is_picked(lease) && !self.real.contains_key(&lease)
     }
 
-    /// Notes what the side picked.
+    /// Records the ID that the server picked.
     pub(crate) fn learn(&mut self, placeholder: i64, real: i64) {
         self.real.insert(placeholder, real);
         self.placeholder.insert(real, placeholder);
     }
 
-    /// From placeholders to what the side understands.
+    /// Maps placeholders to real IDs.
     pub(crate) fn to_own(&self) -> ToOwn<'_> {
         ToOwn(self)
     }
 
-    /// From what the side said to placeholders.
+    /// Maps real IDs to placeholders.
     pub(crate) fn to_shared(&self) -> ToShared<'_> {
         ToShared(self)
     }

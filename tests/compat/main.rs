@@ -1,17 +1,17 @@
-//! The differential test: the same requests go to two servers, the one under test and the real
-//! etcd, and what comes back is compared field by field.
+//! The differential test: the same requests go to the server under test and to the real etcd, and the responses are
+//! compared field by field.
 //!
 //! ```text
 //!   generate ──> Step ──> Pair ──┬──> Side A: ours     ──> Outcome ──┐
 //!   directed ──>                 └──> Side B: etcd 3.7 ──> Outcome ──┴──> equal, or a Difference
 //! ```
 //!
-//! Steps go in lockstep: the next one is sent when both sides have answered. [`ids`] gives shared
-//! names to what each server picks by itself, [`canonical`] lists everything else that is not
-//! compared. Differences come with the shortest row of steps that shows them ([`shrink`]).
+//! Steps run in lockstep: the next one is sent when both sides have responded. [`ids`] maps server-generated IDs to
+//! placeholders, and [`canonical`] lists everything else that is not compared. A difference is reported with the
+//! shortest sequence that reproduces it ([`shrink`]).
 //!
-//! The real etcd is built by `cargo xtask peers`; `PINTLE_PEERS_DIR` names another place for it,
-//! `PINTLE_TEST_ETCD` another server under test. [`random`] lists the variables for longer runs.
+//! `cargo xtask peers` builds the real etcd. `PINTLE_PEERS_DIR` overrides its directory, and `PINTLE_TEST_ETCD` the
+//! server under test. [`random`] lists the variables for longer runs.
 
 mod auth;
 mod canonical;
@@ -26,11 +26,11 @@ mod pair;
 mod random;
 mod raw;
 mod reply;
-mod second;
 mod send;
 mod shrink;
 mod side;
 mod step;
+mod v2;
 mod visit;
 mod watching;
 mod websocket;
@@ -41,14 +41,14 @@ use pair::Servers;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn random_requests_get_the_same_replies() {
-    let servers = Servers::find().expect("both servers are there");
+    let servers = Servers::find().expect("both servers are built");
     let plan = random::Plan::from_env().expect("the variables are numbers");
-    if let Err(differences) = random::play(&servers, &plan).await {
+    if let Err(differences) = random::run_seeds(&servers, &plan).await {
         panic!("{differences:#}");
     }
 }
 
-/// Goes through a group of known facts.
+/// Runs a group of directed cases.
 async fn check(group: directed::Group) {
     if let Err(report) = directed::check(group).await {
         panic!("{report:#}");
@@ -56,46 +56,46 @@ async fn check(group: directed::Group) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_range_put_and_delete() {
+async fn range_put_and_delete_cases() {
     check(directed::kv()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_txn() {
+async fn txn_cases() {
     check(directed::txn()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_compaction() {
+async fn compaction_cases() {
     check(directed::compaction()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_leases() {
+async fn lease_cases() {
     check(directed::leases()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_watch() {
+async fn watch_cases() {
     check(directed::watch()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_maintenance() {
+async fn maintenance_cases() {
     check(directed::maintenance()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_limits() {
+async fn limit_cases() {
     check(directed::limits()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_lock_and_election() {
+async fn lock_and_election_cases() {
     check(directed::locks()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn facts_of_the_wire() {
+async fn transport_cases() {
     check(directed::wire()).await;
 }

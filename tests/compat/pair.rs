@@ -17,8 +17,8 @@ use crate::side::Side;
 use crate::step::Step;
 use crate::visit;
 
-/// How long a call that can reply may take.
-const DUE: Duration = Duration::from_secs(15);
+/// The timeout for a non-blocking call.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long both sides must be silent for a call that is expected to block to count as blocked.
 const EXPECTED_BLOCK: Duration = Duration::from_millis(400);
@@ -26,12 +26,11 @@ const EXPECTED_BLOCK: Duration = Duration::from_millis(400);
 /// The same for a lock or campaign that is not expected to block.
 const UNEXPECTED_BLOCK: Duration = Duration::from_secs(5);
 
-/// How long the streams must be still, and the same where a server's catch-up loop (every 100 ms)
-/// may still be at work.
-const STILL: Duration = Duration::from_millis(80);
-const STILL_PATIENTLY: Duration = Duration::from_millis(300);
+/// How long the streams must be idle. The longer period allows for a server's catch-up loop, which runs every 100 ms.
+const IDLE_PERIOD: Duration = Duration::from_millis(80);
+const CATCH_UP_IDLE_PERIOD: Duration = Duration::from_millis(300);
 
-/// What both servers are and how they are started.
+/// The binaries and flags of both servers.
 #[derive(Clone, Debug)]
 pub(crate) struct Servers {
     pub(crate) a: PathBuf,
@@ -49,7 +48,7 @@ impl Servers {
         })
     }
 
-    /// The same with more flags, for both.
+    /// Adds flags for both servers.
     pub(crate) fn flags(mut self, flags: &[&str]) -> Servers {
         self.flags
             .extend(flags.iter().map(|flag| (*flag).to_owned()));
@@ -57,7 +56,7 @@ impl Servers {
     }
 }
 
-/// Two running servers in the same state, as far as one can see.
+/// Two running servers in the same observable state.
 #[derive(Debug)]
 pub(crate) struct Pair {
     pub(crate) a: Side,
@@ -65,7 +64,7 @@ pub(crate) struct Pair {
     /// Leases that went through Lock or Election, where etcd may or may not renew them.
     renewed: HashSet<i64>,
     restarted: bool,
-    /// A step whose replies nobody has waited for yet.
+    /// A step in flight.
     started: Option<(JoinHandle<Outcome>, JoinHandle<Outcome>, Step)>,
 }
 
@@ -85,7 +84,7 @@ impl Pair {
         })
     }
 
-    /// Does one step on both sides. See [`Pair::both_do`] for what it gives.
+    /// Runs one step on both sides and compares the outcomes.
     pub(crate) async fn run(&mut self, step: &Step) -> Result<Outcome, Box<Difference>> {
         match step {
             Step::Start(inner) => {
@@ -99,32 +98,32 @@ impl Pair {
                 self.agree(&step, a, b).await
             }
             other => {
-                let (a, b) = self.both_do(other).await;
+                let (a, b) = self.run_both(other).await;
                 self.agree(other, a, b).await
             }
         }
     }
 
-    /// Does one step on both sides, which need not agree. Gives what each said, in shared names.
-    pub(crate) async fn run_apart(&mut self, step: &Step) -> (Outcome, Outcome) {
-        let (a, b) = self.both_do(step).await;
+    /// Runs one step on both sides without comparing. Returns both outcomes, with placeholders.
+    pub(crate) async fn run_without_comparing(&mut self, step: &Step) -> (Outcome, Outcome) {
+        let (a, b) = self.run_both(step).await;
         self.canonical(step, a, b)
     }
 
-    /// The same on the server under test alone.
+    /// Runs one step on the server under test only.
     pub(crate) async fn run_ours(&mut self, step: &Step) -> Outcome {
         let outcome = self.a.send(step).await;
         self.canonical(step, outcome, Outcome::Blocked).0
     }
 
-    /// Does one step on both sides.
-    async fn both_do(&mut self, step: &Step) -> (Outcome, Outcome) {
+    /// Runs one step on both sides.
+    async fn run_both(&mut self, step: &Step) -> (Outcome, Outcome) {
         match step {
             Step::Watch(watch) => {
                 tokio::join!(self.a.watching.run(watch), self.b.watching.run(watch))
             }
             Step::Restart => self.restart().await,
-            Step::Quiesce { patient } => self.quiesce(*patient).await,
+            Step::Quiesce { await_catch_up } => self.quiesce(*await_catch_up).await,
             Step::AwaitCount { prefix, count } => {
                 let (key, end) = (Bytes::from(prefix.clone()), Bytes::from(prefix_end(prefix)));
                 tokio::join!(
@@ -149,7 +148,7 @@ impl Pair {
         }
     }
 
-    /// Brings both outcomes into the form in which they are compared.
+    /// Canonicalizes both outcomes.
     fn canonical(&mut self, step: &Step, mut a: Outcome, mut b: Outcome) -> (Outcome, Outcome) {
         self.note_renewal(step);
         learn(&mut self.a, step, &a);
@@ -184,8 +183,7 @@ impl Pair {
         Ok(b)
     }
 
-    /// Restarts both at the same time. Afterwards a lease may have its whole time again, or what
-    /// was left of it.
+    /// Restarts both servers concurrently. Afterwards a lease may have its full or its remaining TTL.
     async fn restart(&mut self) -> (Outcome, Outcome) {
         let (a, b) = (&mut self.a.server, &mut self.b.server);
         let (a, b) = tokio::task::block_in_place(|| {
@@ -213,16 +211,20 @@ impl Pair {
         self.renewed.extend(lease);
     }
 
-    /// Waits until both sides' logs are equal and still, and gives them.
-    async fn quiesce(&mut self, patient: bool) -> (Outcome, Outcome) {
-        let still = if patient { STILL_PATIENTLY } else { STILL };
+    /// Waits until both sides' watch logs are equal and idle, and returns them.
+    async fn quiesce(&mut self, await_catch_up: bool) -> (Outcome, Outcome) {
+        let idle_period = if await_catch_up {
+            CATCH_UP_IDLE_PERIOD
+        } else {
+            IDLE_PERIOD
+        };
         let begin = Instant::now();
-        let due = begin + DUE;
+        let due = begin + RESPONSE_TIMEOUT;
         loop {
             let (size_a, last_a) = self.a.watching.size();
             let (size_b, last_b) = self.b.watching.size();
             let last = last_a.max(last_b).map_or(begin, |last| last.max(begin));
-            let mut quiet = last + still;
+            let mut quiet = last + idle_period;
             let now = Instant::now();
             if size_a != size_b && now < due {
                 quiet = quiet.max(due);
@@ -235,15 +237,14 @@ impl Pair {
                 return (outcome(logs.0), outcome(logs.1));
             }
             tokio::select! {
-                () = self.a.watching.came() => {}
-                () = self.b.watching.came() => {}
+                () = self.a.watching.received() => {}
+                () = self.b.watching.received() => {}
                 () = sleep_until(quiet) => {}
             }
         }
     }
 
-    /// After a blocked call was given up: waits until the waiter's key is gone on both sides,
-    /// which each server removes by itself.
+    /// After a blocked call was canceled, waits until both servers have removed the waiter's key.
     async fn settle(&self, step: &Step) {
         let (name, lease) = match step {
             Step::Lock { request, .. } => (&request.name, request.lease),
@@ -269,7 +270,7 @@ pub(crate) fn go_hex(lease: i64) -> String {
     }
 }
 
-/// Sends to both and waits for both, or until both have been silent for too long.
+/// Sends to both sides and waits for both responses, or for the timeout.
 async fn both(a: &Side, b: &Side, step: &Step) -> (Outcome, Outcome) {
     let window = match step {
         Step::Observe(_) => EXPECTED_BLOCK,
@@ -280,9 +281,9 @@ async fn both(a: &Side, b: &Side, step: &Step) -> (Outcome, Outcome) {
                 UNEXPECTED_BLOCK
             }
         }
-        _ => DUE,
+        _ => RESPONSE_TIMEOUT,
     };
-    let blocked = if window == DUE {
+    let blocked = if window == RESPONSE_TIMEOUT {
         Outcome::Hung
     } else {
         Outcome::Blocked
@@ -293,7 +294,7 @@ async fn both(a: &Side, b: &Side, step: &Step) -> (Outcome, Outcome) {
     tokio::pin!(send_a, send_b);
     while from_a.is_none() || from_b.is_none() {
         let silent = from_a.is_none() && from_b.is_none();
-        let limit = if silent { window } else { DUE };
+        let limit = if silent { window } else { RESPONSE_TIMEOUT };
         tokio::select! {
             reply = &mut send_a, if from_a.is_none() => from_a = Some(reply),
             reply = &mut send_b, if from_b.is_none() => from_b = Some(reply),
@@ -326,13 +327,13 @@ async fn restarted(result: Result<(), harness::Error>, side: &mut Side) -> Outco
 }
 
 async fn joined(handle: JoinHandle<Outcome>) -> Outcome {
-    match timeout(DUE, handle).await {
+    match timeout(RESPONSE_TIMEOUT, handle).await {
         Ok(Ok(outcome)) => outcome,
         _ => Outcome::Hung,
     }
 }
 
-/// Notes the lease id that a server picked.
+/// Records the lease ID that a server picked.
 fn learn(side: &mut Side, step: &Step, outcome: &Outcome) {
     let placeholder = match step {
         Step::Grant(request) => request.id,
@@ -359,7 +360,7 @@ fn hex_suffix(key: &[u8]) -> Option<i64> {
     i64::from_str_radix(str::from_utf8(&key[slash + 1..]).ok()?, 16).ok()
 }
 
-/// Polls until the range holds `count` keys; gives whether it came so.
+/// Polls until the range holds `count` keys, and returns whether it did in time.
 async fn await_count(side: &Side, key: Bytes, range_end: Bytes, count: i64) -> Outcome {
     let step = Step::Range(RangeRequest {
         key,
@@ -368,22 +369,22 @@ async fn await_count(side: &Side, key: Bytes, range_end: Bytes, count: i64) -> O
         ..RangeRequest::default()
     });
     let counts = |reply: &Reply| matches!(reply, Reply::Range(range) if range.count == count);
-    await_reply(side, &step, DUE, counts).await
+    await_reply(side, &step, RESPONSE_TIMEOUT, counts).await
 }
 
-/// Polls until the storage has this version; gives whether it came so.
+/// Polls until the storage has this version, and returns whether it did in time.
 async fn await_storage(side: &Side, version: &str) -> Outcome {
-    let tells =
+    let has_version =
         |reply: &Reply| matches!(reply, Reply::Status(status) if status.storage_version == version);
-    await_reply(side, &Step::Status, DUE, tells).await
+    await_reply(side, &Step::Status, RESPONSE_TIMEOUT, has_version).await
 }
 
-/// Polls until some alarm is on, or none; gives whether it came so.
+/// Polls until an alarm is active, or none is, and returns whether that happened in time.
 async fn await_alarms(side: &Side, raised: bool, within: Duration) -> Outcome {
     let step = Step::Alarm(AlarmRequest::default());
-    let tells =
+    let has_version =
         |reply: &Reply| matches!(reply, Reply::Alarm(reply) if reply.alarms.is_empty() != raised);
-    await_reply(side, &step, within, tells).await
+    await_reply(side, &step, within, has_version).await
 }
 
 async fn await_reply(
@@ -392,10 +393,10 @@ async fn await_reply(
     within: Duration,
     is_it: impl Fn(&Reply) -> bool,
 ) -> Outcome {
-    let came = harness::eventually_async(within, async || {
+    let met = harness::eventually_async(within, async || {
         side.send(step).await.reply().is_some_and(&is_it)
     });
-    Outcome::Reply(Box::new(Reply::Waited(came.await)))
+    Outcome::Reply(Box::new(Reply::Waited(met.await)))
 }
 
 /// The end of the range of all keys with this prefix.

@@ -1,12 +1,12 @@
-//! Plays a generator's steps on a pair of servers.
+//! Runs generated steps on a pair of servers.
 //!
 //! | Variable | Meaning | Default |
 //! |---|---|---|
 //! | `PINTLE_COMPAT_SEEDS` | how many seeds, counted from 1 | 3 |
 //! | `PINTLE_COMPAT_SEED` | this seed only | |
 //! | `PINTLE_COMPAT_REQUESTS` | requests for each seed | 1000 |
-//! | `PINTLE_COMPAT_SHOW` | set: tell how often each kind of request was made and refused | |
-//! | `PINTLE_COMPAT_KEEP_GOING` | 1: tell all differences by kind, not just the first | 0 |
+//! | `PINTLE_COMPAT_SHOW` | set: print the requests and rejections of each kind | |
+//! | `PINTLE_COMPAT_KEEP_GOING` | 1: report all differences by kind, not just the first | 0 |
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -19,7 +19,7 @@ use crate::reply::Outcome;
 use crate::shrink::{LONG, SHORT, shrink};
 use crate::step::Step;
 
-/// What the environment asks for.
+/// Settings from the environment.
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(crate) seeds: Vec<u64>,
@@ -51,11 +51,11 @@ fn number(name: &str) -> anyhow::Result<Option<u64>> {
     }
 }
 
-/// Plays all seeds.
+/// Runs all seeds.
 ///
 /// # Errors
-/// The differences, told in full.
-pub(crate) async fn play(servers: &Servers, plan: &Plan) -> anyhow::Result<()> {
+/// A full report of the differences.
+pub(crate) async fn run_seeds(servers: &Servers, plan: &Plan) -> anyhow::Result<()> {
     let mut groups = Groups::default();
     for seed in &plan.seeds {
         let begin = Instant::now();
@@ -72,21 +72,21 @@ pub(crate) async fn play(servers: &Servers, plan: &Plan) -> anyhow::Result<()> {
         };
         run.all(plan.requests, &mut groups).await?;
         if std::env::var_os("PINTLE_COMPAT_SHOW").is_some() {
-            say(&run.statistics.tell());
+            print_line(&run.statistics.report());
         }
-        say(&format!(
+        print_line(&format!(
             "seed {seed}: {} requests, {} of them refused, {:.1} s",
             run.requests,
             run.errors,
             begin.elapsed().as_secs_f64()
         ));
     }
-    anyhow::ensure!(groups.is_empty(), "{}", groups.tell());
+    anyhow::ensure!(groups.is_empty(), "{}", groups.report());
     Ok(())
 }
 
-/// Progress for whoever runs the test with `--nocapture`, or reads why it failed.
-fn say(line: &str) {
+/// Prints progress, visible with `--nocapture` or after a failure.
+fn print_line(line: &str) {
     let _ = writeln!(std::io::stderr(), "{line}");
 }
 
@@ -134,23 +134,23 @@ impl Run<'_> {
 
     async fn differ(&mut self, found: &Difference, groups: &mut Groups) -> anyhow::Result<()> {
         let at = format!("seed {}, request {}", self.seed, self.requests);
-        say(&format!("{at}: {}: {}", found.step.rpc(), found.kind));
+        print_line(&format!("{at}: {}: {}", found.step.rpc(), found.kind));
         if !self.keep_going {
             let repeat = shrink(self.servers, &self.history, found, LONG).await;
             anyhow::bail!(
                 "{at}: {}: {}\n{}{repeat}",
                 found.step.rpc(),
                 found.kind,
-                found.tell()
+                found.report()
             );
         }
         if !groups.contains(found) {
             let repeat = shrink(self.servers, &self.history, found, SHORT).await;
-            groups.add(found, || format!("{at}\n{}{repeat}", found.tell()));
+            groups.add(found, || format!("{at}\n{}{repeat}", found.report()));
         } else {
             groups.add(found, String::new);
         }
-        if !found.leaves_state_alone() {
+        if !found.leaves_state_unchanged() {
             self.pair = Pair::start(self.servers).await?;
             self.generator.restart();
             self.history.clear();
@@ -159,7 +159,7 @@ impl Run<'_> {
     }
 }
 
-/// What a run did, for whoever asks whether the generator still reaches everything.
+/// Counts per RPC, to check the generator's coverage.
 #[derive(Debug, Default)]
 struct Statistics {
     steps: BTreeMap<&'static str, [u64; 4]>,
@@ -193,10 +193,10 @@ impl Statistics {
         }
     }
 
-    fn tell(&self) -> String {
+    fn report(&self) -> String {
         let mut text = String::from("   count  refused  blocked   time ms\n");
-        for (rpc, [count, refused, blocked, time]) in &self.steps {
-            text += &format!("{count:8} {refused:8} {blocked:8} {time:9}  {rpc}\n");
+        for (rpc, [count, rejected, blocked, time]) in &self.steps {
+            text += &format!("{count:8} {rejected:8} {blocked:8} {time:9}  {rpc}\n");
         }
         for (error, count) in &self.errors {
             text += &format!("{count:8}  {error}\n");

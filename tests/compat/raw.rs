@@ -1,5 +1,5 @@
-//! Calls made of bytes: any path, any metadata, any frames; and what a gRPC client library hides
-//! of the reply: the HTTP status, where the gRPC status stands, the header names.
+//! Raw gRPC calls with arbitrary paths, metadata and frames. They expose what a client library hides: the HTTP status,
+//! the header names, and whether the gRPC status is in the headers or the trailers.
 
 use std::collections::BTreeMap;
 
@@ -18,26 +18,25 @@ pub(crate) struct RawCall {
     pub(crate) path: &'static str,
     /// Added to `content-type: application/grpc` and `te: trailers`; the same name replaces those.
     pub(crate) headers: Vec<(&'static str, Vec<u8>)>,
-    /// The body as it goes out, message prefixes included.
+    /// The body on the wire, message prefixes included.
     pub(crate) body: Bytes,
-    /// Whether only the status code is compared: the texts for what no client sends differ from one
-    /// gRPC library to the next.
+    /// Whether only the status code is compared: messages for malformed requests differ between gRPC libraries.
     pub(crate) code_only: bool,
 }
 
-/// What of an HTTP/2 reply the sides must agree on. The length of its messages depends on the ids
-/// in them, and a missing `grpc-message` is as good as an empty one.
+/// The compared parts of an HTTP/2 response. Message lengths depend on the IDs in them, and a missing `grpc-message`
+/// equals an empty one.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RawReply {
     pub(crate) status: u16,
     pub(crate) headers: BTreeMap<String, String>,
-    /// Number of messages: their content is the business of typed steps.
+    /// The number of messages. Typed steps compare their content.
     pub(crate) messages: usize,
     pub(crate) trailers: BTreeMap<String, String>,
 }
 
 impl RawReply {
-    /// The gRPC status and message, wherever they stand.
+    /// The gRPC status and message, from the headers or the trailers.
     pub(crate) fn grpc(&self) -> (String, String) {
         let find = |name: &str| {
             let found = self.headers.get(name).or_else(|| self.trailers.get(name));
@@ -109,7 +108,7 @@ fn lost(error: &dyn std::error::Error) -> Outcome {
     }
 }
 
-/// Walks over the prefixes.
+/// Counts length-prefixed messages.
 fn count(mut body: &[u8]) -> usize {
     let mut messages = 0;
     while let Some((prefix, rest)) = body.split_first_chunk::<5>() {
@@ -120,7 +119,7 @@ fn count(mut body: &[u8]) -> usize {
     messages
 }
 
-/// The headers that a gRPC client looks at. Which bytes of a message are escaped it does not see.
+/// The headers that a gRPC client reads, percent-decoded as it would.
 fn listed(headers: &http::HeaderMap) -> BTreeMap<String, String> {
     let mut listed = BTreeMap::new();
     for (name, value) in headers {
@@ -138,7 +137,7 @@ fn listed(headers: &http::HeaderMap) -> BTreeMap<String, String> {
     listed
 }
 
-/// Takes percent escapes out.
+/// Percent-decodes a value.
 fn unescaped(value: &[u8]) -> String {
     let mut bytes = Vec::with_capacity(value.len());
     let mut rest = value;

@@ -1,4 +1,4 @@
-//! What came back for a step, in the form in which the sides are compared.
+//! The outcome of a step, in the form in which the sides are compared.
 
 use std::collections::BTreeMap;
 
@@ -18,9 +18,9 @@ pub(crate) enum Outcome {
         code: tonic::Code,
         message: String,
     },
-    /// Neither side replied within the time in which a call that can reply does.
+    /// The call blocked on both sides.
     Blocked,
-    /// No reply at all, although one was due.
+    /// An expected response timed out.
     Hung,
 }
 
@@ -46,8 +46,7 @@ impl From<tonic::Status> for Outcome {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Reply {
     Range(pb::RangeResponse),
-    /// The chunks put together. `trailing` is false when a header, a count or `more` came before
-    /// the last message.
+    /// The merged chunks. `trailing` is false if a header, a count or `more` preceded the last message.
     RangeStream {
         whole: pb::RangeResponse,
         trailing: bool,
@@ -76,13 +75,13 @@ pub(crate) enum Reply {
     Leader(election::LeaderResponse),
     Resign(election::ResignResponse),
     Health(HealthCheckResponse),
-    /// The control reply that a watch request brought; none for one which has no reply.
+    /// The control response to a watch request, if it has one.
     Control(Option<Item>),
-    /// The revision of a progress reply; none when none came.
+    /// The revision of the progress response, if any.
     Progress(Option<i64>),
-    /// Everything since the last time, by stream and watch.
+    /// The items since the last comparison, by stream and watch.
     Logs(Logs),
-    /// The wait ended well.
+    /// Whether the awaited condition was met.
     Waited(bool),
     Raw(RawReply),
 }
@@ -96,7 +95,7 @@ pub(crate) struct SnapshotShape {
     pub(crate) headers: Vec<String>,
     /// No chunk is larger than 32 KiB.
     pub(crate) small_chunks: bool,
-    /// `remaining_bytes` always is what later chunks bring.
+    /// `remaining_bytes` always equals the size of the later chunks.
     pub(crate) counts_down: bool,
     /// The last message is the SHA-256 of the data before it.
     pub(crate) checksum: bool,
@@ -107,12 +106,12 @@ pub(crate) struct SnapshotShape {
 /// The items of every watch by (stream, watch id).
 pub(crate) type Logs = BTreeMap<(u8, i64), Vec<Item>>;
 
-/// One thing that a watch brought.
+/// One item that a watch received.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Item {
     /// A reply with `created`.
     Created {
-        /// None when the watch was created while writes went on.
+        /// `None` if the watch was created during concurrent writes.
         revision: Option<i64>,
         canceled: bool,
         compact_revision: i64,
@@ -125,7 +124,7 @@ pub(crate) enum Item {
         compact_revision: i64,
         reason: String,
     },
-    /// A rule of the stream was broken: a split revision, a wrong fragment flag, and so on.
+    /// A protocol violation, such as a split revision or a wrong fragment flag.
     Fault(String),
     /// The stream ended with this status.
     Ended(String),

@@ -1,4 +1,4 @@
-//! The comparison compared: it must see what it is for, and nothing else.
+//! Tests of the comparison itself: it must detect real differences and ignore the others.
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
@@ -40,7 +40,7 @@ fn pair(key: &str, version: i64) -> KeyValue {
 }
 
 #[test]
-fn ids_get_shared_names_and_strange_ones_show() {
+fn ids_become_placeholders_and_unexpected_ones_are_marked() {
     let mut ids = Ids::new(&header(1));
     ids.learn(PICKED + 1, 0x694d_1234);
     let mut put = Outcome::Reply(Box::new(Reply::Put(pb::PutResponse {
@@ -57,18 +57,18 @@ fn ids_get_shared_names_and_strange_ones_show() {
     let Some(Reply::Put(put)) = put.reply() else {
         panic!("it stays a put");
     };
-    let header = put.header.expect("it stays there");
+    let header = put.header.expect("the field is kept");
     assert_eq!(
         (header.cluster_id, header.member_id, header.revision),
         (1, CHANGED, 5)
     );
-    let kv = put.prev_kv.clone().expect("it stays there");
+    let kv = put.prev_kv.clone().expect("the field is kept");
     assert_eq!(kv.lease, PICKED + 1);
     assert_eq!(kv.key, format!("lock/{:x}", PICKED + 1));
 }
 
 #[test]
-fn requests_are_sent_with_the_sides_own_names() {
+fn placeholders_in_requests_become_real_ids() {
     let mut ids = Ids::new(&header(1));
     ids.learn(PICKED + 1, 0xabc);
     let mut step = Step::Unlock(proto::v3lockpb::UnlockRequest {
@@ -80,7 +80,7 @@ fn requests_are_sent_with_the_sides_own_names() {
 }
 
 #[test]
-fn the_order_of_many_ties_does_not_count_but_that_of_few_does() {
+fn tie_order_is_compared_only_for_few_ties() {
     let step = Step::Range(pb::RangeRequest {
         sort_target: SortTarget::Version as i32,
         ..pb::RangeRequest::default()
@@ -102,7 +102,7 @@ fn the_order_of_many_ties_does_not_count_but_that_of_few_does() {
 }
 
 #[test]
-fn remaining_time_may_be_a_second_off() {
+fn remaining_ttl_may_differ_by_a_second() {
     let left = |ttl| {
         Outcome::Reply(Box::new(Reply::TimeToLive(pb::LeaseTimeToLiveResponse {
             ttl,
@@ -120,7 +120,7 @@ fn remaining_time_may_be_a_second_off() {
     assert!(near(50, 100, true));
     assert!(
         !near(-1, 0, false),
-        "a lease that is gone is not near one that ends"
+        "an expired lease differs from one about to expire"
     );
 }
 
@@ -140,7 +140,7 @@ fn watched(revision: i64, at: &[i64], fragment: bool) -> pb::WatchResponse {
     }
 }
 
-/// The rules that a row of responses to one watch breaks.
+/// The protocol violations in a sequence of responses to one watch.
 fn faults(fragments: bool, responses: Vec<pb::WatchResponse>) -> Vec<String> {
     let mut log = Log::default();
     log.fragments.push(fragments);
@@ -161,7 +161,7 @@ fn faults(fragments: bool, responses: Vec<pb::WatchResponse>) -> Vec<String> {
 }
 
 #[test]
-fn rules_of_a_watch_stream_are_checked() {
+fn watch_protocol_violations_are_detected() {
     let fine = vec![watched(3, &[2, 2, 3], false), watched(5, &[5], false)];
     assert_eq!(faults(false, fine), [""; 0]);
     let split = vec![watched(2, &[2], false), watched(2, &[2], false)];
@@ -171,10 +171,7 @@ fn rules_of_a_watch_stream_are_checked() {
     );
     let fragments = vec![watched(2, &[2], true), watched(2, &[2], false)];
     assert_eq!(faults(true, fragments.clone()), [""; 0]);
-    assert_eq!(
-        faults(false, fragments),
-        ["a fragment that was not asked for"]
-    );
+    assert_eq!(faults(false, fragments), ["an unrequested fragment"]);
     let backwards = vec![watched(9, &[5, 4], false)];
     assert_eq!(faults(false, backwards), ["revision 4 after 5"]);
     let early = vec![watched(4, &[5], false)];

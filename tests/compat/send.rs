@@ -1,4 +1,4 @@
-//! Sends one request by tonic's generated clients and brings the reply into one shape.
+//! Sends one request with tonic's generated clients and converts the response to an outcome.
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::auth_client::AuthClient;
@@ -20,7 +20,7 @@ use crate::step::Step;
 
 type Sent = Result<Reply, Status>;
 
-/// Sends `step`, which is in the side's own names, and waits for its reply.
+/// Sends `step`, whose placeholders are already resolved, and waits for the response.
 pub(crate) async fn send(channel: Channel, ids: &Ids, step: Step) -> Outcome {
     if let Step::Raw(call) = &step {
         return crate::raw::send(channel, call).await;
@@ -55,8 +55,8 @@ pub(crate) async fn send(channel: Channel, ids: &Ids, step: Step) -> Outcome {
     }
 }
 
-/// An id the server is to pick goes out as 0.
-fn asked(ids: &Ids, lease: i64) -> i64 {
+/// The ID to request: 0 if the server is to pick it.
+fn requested_id(ids: &Ids, lease: i64) -> i64 {
     if ids.is_open(lease) && is_picked(lease) {
         0
     } else {
@@ -77,7 +77,7 @@ async fn kv(channel: Channel, step: Step) -> Sent {
     })
 }
 
-/// Puts the chunks of a stream together.
+/// Merges the chunks of a stream.
 async fn joined(mut stream: Streaming<pb::RangeStreamResponse>) -> Sent {
     let mut whole = pb::RangeResponse::default();
     let mut trailing = true;
@@ -96,7 +96,7 @@ async fn lease(channel: Channel, ids: &Ids, step: Step) -> Sent {
     let mut client = LeaseClient::new(channel);
     Ok(match step {
         Step::Grant(mut r) => {
-            r.id = asked(ids, r.id);
+            r.id = requested_id(ids, r.id);
             Reply::Grant(client.lease_grant(r).await?.into_inner())
         }
         Step::Revoke(r) => Reply::Revoke(client.lease_revoke(r).await?.into_inner()),
@@ -210,7 +210,7 @@ async fn lock(channel: Channel, ids: &Ids, step: Step) -> Sent {
     let mut client = LockClient::new(channel);
     Ok(match step {
         Step::Lock { mut request, .. } => {
-            request.lease = asked(ids, request.lease);
+            request.lease = requested_id(ids, request.lease);
             Reply::Lock(client.lock(request).await?.into_inner())
         }
         Step::Unlock(r) => Reply::Unlock(client.unlock(r).await?.into_inner()),
@@ -222,7 +222,7 @@ async fn election(channel: Channel, ids: &Ids, step: Step) -> Sent {
     let mut client = ElectionClient::new(channel);
     Ok(match step {
         Step::Campaign { mut request, .. } => {
-            request.lease = asked(ids, request.lease);
+            request.lease = requested_id(ids, request.lease);
             Reply::Campaign(client.campaign(request).await?.into_inner())
         }
         Step::Proclaim(r) => Reply::Proclaim(client.proclaim(r).await?.into_inner()),

@@ -1,8 +1,8 @@
-//! Makes the row of steps before a difference short: plays parts of it again on fresh servers and
-//! keeps the shortest part that still shows the same difference.
+//! Shrinks the steps that led to a difference: replays subsets on fresh servers and keeps the shortest that reproduces
+//! it.
 //!
-//! Steps name revisions by number, so a play that leaves out the beginning first brings the
-//! servers to the revision at which the rest began.
+//! Steps contain absolute revisions, so a replay that skips the beginning first advances the servers to the revision at
+//! which the rest began.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -14,28 +14,27 @@ use crate::difference::{Difference, cut};
 use crate::pair::{Pair, Servers};
 use crate::step::Step;
 
-/// How long to try for the only difference, and for one of many. A pair of servers takes a second
-/// or two to start.
+/// Time budgets for a single difference, and for one of many. A pair of servers takes a second or two to start.
 pub(crate) const LONG: Duration = Duration::from_secs(120);
 pub(crate) const SHORT: Duration = Duration::from_secs(30);
 
-/// Only so many steps, the last ones, are told.
-const TOLD: usize = 60;
+/// How many of the last steps are shown.
+const SHOWN_MAX: usize = 60;
 
-/// The key that is written to count revisions up.
+/// The key that is written to advance the revision.
 const FILLER: &[u8] = b"\xff\xff\xff\xff";
 
-/// Tries rows of steps until its time is up.
+/// Replays candidate sequences until its deadline.
 struct Shrinker<'a> {
     servers: &'a Servers,
     group: (String, String),
     deadline: Instant,
-    /// The revision at which plays begin.
+    /// The revision at which replays begin.
     revision: i64,
 }
 
-/// A short row of steps that ends in the same difference, as text; or that it never came again.
-/// The history has the revision before each step.
+/// Describes a short sequence that reproduces the difference, or reports that none does. The history has the revision
+/// before each step.
 pub(crate) async fn shrink(
     servers: &Servers,
     history: &[(Step, i64)],
@@ -49,17 +48,17 @@ pub(crate) async fn shrink(
         revision: 1,
     };
     let Some(tail) = shrinker.shortest_tail(history).await else {
-        return "did not come again when the same steps were played on fresh servers".to_owned();
+        return "did not recur when the same steps were replayed on fresh servers".to_owned();
     };
     let steps = shrinker.without_kinds(tail).await;
-    let steps = shrinker.without_parts(steps).await;
+    let steps = shrinker.without_chunks(steps).await;
     let mut text = format!(
         "repeats with these {} of {} steps, on fresh servers at revision {}:\n",
         steps.len(),
         history.len(),
         shrinker.revision
     );
-    for step in steps.iter().skip(steps.len().saturating_sub(TOLD)) {
+    for step in steps.iter().skip(steps.len().saturating_sub(SHOWN_MAX)) {
         text += &format!("  {}\n", cut(&format!("{step:?}"), 1200));
     }
     text
@@ -76,7 +75,7 @@ impl Shrinker<'_> {
             let tail = &history[history.len().saturating_sub(length)..];
             self.revision = tail.first()?.1;
             let steps: Vec<Step> = tail.iter().map(|(step, _)| step.clone()).collect();
-            if let Some(steps) = self.play(&steps).await {
+            if let Some(steps) = self.replay(&steps).await {
                 return Some(steps);
             }
             if tail.len() == history.len() {
@@ -92,7 +91,7 @@ impl Shrinker<'_> {
         let writes = steps.iter().enumerate();
         let writes = writes.filter(|(at, step)| *at == last || !step.only_reads());
         let writes: Vec<Step> = writes.map(|(_, step)| step.clone()).collect();
-        if let Some(fewer) = self.play(&writes).await {
+        if let Some(fewer) = self.replay(&writes).await {
             steps = fewer;
         }
         let kinds: BTreeSet<&str> = steps.iter().map(Step::rpc).collect();
@@ -106,15 +105,15 @@ impl Shrinker<'_> {
             if self.exhausted() || fewer.len() == steps.len() {
                 continue;
             }
-            if let Some(shorter) = self.play(&fewer).await {
+            if let Some(shorter) = self.replay(&fewer).await {
                 steps = shorter;
             }
         }
         steps
     }
 
-    /// Leaves out ever smaller parts.
-    async fn without_parts(&mut self, mut steps: Vec<Step>) -> Vec<Step> {
+    /// Removes ever smaller chunks.
+    async fn without_chunks(&mut self, mut steps: Vec<Step>) -> Vec<Step> {
         let mut part = steps.len() / 2;
         while part > 0 {
             let mut from = 0;
@@ -122,7 +121,7 @@ impl Shrinker<'_> {
                 let until = (from + part).min(steps.len() - 1);
                 let mut fewer = steps[..from].to_vec();
                 fewer.extend_from_slice(&steps[until..]);
-                match self.play(&fewer).await {
+                match self.replay(&fewer).await {
                     Some(shorter) => steps = shorter,
                     None => from = until,
                 }
@@ -132,8 +131,8 @@ impl Shrinker<'_> {
         steps
     }
 
-    /// Plays the steps; gives them up to the difference if it is the same one.
-    async fn play(&mut self, steps: &[Step]) -> Option<Vec<Step>> {
+    /// Replays the steps, and returns those up to the difference if it recurs.
+    async fn replay(&mut self, steps: &[Step]) -> Option<Vec<Step>> {
         let mut pair = Pair::start(self.servers).await.ok()?;
         for step in filler(self.revision) {
             pair.run(&step).await.ok()?;
@@ -145,7 +144,7 @@ impl Shrinker<'_> {
             if difference.group() == self.group {
                 return Some(steps[..=at].to_vec());
             }
-            if !difference.leaves_state_alone() {
+            if !difference.leaves_state_unchanged() {
                 return None;
             }
         }

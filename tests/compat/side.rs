@@ -1,4 +1,4 @@
-//! One of the two servers, and everything that is known about it.
+//! One of the two compared servers, with its connection, IDs and watches.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::reply::Outcome;
 use crate::send::send;
 use crate::step::Step;
 use crate::visit;
-use crate::watching::Watching;
+use crate::watching::WatchStreams;
 
 /// A running server with a connection.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub(crate) struct Side {
     pub(crate) server: Server,
     pub(crate) channel: Channel,
     pub(crate) ids: Ids,
-    pub(crate) watching: Watching,
+    pub(crate) watching: WatchStreams,
 }
 
 impl Side {
@@ -42,35 +42,35 @@ impl Side {
             server,
             channel: channel.clone(),
             ids,
-            watching: Watching::new(channel),
+            watching: WatchStreams::new(channel),
         })
     }
 
-    /// Notes that the server was restarted: its term is a new one.
+    /// Records the new term after a restart.
     pub(crate) async fn restarted(&mut self) -> anyhow::Result<()> {
         self.ids.restarted(&header(&self.channel).await?);
         Ok(())
     }
 
-    /// True when the outcome is a lost connection because the process has ended.
+    /// Whether the outcome is a lost connection because the process has ended.
     pub(crate) fn is_gone(&mut self, outcome: &Outcome) -> bool {
         matches!(outcome, Outcome::Error { message, .. } if message.contains("error"))
             && !self.server.is_running()
     }
 
-    /// Sends a step other than a watch step, in this side's own names, and gives the raw outcome.
+    /// Sends a non-watch step with this side's real IDs, and returns the raw outcome.
     pub(crate) async fn send(&self, step: &Step) -> Outcome {
         let step = self.named(step);
         send(self.channel.clone(), &self.ids, step).await
     }
 
-    /// The same in the background.
+    /// Sends a step in a background task.
     pub(crate) fn start_sending(&self, step: &Step) -> JoinHandle<Outcome> {
         let (step, ids, channel) = (self.named(step), self.ids.clone(), self.channel.clone());
         tokio::spawn(async move { send(channel, &ids, step).await })
     }
 
-    /// The step in this side's own names.
+    /// Resolves the step's placeholders.
     fn named(&self, step: &Step) -> Step {
         let mut step = step.clone();
         visit::step(&mut step, &mut self.ids.to_own());

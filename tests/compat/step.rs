@@ -1,7 +1,7 @@
-//! One step of a comparison: a request that both sides get, or something done on a watch stream.
+//! One step of a comparison: a request to both sides, or an action on a watch stream.
 //!
-//! Steps are plain values, so that a failing run can be played again with some of them left out.
-//! They name things that differ between the sides by placeholders (see [`crate::ids`]).
+//! Steps are plain values, so that a failing run can be replayed with some of them removed. They use placeholders for
+//! IDs that differ between the sides (see [`crate::ids`]).
 
 use proto::etcdserverpb::{
     AlarmRequest, CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest,
@@ -13,7 +13,7 @@ use proto::v3lockpb::{LockRequest, UnlockRequest};
 
 use crate::raw::RawCall;
 
-/// What is sent to both sides, one after the other step.
+/// An action that runs on both sides.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Step {
     Range(RangeRequest),
@@ -53,7 +53,7 @@ pub(crate) enum Step {
     },
     Proclaim(ProclaimRequest),
     Leader(LeaderRequest),
-    /// Reads the first message only; it blocks while nobody leads.
+    /// Reads the first message only; it blocks while there is no leader.
     Observe(LeaderRequest),
     Resign(ResignRequest),
     /// A health check of this service name.
@@ -61,10 +61,10 @@ pub(crate) enum Step {
     /// The first message of a health watch.
     HealthWatch(String),
     Watch(WatchStep),
-    /// Waits until every watch stream has brought the same on both sides and is still, then
-    /// compares what came. `patient` waits for the servers' catch-up loops too.
+    /// Waits until the watch streams of both sides are equal and idle, then compares them. `await_catch_up` also waits
+    /// for the servers' catch-up loops.
     Quiesce {
-        patient: bool,
+        await_catch_up: bool,
     },
     /// Sends the step and does not wait for its reply; one at a time.
     Start(Box<Step>),
@@ -78,39 +78,38 @@ pub(crate) enum Step {
         prefix: Vec<u8>,
         count: i64,
     },
-    /// Waits until the status tells this storage version.
+    /// Waits until Status reports this storage version.
     AwaitStorage(&'static str),
-    /// Waits until some alarm is on, or none, for so many seconds at most, and tells whether it is
-    /// so.
+    /// Waits until an alarm is active, or none is, and returns whether that happened before the timeout.
     AwaitAlarms {
         raised: bool,
         seconds: u8,
     },
-    /// A call made of bytes, for what a well-behaved client never sends.
+    /// A raw call, for requests that a well-behaved client never sends.
     Raw(RawCall),
 }
 
-/// Something done on the watch stream of this number, which is opened at its first use.
+/// An action on a numbered watch stream, which is opened at its first use.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum WatchStep {
-    /// `wait`: until the reply is there. Without, the start revision must be explicit.
+    /// `wait` awaits the response. Without it, the start revision must be explicit.
     Create {
         stream: u8,
         request: WatchCreateRequest,
         wait: bool,
     },
-    /// `wait`: the id is one that a watch has.
+    /// `wait` awaits the response, so the watch must exist.
     Cancel { stream: u8, id: i64, wait: bool },
-    /// Asks for progress. With `answered` again and again until a reply comes: a server is
-    /// silent while one watch of the stream is behind. Without, a short while for none to come.
-    Progress { stream: u8, answered: bool },
-    /// Waits for a progress reply that nobody asked for, with this watch's own id.
+    /// Requests progress. With `expect_response` it retries until one arrives, since a server does not respond while a
+    /// watch of the stream is behind. Otherwise it waits only briefly.
+    Progress { stream: u8, expect_response: bool },
+    /// Waits for a periodic progress notification with this watch's ID.
     Notified { stream: u8, id: i64 },
-    /// A request without a union.
+    /// A request with an empty oneof.
     Empty { stream: u8 },
-    /// Ends the sending half. The server goes on sending.
+    /// Closes the sending half. The server keeps sending.
     HalfClose { stream: u8 },
-    /// Gives the stream up.
+    /// Drops the stream.
     Close { stream: u8 },
 }
 
@@ -149,7 +148,7 @@ impl Step {
             Step::Watch(WatchStep::Create { .. }) => "Watch create",
             Step::Watch(WatchStep::Cancel { .. }) => "Watch cancel",
             Step::Watch(WatchStep::Progress { .. }) => "Watch progress",
-            Step::Watch(WatchStep::Notified { .. }) => "Watch progress by itself",
+            Step::Watch(WatchStep::Notified { .. }) => "Watch progress notification",
             Step::Watch(WatchStep::Empty { .. }) => "Watch empty",
             Step::Watch(WatchStep::HalfClose { .. }) => "Watch half-close",
             Step::Watch(WatchStep::Close { .. }) => "Watch close",
@@ -183,7 +182,7 @@ impl Step {
         )
     }
 
-    /// True for a step which asks a server for something, as against the driver's own waits.
+    /// Whether the step sends a request, as opposed to waiting.
     pub(crate) fn is_request(&self) -> bool {
         !matches!(
             self,

@@ -1,4 +1,4 @@
-//! Walks over the places of requests and replies whose values differ from server to server.
+//! Visits the fields of requests and responses whose values differ between servers.
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
@@ -87,7 +87,7 @@ fn leader(key: &mut LeaderKey, v: &mut impl Visitor) {
     v.lease(&mut key.lease);
 }
 
-/// Visits what came back.
+/// Visits an outcome.
 pub(crate) fn outcome(outcome: &mut Outcome, v: &mut impl Visitor) {
     if let Outcome::Reply(inner) = outcome {
         reply(inner, v);
@@ -136,7 +136,7 @@ fn reply(reply: &mut Reply, v: &mut impl Visitor) {
     }
 }
 
-/// The services that are asked less often.
+/// Visits responses of the less common services.
 fn rare_reply(reply: &mut Reply, v: &mut impl Visitor) {
     match reply {
         Reply::Status(r) => {

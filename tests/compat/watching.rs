@@ -1,9 +1,8 @@
 //! The watch streams of one side, read in the background into one log per watch.
 //!
-//! Batch borders are not compared; the rules that hold for them are checked here instead:
-//! a revision is never split over two responses unless they are fragments of one, fragments come
-//! only where they were asked for and end with `fragment=false`, an event never is older than one
-//! before it, and no header is older than the events it comes with.
+//! Batch boundaries are not compared. Their invariants are checked here instead: a revision spans two responses only as
+//! fragments, fragments are sent only on request and end with `fragment=false`, events are in revision order, and no
+//! header is older than its events.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -23,25 +22,25 @@ use tonic::{Status, Streaming};
 use crate::reply::{Item, Logs, Outcome, Reply};
 use crate::step::WatchStep;
 
-/// How long a reply that is due may take.
-const DUE: Duration = Duration::from_secs(10);
+/// The timeout for an expected response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long no reply must come where none is due.
-const SILENCE: Duration = Duration::from_millis(500);
+/// How long to check that no response arrives.
+const QUIET_PERIOD: Duration = Duration::from_millis(500);
 
-/// How often progress is asked for again: the servers' catch-up loop runs every 100 ms.
-const ASK_AGAIN: Duration = Duration::from_millis(60);
+/// The retry interval of progress requests. The servers' catch-up loop runs every 100 ms.
+const PROGRESS_RETRY: Duration = Duration::from_millis(60);
 
 /// The progress replies' watch id, and that of a failed create.
 const NO_WATCH: i64 = -1;
 
 /// All streams of a side.
 #[derive(Debug)]
-pub(crate) struct Watching {
+pub(crate) struct WatchStreams {
     channel: Channel,
     streams: BTreeMap<u8, Stream>,
-    /// Some stream has brought something.
-    came: Arc<Notify>,
+    /// Notified when any stream receives a message.
+    received: Arc<Notify>,
 }
 
 #[derive(Debug)]
@@ -62,35 +61,35 @@ impl Drop for Stream {
 struct Shared {
     log: Mutex<Log>,
     changed: Notify,
-    /// That of all streams of the side.
-    came: Arc<Notify>,
+    /// Shared by all streams of the side.
+    received: Arc<Notify>,
 }
 
 impl Shared {
-    fn tell(&self) {
+    fn notify(&self) {
         self.changed.notify_one();
-        self.came.notify_one();
+        self.received.notify_one();
     }
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Log {
     pub(crate) items: BTreeMap<i64, Vec<Item>>,
-    /// Creates whose header revision depends on timing, by their place in the stream.
+    /// Creates whose header revision depends on timing, by their index in the stream.
     timed: HashSet<usize>,
     created: Vec<Item>,
     canceled: HashMap<i64, Vec<Item>>,
     progress: Vec<i64>,
-    /// The newest progress reply that came by itself, by watch.
+    /// The revision of the latest periodic progress notification, by watch.
     notified: HashMap<i64, i64>,
     states: HashMap<i64, WatchState>,
-    /// Whether the creates asked for fragments, by their place.
+    /// Whether each create requested fragments, by index.
     pub(crate) fragments: Vec<bool>,
     ended: Option<String>,
     last: Option<Instant>,
 }
 
-/// What the rules need to remember of a watch.
+/// Per-watch state for the invariant checks.
 #[derive(Debug, Default)]
 struct WatchState {
     fragments: bool,
@@ -100,16 +99,16 @@ struct WatchState {
     newest: i64,
 }
 
-impl Watching {
-    pub(crate) fn new(channel: Channel) -> Watching {
-        Watching {
+impl WatchStreams {
+    pub(crate) fn new(channel: Channel) -> WatchStreams {
+        WatchStreams {
             channel,
             streams: BTreeMap::new(),
-            came: Arc::default(),
+            received: Arc::default(),
         }
     }
 
-    /// Does the step and waits as it says.
+    /// Runs the step, including any wait that it specifies.
     pub(crate) async fn run(&mut self, step: &WatchStep) -> Outcome {
         let result = match step {
             WatchStep::Create {
@@ -118,16 +117,17 @@ impl Watching {
                 wait,
             } => {
                 let stream = self.stream(*stream);
-                let place = stream.note_create(request.fragment, *wait);
+                let index = stream.note_create(request.fragment, *wait);
                 let union = RequestUnion::CreateRequest(request.clone());
-                stream.create(union, place, *wait).await
+                stream.create(union, index, *wait).await
             }
             WatchStep::Cancel { stream, id, wait } => self.stream(*stream).cancel(*id, *wait).await,
-            WatchStep::Progress { stream, answered } => {
-                self.stream(*stream).progress(*answered).await
-            }
+            WatchStep::Progress {
+                stream,
+                expect_response,
+            } => self.stream(*stream).progress(*expect_response).await,
             WatchStep::Notified { stream, id } => self.stream(*stream).notified(*id).await,
-            WatchStep::Empty { stream } => self.stream(*stream).ask(None).await,
+            WatchStep::Empty { stream } => self.stream(*stream).send_request(None).await,
             WatchStep::HalfClose { stream } => {
                 self.stream(*stream).requests = None;
                 Some(Reply::Control(None))
@@ -143,7 +143,7 @@ impl Watching {
         }
     }
 
-    /// What came since the last [`Watching::forget`].
+    /// The items since the last [`WatchStreams::forget`].
     pub(crate) fn logs(&self) -> Logs {
         let mut logs = Logs::new();
         for (number, stream) in &self.streams {
@@ -160,7 +160,7 @@ impl Watching {
         logs
     }
 
-    /// How many items there are and when the last message came: cheap to ask often.
+    /// The item count and the time of the last message. Cheap enough to poll.
     pub(crate) fn size(&self) -> (usize, Option<Instant>) {
         let mut size = (0, None);
         for stream in self.streams.values() {
@@ -171,12 +171,12 @@ impl Watching {
         size
     }
 
-    /// Waits until something comes, or has come since the last such wait.
-    pub(crate) async fn came(&self) {
-        self.came.notified().await;
+    /// Waits for a message, unless one has arrived since the last call.
+    pub(crate) async fn received(&self) {
+        self.received.notified().await;
     }
 
-    /// Drops what has been compared. The rules go on over the border.
+    /// Drops the compared items, but keeps the state of the invariant checks.
     pub(crate) fn forget(&mut self) {
         for stream in self.streams.values() {
             stream.shared.log.lock().items.clear();
@@ -184,18 +184,18 @@ impl Watching {
     }
 
     fn stream(&mut self, number: u8) -> &mut Stream {
-        let (channel, came) = (&self.channel, &self.came);
+        let (channel, received) = (&self.channel, &self.received);
         self.streams
             .entry(number)
-            .or_insert_with(|| Stream::open(channel.clone(), Arc::clone(came)))
+            .or_insert_with(|| Stream::open(channel.clone(), Arc::clone(received)))
     }
 }
 
 impl Stream {
-    fn open(channel: Channel, came: Arc<Notify>) -> Stream {
+    fn open(channel: Channel, received: Arc<Notify>) -> Stream {
         let (requests, receiver) = mpsc::channel(64);
         let shared = Arc::new(Shared {
-            came,
+            received,
             ..Shared::default()
         });
         let reader = tokio::spawn(read(channel, receiver, Arc::clone(&shared)));
@@ -208,23 +208,23 @@ impl Stream {
     }
 
     fn note_create(&mut self, fragment: bool, wait: bool) -> usize {
-        let place = self.creates;
+        let index = self.creates;
         self.creates += 1;
         let mut log = self.shared.log.lock();
         log.fragments.push(fragment);
         if !wait {
-            log.timed.insert(place);
+            log.timed.insert(index);
         }
-        place
+        index
     }
 
-    async fn create(&self, union: RequestUnion, place: usize, wait: bool) -> Option<Reply> {
-        self.ask(Some(union)).await?;
+    async fn create(&self, union: RequestUnion, index: usize, wait: bool) -> Option<Reply> {
+        self.send_request(Some(union)).await?;
         if !wait {
             return Some(Reply::Control(None));
         }
         let item = self
-            .until(DUE, |log| log.created.get(place).cloned())
+            .until(RESPONSE_TIMEOUT, |log| log.created.get(index).cloned())
             .await?;
         Some(Reply::Control(Some(item)))
     }
@@ -233,27 +233,28 @@ impl Stream {
         let count = |log: &Log| log.canceled.get(&id).map_or(0, Vec::len);
         let before = count(&self.shared.log.lock());
         let request = WatchCancelRequest { watch_id: id };
-        self.ask(Some(RequestUnion::CancelRequest(request))).await?;
+        self.send_request(Some(RequestUnion::CancelRequest(request)))
+            .await?;
         if !wait {
             return Some(Reply::Control(None));
         }
         let newest = |log: &Log| log.canceled.get(&id)?.get(before).cloned();
-        let item = self.until(DUE, newest).await?;
+        let item = self.until(RESPONSE_TIMEOUT, newest).await?;
         Some(Reply::Control(Some(item)))
     }
 
-    async fn progress(&self, answered: bool) -> Option<Reply> {
+    async fn progress(&self, expect_response: bool) -> Option<Reply> {
         self.shared.log.lock().progress.clear();
         let request = RequestUnion::ProgressRequest(WatchProgressRequest {});
         let newest = |log: &Log| log.progress.last().copied();
-        if !answered {
-            self.ask(Some(request)).await?;
-            return Some(Reply::Progress(self.until(SILENCE, newest).await));
+        if !expect_response {
+            self.send_request(Some(request)).await?;
+            return Some(Reply::Progress(self.until(QUIET_PERIOD, newest).await));
         }
-        let deadline = Instant::now() + DUE;
+        let deadline = Instant::now() + RESPONSE_TIMEOUT;
         while Instant::now() < deadline {
-            self.ask(Some(request.clone())).await?;
-            if let Some(revision) = self.until(ASK_AGAIN, newest).await {
+            self.send_request(Some(request.clone())).await?;
+            if let Some(revision) = self.until(PROGRESS_RETRY, newest).await {
                 return Some(Reply::Progress(Some(revision)));
             }
         }
@@ -263,29 +264,28 @@ impl Stream {
     async fn notified(&self, id: i64) -> Option<Reply> {
         self.shared.log.lock().notified.remove(&id);
         let revision = self
-            .until(DUE, |log| log.notified.get(&id).copied())
+            .until(RESPONSE_TIMEOUT, |log| log.notified.get(&id).copied())
             .await?;
         Some(Reply::Progress(Some(revision)))
     }
 
-    async fn ask(&self, union: Option<RequestUnion>) -> Option<Reply> {
+    async fn send_request(&self, union: Option<RequestUnion>) -> Option<Reply> {
         let request = WatchRequest {
             request_union: union,
         };
-        // A stream that has ended shows so in its log.
+        // If the stream has ended, its log records that.
         let _ = self.requests.as_ref()?.send(request).await;
         Some(Reply::Control(None))
     }
 
-    /// Waits until `look` finds something; none when it did not within `limit`, or when the stream
-    /// has ended without it.
-    async fn until<T>(&self, limit: Duration, look: impl Fn(&Log) -> Option<T>) -> Option<T> {
+    /// Waits until `find` returns a value. Returns `None` after `limit` or at the end of the stream.
+    async fn until<T>(&self, limit: Duration, find: impl Fn(&Log) -> Option<T>) -> Option<T> {
         let search = async {
             loop {
                 let changed = self.shared.changed.notified();
                 {
                     let log = self.shared.log.lock();
-                    if let Some(found) = look(&log) {
+                    if let Some(found) = find(&log) {
                         return Some(found);
                     }
                     if log.ended.is_some() {
@@ -312,19 +312,19 @@ async fn read(channel: Channel, requests: mpsc::Receiver<WatchRequest>, shared: 
         Err(status) => format!("{:?}: {}", status.code(), status.message()),
     };
     shared.log.lock().ended = Some(end);
-    shared.tell();
+    shared.notify();
 }
 
 async fn drain(mut stream: Streaming<WatchResponse>, shared: &Shared) -> Result<(), Status> {
     while let Some(response) = stream.message().await? {
         shared.log.lock().note(response);
-        shared.tell();
+        shared.notify();
     }
     Ok(())
 }
 
 impl Log {
-    /// Takes a response in.
+    /// Records a response.
     pub(crate) fn note(&mut self, response: WatchResponse) {
         self.last = Some(Instant::now());
         let id = response.watch_id;
@@ -358,9 +358,9 @@ impl Log {
     }
 
     fn note_created(&mut self, response: WatchResponse, revision: i64) {
-        let place = self.created.len();
+        let index = self.created.len();
         let item = Item::Created {
-            revision: (!self.timed.contains(&place)).then_some(revision),
+            revision: (!self.timed.contains(&index)).then_some(revision),
             canceled: response.canceled,
             compact_revision: response.compact_revision,
             reason: response.cancel_reason,
@@ -370,7 +370,7 @@ impl Log {
         self.items.entry(id).or_default().push(item);
         if !response.canceled {
             let state = WatchState {
-                fragments: self.fragments.get(place).copied().unwrap_or_default(),
+                fragments: self.fragments.get(index).copied().unwrap_or_default(),
                 ..WatchState::default()
             };
             self.states.insert(id, state);
@@ -384,7 +384,7 @@ impl Log {
         let mut faults = Vec::new();
         match self.states.get_mut(&id) {
             Some(state) => state.check(revision, &response, &mut faults),
-            None => faults.push("a reply for a watch that is not there".to_owned()),
+            None => faults.push("a response for an unknown watch".to_owned()),
         }
         let items = self.items.entry(id).or_default();
         items.extend(response.events.into_iter().map(Item::Event));
@@ -401,7 +401,7 @@ impl Log {
 impl WatchState {
     fn check(&mut self, revision: i64, response: &WatchResponse, faults: &mut Vec<String>) {
         if response.fragment && !self.fragments {
-            faults.push("a fragment that was not asked for".to_owned());
+            faults.push("an unrequested fragment".to_owned());
         }
         let continues = self.in_fragments;
         for event in &response.events {

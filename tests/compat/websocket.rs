@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::{self, WebSocket};
 
-use crate::gateway::{ask, mask};
+use crate::gateway::{mask, round_trip};
 use crate::pair::Servers;
 
 fn open(
@@ -44,7 +44,7 @@ fn exchange(socket: &mut WebSocket<TcpStream>, request: &str) -> Value {
 }
 
 fn sessions(server: &Server) -> Vec<Value> {
-    let post = |line: &str| ask(&server.endpoint(), &format!("POST /v3/{line}"));
+    let post = |line: &str| round_trip(&server.endpoint(), &format!("POST /v3/{line}"));
     let create = r#"{"create_request":{"key":"YQ=="}}"#;
     let mut watch = open(server, "/v3/watch", None);
     let mut seen = vec![exchange(&mut watch, create)];

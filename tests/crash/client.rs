@@ -1,4 +1,4 @@
-//! The calls these tests make, on the generated clients.
+//! The RPCs that these tests use, on top of the generated clients.
 
 use bytes::Bytes;
 use proto::etcdserverpb as pb;
@@ -13,7 +13,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 
-/// Bytes of one message at most: a full range of these tests is some MiB.
+/// The message size limit: a full range in these tests is several MiB.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
 
 /// All services of one member, on one connection.
@@ -25,24 +25,24 @@ pub(crate) struct Client {
     watch: WatchClient<Channel>,
 }
 
-/// What a watch from a revision on finds.
+/// The result of starting a watch at a revision.
 pub(crate) enum Started {
     /// A stream whose next messages are events.
-    Watching(Box<Watching>),
+    Watching(Box<WatchStream>),
     /// The revision is compacted; this is the first that is not.
     Compacted(i64),
 }
 
 /// A watch of all keys.
-pub(crate) struct Watching {
+pub(crate) struct WatchStream {
     responses: Streaming<pb::WatchResponse>,
-    /// A response that was read to see how the watch began.
+    /// A response that was read ahead to check for compaction.
     first: Option<pb::WatchResponse>,
-    /// Keeps the request stream open, which keeps the watch.
+    /// Keeps the request stream, and so the watch, open.
     _requests: mpsc::Sender<pb::WatchRequest>,
 }
 
-impl Watching {
+impl WatchStream {
     /// The next response.
     pub(crate) async fn next(&mut self) -> Result<pb::WatchResponse, Status> {
         if let Some(first) = self.first.take() {
@@ -66,7 +66,7 @@ impl Client {
         })
     }
 
-    /// Puts; gives the revision.
+    /// Puts a key and returns the revision.
     pub(crate) async fn put(
         &mut self,
         key: impl Into<Bytes>,
@@ -82,7 +82,7 @@ impl Client {
         Ok(revision(self.kv.put(request).await?.into_inner().header))
     }
 
-    /// Deletes one key; gives the revision and how many were there.
+    /// Deletes one key and returns the revision and the number of deleted keys.
     pub(crate) async fn delete(&mut self, key: &str) -> Result<(i64, i64), Status> {
         let request = pb::DeleteRangeRequest {
             key: key.to_owned().into(),
@@ -92,7 +92,7 @@ impl Client {
         Ok((revision(reply.header), reply.deleted))
     }
 
-    /// One key, if it is there.
+    /// Gets one key, if it exists.
     pub(crate) async fn get(&mut self, key: &str) -> Result<Option<KeyValue>, Status> {
         let request = pb::RangeRequest {
             key: key.to_owned().into(),
@@ -112,7 +112,7 @@ impl Client {
         Ok((revision(reply.header), reply.kvs))
     }
 
-    /// A transaction; gives the revision and whether its comparisons held.
+    /// Runs a transaction and returns the revision and whether it succeeded.
     pub(crate) async fn txn(
         &mut self,
         compare: Vec<pb::Compare>,
@@ -127,8 +127,7 @@ impl Client {
         Ok((revision(reply.header), reply.succeeded))
     }
 
-    /// The hash of everything at `at`, 0 for now: the revision hashed, the compact revision and
-    /// the hash.
+    /// HashKV at `at` (0 for the latest). Returns the hashed revision, the compact revision and the hash.
     pub(crate) async fn hash(&mut self, at: i64) -> Result<(i64, i64, u32), Status> {
         let request = pb::HashKvRequest { revision: at };
         let reply = self.maintenance.hash_kv(request).await?.into_inner();
@@ -155,9 +154,9 @@ impl Client {
         let create = pb::WatchRequest {
             request_union: Some(RequestUnion::CreateRequest(create)),
         };
-        sender.send(create).await.expect("the receiver is here");
+        sender.send(create).await.expect("the receiver is alive");
         let requests = ReceiverStream::new(receiver);
-        let mut watching = Watching {
+        let mut watching = WatchStream {
             responses: self.watch.watch(requests).await?.into_inner(),
             first: None,
             _requests: sender,
@@ -166,7 +165,7 @@ impl Client {
         if !created.created || created.canceled {
             return Err(Status::internal(format!("no watch: {created:?}")));
         }
-        // Only a start in the past is answered at once.
+        // Only a watch from a past revision gets an immediate response.
         if from > 0 && from <= revision(created.header) {
             let first = watching.next().await?;
             if first.canceled {
@@ -190,7 +189,7 @@ impl Client {
             ));
         };
         let mut events: Vec<Event> = Vec::new();
-        // A compact revision that is the newest one may hold nothing to tell.
+        // If the compact revision is the latest, there may be no event to wait for.
         while to > compacted.max(1) && last_revision(&events) < to {
             events.extend(watching.next().await?.events);
         }
@@ -232,7 +231,7 @@ pub(crate) fn delete_op(key: &str) -> pb::RequestOp {
     }
 }
 
-/// Holds when the key was last changed at `revision`; 0 when it is not there.
+/// Compares the key's mod revision, which is 0 for a missing key.
 pub(crate) fn unchanged_since(key: &str, revision: i64) -> pb::Compare {
     pb::Compare {
         result: pb::compare::CompareResult::Equal.into(),

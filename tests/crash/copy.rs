@@ -4,11 +4,10 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
-/// Bytes looked at together: what is all zeros stays a hole in the copy.
+/// The copy's block size. All-zero blocks become holes.
 const BLOCK: usize = 64 * 1024;
 
-/// Copies a directory with all that is in it. Files keep their size, but reserved space does not
-/// cost any in the copy.
+/// Copies a directory recursively. Files keep their size, but preallocated space becomes sparse.
 pub(crate) fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

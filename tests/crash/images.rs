@@ -1,7 +1,7 @@
-//! Damaged files under a real process: images of a small data directory, each started.
+//! Starts a real process on damaged copies (images) of a small data directory.
 //!
-//! What must never come: other data than was written, less than what was acknowledged without a
-//! word, an end without a line that names the place, or no end at all.
+//! It must never serve wrong data, silently lose acknowledged data, exit without logging the location of the damage, or
+//! hang.
 
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -24,18 +24,18 @@ const SEED: u64 = 3;
 /// How long a checkpoint may take.
 const CHECKPOINT_LIMIT: Duration = Duration::from_secs(60);
 
-/// What became of an image.
+/// The result of starting on an image.
 #[derive(Debug)]
 enum Outcome {
-    /// It was refused: the fatal line.
+    /// The server exited with this fatal line.
     Refused(String),
     /// It serves these pairs, ordered by revision.
     Serves(Vec<KeyValue>),
-    /// It serves, but says that it cannot read the pairs.
+    /// The server runs, but reading the pairs fails with this error.
     Unreadable(String),
 }
 
-/// A data directory and what is in it.
+/// An undamaged data directory and its contents.
 struct Base {
     dir: TempDir,
     /// In the order of their revisions, all different keys.
@@ -50,7 +50,7 @@ impl Base {
         let mut client = Client::connect(&server.client_url()).await.unwrap();
         for number in 0..count {
             let mut value = vec![number as u8 + 1; (number * 97 % size) as usize];
-            // Those that cannot be packed lie in another file of the checkpoint.
+            // Incompressible values are stored in a separate file of the checkpoint.
             if number % 50 < 25 {
                 StdRng::seed_from_u64(number.into()).fill(&mut value[..]);
             }
@@ -61,13 +61,13 @@ impl Base {
         }
         let pairs = by_revision(client.all().await.unwrap().1);
         assert_eq!(pairs.len(), count as usize);
-        // A stop does not wait for a checkpoint that is being made.
+        // Shutdown does not wait for a checkpoint in progress.
         if flags
             .iter()
             .any(|flag| flag.starts_with("--snapshot-count"))
         {
             let saved = eventually(CHECKPOINT_LIMIT, || server.log().contains("saved snapshot"));
-            assert!(saved, "no checkpoint is made");
+            assert!(saved, "no checkpoint was saved");
         }
         server.stop().unwrap();
         Base { dir, pairs }
@@ -119,10 +119,10 @@ async fn outcome(dir: &Path) -> Outcome {
     match client.all().await {
         Ok((_, pairs)) => Outcome::Serves(by_revision(pairs)),
         Err(status) => {
-            // Either the reply says it, or the process has ended and its log does.
+            // The damage is reported in the response, or in the log if the process exited.
             let log = server.log();
-            let says = status.message().contains("damaged") || log.contains("is damaged");
-            assert!(says, "{status}\n{log}");
+            let is_logged = status.message().contains("damaged") || log.contains("is damaged");
+            assert!(is_logged, "{status}\n{log}");
             server.kill();
             Outcome::Unreadable(status.message().to_owned())
         }
@@ -142,7 +142,7 @@ fn write(image: &TempDir, at: u64, bytes: &[u8]) {
     file.write_all_at(bytes, at).unwrap();
 }
 
-/// Sector boundaries of the log behind its first frame, evenly spread, the last ones among them.
+/// Evenly spread sector boundaries after the WAL's first frame, including the last ones.
 fn boundaries(end: u64) -> Vec<u64> {
     let sectors = end / SECTOR;
     let mut picked: Vec<u64> = (0..IMAGES)
@@ -154,10 +154,10 @@ fn boundaries(end: u64) -> Vec<u64> {
     picked
 }
 
-/// A log whose end never reached the disk: its member starts with all before it, or finds that
-/// what is missing was needed.
+/// If the WAL's tail never reached the disk, the member either starts with the prefix or detects that it needed the
+/// missing part.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_log_without_its_end_is_a_prefix_or_refused() {
+async fn a_wal_without_its_tail_opens_as_a_prefix_or_is_rejected() {
     let base = Base::make(60, 1_500, &[]).await;
     let end = written(&base.log());
     let mut prefixes = 0;
@@ -176,7 +176,7 @@ async fn a_log_without_its_end_is_a_prefix_or_refused() {
     assert!(prefixes >= 5, "{prefixes} logs were cut");
 }
 
-/// A file that is shorter than it was made is not the end of a log: space for it was reserved.
+/// Segments are preallocated, so a shortened file is damage and not a torn tail.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_truncated_segment_is_refused() {
     let base = Base::make(30, 1_500, &[]).await;
@@ -195,10 +195,9 @@ async fn a_truncated_segment_is_refused() {
     }
 }
 
-/// A flipped bit anywhere in what was written is found, and the place is named; or nothing that
-/// counts was hit and everything is there.
+/// A flipped bit is either detected and its offset reported, or it is harmless and all data is intact.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_flipped_bit_in_the_log_is_refused() {
+async fn a_flipped_bit_in_the_wal_is_detected() {
     let base = Base::make(60, 1_500, &[]).await;
     let end = written(&base.log());
     let mut random = StdRng::seed_from_u64(SEED);
@@ -228,8 +227,8 @@ async fn a_flipped_bit_in_the_log_is_refused() {
     );
 }
 
-/// A flipped bit in the checkpoint: refused, or everything is there; a damaged value may show only
-/// when it is read, by an error and never by other data.
+/// With a flipped bit in the checkpoint, the start fails or all data is intact. A damaged value may surface only on
+/// read, as an error and never as wrong data.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_flipped_bit_in_the_checkpoint_is_never_wrong_data() {
     let base = Base::make(150, 9_000, &["--snapshot-count=25"]).await;
@@ -265,9 +264,9 @@ async fn a_flipped_bit_in_the_checkpoint_is_never_wrong_data() {
     assert!(refused > 0, "no flip was noticed");
 }
 
-/// Without its directory the checkpoint is made again from the log, as long as that is whole.
+/// A deleted checkpoint is rebuilt from the WAL, provided that the WAL is complete.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lost_checkpoint_is_made_again_from_a_whole_log() {
+async fn a_lost_checkpoint_is_rebuilt_from_a_complete_wal() {
     let base = Base::make(60, 1_500, &["--snapshot-count=25"]).await;
     let image = base.copy();
     fs::remove_dir_all(image.path().join("data/member/sled")).unwrap();
@@ -275,7 +274,7 @@ async fn a_lost_checkpoint_is_made_again_from_a_whole_log() {
         Outcome::Serves(pairs) => assert!(pairs == base.pairs),
         other => panic!("{other:?}"),
     }
-    // The wrong way round there is nothing to go on with.
+    // The reverse, a lost WAL, cannot be recovered.
     let image = base.copy();
     fs::remove_dir_all(image.path().join("data/member/wal")).unwrap();
     match outcome(image.path()).await {
@@ -284,7 +283,7 @@ async fn a_lost_checkpoint_is_made_again_from_a_whole_log() {
     }
 }
 
-/// All files that hold anything, with their contents.
+/// All non-empty files, with their contents.
 fn files_below(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut files = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {

@@ -1,14 +1,13 @@
-//! What must hold on bad days: kills under load, damaged files, full disks, hostile clients.
+//! Crash tests: kills under load, damaged files, full disks and hostile clients.
 //!
-//! Everything here runs the real binary as a process and looks at it from the outside. Disks are made
-//! full in mount namespaces of their own, for which the test runs as root or where users may make
+//! All are black-box tests of the real binary. Full disks need mount namespaces, and so root or unprivileged user
 //! namespaces.
-#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod client;
 mod copy;
-mod days;
 mod durability;
+mod faults;
 mod images;
 mod rounds;
 mod start;

@@ -5,13 +5,13 @@
 //! start ─▶ check ─▶ load ─▶ SIGKILL ─▶ (copy) ─▶ (start and SIGKILL before it is ready)* ─▶ start
 //! ```
 //!
-//! After each restart: every acknowledged change is there in its revision, nobody else's change
-//! is; what a watch had told, and what was checked in earlier rounds, is told the same again, so no
-//! revision is used twice; the pairs are what the history makes of them; leases are those granted;
-//! and the hash is that of before, and of another process on a copy of the directory.
+//! After each restart: every acknowledged change is at its revision, and there is no unrequested change; the history
+//! matches what the watch and earlier rounds saw, so no revision is reused; the pairs follow from the history; the
+//! leases are those granted; and the hash equals that before the kill and that of another process on a copy of the
+//! directory.
 //!
-//! `PINTLE_CRASH_ROUNDS` sets how many rounds there are, `PINTLE_CRASH_SEED` repeats their choices
-//! (the moments of the kernel's scheduler stay its own).
+//! `PINTLE_CRASH_ROUNDS` sets the number of rounds. `PINTLE_CRASH_SEED` repeats their random choices, but not the
+//! kernel's scheduling.
 
 mod check;
 mod load;
@@ -27,21 +27,21 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tempfile::TempDir;
 
-pub(crate) use self::check::{Figures, check};
+pub(crate) use self::check::{Stats, check};
 pub(crate) use self::load::{Load, Traces};
 pub(crate) use self::model::Model;
 use crate::client::Client;
 use crate::copy::copy_dir;
 
-/// Rounds when nobody asks for another number.
+/// The default number of rounds.
 const ROUNDS: u32 = 15;
-/// Entries between checkpoints, so that kills meet them at every stage.
+/// Entries between checkpoints: few, so that kills hit every stage of one.
 const SNAPSHOT_COUNT: &str = "--snapshot-count=400";
 /// How long the load runs at most before the kill.
 const LOAD_MAX: Duration = Duration::from_millis(1_200);
-/// A start that is killed before it is ready gets at most so long.
+/// The longest delay of a kill during startup.
 const EARLY_KILL_MAX: Duration = Duration::from_millis(300);
-/// Every so many rounds another process opens a copy of the directory.
+/// Rounds between checks on a copy of the directory.
 const COPY_EVERY: u32 = 5;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -66,7 +66,7 @@ fn from_env(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(
         text.parse()
-            .unwrap_or_else(|_| panic!("{name} is no number: {text}")),
+            .unwrap_or_else(|_| panic!("{name} is not a number: {text}")),
     )
 }
 
@@ -74,7 +74,7 @@ struct Run<'a> {
     dir: &'a Path,
     random: StdRng,
     model: Model,
-    total: Figures,
+    total: Stats,
     early_kills: usize,
     copies: usize,
     slowest_start: Duration,
@@ -86,7 +86,7 @@ impl Run<'_> {
             dir,
             random: StdRng::seed_from_u64(seed),
             model: Model::new(),
-            total: Figures::default(),
+            total: Stats::default(),
             early_kills: 0,
             copies: 0,
             slowest_start: Duration::ZERO,
@@ -109,7 +109,7 @@ impl Run<'_> {
             &self.model,
         )
         .await?;
-        // The moment of the kill is drawn; this waits for nothing.
+        // The sleep randomizes the time of the kill.
         tokio::time::sleep(self.random.random_range(Duration::ZERO..LOAD_MAX)).await;
         let ran = server.is_running();
         server.kill();
@@ -118,7 +118,7 @@ impl Run<'_> {
             true => {}
             false => {
                 return Err(format!(
-                    "the server ended by itself: {:?}",
+                    "the server exited unexpectedly: {:?}",
                     server.error_lines()
                 ));
             }
@@ -136,7 +136,7 @@ impl Run<'_> {
         Ok(server)
     }
 
-    /// Some starts die before they are ready, with the log half replayed or just written to.
+    /// Kills some starts before they are ready, with the WAL half replayed or just written to.
     fn kill_early(&mut self) -> Result<(), String> {
         while self.random.random_ratio(1, 3) {
             let mut options = self.options();
@@ -164,12 +164,12 @@ impl Run<'_> {
     async fn check(&mut self, traces: Traces, copy: Option<TempDir>) -> Result<(), String> {
         let mut server = self.start()?;
         let mut client = connect(&server).await?;
-        let figures = check(&mut client, &mut self.model, traces).await?;
-        self.total.revisions += figures.revisions;
-        self.total.acknowledged += figures.acknowledged;
-        self.total.in_doubt += figures.in_doubt;
-        self.total.made += figures.made;
-        self.total.hashes += figures.hashes;
+        let stats = check(&mut client, &mut self.model, traces).await?;
+        self.total.revisions += stats.revisions;
+        self.total.acknowledged += stats.acknowledged;
+        self.total.in_doubt += stats.in_doubt;
+        self.total.applied += stats.applied;
+        self.total.hashes += stats.hashes;
         if let Some(copy) = copy {
             let mut options = self.options();
             options.dir = Some(copy.path().to_path_buf());
@@ -202,16 +202,16 @@ impl Run<'_> {
             .lines()
             .filter(|line| line.contains("truncated torn write"))
             .count();
-        let Figures {
+        let Stats {
             revisions,
             acknowledged,
             in_doubt,
-            made,
+            applied,
             hashes,
         } = self.total;
         format!(
             "{acknowledged} acknowledged requests, {revisions} revisions, {in_doubt} in doubt of \
-             which {made} were made; {checkpoints} checkpoints, {torn} torn ends, {} kills before \
+             which {applied} were made; {checkpoints} checkpoints, {torn} torn ends, {} kills before \
              ready, {hashes} hashes of before and {} of copies equal, slowest start {:?}",
             self.early_kills, self.copies, self.slowest_start
         )

@@ -1,4 +1,4 @@
-//! Starts that are meant to fail: their exit code and what they wrote.
+//! Starts that are expected to fail, with their exit code and output.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,22 +7,22 @@ use std::time::Duration;
 use serde_json::Value;
 
 /// How long a start that fails may take.
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How a start ended.
+/// The result of a failed start.
 #[derive(Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct FailedStart {
     /// The exit code; none after a signal.
     pub(crate) code: Option<i32>,
-    /// Everything written, line by line.
+    /// The output lines.
     pub(crate) lines: Vec<String>,
 }
 
-impl Refusal {
+impl FailedStart {
     /// The error of the one fatal line.
     ///
     /// # Panics
-    /// When it did not end with code 1 and exactly one fatal line, or a line is no JSON.
+    /// Unless it exited with code 1 and exactly one fatal line, and all lines are JSON.
     pub(crate) fn error(&self) -> String {
         assert_eq!(self.code, Some(1), "{self:#?}");
         let parse = |line: &String| -> Value {
@@ -36,24 +36,24 @@ impl Refusal {
     }
 }
 
-/// Starts our server with these flags, and waits for its end.
+/// Starts our server with these flags and waits for it to exit.
 ///
 /// # Panics
-/// When it does not end by itself.
-pub(crate) fn refusal(flags: &[&str]) -> Refusal {
-    refusal_of(Command::new(harness::binary("etcd").unwrap()).args(flags))
+/// If it does not exit.
+pub(crate) fn failed_start(flags: &[&str]) -> FailedStart {
+    failed_start_of(Command::new(harness::binary("etcd").unwrap()).args(flags))
 }
 
-/// The same for a command that starts it.
-pub(crate) fn refusal_of(command: &mut Command) -> Refusal {
+/// Runs a command that starts the server, and waits for it to exit.
+pub(crate) fn failed_start_of(command: &mut Command) -> FailedStart {
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("ETCD_") {
             command.env_remove(name);
         }
     }
-    let output = harness::output(command, LIMIT).unwrap();
+    let output = harness::output(command, TIMEOUT).unwrap();
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    Refusal {
+    FailedStart {
         code: output.status.code(),
         lines: text.lines().map(str::to_owned).collect(),
     }
@@ -72,8 +72,8 @@ pub(crate) fn flags(data: &Path) -> Vec<String> {
     ]
 }
 
-/// Starts our server on `data` and waits for its end.
-pub(crate) fn refusal_on(data: &Path) -> Refusal {
+/// Starts our server on `data` and waits for it to exit.
+pub(crate) fn failed_start_on(data: &Path) -> FailedStart {
     let flags = flags(data);
-    refusal(&flags.iter().map(String::as_str).collect::<Vec<_>>())
+    failed_start(&flags.iter().map(String::as_str).collect::<Vec<_>>())
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::start;
 
 /// How long anything that is waited for may take.
-pub(crate) const LIMIT: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Killed when dropped.
 pub(crate) struct Wrapped {
@@ -44,7 +44,7 @@ impl Wrapped {
             serde_json::from_str(log.lines().find(|line| line.contains(text))?).ok()
         };
         assert!(
-            eventually(LIMIT, || find().is_some()),
+            eventually(TIMEOUT, || find().is_some()),
             "no {text:?} in {}",
             log()
         );

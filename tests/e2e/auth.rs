@@ -1,11 +1,11 @@
-//! Users and roles in a cluster: known to every member, after a kill too, and in a backup.
+//! Users and roles in a cluster: they reach every member, and survive kills and backups.
 
 use harness::{Cluster, ClusterOptions, Server, eventually, peers};
 
-use crate::client::LIMIT;
-use crate::{ALONE, command};
+use crate::client::TIMEOUT;
+use crate::{SERIAL, command};
 
-/// A command of the real `etcdctl`, as the user in front.
+/// Runs the real `etcdctl` as `user`.
 fn etcdctl(endpoint: &str, user: &str, arguments: &str) -> (bool, String) {
     let mut all = vec!["--endpoints", endpoint];
     if !user.is_empty() {
@@ -15,16 +15,16 @@ fn etcdctl(endpoint: &str, user: &str, arguments: &str) -> (bool, String) {
     command::etcdctl(&all)
 }
 
-fn done(endpoint: &str, user: &str, arguments: &str) {
-    let told = etcdctl(endpoint, user, arguments);
-    assert!(told.0, "{arguments}: {}", told.1);
+fn succeed(endpoint: &str, user: &str, arguments: &str) {
+    let printed = etcdctl(endpoint, user, arguments);
+    assert!(printed.0, "{arguments}: {}", printed.1);
 }
 
-/// Sees that u may write a and nothing else, and somebody unknown nothing.
-fn guards(endpoint: &str) {
-    let told = |user, arguments| etcdctl(endpoint, user, arguments).1;
-    assert_eq!(told("u:pw", "put a 1"), "OK\n");
-    assert_eq!(told("u:pw", "get a --print-value-only"), "1\n");
+/// Checks that u may write only a, and that an unauthenticated client may do nothing.
+fn assert_enforced(endpoint: &str) {
+    let printed = |user, arguments| etcdctl(endpoint, user, arguments).1;
+    assert_eq!(printed("u:pw", "put a 1"), "OK\n");
+    assert_eq!(printed("u:pw", "get a --print-value-only"), "1\n");
     for (user, arguments, text) in [
         ("u:pw", "put b 1", "permission denied"),
         ("u:pw", "user list", "permission denied"),
@@ -37,7 +37,7 @@ fn guards(endpoint: &str) {
         ("", "get a", "user name is empty"),
         ("", "member list", "user name is empty"),
     ] {
-        let seen = told(user, arguments);
+        let seen = printed(user, arguments);
         assert!(
             seen.contains(&format!("etcdserver: {text}")),
             "{user} {arguments}: {seen}"
@@ -46,8 +46,8 @@ fn guards(endpoint: &str) {
 }
 
 #[test]
-fn every_member_knows_who_may_do_what() {
-    let _alone = ALONE.blocking_lock();
+fn every_member_enforces_permissions() {
+    let _serial = SERIAL.blocking_lock();
     let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
     let mut cluster = Cluster::start(options).unwrap();
     let first = cluster.endpoint(0);
@@ -60,25 +60,24 @@ fn every_member_knows_who_may_do_what() {
         "user grant-role u r",
         "auth enable",
     ] {
-        done(&first, "", command);
+        succeed(&first, "", command);
     }
     for member in 0..3 {
-        guards(&cluster.endpoint(member));
+        assert_enforced(&cluster.endpoint(member));
     }
-    // Nobody has to be told again after a kill, and what is changed meanwhile is known too.
+    // A killed member keeps its auth state and catches up with later changes.
     cluster.kill(2);
-    done(&first, "root:secret", "role grant-permission r readwrite c");
+    succeed(&first, "root:secret", "role grant-permission r readwrite c");
     cluster.launch(&[2]).unwrap();
     let last = cluster.endpoint(2);
     let put = || etcdctl(&last, "u:pw", "put c 1");
-    assert!(eventually(LIMIT, || put() == (true, "OK\n".into())));
-    guards(&last);
+    assert!(eventually(TIMEOUT, || put() == (true, "OK\n".into())));
+    assert_enforced(&last);
 
-    // A backup opens to nobody what asks for a password: restored by etcd's own tool for etcd, and
-    // by ours for ours.
+    // A restored backup still requires authentication, both with etcd's tool and server and with ours.
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("backup").display().to_string();
-    done(&first, "root:secret", &format!("snapshot save {file}"));
+    succeed(&first, "root:secret", &format!("snapshot save {file}"));
     let ours = harness::binary("etcdutl").unwrap();
     let real = peers::etcdutl().unwrap();
     let servers = [harness::binary("etcd").unwrap(), peers::etcd().unwrap()];
@@ -86,7 +85,7 @@ fn every_member_knows_who_may_do_what() {
         let data = tempfile::tempdir().unwrap();
         let data_dir = data.path().join("data");
         let target = data_dir.display().to_string();
-        let restored = command::told(
+        let restored = command::capture(
             &etcdutl,
             &["snapshot", "restore", &file, "--data-dir", &target],
         );
@@ -96,6 +95,6 @@ fn every_member_knows_who_may_do_what() {
             ..harness::Options::new(etcd)
         });
         let server = server.unwrap();
-        guards(&server.endpoint());
+        assert_enforced(&server.endpoint());
     }
 }

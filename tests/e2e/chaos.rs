@@ -1,9 +1,8 @@
-//! Faults under load: three members are killed, paused, cut off and replaced, while clients write,
-//! watch and hold leases; at the end the program `chaos` judges what they saw.
+//! Faults under load: three members are killed, paused, partitioned and replaced while clients write, watch and hold
+//! leases. The Go program `chaos` then checks the clients' history.
 //!
-//! `PINTLE_CHAOS_SECONDS` sets how long it goes on; otherwise each fault happens once.
-//! `PINTLE_CHAOS_SEED` repeats the choices of a run (the moments of the kernel's scheduler stay its
-//! own).
+//! `PINTLE_CHAOS_SECONDS` sets the duration; by default each fault is injected once. `PINTLE_CHAOS_SEED` repeats a
+//! run's random choices, but not the kernel's scheduling.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -13,24 +12,24 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 
-use crate::faults::{FAULTS, suffer};
+use crate::faults::{FAULTS, inject};
 use crate::program::{self, Traffic};
-use crate::{ALONE, client, from_env};
+use crate::{SERIAL, client, from_env};
 
-/// How long the verdict may take, which grows with the history.
-const VERDICT: Duration = Duration::from_secs(600);
-/// A pause between faults at most, in milliseconds.
-const REST_MS: u64 = 500;
+/// The timeout for checking the history.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(600);
+/// The longest interval between faults, in milliseconds.
+const GAP_MS: u64 = 500;
 
 #[test]
-fn the_judge_refuses_what_it_must() {
+fn the_checker_rejects_invalid_histories() {
     program::go(&["vet", "./..."]);
     program::go(&["test", "./..."]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_members_survive_all_faults() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let seed = from_env("PINTLE_CHAOS_SEED").unwrap_or(1);
     let seconds = from_env("PINTLE_CHAOS_SECONDS").map(Duration::from_secs);
     println!("seed {seed}");
@@ -43,7 +42,7 @@ async fn three_members_survive_all_faults() {
     std::fs::create_dir_all(&kept).unwrap();
     let history = kept.join(format!("history-{seed}.json"));
     let traffic = Traffic::start(&flags(seed, &history), &endpoints(&cluster));
-    match storm(&mut cluster, traffic, &mut random, seconds).await {
+    match inject_faults(&mut cluster, traffic, &mut random, seconds).await {
         Ok(report) => println!("seed {seed}: {report}"),
         Err(report) => panic!(
             "seed {seed}: {report}\nthe history is {}",
@@ -52,28 +51,28 @@ async fn three_members_survive_all_faults() {
     }
 }
 
-/// Lets faults happen until the time is over; gives the verdict.
-async fn storm(
+/// Injects faults until the time is up, and returns the verdict.
+async fn inject_faults(
     cluster: &mut Cluster,
     mut traffic: Traffic,
     random: &mut StdRng,
     seconds: Option<Duration>,
 ) -> Result<String, String> {
     let start = Instant::now();
-    let mut suffered = String::new();
+    let mut injected = String::new();
     loop {
         let mut deck = FAULTS;
         deck.shuffle(random);
         for fault in deck {
             let began = Instant::now();
             traffic.mark(&format!("{fault:?}"));
-            let outcome = suffer(cluster, fault, random).await;
+            let outcome = inject(cluster, fault, random).await;
             outcome.map_err(|error| format!("{fault:?}: {error}"))?;
-            suffered += &format!(" {fault:?} {:.1?},", began.elapsed());
+            injected += &format!(" {fault:?} {:.1?},", began.elapsed());
             if let Some(member) = (0..cluster.len()).find(|member| !cluster.is_running(*member)) {
                 return Err(format!("after {fault:?} member {member} is gone"));
             }
-            let rest = random.random_range(0..REST_MS);
+            let rest = random.random_range(0..GAP_MS);
             tokio::time::sleep(Duration::from_millis(rest)).await;
             if seconds.is_some_and(|seconds| start.elapsed() >= seconds) {
                 break;
@@ -85,8 +84,8 @@ async fn storm(
     }
     let all: Vec<usize> = (0..cluster.len()).collect();
     client::healthy(cluster, &all).await;
-    let (report, kept) = traffic.end(VERDICT);
-    let report = format!("{:.1?}:{suffered}\n{report}", start.elapsed());
+    let (report, kept) = traffic.end(CHECK_TIMEOUT);
+    let report = format!("{:.1?}:{injected}\n{report}", start.elapsed());
     match kept {
         true => Ok(report),
         false => Err(report),
@@ -111,7 +110,7 @@ fn draw_flags(random: &mut StdRng) -> Vec<String> {
     ]
 }
 
-/// Flags of the traffic.
+/// Flags of the load generator.
 fn flags(seed: u64, history: &Path) -> Vec<String> {
     let mut flags = vec![
         format!("--seed={seed}"),

@@ -1,4 +1,4 @@
-//! What a test asks of single members itself: who leads, who is a member, does it answer.
+//! Requests to single members: leadership, membership and health.
 
 use std::time::Duration;
 
@@ -11,18 +11,20 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 /// How long one request may take.
-const REQUEST: Duration = Duration::from_secs(2);
-/// How long anything may take that must happen in the end.
-pub(crate) const LIMIT: Duration = Duration::from_secs(120);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout for anything that must happen eventually.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 async fn connect(cluster: &Cluster, member: usize) -> Result<Channel, Status> {
     let endpoint = Channel::from_shared(cluster.client_url(member)).expect("the URL is one");
-    let endpoint = endpoint.connect_timeout(REQUEST).timeout(REQUEST);
+    let endpoint = endpoint
+        .connect_timeout(REQUEST_TIMEOUT)
+        .timeout(REQUEST_TIMEOUT);
     let connected = endpoint.connect().await;
     connected.map_err(|error| Status::unavailable(error.to_string()))
 }
 
-/// What a member says of itself.
+/// A member's Status response.
 pub(crate) async fn status(cluster: &Cluster, member: usize) -> Result<pb::StatusResponse, Status> {
     let mut client = MaintenanceClient::new(connect(cluster, member).await?);
     let reply = client.status(pb::StatusRequest::default()).await?;
@@ -35,8 +37,7 @@ pub(crate) async fn id(cluster: &Cluster, member: usize) -> u64 {
     status.header.unwrap().member_id
 }
 
-/// Waits until one of `members` says that it leads, in the newest term that any of them knows;
-/// gives its number.
+/// Waits until one of `members` is leader in the highest term that any of them knows, and returns its index.
 pub(crate) async fn leader(cluster: &Cluster, members: &[usize]) -> usize {
     eventually("a leader", async || {
         let mut newest = (0, None);
@@ -58,10 +59,10 @@ fn own_id(status: &pb::StatusResponse) -> Option<u64> {
     Some(status.header.as_ref()?.member_id)
 }
 
-/// Waits until each of `members` answers a read that takes a leader.
+/// Waits until each of `members` serves a linearizable read.
 pub(crate) async fn healthy(cluster: &Cluster, members: &[usize]) {
     for member in members {
-        let what = format!("member {member} to answer");
+        let what = format!("member {member} to respond");
         eventually(&what, async || read(cluster, *member).await.ok()).await;
     }
 }
@@ -77,7 +78,7 @@ async fn read(cluster: &Cluster, member: usize) -> Result<(), Status> {
     Ok(())
 }
 
-/// Hands the lead from one member to another. It is no failure that the lead is lost meanwhile.
+/// Transfers leadership. Losing it meanwhile is not a failure.
 pub(crate) async fn move_leader(cluster: &Cluster, from: usize, to: usize) -> Result<(), Status> {
     let target_id = id(cluster, to).await;
     let mut client = MaintenanceClient::new(connect(cluster, from).await?);
@@ -87,10 +88,9 @@ pub(crate) async fn move_leader(cluster: &Cluster, from: usize, to: usize) -> Re
     Ok(())
 }
 
-/// Takes a member out of the cluster and a new one in, at the same address: the first is dead, the
-/// second starts with nothing. `other` is asked to.
+/// Replaces a dead member with an empty one at the same address, by requests to `other`.
 pub(crate) async fn replace(cluster: &Cluster, member: usize, dead: u64, other: usize) {
-    // A refusal, such as for a cluster that was unhealthy a moment ago, is no verdict.
+    // Retry on rejection, for example because the cluster was unhealthy a moment ago.
     eventually("the dead member to be removed", async || {
         let mut client = ClusterClient::new(connect(cluster, other).await.ok()?);
         let request = pb::MemberRemoveRequest { id: dead };
@@ -109,7 +109,7 @@ pub(crate) async fn replace(cluster: &Cluster, member: usize, dead: u64, other: 
         };
         match client.member_add(request).await {
             Ok(_) => Some(()),
-            // An earlier try that seemed to fail was carried out.
+            // An earlier attempt that seemed to fail was applied.
             Err(status) => status
                 .message()
                 .contains("URLs already exists")
@@ -119,16 +119,16 @@ pub(crate) async fn replace(cluster: &Cluster, member: usize, dead: u64, other: 
     .await;
 }
 
-/// Tries until there is an answer.
+/// Retries until `attempt` returns a value.
 ///
 /// # Panics
-/// There is none within [`LIMIT`].
+/// There is none within [`TIMEOUT`].
 pub(crate) async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
     let mut found = None;
-    let has_come = harness::eventually_async(LIMIT, async || {
+    let succeeded = harness::eventually_async(TIMEOUT, async || {
         found = attempt().await;
         found.is_some()
     });
-    assert!(has_come.await, "waited {LIMIT:?} for {what}");
+    assert!(succeeded.await, "waited {TIMEOUT:?} for {what}");
     found.unwrap()
 }

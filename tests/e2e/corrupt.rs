@@ -1,10 +1,8 @@
-//! A member whose data is not that of the others, found by them and by itself, as `etcdctl` shows
-//! it.
+//! Corruption checks: a member whose data differs is detected by its peers and by itself.
 //!
-//! Damage of files does not get so far, since they carry checksums. So the member comes from
-//! another history: the same cluster is founded twice, with the same ids but other values, and one
-//! member of the second goes on among those of the first. raft cannot tell: the logs are equally
-//! long and of the same term.
+//! Checksums would catch damaged files earlier. So the same cluster is bootstrapped twice, with the same IDs but
+//! different values, and one member of the second run joins those of the first. Raft cannot detect that: the logs have
+//! the same length and term.
 
 use std::fs;
 use std::process::Command;
@@ -12,66 +10,66 @@ use std::time::{Duration, Instant};
 
 use harness::{Cluster, ClusterOptions, eventually, output, peers};
 
-use crate::ALONE;
-use crate::client::LIMIT;
+use crate::SERIAL;
+use crate::client::TIMEOUT;
 
 /// The member from the other history.
-const STRANGER: usize = 2;
-/// How often the cluster is founded until both histories have the same term: an election may fail.
-const FOUNDATIONS: usize = 5;
+const DIVERGED: usize = 2;
+/// Bootstrap attempts until both histories have the same term, since an election may fail.
+const BOOTSTRAP_ATTEMPTS: usize = 5;
 
 #[test]
-fn a_member_that_differs_does_not_start() {
-    let _alone = ALONE.blocking_lock();
-    let mut cluster = with_stranger(&["--feature-gates=InitialCorruptCheck=true"]);
+fn a_diverged_member_does_not_start() {
+    let _serial = SERIAL.blocking_lock();
+    let mut cluster = with_diverged_member(&["--feature-gates=InitialCorruptCheck=true"]);
     cluster.launch(&[0, 1]).unwrap();
     let text = format!(
         "{} found data inconsistency with peers",
-        id(&cluster, STRANGER)
+        id(&cluster, DIVERGED)
     );
-    cluster.spawn(STRANGER).unwrap();
-    let ended = eventually(LIMIT, || !cluster.is_running(STRANGER));
+    cluster.spawn(DIVERGED).unwrap();
+    let ended = eventually(TIMEOUT, || !cluster.is_running(DIVERGED));
     assert!(ended, "the member with other data starts");
-    let log = cluster.log(STRANGER);
+    let log = cluster.log(DIVERGED);
     assert!(log.contains(&text), "{text} is not in the log:\n{log}");
-    done(&cluster, &["put", "a", "three"]);
+    succeed(&cluster, &["put", "a", "three"]);
 }
 
 #[test]
-fn the_leader_finds_who_differs() {
-    let _alone = ALONE.blocking_lock();
-    let mut cluster = with_stranger(&["--corrupt-check-time=1s"]);
-    // A leader takes its own data for the right ones, as in etcd, so the stranger must not lead.
+fn the_leader_detects_a_diverged_member() {
+    let _serial = SERIAL.blocking_lock();
+    let mut cluster = with_diverged_member(&["--corrupt-check-time=1s"]);
+    // As in etcd, the leader trusts its own data, so the diverged member must not lead.
     cluster.launch(&[0, 1]).unwrap();
-    cluster.launch(&[STRANGER]).unwrap();
+    cluster.launch(&[DIVERGED]).unwrap();
     await_alarm(&cluster);
-    refuses_writes(&cluster);
+    assert_writes_rejected(&cluster);
 }
 
 #[test]
-fn a_compaction_shows_who_differs() {
-    let _alone = ALONE.blocking_lock();
-    let mut cluster = with_stranger(&[
+fn the_compaction_hash_check_detects_a_diverged_member() {
+    let _serial = SERIAL.blocking_lock();
+    let mut cluster = with_diverged_member(&[
         "--feature-gates=CompactHashCheck=true",
         "--compact-hash-check-time=1s",
     ]);
     // Both sound members compact first. If the leader saw only the stranger's hash and its own, there would be no
     // majority, and the alarm would name the whole cluster.
     cluster.launch(&[0, 1]).unwrap();
-    done(&cluster, &["compact", "4"]);
+    succeed(&cluster, &["compact", "4"]);
     let has_compacted = |member| {
         cluster
             .log(member)
             .contains("finished scheduled compaction")
     };
-    assert!(eventually(LIMIT, || has_compacted(0) && has_compacted(1)));
-    cluster.launch(&[STRANGER]).unwrap();
+    assert!(eventually(TIMEOUT, || has_compacted(0) && has_compacted(1)));
+    cluster.launch(&[DIVERGED]).unwrap();
     await_alarm(&cluster);
-    refuses_writes(&cluster);
+    assert_writes_rejected(&cluster);
 }
 
 /// Three members that are down, of which the last has another history.
-fn with_stranger(flags: &[&str]) -> Cluster {
+fn with_diverged_member(flags: &[&str]) -> Cluster {
     let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
     let mut cluster = Cluster::start(options.flags(flags.iter().copied())).unwrap();
     let first = history(&mut cluster, "one");
@@ -81,7 +79,7 @@ fn with_stranger(flags: &[&str]) -> Cluster {
         fs::rename(cluster.data_dir(member), kept).unwrap();
     }
     let mut found = false;
-    for _ in 0..FOUNDATIONS {
+    for _ in 0..BOOTSTRAP_ATTEMPTS {
         cluster.launch(&[0, 1, 2]).unwrap();
         found = history(&mut cluster, "two") == first;
         if found {
@@ -93,7 +91,7 @@ fn with_stranger(flags: &[&str]) -> Cluster {
     }
     assert!(found, "the second history never has the term of the first");
     for (member, kept) in kept.iter().enumerate() {
-        if member != STRANGER {
+        if member != DIVERGED {
             fs::remove_dir_all(cluster.data_dir(member)).unwrap();
             fs::rename(kept, cluster.data_dir(member)).unwrap();
         }
@@ -101,26 +99,26 @@ fn with_stranger(flags: &[&str]) -> Cluster {
     cluster
 }
 
-/// Writes a few keys and stops all members; gives the term and the log's length.
+/// Writes a few keys and stops all members and returns the term and the log's length.
 fn history(cluster: &mut Cluster, value: &str) -> String {
     for key in ["a", "b", "c", "d", "e"] {
-        done(cluster, &["put", key, value]);
+        succeed(cluster, &["put", key, value]);
     }
     let mut terms = String::new();
-    let settled = eventually(LIMIT, || {
+    let settled = eventually(TIMEOUT, || {
         let Some((true, text)) = run(cluster, &["endpoint", "status", "-w", "json"]) else {
             return false;
         };
         let statuses: Vec<serde_json::Value> = serde_json::from_str(&text).unwrap_or_default();
-        let places: Vec<String> = statuses
+        let positions: Vec<String> = statuses
             .iter()
             .map(|one| {
                 let status = &one["Status"];
                 format!("{} {}", status["raftTerm"], status["raftAppliedIndex"])
             })
             .collect();
-        terms = places.first().cloned().unwrap_or_default();
-        places.len() == cluster.len() && places.iter().all(|place| *place == terms)
+        terms = positions.first().cloned().unwrap_or_default();
+        positions.len() == cluster.len() && positions.iter().all(|position| *position == terms)
     });
     assert!(settled, "the members do not settle");
     for member in 0..cluster.len() {
@@ -129,12 +127,12 @@ fn history(cluster: &mut Cluster, value: &str) -> String {
     terms
 }
 
-/// The alarm is on for the stranger alone.
+/// Waits for an alarm for the diverged member only.
 fn await_alarm(cluster: &Cluster) {
-    let stranger = u64::from_str_radix(&id(cluster, STRANGER), 16).unwrap();
-    let expected = format!("memberID:{stranger} alarm:CORRUPT");
+    let diverged = u64::from_str_radix(&id(cluster, DIVERGED), 16).unwrap();
+    let expected = format!("memberID:{diverged} alarm:CORRUPT");
     let mut shown = String::new();
-    let raised = eventually(LIMIT, || {
+    let raised = eventually(TIMEOUT, || {
         if let Some((true, text)) = run(cluster, &["alarm", "list"]) {
             shown = text.split_whitespace().collect::<Vec<_>>().join(" ");
         }
@@ -144,7 +142,7 @@ fn await_alarm(cluster: &Cluster) {
     assert_eq!(shown, expected);
 }
 
-fn refuses_writes(cluster: &Cluster) {
+fn assert_writes_rejected(cluster: &Cluster) {
     let (succeeded, text) = run(cluster, &["put", "a", "three"]).unwrap();
     assert!(
         !succeeded && text.contains("etcdserver: corrupt cluster"),
@@ -155,7 +153,7 @@ fn refuses_writes(cluster: &Cluster) {
 /// A member's id in hexadecimal digits.
 fn id(cluster: &Cluster, member: usize) -> String {
     let name = cluster.name(member).to_owned();
-    let list = done(cluster, &["member", "list"]);
+    let list = succeed(cluster, &["member", "list"]);
     let line = list
         .lines()
         .find(|line| line.split(", ").nth(2) == Some(&*name));
@@ -163,17 +161,17 @@ fn id(cluster: &Cluster, member: usize) -> String {
 }
 
 /// Runs a command until it succeeds.
-fn done(cluster: &Cluster, arguments: &[&str]) -> String {
+fn succeed(cluster: &Cluster, arguments: &[&str]) -> String {
     let start = Instant::now();
     loop {
         match run(cluster, arguments) {
             Some((true, text)) => return text,
-            other => assert!(start.elapsed() < LIMIT, "{arguments:?}: {other:?}"),
+            other => assert!(start.elapsed() < TIMEOUT, "{arguments:?}: {other:?}"),
         }
     }
 }
 
-/// Whether a command of etcd's etcdctl succeeded, and all that it told.
+/// Whether a command of the real etcdctl succeeded, and its output.
 fn run(cluster: &Cluster, arguments: &[&str]) -> Option<(bool, String)> {
     let endpoints: Vec<String> = (0..cluster.len())
         .map(|member| cluster.endpoint(member))

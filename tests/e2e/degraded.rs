@@ -1,4 +1,4 @@
-//! A cluster with a member, a link or a client in a bad state keeps serving, and says what is wrong.
+//! A cluster with a member, a link or a client in a bad state keeps serving, and reports the problem.
 
 mod bursts;
 mod disks;

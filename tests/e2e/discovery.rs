@@ -1,14 +1,14 @@
-//! Members of a new cluster find each other by the keys of another one.
+//! Bootstrapping through a discovery service, which is another etcd cluster.
 
 use harness::{Server, peers};
 
-use crate::ALONE;
+use crate::SERIAL;
 use crate::command::etcdctl;
 use crate::member::{Member, url};
 
 #[test]
-fn members_find_each_other_by_a_service() {
-    let _alone = ALONE.blocking_lock();
+fn members_bootstrap_through_a_discovery_service() {
+    let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
     let service = Server::start(peers::etcd().unwrap(), &[]).unwrap();
     let endpoint = service.endpoint();
@@ -16,7 +16,7 @@ fn members_find_each_other_by_a_service() {
     let start = |name: &str| Member::start(dir.path(), name, &url(), &flags);
     let mut early = start("early");
     assert!(
-        early.says("discovery: size key not found"),
+        early.await_log("discovery: size key not found"),
         "{}",
         early.log()
     );
@@ -25,14 +25,14 @@ fn members_find_each_other_by_a_service() {
     assert!(etcdctl(&["--endpoints", &endpoint, "put", size, "3"]).0);
     let first = start("first");
     assert!(
-        first.says("waiting for peers from discovery service"),
+        first.await_log("waiting for peers from discovery service"),
         "{}",
         first.log()
     );
     let others = ["second", "third"].map(&start);
     for member in [&first, &others[0], &others[1]] {
         assert!(
-            member.says("ready to serve client requests"),
+            member.await_log("ready to serve client requests"),
             "{}",
             member.log()
         );
@@ -42,6 +42,10 @@ fn members_find_each_other_by_a_service() {
         assert!(list.contains(&format!(", started, {name}, ")), "{list}");
     }
     let mut late = start("late");
-    assert!(late.says("discovery: cluster is full"), "{}", late.log());
+    assert!(
+        late.await_log("discovery: cluster is full"),
+        "{}",
+        late.log()
+    );
     assert_eq!(late.child.wait().unwrap().code(), Some(1));
 }

@@ -1,5 +1,4 @@
-//! Members of a new cluster, and clients, find members by SRV records: in a network of the test's own,
-//! with a DNS server of its own.
+//! DNS SRV discovery by members and clients, in a private network namespace with its own DNS server.
 
 use std::fs;
 use std::path::Path;
@@ -7,16 +6,16 @@ use std::process::{Child, Command, Stdio};
 
 use harness::{eventually, peers};
 
-use crate::ALONE;
-use crate::client::LIMIT;
+use crate::SERIAL;
+use crate::client::TIMEOUT;
 
 const DOMAIN: &str = "example.test";
-/// Ports of members for each other and for clients, in a network where nobody else has any.
+/// Peer and client ports. They are fixed, since the namespace is private.
 const PORTS: [(u16, u16); 3] = [(2380, 2379), (2480, 2479), (2580, 2579)];
 
-/// A network and the processes in it, which end with it.
+/// A network namespace and its processes, which are killed on drop.
 struct Network {
-    /// The DNS server; it holds the network.
+    /// The DNS server, which keeps the namespace alive.
     dns: Child,
     others: Vec<Child>,
 }
@@ -51,11 +50,11 @@ impl Network {
             .unwrap();
         let others = Vec::new();
         let network = Self { dns, others };
-        let said = || fs::read_to_string(&log).unwrap_or_default();
+        let printed = || fs::read_to_string(&log).unwrap_or_default();
         assert!(
-            eventually(LIMIT, || said().contains("started")),
+            eventually(TIMEOUT, || printed().contains("started")),
             "{}",
-            said()
+            printed()
         );
         network
     }
@@ -71,7 +70,7 @@ impl Network {
         command
     }
 
-    /// Starts something that writes its log to a file, which is given.
+    /// Starts a program in the namespace, with its output in `log`.
     fn spawn(&mut self, program: &Path, arguments: &[String], log: &Path) {
         let child = self
             .command(program)
@@ -83,10 +82,10 @@ impl Network {
         self.others.push(child);
     }
 
-    fn told(&self, program: &Path, arguments: &[&str]) -> (bool, String) {
+    fn capture(&self, program: &Path, arguments: &[&str]) -> (bool, String) {
         let mut command = self.command(program);
         command.args(arguments);
-        let output = harness::output(&mut command, LIMIT).unwrap();
+        let output = harness::output(&mut command, TIMEOUT).unwrap();
         let text = [output.stdout, output.stderr].concat();
         (
             output.status.success(),
@@ -98,7 +97,7 @@ impl Network {
 impl Drop for Network {
     fn drop(&mut self) {
         for child in self.others.iter_mut().chain([&mut self.dns]) {
-            // It may have ended by itself.
+            // It may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -107,7 +106,7 @@ impl Drop for Network {
 
 #[test]
 fn members_and_clients_find_members_by_dns() {
-    let _alone = ALONE.blocking_lock();
+    let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name);
     let mut network = Network::start(dir.path());
@@ -128,7 +127,7 @@ fn members_and_clients_find_members_by_dns() {
     let log = |name: &str| fs::read_to_string(path(name)).unwrap_or_default();
     for name in ["m0.log", "m1.log", "m2.log"] {
         let is_ready = || log(name).contains("ready to serve client requests");
-        assert!(eventually(LIMIT, is_ready), "{}", log(name));
+        assert!(eventually(TIMEOUT, is_ready), "{}", log(name));
     }
     let clients = [
         harness::binary("etcdctl").unwrap(),
@@ -136,22 +135,27 @@ fn members_and_clients_find_members_by_dns() {
     ];
     let mut seen = Vec::new();
     for client in &clients {
-        let (success, said) = network.told(client, &["--discovery-srv", DOMAIN, "member", "list"]);
-        assert!(success, "{said}");
-        seen.push(said);
+        let (success, printed) =
+            network.capture(client, &["--discovery-srv", DOMAIN, "member", "list"]);
+        assert!(success, "{printed}");
+        seen.push(printed);
     }
-    // The real etcdctl asks only --endpoints for their health, whatever DNS says.
+    // The real etcdctl checks the health of --endpoints only, and ignores DNS.
     let health = ["--discovery-srv", DOMAIN, "endpoint", "health"];
-    let (success, said) = network.told(&clients[0], &health);
-    assert!(success, "{said}");
+    let (success, printed) = network.capture(&clients[0], &health);
+    assert!(success, "{printed}");
     for (at, (_, port)) in PORTS.iter().enumerate() {
         let healthy = format!("http://m{at}.{DOMAIN}:{port} is healthy");
-        assert!(said.contains(&healthy), "{said}");
+        assert!(printed.contains(&healthy), "{printed}");
     }
     assert_eq!(seen[0], seen[1]);
     assert_eq!(seen[0].matches(", started, m").count(), 3, "{}", seen[0]);
     let none = ["--discovery-srv", "none.test", "member", "list"];
-    assert!(clients.iter().all(|client| !network.told(client, &none).0));
+    assert!(
+        clients
+            .iter()
+            .all(|client| !network.capture(client, &none).0)
+    );
     for (kind, port) in [("gateway", 23790), ("grpc-proxy", 23791)] {
         let address = format!("127.0.0.1:{port}");
         let arguments = [
@@ -162,7 +166,7 @@ fn members_and_clients_find_members_by_dns() {
         ];
         network.spawn(&etcd, &arguments, &path(kind));
         let put = ["--endpoints", &address, "put", "by", kind];
-        let is_put = || network.told(&clients[1], &put).0;
-        assert!(eventually(LIMIT, is_put), "{}", log(kind));
+        let is_put = || network.capture(&clients[1], &put).0;
+        assert!(eventually(TIMEOUT, is_put), "{}", log(kind));
     }
 }

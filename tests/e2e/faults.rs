@@ -1,4 +1,4 @@
-//! What can happen to a cluster, and how it is made good again.
+//! Injects faults into a cluster and heals them.
 
 use std::time::Duration;
 
@@ -8,14 +8,14 @@ use rand::rngs::StdRng;
 
 use crate::client;
 
-/// One way in which a day is bad.
+/// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
     KillLeader,
     KillFollower,
     /// All members at once.
     KillAll,
-    /// A kill while the others are without their leader already.
+    /// Kills a second member while the leader is down.
     KillMajority,
     PauseLeader,
     PauseFollower,
@@ -24,12 +24,12 @@ pub(crate) enum Fault {
     /// No link of the leader works.
     IsolateLeader,
     IsolateFollower,
-    /// The leader hears, but is not heard.
+    /// The leader can receive but not send.
     MuteLeader,
-    /// The leader is heard, but does not hear.
+    /// The leader can send but not receive.
     DeafLeader,
     MuteFollower,
-    /// One link, both ways: all are up, and reached by somebody.
+    /// Cuts one link in both directions; every member still has a peer.
     CutPair,
     /// No link works.
     CutAll,
@@ -38,11 +38,11 @@ pub(crate) enum Fault {
     /// SIGTERM and a restart.
     StopLeader,
     MoveLeader,
-    /// A follower dies and another comes in its place, with nothing.
+    /// Kills a follower and replaces it with an empty member.
     Replace,
 }
 
-/// All of them.
+/// Every fault.
 pub(crate) const FAULTS: [Fault; 18] = [
     Fault::KillLeader,
     Fault::KillFollower,
@@ -64,13 +64,13 @@ pub(crate) const FAULTS: [Fault; 18] = [
     Fault::Replace,
 ];
 
-/// The shortest and the longest that a fault goes on: less than an election takes, and twice it.
+/// The range of a fault's duration: from less than an election timeout to twice that.
 const HOLD_MS: (u64, u64) = (100, 2_500);
-/// How slow a slow link is at most; twice this is half of an election time-out.
+/// The highest one-way delay, at which a round trip takes half the election timeout.
 const SLOW_MS: u64 = 250;
 
-/// Lets a fault happen, waits, makes it good, and waits until all members answer.
-pub(crate) async fn suffer(
+/// Injects a fault, holds it, heals it, and waits until all members respond.
+pub(crate) async fn inject(
     cluster: &mut Cluster,
     fault: Fault,
     random: &mut StdRng,
@@ -116,7 +116,7 @@ pub(crate) async fn suffer(
             tokio::time::sleep(hold).await;
             cluster.launch(&[leader])?;
         }
-        // The lead may be lost meanwhile, for which nobody is to blame.
+        // Leadership may be lost meanwhile, which is not a failure.
         Fault::MoveLeader => drop(client::move_leader(cluster, leader, follower).await),
         Fault::Replace => {
             let dead = client::id(cluster, follower).await;
@@ -125,7 +125,7 @@ pub(crate) async fn suffer(
             cluster.join(follower, &all)?;
         }
     }
-    if fault.is_of_links() {
+    if fault.is_network_fault() {
         tokio::time::sleep(hold).await;
         cluster.links().heal(held);
     }
@@ -134,8 +134,8 @@ pub(crate) async fn suffer(
 }
 
 impl Fault {
-    /// True for those that last until the links are healed.
-    fn is_of_links(self) -> bool {
+    /// Whether the fault lasts until the links are healed.
+    fn is_network_fault(self) -> bool {
         use Fault::{CutAll, CutPair, DeafLeader, IsolateFollower, IsolateLeader};
         use Fault::{MuteFollower, MuteLeader, Slow};
         matches!(

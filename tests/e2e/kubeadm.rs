@@ -1,18 +1,18 @@
-//! The flags of kubeadm's manifest start our server as they stand, and its probes answer.
+//! The flags of kubeadm's manifest start our server unchanged, and its probes succeed.
 
 use std::fs;
 use std::process::{Command, Stdio};
 
 use harness::eventually;
 
-use crate::ALONE;
-use crate::client::LIMIT;
+use crate::SERIAL;
+use crate::client::TIMEOUT;
 use crate::command::etcdctl;
 use crate::secure::{Running, certificates};
 
 #[test]
-fn kubeadm_s_manifest_starts_the_server() {
-    let _alone = ALONE.blocking_lock();
+fn kubeadms_manifest_starts_the_server() {
+    let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
     certificates(dir.path());
     let path = |name: &str| dir.path().join(name).display().to_string();
@@ -47,9 +47,9 @@ fn kubeadm_s_manifest_starts_the_server() {
         .stdout(Stdio::null())
         .stderr(fs::File::create(&log).unwrap());
     let _server = Running(command.spawn().unwrap());
-    let told = || fs::read_to_string(&log).unwrap();
-    let answers = |path| matches!(harness::get(&metrics, path), Ok((200, _)));
-    // Start, readiness and liveness of today, and those of older manifests.
+    let read_log = || fs::read_to_string(&log).unwrap();
+    let responds = |path| matches!(harness::get(&metrics, path), Ok((200, _)));
+    // The current startup, readiness and liveness probes, and those of older manifests.
     for probe in [
         "/readyz",
         "/livez",
@@ -57,7 +57,11 @@ fn kubeadm_s_manifest_starts_the_server() {
         "/health?exclude=NOSPACE&serializable=true",
         "/metrics",
     ] {
-        assert!(eventually(LIMIT, || answers(probe)), "{probe}: {}", told());
+        assert!(
+            eventually(TIMEOUT, || responds(probe)),
+            "{probe}: {}",
+            read_log()
+        );
     }
     let endpoint = format!("https://127.0.0.1:{client}");
     let known = [
@@ -70,8 +74,8 @@ fn kubeadm_s_manifest_starts_the_server() {
         "--key",
         &path("client-key.pem"),
     ];
-    let asked = etcdctl(&[&known[..], &["endpoint", "health"]].concat());
-    assert!(asked.0, "{}", asked.1);
+    let health = etcdctl(&[&known[..], &["endpoint", "health"]].concat());
+    assert!(health.0, "{}", health.1);
     let unknown = etcdctl(&[
         "--endpoints",
         &endpoint,

@@ -1,4 +1,4 @@
-//! Plain load on members, and what of it was acknowledged.
+//! Simple write load for a cluster.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -11,12 +11,12 @@ use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::client::LIMIT;
+use crate::client::TIMEOUT;
 
-/// The pause after a failed try.
-const PAUSE: Duration = Duration::from_millis(20);
+/// The delay before a retry.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// A connection to a member, which is made when it is needed and made again when it breaks.
+/// A lazy, reconnecting connection to a member.
 pub(crate) fn connection(url: &str) -> Channel {
     let endpoint = Channel::from_shared(url.to_owned()).expect("the URL is one");
     endpoint.connect_lazy()
@@ -28,7 +28,7 @@ pub(crate) fn connections(cluster: &Cluster, members: &[usize]) -> Vec<Channel> 
     urls.map(|url| connection(&url)).collect()
 }
 
-/// Puts a key; gives the revision.
+/// Puts a key and returns the revision.
 pub(crate) async fn put(
     to: &Channel,
     key: impl Into<String>,
@@ -62,8 +62,8 @@ pub(crate) async fn fill(members: &[Channel], prefix: &str, count: u64, size: us
                 while let Err(status) =
                     put(&to, format!("{prefix}/{number:08}"), vec![b'v'; size]).await
                 {
-                    assert!(begin.elapsed() < LIMIT, "{status}");
-                    tokio::time::sleep(PAUSE).await;
+                    assert!(begin.elapsed() < TIMEOUT, "{status}");
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
             }
         });
@@ -71,20 +71,20 @@ pub(crate) async fn fill(members: &[Channel], prefix: &str, count: u64, size: us
     tasks.join_all().await;
 }
 
-/// Puts at a modest rate, of which each is timed, until it is told to end.
-pub(crate) struct Pulse {
+/// Background puts at a low rate that measure latency.
+pub(crate) struct LatencyProbe {
     over: Arc<AtomicBool>,
     clients: JoinSet<Vec<Duration>>,
 }
 
-impl Pulse {
-    /// `clients` write one after the other, each with a pause between two writes.
+impl LatencyProbe {
+    /// Starts `clients` sequential writers, each with a delay between writes.
     pub(crate) fn start(
         members: &[Channel],
         clients: usize,
         size: usize,
-        pause: Duration,
-    ) -> Pulse {
+        delay: Duration,
+    ) -> LatencyProbe {
         let over = Arc::new(AtomicBool::new(false));
         let mut tasks = JoinSet::new();
         for client in 0..clients {
@@ -97,18 +97,18 @@ impl Pulse {
                         .await
                         .expect("a quorum is up all the time");
                     took.push(begin.elapsed());
-                    tokio::time::sleep(pause).await;
+                    tokio::time::sleep(delay).await;
                 }
                 took
             });
         }
-        Pulse {
+        LatencyProbe {
             over,
             clients: tasks,
         }
     }
 
-    /// Ends it; how long the writes took, sorted.
+    /// Stops the writers and returns the sorted latencies.
     pub(crate) async fn end(self) -> Vec<Duration> {
         self.over.store(true, Ordering::Relaxed);
         let mut took = self.clients.join_all().await.concat();
@@ -117,7 +117,7 @@ impl Pulse {
     }
 }
 
-/// The time that 99 of 100 did not exceed.
+/// The 99th percentile.
 pub(crate) fn p99(sorted: &[Duration]) -> Duration {
     sorted
         .get(sorted.len() * 99 / 100)

@@ -1,4 +1,4 @@
-//! A member whose flags the harness does not choose.
+//! A member process with flags chosen by the test.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,10 +6,10 @@ use std::process::{Child, Command, Stdio};
 
 use harness::eventually;
 
-use crate::client::LIMIT;
-use crate::command::told;
+use crate::client::TIMEOUT;
+use crate::command::capture;
 
-/// A URL at a port that nobody uses.
+/// A URL with a free port.
 pub(crate) fn url() -> String {
     format!("http://127.0.0.1:{}", harness::free_port().unwrap())
 }
@@ -21,8 +21,7 @@ pub(crate) fn cluster(names: &[&str], peers: &[String]) -> String {
     pairs.join(",")
 }
 
-/// Has our etcdutl make the data of a member by `what` to restore, and gives whether it did, and what
-/// it said.
+/// Restores a member's data with our etcdutl and the arguments `what`. Returns whether it succeeded, and its output.
 pub(crate) fn restore(
     dir: &Path,
     name: &str,
@@ -31,7 +30,7 @@ pub(crate) fn restore(
     what: &[&str],
 ) -> (bool, String) {
     let data = dir.join(name).display().to_string();
-    let place = [
+    let member_flags = [
         "--data-dir",
         &data,
         "--name",
@@ -42,20 +41,20 @@ pub(crate) fn restore(
         peer,
     ];
     let etcdutl = harness::binary("etcdutl").unwrap();
-    told(&etcdutl, &[what, &place].concat())
+    capture(&etcdutl, &[what, &member_flags].concat())
 }
 
 /// A member process with explicit flags. It ends with this.
 pub(crate) struct Member {
     pub(crate) child: Child,
     log: PathBuf,
-    /// Where clients reach it.
+    /// Its client address.
     pub(crate) client: String,
 }
 
 impl Drop for Member {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // It may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -88,8 +87,8 @@ impl Member {
         fs::read_to_string(&self.log).unwrap_or_default()
     }
 
-    /// Waits until its log says this.
-    pub(crate) fn says(&self, text: &str) -> bool {
-        eventually(LIMIT, || self.log().contains(text))
+    /// Waits until its log contains `text`.
+    pub(crate) fn await_log(&self, text: &str) -> bool {
+        eventually(TIMEOUT, || self.log().contains(text))
     }
 }

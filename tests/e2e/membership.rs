@@ -1,23 +1,23 @@
-//! A cluster looked at and changed with the real `etcdctl`: the same commands on the server under
-//! test and on the real etcd must tell the same, but for ids, addresses and figures.
+//! Membership commands of the real `etcdctl` must print the same for the server under test and the real etcd, except
+//! for IDs, addresses and measurements.
 //!
-//! The whole life of a cluster: look at it, hand over the lead, add a learner and promote it, take a
-//! member out, put another in the place of a dead one; and what is refused on the way.
+//! The scenario inspects a cluster, transfers leadership, adds and promotes a learner, removes a member and replaces a
+//! dead one, and tries invalid changes on the way.
 
 mod side;
 
 use std::fmt::Write;
 
 use self::side::{Side, Step};
-use crate::ALONE;
+use crate::SERIAL;
 
 #[test]
 fn etcdctl_finds_and_changes_members_as_in_etcd() {
-    let _alone = ALONE.blocking_lock();
+    let _serial = SERIAL.blocking_lock();
     // Both wait most of the time: for elections, and until a cluster counts as healthy.
     let (real, ours) = std::thread::scope(|scope| {
-        let real = scope.spawn(|| life(Side::start(harness::peers::etcd().unwrap())));
-        let ours = life(Side::start(harness::binary("etcd").unwrap()));
+        let real = scope.spawn(|| scenario(Side::start(harness::peers::etcd().unwrap())));
+        let ours = scenario(Side::start(harness::binary("etcd").unwrap()));
         (real.join().unwrap(), ours)
     });
     let mut report = String::new();
@@ -30,21 +30,21 @@ fn etcdctl_finds_and_changes_members_as_in_etcd() {
     assert!(report.is_empty(), "{report}");
 }
 
-/// Everything, in order; what each step told.
-fn life(mut side: Side) -> Vec<Step> {
-    look(&mut side);
-    refused(&mut side);
+/// Runs the scenario and returns each step's output.
+fn scenario(mut side: Side) -> Vec<Step> {
+    inspect(&mut side);
+    invalid_changes(&mut side);
     lead(&mut side);
     learner(&mut side);
     remove(&mut side);
     replace(&mut side);
-    look(&mut side);
+    inspect(&mut side);
     side.steps
 }
 
-/// Commands that only look.
-fn look(side: &mut Side) {
-    // Whoever was elected: member 0 leads, so that tables can be compared.
+/// Read-only commands.
+fn inspect(side: &mut Side) {
+    // Make member 0 the leader, so that tables can be compared.
     side.make_leader(0);
     side.run(&["member", "list", "-w", "table"]);
     side.run(&["member", "list"]);
@@ -60,8 +60,8 @@ fn look(side: &mut Side) {
     side.run(&["endpoint", "hashkv", "--cluster", "-w", "table"]);
 }
 
-/// Changes that nobody may make.
-fn refused(side: &mut Side) {
+/// Invalid changes.
+fn invalid_changes(side: &mut Side) {
     side.run(&["member", "remove", "1234"]);
     side.run(&["member", "promote", "1234"]);
     side.run(&["member", "update", "1234", "--peer-urls=http://127.0.0.1:1"]);
@@ -73,7 +73,7 @@ fn refused(side: &mut Side) {
     side.run(&["--endpoints={e1}", "move-leader", "{m1}"]);
 }
 
-/// The lead goes round.
+/// Leadership transfers.
 fn lead(side: &mut Side) {
     for target in ["{m1}", "{m2}", "{m0}"] {
         side.run_until_done(&["move-leader", target]);
@@ -81,10 +81,10 @@ fn lead(side: &mut Side) {
     side.run(&["move-leader", "{m0}"]);
 }
 
-/// A learner comes, is refused what learners are refused, and is promoted.
+/// Adds a learner, checks which requests it rejects, and promotes it.
 fn learner(side: &mut Side) {
     side.run(&["put", "before", "1"]);
-    let learner = side.add_room();
+    let learner = side.allocate_member();
     side.run_until_done(&["member", "add", "m3", "--learner", "--peer-urls={p3}"]);
     side.run(&["member", "list", "-w", "table"]);
     side.run(&["member", "promote", "{m3}"]);
@@ -111,16 +111,16 @@ fn learner(side: &mut Side) {
     side.run_until_done(&["move-leader", "{m0}"]);
 }
 
-/// A member is taken out; its process ends by itself.
+/// Removes a member, whose process then exits.
 fn remove(side: &mut Side) {
     side.run_until_done(&["member", "remove", "{m1}"]);
-    side.await_end(1);
+    side.await_exit(1);
     side.run(&["member", "remove", "{m1}"]);
     side.run(&["member", "list", "-w", "table"]);
     side.run(&["put", "removed", "1"]);
 }
 
-/// A member dies, and another comes in its place, at the same address and with nothing.
+/// Replaces a dead member with an empty one at the same address.
 fn replace(side: &mut Side) {
     side.kill(2);
     side.run(&["put", "dead", "1"]);

@@ -1,9 +1,9 @@
-//! What the rules and dashboards of etcd's monitoring mixin ask for is there, on every member, and moves.
+//! Every member exports and updates the series that the rules and dashboards of etcd's monitoring mixin use.
 
 use harness::{Cluster, ClusterOptions, eventually};
 
-use crate::ALONE;
-use crate::client::LIMIT;
+use crate::SERIAL;
+use crate::client::TIMEOUT;
 use crate::command::etcdctl;
 
 /// Series that rules and panels select: names, and labels where they choose by them.
@@ -57,7 +57,7 @@ const FAILURES: [&str; 7] = [
     "DeadlineExceeded",
 ];
 
-/// Series that have moved after some traffic.
+/// Series that must change after some traffic.
 const MOVED: &[&str] = &[
     "etcd_network_client_grpc_received_bytes_total",
     "etcd_network_client_grpc_sent_bytes_total",
@@ -85,8 +85,8 @@ fn samples(text: &str) -> Vec<(&str, &str, f64)> {
 }
 
 #[test]
-fn every_series_of_the_mixin_is_there() {
-    let _alone = ALONE.blocking_lock();
+fn every_series_of_the_mixin_is_exported() {
+    let _serial = SERIAL.blocking_lock();
     let etcd = harness::binary("etcd").unwrap();
     let options = ClusterOptions::new(&etcd, 3).flags(["--metrics=extensive"]);
     let cluster = Cluster::start(options).unwrap();
@@ -97,32 +97,32 @@ fn every_series_of_the_mixin_is_there() {
     }
     for member in 0..3 {
         let address = cluster.endpoint(member);
-        let complains = || {
+        let find_problems = || {
             let (_, text) = harness::get(&address, "/metrics").unwrap();
             let samples = samples(&text);
-            let mut complaints = Vec::new();
+            let mut problems = Vec::new();
             for (name, labels) in SERIES {
                 let has_all = |found: &str| labels.iter().all(|l| found.contains(&format!("{l}=")));
                 let mut named = samples.iter().filter(|(known, ..)| known == name);
                 if !named.any(|(_, found, _)| has_all(found)) {
-                    complaints.push(format!("{name} {labels:?} is missing"));
+                    problems.push(format!("{name} {labels:?} is missing"));
                 }
             }
             for code in FAILURES {
                 let label = format!("grpc_code=\"{code}\"");
                 if !samples.iter().any(|(_, labels, _)| labels.contains(&label)) {
-                    complaints.push(format!("{label} is missing"));
+                    problems.push(format!("{label} is missing"));
                 }
             }
             for name in MOVED {
                 let of_name = samples.iter().filter(|(known, ..)| known == name);
                 if of_name.map(|(.., value)| value).sum::<f64>() <= 0.0 {
-                    complaints.push(format!("{name} does not move"));
+                    problems.push(format!("{name} did not change"));
                 }
             }
-            complaints
+            problems
         };
-        let is_whole = eventually(LIMIT, || complains().is_empty());
-        assert!(is_whole, "member {member}: {:#?}", complains());
+        let is_whole = eventually(TIMEOUT, || find_problems().is_empty());
+        assert!(is_whole, "member {member}: {:#?}", find_problems());
     }
 }

@@ -1,4 +1,4 @@
-//! The program `chaos`, which loads a cluster and judges it: building it, and talking to it.
+//! Builds and drives the Go program `chaos`, which loads a cluster and checks the history.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
@@ -9,19 +9,19 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 /// The longest a build may take when every dependency must be downloaded first.
-const BUILD_LIMIT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Where the program's sources are.
 pub(crate) fn sources() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/e2e/chaos")
 }
 
-/// Runs `go` in the program's folder.
+/// Runs `go` in the program's directory.
 pub(crate) fn go(arguments: &[&str]) -> std::process::Output {
     let go = harness::tool("go", "install Go 1.26 or newer").unwrap_or_else(|e| panic!("{e}"));
     let mut command = Command::new(go);
     command.current_dir(sources()).args(arguments);
-    let output = harness::output(&mut command, BUILD_LIMIT).unwrap_or_else(|e| panic!("{e}"));
+    let output = harness::output(&mut command, BUILD_TIMEOUT).unwrap_or_else(|e| panic!("{e}"));
     assert!(
         output.status.success(),
         "{command:?} failed ({}):\n{}{}",
@@ -36,16 +36,16 @@ pub(crate) fn go(arguments: &[&str]) -> std::process::Output {
 fn program() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     BUILT.get_or_init(|| {
-        let folder = harness::target_dir().unwrap().join("e2e");
-        std::fs::create_dir_all(&folder).unwrap();
-        let program = folder.join("chaos");
+        let dir = harness::target_dir().unwrap().join("e2e");
+        std::fs::create_dir_all(&dir).unwrap();
+        let program = dir.join("chaos");
         let path = program.to_str().unwrap();
         go(&["build", "-mod=readonly", "-buildvcs=false", "-o", path, "."]);
         program
     })
 }
 
-/// Traffic under way. Dropping it kills the program.
+/// A running load. Dropping it kills the program.
 pub(crate) struct Traffic {
     child: Child,
     lines: Receiver<String>,
@@ -75,7 +75,7 @@ impl Traffic {
         });
         let errors = thread::spawn(move || {
             let mut text = Vec::new();
-            // What was read before an error is still worth showing.
+            // Keep partial output after a read error.
             drop(stderr.read_to_end(&mut text));
             text
         });
@@ -91,11 +91,11 @@ impl Traffic {
 
     /// Writes a note into the history, such as which fault begins.
     pub(crate) fn mark(&mut self, text: &str) {
-        // When the program has ended, its verdict is missing, which is told at the end.
+        // If the program has exited, its missing verdict is reported at the end.
         drop(writeln!(self.child.stdin.as_mut().unwrap(), "{text}"));
     }
 
-    /// Ends the traffic and gives the verdict: what was found, and whether all promises were kept.
+    /// Stops the load. Returns the report, and whether all guarantees held.
     pub(crate) fn end(mut self, limit: Duration) -> (String, bool) {
         self.mark("end");
         drop(self.child.stdin.take());
@@ -115,13 +115,13 @@ impl Traffic {
         (report, status.is_some_and(|status| status.success()))
     }
 
-    /// The next line that the program prints; none after its end or the deadline.
+    /// The program's next output line; `None` after its exit or the deadline.
     fn line(&mut self, deadline: Instant) -> Option<String> {
         let left = deadline.saturating_duration_since(Instant::now());
         self.lines.recv_timeout(left).ok()
     }
 
-    /// Ends the program and gives what it wrote to its error stream.
+    /// Kills the program and returns its stderr.
     fn errors(&mut self) -> String {
         drop(self.child.kill());
         let reader = self.errors.take();
@@ -132,7 +132,7 @@ impl Traffic {
 
 impl Drop for Traffic {
     fn drop(&mut self) {
-        // Both fail only for a program that has ended.
+        // Both fail only if the program has exited.
         drop(self.child.kill());
         drop(self.child.wait());
     }

@@ -1,7 +1,7 @@
-//! What went wrong in etcd once, by the number of its issue: the circumstances of each, brought
-//! about from outside, and the promise that was broken then.
+//! Regression tests for etcd's bugs, by issue number. Each reproduces the circumstances from outside and checks the
+//! guarantee that the bug broke.
 //!
-//! Each test is first right against the real etcd, which has mended all of them.
+//! The tests also pass against the real etcd, which has fixed all of them.
 
 mod issue13766;
 mod issue14370;
@@ -14,7 +14,7 @@ mod issue18089;
 mod issue19179;
 mod issue20221;
 mod lag;
-mod watching;
+mod watch_stream;
 mod writers;
 
 use std::time::Duration;
@@ -33,7 +33,7 @@ fn server(flags: &[&str]) -> Server {
     Server::start_with(Options::new(binary).flags(flags.iter().copied())).unwrap()
 }
 
-/// The newest revision, by a read that takes a leader.
+/// The latest revision, by a linearizable read.
 async fn revision(of: &Channel) -> i64 {
     let read = async || {
         let request = pb::RangeRequest {
@@ -46,7 +46,7 @@ async fn revision(of: &Channel) -> i64 {
     client::eventually("a revision", read).await
 }
 
-/// Deletes a key; gives the revision.
+/// Deletes a key and returns the revision.
 async fn delete(at: &Channel, key: &str) -> Result<i64, Status> {
     let request = pb::DeleteRangeRequest {
         key: key.to_owned().into(),
@@ -56,7 +56,7 @@ async fn delete(at: &Channel, key: &str) -> Result<i64, Status> {
     Ok(reply.get_ref().header.as_ref().unwrap().revision)
 }
 
-/// Forgets what was before a revision.
+/// Compacts at a revision.
 async fn compact(at: &Channel, revision: i64) -> Result<(), Status> {
     let request = pb::CompactionRequest {
         revision,
@@ -66,8 +66,8 @@ async fn compact(at: &Channel, revision: i64) -> Result<(), Status> {
     Ok(())
 }
 
-/// Lets a part of `most` go by: when a process is killed is not to depend on what it does.
-async fn a_moment(most: Duration) {
+/// Sleeps for a random time up to `most`, so that a kill is not correlated with the process's activity.
+async fn random_sleep(most: Duration) {
     let most = u64::try_from(most.as_micros()).unwrap();
     let micros = rand::random_range(0..=most);
     tokio::time::sleep(Duration::from_micros(micros)).await;

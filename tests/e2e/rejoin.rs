@@ -1,5 +1,5 @@
-//! A member that was away while so much was written that the others have cut the log it lacks: it
-//! comes back by a snapshot, and nobody suffers.
+//! A member that was down until its peers truncated their logs catches up by a Raft snapshot, without disturbing
+//! clients.
 //!
 //! `PINTLE_REJOIN_WRITES` sets how much is written meanwhile, with the server's own settings instead
 //! of ones that cut the log early. Times and memory are printed; they mean something for a release
@@ -12,78 +12,81 @@ use proto::etcdserverpb as pb;
 use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 
-use crate::load::{self, Pulse};
-use crate::{ALONE, client, from_env};
+use crate::load::{self, LatencyProbe};
+use crate::{SERIAL, client, from_env};
 
 /// The size of each value.
 const VALUE_BYTES: usize = 256;
-/// Writes of the short form: many times those that the log keeps there.
+/// The default number of writes, far more than the log retains with the test's flags.
 const WRITES: u64 = 3_000;
 /// Clients that write while the member is away.
 const CLIENTS: u64 = 64;
-/// Clients of the pulse, and the pause of each.
-const PULSE: (usize, Duration) = (8, Duration::from_millis(10));
+/// The latency probe's number of clients, and the delay between their writes.
+const PROBE: (usize, Duration) = (8, Duration::from_millis(10));
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_was_away_for_long_rejoins_by_a_snapshot() {
-    let _alone = ALONE.lock().await;
-    let asked = from_env("PINTLE_REJOIN_WRITES");
-    let flags: &[&str] = match asked {
+    let _serial = SERIAL.lock().await;
+    let configured = from_env("PINTLE_REJOIN_WRITES");
+    let flags: &[&str] = match configured {
         None => &["--snapshot-count=200", "--snapshot-catchup-entries=50"],
         Some(_) => &["--quota-backend-bytes=8589934592"],
     };
-    let quiet = match asked {
+    let quiet = match configured {
         None => Duration::from_millis(500),
         Some(_) => Duration::from_secs(20),
     };
     let mut options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
     options = options.flags(flags.iter().copied());
-    // They would take part in what is measured.
+    // The proxies would distort the measurement.
     options.links = false;
     let mut cluster = Cluster::start(options).unwrap();
     let all = [0, 1, 2];
     client::healthy(&cluster, &all).await;
     let leader = client::leader(&cluster, &all).await;
-    let away = (leader + 1) % all.len();
-    let others: Vec<usize> = all.into_iter().filter(|member| *member != away).collect();
+    let lagging = (leader + 1) % all.len();
+    let others: Vec<usize> = all
+        .into_iter()
+        .filter(|member| *member != lagging)
+        .collect();
 
-    cluster.kill(away);
+    cluster.kill(lagging);
     let channels = load::connections(&cluster, &others);
     let begin = Instant::now();
-    let writes = asked.unwrap_or(WRITES);
+    let writes = configured.unwrap_or(WRITES);
     load::fill(&channels, "rejoin", writes, VALUE_BYTES, CLIENTS).await;
     println!(
         "{writes} writes while a member was away: {:.1?}",
         begin.elapsed()
     );
 
-    let pulse = Pulse::start(&channels, PULSE.0, VALUE_BYTES, PULSE.1);
+    let probe = LatencyProbe::start(&channels, PROBE.0, VALUE_BYTES, PROBE.1);
     tokio::time::sleep(quiet).await;
-    let before = pulse.end().await;
+    let before = probe.end().await;
     let pid = cluster.pid(leader).unwrap();
     let rss_before = memory(pid, "VmRSS:");
     std::fs::write(format!("/proc/{pid}/clear_refs"), "5").unwrap();
 
     let target = revision(&cluster, leader).await;
-    let pulse = Pulse::start(&channels, PULSE.0, VALUE_BYTES, PULSE.1);
+    let probe = LatencyProbe::start(&channels, PROBE.0, VALUE_BYTES, PROBE.1);
     let begin = Instant::now();
-    cluster.launch(&[away]).unwrap();
+    cluster.launch(&[lagging]).unwrap();
     client::eventually("the member to catch up", async || {
-        let status = client::status(&cluster, away).await.ok()?;
+        let status = client::status(&cluster, lagging).await.ok()?;
         (status.header?.revision >= target).then_some(())
     })
     .await;
     let caught_up = begin.elapsed();
-    let during = pulse.end().await;
+    let during = probe.end().await;
     let rss_peak = memory(pid, "VmHWM:");
 
     assert!(
-        snapshots_received(&cluster, away) > 0,
+        snapshots_received(&cluster, lagging) > 0,
         "there was no snapshot"
     );
     client::healthy(&cluster, &all).await;
     same_everywhere(&cluster, &all).await;
-    three_members(&cluster, away).await;
+    three_members(&cluster, lagging).await;
     let (quiet, busy) = (load::p99(&before), load::p99(&during));
     println!("caught up after {caught_up:.1?}");
     println!(
@@ -106,7 +109,7 @@ async fn revision(cluster: &Cluster, member: usize) -> i64 {
     status.header.unwrap().revision
 }
 
-/// Sees that all members have the same at the newest revision.
+/// Checks that all members have the same hash at the latest revision.
 pub(crate) async fn same_everywhere(cluster: &Cluster, members: &[usize]) {
     let mut newest = 0;
     for member in members {
@@ -116,7 +119,7 @@ pub(crate) async fn same_everywhere(cluster: &Cluster, members: &[usize]) {
     for member in members {
         let channel = load::connection(&cluster.client_url(*member));
         let mut maintenance = MaintenanceClient::new(channel);
-        // A member that has not come so far yet calls it a revision of the future.
+        // A lagging member rejects it as a future revision.
         let reply = client::eventually("a hash", async || {
             let request = pb::HashKvRequest { revision: newest };
             maintenance.hash_kv(request).await.ok()
@@ -130,7 +133,7 @@ pub(crate) async fn same_everywhere(cluster: &Cluster, members: &[usize]) {
     );
 }
 
-/// Sees that the member knows all three, all of which vote and have told their addresses.
+/// Checks that the member lists three voters with published client URLs.
 async fn three_members(cluster: &Cluster, member: usize) {
     let mut client = ClusterClient::new(load::connection(&cluster.client_url(member)));
     let request = pb::MemberListRequest { linearizable: true };
@@ -142,7 +145,7 @@ async fn three_members(cluster: &Cluster, member: usize) {
     assert!(list.members.iter().all(complete), "{list:?}");
 }
 
-/// How many snapshots a member has had from others since it started.
+/// The number of Raft snapshots that a member has received since it started.
 pub(crate) fn snapshots_received(cluster: &Cluster, member: usize) -> u64 {
     let (_, metrics) = harness::get(&cluster.endpoint(member), "/metrics").unwrap();
     let received = metrics
@@ -152,7 +155,7 @@ pub(crate) fn snapshots_received(cluster: &Cluster, member: usize) -> u64 {
     received.sum()
 }
 
-/// A figure of a process's status, in KiB.
+/// A field of `/proc/<pid>/status`, in KiB.
 fn memory(pid: u32, label: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix(label));

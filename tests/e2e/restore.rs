@@ -1,14 +1,14 @@
-//! A cluster comes back from a backup.
+//! Restoring a cluster from a backup.
 
 use harness::Server;
 
-use crate::ALONE;
+use crate::SERIAL;
 use crate::command::etcdctl;
 use crate::member::{Member, cluster, restore, url};
 
 #[test]
-fn three_members_go_on_from_one_backup() {
-    let _alone = ALONE.blocking_lock();
+fn three_members_are_restored_from_one_backup() {
+    let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).display().to_string();
     let before = Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
@@ -30,8 +30,8 @@ fn three_members_go_on_from_one_backup() {
             "--bump-revision=1000",
             "--mark-compacted",
         ];
-        let (success, said) = restore(dir.path(), name, &cluster, peer, &what);
-        assert!(success, "{said}");
+        let (success, printed) = restore(dir.path(), name, &cluster, peer, &what);
+        assert!(success, "{printed}");
     }
     let mut members: Vec<Member> = names
         .iter()
@@ -40,18 +40,21 @@ fn three_members_go_on_from_one_backup() {
         .collect();
     for member in &members {
         assert!(
-            member.says("ready to serve client requests"),
+            member.await_log("ready to serve client requests"),
             "{}",
             member.log()
         );
     }
     for member in &members {
         let get = ["--endpoints", &member.client, "get", "a", "-w", "fields"];
-        let (success, said) = etcdctl(&get);
-        assert!(success && said.contains("\"Value\" : \"3\""), "{said}");
-        assert!(said.contains("\"Revision\" : 1004"), "{said}");
+        let (success, printed) = etcdctl(&get);
+        assert!(
+            success && printed.contains("\"Value\" : \"3\""),
+            "{printed}"
+        );
+        assert!(printed.contains("\"Revision\" : 1004"), "{printed}");
     }
-    // Each two of them are a majority.
+    // Any two members are a quorum.
     let lost = members.remove(0);
     drop(lost);
     let put = [
@@ -65,16 +68,16 @@ fn three_members_go_on_from_one_backup() {
     assert_eq!(etcdctl(&put), (true, "OK\n".to_owned()));
     let hash = |member: &Member| {
         let endpoint = ["--endpoints", &member.client, "endpoint", "hashkv"];
-        let (_, said) = etcdctl(&endpoint);
-        said.split_once(", ").map(|(_, hash)| hash.to_owned())
+        let (_, printed) = etcdctl(&endpoint);
+        printed.split_once(", ").map(|(_, hash)| hash.to_owned())
     };
     let all_same = || hash(&members[0]) == hash(&members[1]);
-    assert!(harness::eventually(crate::client::LIMIT, all_same));
+    assert!(harness::eventually(crate::client::TIMEOUT, all_same));
 }
 
 #[test]
-fn a_log_may_lie_apart() {
-    let _alone = ALONE.blocking_lock();
+fn the_wal_can_have_its_own_directory() {
+    let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).display().to_string();
     let peer = url();
@@ -89,7 +92,7 @@ fn a_log_may_lie_apart() {
         Member::start(dir.path(), "m0", &peer, &flags)
     };
     let is_ready = |member: &Member| {
-        let ready = member.says("ready to serve client requests");
+        let ready = member.await_log("ready to serve client requests");
         assert!(ready, "{}", member.log());
     };
     let first = start("log");
@@ -102,7 +105,11 @@ fn a_log_may_lie_apart() {
     assert!(!dir.path().join("m0/member/wal").exists());
     // Another directory would make it another member.
     let elsewhere = start("other");
-    assert!(elsewhere.says("whose WAL is not in"), "{}", elsewhere.log());
+    assert!(
+        elsewhere.await_log("whose WAL is not in"),
+        "{}",
+        elsewhere.log()
+    );
     drop(elsewhere);
     let second = start("log");
     is_ready(&second);
@@ -115,10 +122,10 @@ fn a_log_may_lie_apart() {
         let what = ["snapshot", "restore", &backup, "--wal-dir", &wal];
         restore(dir.path(), "m0", &cluster, &peer, &what)
     };
-    let (success, said) = restore("log");
-    assert!(!success && said.contains("exists"), "{said}");
-    let (success, said) = restore("restored");
-    assert!(success, "{said}");
+    let (success, printed) = restore("log");
+    assert!(!success && printed.contains("exists"), "{printed}");
+    let (success, printed) = restore("restored");
+    assert!(success, "{printed}");
     let third = start("restored");
     is_ready(&third);
     let get = ["--endpoints", &third.client, "get", "a"];

@@ -1,5 +1,4 @@
-//! Members restarted one after the other, as an upgrade does it, while clients go on: no request may
-//! fail that the official client does not mend by itself.
+//! Rolling restarts under load, as in an upgrade: no request may fail after the official client's own retries.
 //!
 //! `PINTLE_ROLLING_ROUNDS` sets how often all members are restarted. [`upgrade`] also changes the binary.
 
@@ -12,17 +11,16 @@ use harness::{Cluster, ClusterOptions};
 
 use crate::chaos::endpoints;
 use crate::program::Traffic;
-use crate::{ALONE, client, from_env};
+use crate::{SERIAL, client, from_env};
 
-/// How long the traffic goes on before the first restart, after each, and after the last: clients
-/// come back to a member only while it is there.
-const BETWEEN: Duration = Duration::from_millis(1_500);
-/// How long the verdict may take.
-const VERDICT: Duration = Duration::from_secs(120);
+/// The time before, between and after the restarts, in which clients reconnect.
+const RESTART_INTERVAL: Duration = Duration::from_millis(1_500);
+/// The timeout for checking the history.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_request_fails_while_all_members_are_restarted() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let rounds = from_env("PINTLE_ROLLING_ROUNDS").unwrap_or(1);
     let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
     let mut cluster = Cluster::start(options).unwrap();
@@ -34,11 +32,11 @@ async fn no_request_fails_while_all_members_are_restarted() {
     let flags = [
         format!("--history={}", history.display()),
         "--strict".to_owned(),
-        // Slow is not failed.
+        // A slow request does not count as failed.
         "--timeout=10s".to_owned(),
     ];
     let mut traffic = Traffic::start(&flags, &endpoints(&cluster));
-    tokio::time::sleep(BETWEEN).await;
+    tokio::time::sleep(RESTART_INTERVAL).await;
     let start = Instant::now();
     for _ in 0..rounds {
         for member in all {
@@ -49,11 +47,11 @@ async fn no_request_fails_while_all_members_are_restarted() {
             traffic.mark(&format!("start member {member}"));
             cluster.launch(&[member]).unwrap();
             traffic.mark(&format!("member {member} is ready"));
-            tokio::time::sleep(BETWEEN).await;
+            tokio::time::sleep(RESTART_INTERVAL).await;
         }
     }
     let took = start.elapsed();
-    let (report, kept) = traffic.end(VERDICT);
+    let (report, kept) = traffic.end(CHECK_TIMEOUT);
     let history = history.display();
     assert!(kept, "{report}\nthe history is {history}");
     println!("{rounds} rounds in {took:.1?}\n{report}");

@@ -1,4 +1,4 @@
-//! Clients and members speak TLS, as etcd's own `etcdctl` sees it.
+//! Client and peer TLS, tested with the real `etcdctl`.
 
 use std::fs;
 use std::path::Path;
@@ -7,36 +7,36 @@ use std::process::{Child, Command};
 use harness::{Cluster, ClusterOptions, eventually, peers};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
-use crate::ALONE;
-use crate::client::LIMIT;
+use crate::SERIAL;
+use crate::client::TIMEOUT;
 use crate::command::{etcdctl, run};
 
-/// Sees that both `etcdctl` do the same: exit code, output, and the last line of what they complain.
+/// Checks that both `etcdctl`s have the same exit code, stdout and last line of stderr.
 fn same(arguments: &[&str]) {
-    let told = |program: &Path| {
+    let output_of = |program: &Path| {
         let output = run(program, arguments);
         let errors = String::from_utf8_lossy(&output.stderr).into_owned();
         let last = errors.lines().last().unwrap_or_default().to_owned();
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         (output.status.code(), stdout, last)
     };
-    let ours = told(&harness::binary("etcdctl").unwrap());
-    let real = told(&peers::etcdctl().unwrap());
+    let ours = output_of(&harness::binary("etcdctl").unwrap());
+    let real = output_of(&peers::etcdctl().unwrap());
     assert_eq!(ours, real, "{arguments:?}");
 }
 
-/// A server that ends with this. The harness asks without TLS whether one is ready.
+/// A server that is killed on drop. The harness's readiness check does not support TLS.
 pub(crate) struct Running(pub(crate) Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // It may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// An authority in `ca.pem`, and what it signs for `server` and `client`.
+/// Writes a CA to `ca.pem`, and certificates signed by it for `server` and `client`.
 pub(crate) fn certificates(dir: &Path) {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -54,7 +54,7 @@ pub(crate) fn certificates(dir: &Path) {
 }
 
 #[test]
-fn clients_show_and_see_certificates() {
+fn client_and_server_certificates_are_verified() {
     let dir = tempfile::tempdir().unwrap();
     certificates(dir.path());
     let path = |name: &str| dir.path().join(name).display().to_string();
@@ -126,7 +126,7 @@ fn clients_show_and_see_certificates() {
         &["--cert", &key, "--key", &key],
         &["--cacert", "/nowhere"],
     ];
-    // Most of them wait until their time is over.
+    // Most of these fail only at their timeout.
     for endpoint in [secure.as_str(), bare, &plain, &socket] {
         let at = ["--endpoints", endpoint];
         std::thread::scope(|scope| {
@@ -135,7 +135,7 @@ fn clients_show_and_see_certificates() {
             }
         });
     }
-    // Whom the certificate names is a user, once there are any.
+    // With auth enabled, the certificate's common name is the user.
     for command in [
         "user add root:secret",
         "user grant-role root root",
@@ -152,7 +152,7 @@ fn clients_show_and_see_certificates() {
     assert_eq!(by_name(&["get", "a"]), "a\n1\n");
     let denied = "etcdserver: permission denied";
     assert!(by_name(&["put", "a", "2"]).contains(denied));
-    // A password counts for more.
+    // A password takes precedence.
     let root = ["--user", "root:secret", "put", "a", "2"];
     assert_eq!(by_name(&root), "OK\n");
     let nameless = etcdctl(&["--endpoints", &socket, "get", "a"]).1;
@@ -160,15 +160,15 @@ fn clients_show_and_see_certificates() {
         nameless.contains("etcdserver: user name is empty"),
         "{nameless}"
     );
-    let told = || fs::read_to_string(&log).unwrap();
+    let output_of = || fs::read_to_string(&log).unwrap();
     let line = "tls: client didn't provide a certificate";
-    assert!(eventually(LIMIT, || told().contains(line)));
-    assert!(told().contains("rejected connection on client endpoint"));
+    assert!(eventually(TIMEOUT, || output_of().contains(line)));
+    assert!(output_of().contains("rejected connection on client endpoint"));
 }
 
 #[test]
-fn members_speak_tls_to_each_other() {
-    let _alone = ALONE.blocking_lock();
+fn members_use_peer_tls() {
+    let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
     certificates(dir.path());
     let path = |name: &str| dir.path().join(name).display().to_string();
@@ -191,22 +191,22 @@ fn members_speak_tls_to_each_other() {
             etcdctl(&["--endpoints", &endpoint, "put", "a", value]).0
         };
         for member in 0..3 {
-            assert!(eventually(LIMIT, || put(&cluster, member, "1")));
+            assert!(eventually(TIMEOUT, || put(&cluster, member, "1")));
         }
-        // One that was away finds the others again, and they it.
+        // A restarted member reconnects in both directions.
         cluster.kill(2);
-        assert!(eventually(LIMIT, || put(&cluster, 0, "2")));
+        assert!(eventually(TIMEOUT, || put(&cluster, 0, "2")));
         cluster.launch(&[2]).unwrap();
         let endpoint = cluster.endpoint(2);
         let read = ["--endpoints", &endpoint, "get", "a", "--print-value-only"];
-        assert!(eventually(LIMIT, || etcdctl(&read) == (true, "2\n".into())));
+        assert!(eventually(TIMEOUT, || etcdctl(&read) == (true, "2\n".into())));
         assert!(cluster.log(0).contains("starting with peer TLS"));
     }
 }
 
 #[test]
 fn members_reach_each_other_by_unix_sockets() {
-    let _alone = ALONE.blocking_lock();
+    let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
     let socket =
         |member: usize| format!("unix://{}", dir.path().join(format!("p{member}")).display());
@@ -239,11 +239,11 @@ fn members_reach_each_other_by_unix_sockets() {
     let put =
         |member: usize, value| etcdctl(&["--endpoints", &clients[member], "put", "a", value]).0;
     for member in 0..3 {
-        assert!(eventually(LIMIT, || put(member, "1")), "member {member}");
+        assert!(eventually(TIMEOUT, || put(member, "1")), "member {member}");
     }
     drop(members.pop());
-    assert!(eventually(LIMIT, || put(0, "2")));
+    assert!(eventually(TIMEOUT, || put(0, "2")));
     members.push(start(2));
     let read = ["--endpoints", &clients[2], "get", "a", "--print-value-only"];
-    assert!(eventually(LIMIT, || etcdctl(&read) == (true, "2\n".into())));
+    assert!(eventually(TIMEOUT, || etcdctl(&read) == (true, "2\n".into())));
 }

@@ -1,4 +1,4 @@
-//! Spans of calls reach a collector.
+//! OpenTelemetry tracing of RPCs.
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status};
 
-use crate::ALONE;
+use crate::SERIAL;
 use crate::client::eventually;
 
-/// What came in: the service, and its span.
+/// The received spans, each with its service.
 #[derive(Clone, Default)]
 struct Collector(Arc<Mutex<Vec<(String, Span)>>>);
 
@@ -32,7 +32,7 @@ impl TraceService for Collector {
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
         for resource in request.into_inner().resource_spans {
             let attributes = resource.resource.unwrap_or_default().attributes;
-            let told: Vec<String> = attributes
+            let labels: Vec<String> = attributes
                 .iter()
                 .filter(|pair| pair.key.starts_with("service."))
                 .map(|pair| format!("{}={:?}", pair.key, pair.value))
@@ -41,7 +41,7 @@ impl TraceService for Collector {
                 .scope_spans
                 .into_iter()
                 .flat_map(|scope| scope.spans);
-            let spans = spans.map(|span| (told.join(" "), span));
+            let spans = spans.map(|span| (labels.join(" "), span));
             self.0.lock().extend(spans);
         }
         Ok(Response::new(ExportTraceServiceResponse::default()))
@@ -60,11 +60,11 @@ impl Collector {
         (collector, address)
     }
 
-    /// The span that is looked for, once it has come.
-    async fn find(&self, is_it: impl Fn(&Span) -> bool) -> (String, Span) {
+    /// Waits for a matching span.
+    async fn find(&self, predicate: impl Fn(&Span) -> bool) -> (String, Span) {
         eventually("a span", async || {
             let spans = self.0.lock();
-            spans.iter().find(|(_, span)| is_it(span)).cloned()
+            spans.iter().find(|(_, span)| predicate(span)).cloned()
         })
         .await
     }
@@ -91,13 +91,13 @@ async fn range(server: &Server, parent: Option<&'static str>, key: &'static [u8]
         let parent = parent.parse().unwrap();
         request.metadata_mut().insert("traceparent", parent);
     }
-    // What is not allowed has a span, too.
+    // A rejected request has a span too.
     let _ = client.range(request).await;
 }
 
 #[tokio::test]
-async fn calls_are_told_to_a_collector() {
-    let _alone = ALONE.lock().await;
+async fn spans_are_exported_to_a_collector() {
+    let _serial = SERIAL.lock().await;
     let (collector, address) = Collector::start().await;
     let server = serve(&address, 1_000_000);
     range(&server, None, b"k").await;
@@ -120,8 +120,8 @@ async fn calls_are_told_to_a_collector() {
 }
 
 #[tokio::test]
-async fn a_callers_trace_goes_on_and_no_other_begins() {
-    let _alone = ALONE.lock().await;
+async fn a_callers_trace_is_continued_and_no_other_is_started() {
+    let _serial = SERIAL.lock().await;
     let (collector, address) = Collector::start().await;
     let server = serve(&address, 0);
     range(&server, None, b"alone").await;

@@ -5,16 +5,16 @@
 use std::time::Duration;
 
 use failover::Network;
-use failover::table::{self, Fault, Figure, Outcome, Row, Server, Settings, Target};
+use failover::table::{self, Fault, Measurement, Outcome, Row, Server, Settings, Target};
 use harness::netns;
 
-use crate::ALONE;
+use crate::SERIAL;
 
 const SEED: u64 = 1;
 const TTL: u32 = 12;
 const HOLD: Duration = Duration::from_secs(13);
 /// Bounds every wait for something that must happen in the end.
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const SAMPLE: [(Fault, Target); 3] = [
     (Fault::Killed, Target::Leader),
@@ -23,13 +23,13 @@ const SAMPLE: [(Fault, Target); 3] = [
 ];
 
 /// What must not happen to any client.
-const FORBIDDEN: [Figure; 6] = [
-    Figure::Lost,
-    Figure::Unexpired,
-    Figure::Overlap,
-    Figure::Gap,
-    Figure::Ended,
-    Figure::Exited,
+const FORBIDDEN: [Measurement; 6] = [
+    Measurement::Lost,
+    Measurement::Unexpired,
+    Measurement::Overlap,
+    Measurement::Gap,
+    Measurement::Ended,
+    Measurement::Exited,
 ];
 
 /// The loads that must have done some work for a verdict to mean anything.
@@ -48,7 +48,7 @@ const LOADS: [&str; 8] = [
 async fn leases_locks_and_watches_survive_faults() {
     let go_client = table::build_go_client().unwrap();
     if !netns::is_alone() {
-        let _alone = ALONE.lock().await;
+        let _serial = SERIAL.lock().await;
         return run_in_private_namespaces("table::leases_locks_and_watches_survive_faults");
     }
     let server = Server {
@@ -60,8 +60,8 @@ async fn leases_locks_and_watches_survive_faults() {
         leases: 2_000,
         pace: Duration::from_millis(250),
         ttl: TTL,
-        recovery: LIMIT,
-        settle: LIMIT,
+        recovery: TIMEOUT,
+        settle: TIMEOUT,
         logs: harness::target_dir().unwrap().join("e2e/table-logs"),
     };
     let mut rows = table::schedule(SEED);
@@ -83,27 +83,29 @@ async fn leases_locks_and_watches_survive_faults() {
 }
 
 fn violations(outcome: &Outcome) -> Vec<String> {
-    let Outcome { row, figures, .. } = outcome;
+    let Outcome {
+        row, measurements, ..
+    } = outcome;
     if let Some(error) = &outcome.error {
         return vec![format!("{row}: {error}")];
     }
     let mut found = Vec::new();
-    for figure in FORBIDDEN {
-        // A member whose disk stands still keeps its connections, so etcd too fails the clients that stay there.
+    for measurement in FORBIDDEN {
+        // A member whose disk hangs keeps its connections, so etcd too fails the clients that stay there.
         let excused = |name: &str| {
             row.starts_with("stalled-disk")
-                && figure != Figure::Gap
+                && measurement != Measurement::Gap
                 && (name.ends_with(table::AT_FAULTY) || name.ends_with("on one stream"))
         };
-        for (name, count) in figures.of(figure) {
+        for (name, count) in measurements.of(measurement) {
             if count > 0 && !excused(name) {
-                found.push(format!("{row}: {figure:?}: {name}: {count}"));
+                found.push(format!("{row}: {measurement:?}: {name}: {count}"));
             }
         }
     }
     let idle = LOADS
         .iter()
-        .filter(|load| figures.get(Figure::Done, load) == 0);
+        .filter(|load| measurements.get(Measurement::Done, load) == 0);
     found.extend(idle.map(|load| format!("{row}: {load} did nothing")));
     found
 }
@@ -111,7 +113,7 @@ fn violations(outcome: &Outcome) -> Vec<String> {
 fn run_in_private_namespaces(test: &str) {
     let mut command = netns::again_with_host_pids().unwrap();
     command.args([test, "--exact", "--nocapture"]);
-    let output = harness::output(&mut command, 10 * LIMIT).unwrap();
+    let output = harness::output(&mut command, 10 * TIMEOUT).unwrap();
     let [stdout, stderr] =
         [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
     assert!(

@@ -1,4 +1,4 @@
-//! Both clients, one after the other, at one cluster of three real members.
+//! Runs both clients in turn against one cluster of three real members.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
@@ -13,11 +13,11 @@ use crate::side::{Client, Outcome, run, settle};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-struct Trio {
+struct ThreeMembers {
     servers: Vec<Server>,
 }
 
-impl Trio {
+impl ThreeMembers {
     fn start() -> Self {
         let binary = std::env::var_os("PINTLE_TEST_ETCD").map(PathBuf::from);
         let binary = binary.unwrap_or_else(|| peers::etcd().unwrap());
@@ -33,7 +33,7 @@ impl Trio {
             .iter()
             .map(|(name, url)| format!("{name}={url}"))
             .collect();
-        // A member is ready only when the others are there.
+        // A member becomes ready only with a quorum.
         let servers = std::thread::scope(|scope| {
             let starts: Vec<_> = urls
                 .iter()
@@ -68,12 +68,12 @@ impl Trio {
         let line = format!("! --endpoints={} {line}", endpoints.join(","));
         let case: Case = read(&line).remove(0);
         let args = case.args.iter().cloned().map(OsString::from_vec).collect();
-        // Nothing has to be told apart from another cluster's.
+        // Both clients use the same cluster, so its IDs need no masking.
         let mut mask = Mask::new("<endpoint>");
         run(client, args, &case, &mut mask, "<dir>")
     }
 
-    /// Ids of the leader and of another member; nothing while nobody leads.
+    /// The IDs of the leader and of another member; `None` while there is no leader.
     fn leader_and_other(&self) -> Option<(String, String)> {
         let status = self.run(&Client::Ours, &self.endpoints(), "endpoint status");
         let text = String::from_utf8(status.stdout).unwrap();
@@ -90,7 +90,7 @@ fn leads(line: &str) -> Option<bool> {
     Some(rest.split(", ").nth(1)? == "true")
 }
 
-/// Answers of single members come in any order.
+/// Sorts the members' responses, which arrive in any order.
 fn sorted(outcome: Outcome) -> Outcome {
     let Ok(text) = String::from_utf8(outcome.stdout.clone()) else {
         return outcome;
@@ -110,14 +110,14 @@ fn sorted(outcome: Outcome) -> Outcome {
 }
 
 #[test]
-fn a_cluster_of_three_is_looked_after_as_etcdctl_does() {
-    let trio = Trio::start();
+fn cluster_commands_match_etcdctl_on_three_members() {
+    let members = ThreeMembers::start();
     let (ours, real) = (Client::Ours, Client::Real(peers::etcdctl().unwrap()));
-    let all = trio.endpoints();
+    let all = members.endpoints();
     let one = &all[..1];
     let compare = |endpoints: &[String], line: &str| {
-        let left = sorted(trio.run(&ours, endpoints, line));
-        let right = sorted(trio.run(&real, endpoints, line));
+        let left = sorted(members.run(&ours, endpoints, line));
+        let right = sorted(members.run(&real, endpoints, line));
         assert_eq!(left, right, "{line}");
         left
     };
@@ -135,13 +135,14 @@ fn a_cluster_of_three_is_looked_after_as_etcdctl_does() {
     assert_eq!(cluster.stdout.iter().filter(|b| **b == b'\n').count(), 2);
 
     // The leadership goes to another member and back, moved by each client.
-    let (leader, other) = trio.leader_and_other().unwrap();
+    let (leader, other) = members.leader_and_other().unwrap();
     for (client, from, to) in [(&ours, &leader, &other), (&real, &other, &leader)] {
-        let moved = trio.run(client, &all, &format!("move-leader {to}"));
+        let moved = members.run(client, &all, &format!("move-leader {to}"));
         let text = format!("Leadership transferred from {from} to {to}\n");
         assert_eq!(String::from_utf8(moved.stdout).unwrap(), text);
         let leads = || {
-            trio.leader_and_other()
+            members
+                .leader_and_other()
                 .is_some_and(|(leader, _)| leader == *to)
         };
         assert!(eventually(TIMEOUT, leads));
@@ -151,7 +152,7 @@ fn a_cluster_of_three_is_looked_after_as_etcdctl_does() {
     }
     let follower = all.iter().find(|endpoint| {
         let one = std::slice::from_ref(*endpoint);
-        let status = trio.run(&ours, one, "endpoint status");
+        let status = members.run(&ours, one, "endpoint status");
         leads(&String::from_utf8(status.stdout).unwrap()) == Some(false)
     });
     let refused = compare(std::slice::from_ref(follower.unwrap()), "move-leader 77");

@@ -205,7 +205,7 @@ fn writes_avoid_a_member_that_is_cut_off_and_are_sent_once() {
     let follower = fixture.follower();
     let first = fixture.cluster.endpoint(follower);
     let endpoints = format!("{first},{first},{}", fixture.endpoints);
-    // It still hears the leader, so only a round trip shows that it cannot serve.
+    // It still receives from the leader, so only a round trip shows that it cannot serve.
     fixture.cluster.links().cut_outbound(follower);
     for _ in 0..4 {
         fixture.spawn_at(&endpoints, "put k v", &[]).succeeds();
@@ -257,7 +257,7 @@ fn a_revoked_lease_ends_holder_waiter_and_leader() {
 }
 
 #[test]
-fn a_job_is_ended_when_no_member_answers_for_a_ttl() {
+fn a_job_is_ended_when_no_member_responds_for_a_ttl() {
     let mut fixture = Fixture::start(1, false);
     let holder = fixture.spawn_job("lock job --ttl=4", STUBBORN_JOB);
     holder.awaits(|out| out.ends_with('\n'));
@@ -266,7 +266,7 @@ fn a_job_is_ended_when_no_member_answers_for_a_ttl() {
 }
 
 #[test]
-fn a_waiter_keeps_its_place_when_its_lease_outlives_an_outage() {
+fn a_waiter_keeps_its_position_when_its_lease_outlives_an_outage() {
     let mut fixture = Fixture::start(1, false);
     let holder = fixture.spawn_job("lock job --ttl=6", STUBBORN_JOB);
     holder.awaits(|out| out.ends_with('\n'));

@@ -1,4 +1,4 @@
-//! Help texts are our own words, but name the same commands and flags.
+//! Help texts have our own wording, but list the same commands and flags.
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -69,8 +69,8 @@ fn help_names_the_same_commands_and_flags() {
         "elect",
     ];
     for command in here {
-        let asked = case(&format!("! {command} --help"));
-        let (left, right) = (ours.run(&asked), real.run(&asked));
+        let help_case = case(&format!("! {command} --help"));
+        let (left, right) = (ours.run(&help_case), real.run(&help_case));
         assert_eq!((left.code, right.code), (0, 0), "{command}");
         assert_eq!(flags(&left.stdout), flags(&right.stdout), "{command}");
     }
@@ -88,8 +88,8 @@ fn help_names_the_same_commands_and_flags() {
         "check",
     ];
     for group in groups {
-        let asked = case(&format!("! {group} --help"));
-        let (left, right) = (ours.run(&asked), real.run(&asked));
+        let help_case = case(&format!("! {group} --help"));
+        let (left, right) = (ours.run(&help_case), real.run(&help_case));
         assert_eq!((left.code, right.code), (0, 0), "{group}");
         let (left, right) = (commands(&left.stdout), commands(&right.stdout));
         assert!(!left.is_empty());
@@ -101,7 +101,7 @@ fn help_names_the_same_commands_and_flags() {
 }
 
 #[test]
-fn a_shell_takes_the_script_that_completes_its_command_lines() {
+fn completion_scripts_work() {
     let mut ours = Side::ours();
     for shell in ["bash", "zsh", "fish", "powershell"] {
         let outcome = ours.run(&case(&format!("! completion {shell}")));
@@ -111,7 +111,7 @@ fn a_shell_takes_the_script_that_completes_its_command_lines() {
             assert!(script.contains(word), "{shell} does not complete {word}");
         }
         if shell == "bash" {
-            // What is offered behind two words.
+            // The completions after two words.
             let words = "COMP_WORDS=(etcdctl endpoint h); COMP_CWORD=2; \
                          _etcdctl etcdctl h endpoint; printf '%s\\n' \"${COMPREPLY[@]}\"";
             let mut file = tempfile::NamedTempFile::new().unwrap();

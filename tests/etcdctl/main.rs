@@ -5,18 +5,14 @@
 //!   output formats where marked.
 //! - [`side`]: one server and one client; ours runs in this process, the real one is a process of
 //!   its own.
-//! - [`mask`]: what may differ (times, addresses, ids the server makes up) is replaced before
-//!   comparing.
-//! - [`second`]: the second API, `second.txt`, against etcdctl 3.4 and on its servers.
+//! - [`mask`]: times, addresses and server-generated IDs are replaced before comparing.
+//! - [`v2`]: the v2 API, `v2.txt`, against etcdctl 3.4 and on its servers.
 //! - [`cluster`]: both clients, one after the other, at one cluster of three members.
 //! - [`failover`], [`settings`]: our client alone, as a [`process`], where it does more than the real one.
 //!
 //! `PINTLE_TEST_ETCD` names another server for both sides. A case that differs shows both outputs.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of a test fail it by panicking, as the test itself does"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod cluster;
 mod failover;
@@ -26,10 +22,10 @@ mod mask;
 mod mirror;
 mod process;
 mod script;
-mod second;
-mod second_pair;
 mod settings;
 mod side;
+mod v2;
+mod v2_cluster;
 mod watch;
 
 use std::fmt::Write;
@@ -40,11 +36,11 @@ use harness::eventually;
 use crate::script::Case;
 use crate::side::{Outcome, Side};
 
-/// How long a server may take to count as applied what it has answered.
+/// How long a server's applied index may lag behind its responses.
 const APPLY_LIMIT: Duration = Duration::from_secs(10);
 
 #[test]
-fn every_command_line_answers_as_etcdctl_does() {
+fn every_command_line_matches_etcdctl() {
     compare(include_str!("cases.txt"), 150);
 }
 
@@ -88,16 +84,16 @@ fn compare(script: &str, lines_min: usize) {
     compare_at(Side::ours(), false, script, lines_min);
 }
 
-/// Runs a script at this side and at the real one.
+/// Runs a script on this side and on the real one, and compares them.
 fn compare_at(mut ours: Side, at_ours: bool, script: &str, lines_min: usize) {
     let mut real = Side::real();
     let cases = script::read(script);
-    // How far the log goes is each server's own.
-    let is_own = |case: &&Case| at_ours && asks_status(case);
+    // Raft indexes differ between the two servers.
+    let is_own = |case: &&Case| at_ours && is_status_command(case);
     assert!(cases.len() >= lines_min, "only {} cases", cases.len());
     let mut report = String::new();
     for case in cases.iter().filter(|case| !is_own(case)) {
-        let (left, right) = run_at_rest(&mut ours, &mut real, case);
+        let (left, right) = run_until_settled(&mut ours, &mut real, case);
         if left != right {
             describe(&mut report, case, &left, &right);
         }
@@ -105,28 +101,28 @@ fn compare_at(mut ours: Side, at_ours: bool, script: &str, lines_min: usize) {
     assert!(report.is_empty(), "{report}");
 }
 
-fn asks_status(case: &Case) -> bool {
+fn is_status_command(case: &Case) -> bool {
     case.shown.contains("endpoint status")
 }
 
-/// Runs a command line at both sides. etcd answers a proposal, a login for one, before it counts it as applied, so a
-/// status may catch either server in between: both are then asked again, which keeps their logs equally long.
-fn run_at_rest(ours: &mut Side, real: &mut Side, case: &Case) -> (Outcome, Outcome) {
+/// Runs a command line on both sides. etcd responds to a proposal, such as a login, before it advances its applied
+/// index, so a status may catch either server in between. Both are then retried, which keeps their logs equally long.
+fn run_until_settled(ours: &mut Side, real: &mut Side, case: &Case) -> (Outcome, Outcome) {
     let mut outcomes = None;
-    // What still differs in the end is told by the caller.
+    // The caller reports any remaining difference.
     let _ = eventually(APPLY_LIMIT, || {
         let (left, right) = outcomes.insert(std::thread::scope(|scope| {
             let left = scope.spawn(|| ours.run(case));
             let right = real.run(case);
             (left.join().unwrap(), right)
         }));
-        let are_answered = left.code == 0 && right.code == 0;
-        !(asks_status(case) && are_answered && left.stdout != right.stdout)
+        let both_succeeded = left.code == 0 && right.code == 0;
+        !(is_status_command(case) && both_succeeded && left.stdout != right.stdout)
     });
     outcomes.expect("it is tried at least once")
 }
 
-/// What differs in an outcome.
+/// Appends the differences between two outcomes to the report.
 fn describe(report: &mut String, case: &Case, ours: &Outcome, real: &Outcome) {
     writeln!(report, "\n=== line {}: {}", case.line, case.shown).unwrap();
     for (name, outcome) in [("ours", ours), ("etcdctl", real)] {

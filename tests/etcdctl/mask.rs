@@ -1,14 +1,14 @@
-//! Replaces what may differ between two runs by names.
+//! Replaces values that differ between runs with placeholders.
 
 use std::fmt::Write;
 
 use prost::Message;
 use proto::etcdserverpb::MemberAddResponse;
 
-/// What one side's outputs contain that the other's do not.
+/// The values that are specific to one side.
 pub(crate) struct Mask {
     endpoint: String,
-    /// Ids of leases granted so far: the server makes them up.
+    /// The server-generated IDs of the leases granted so far.
     leases: Vec<i64>,
     /// Ids of members added so far, which depend on the time.
     members: Vec<u64>,
@@ -50,14 +50,14 @@ impl Mask {
             let line = text.lines().find(|line| line.contains(", unstarted, "))?;
             hex(line.split(',').next()?)
         };
-        // The second API's way to say it.
+        // The v2 API's message.
         let named = || {
             let rest = text.strip_prefix("Added member named ")?;
             hex(rest.split_once(" with ID ")?.1.split_once(" to ")?.0)
         };
         let protobuf = || {
             let added = MemberAddResponse::decode(stdout).ok()?;
-            // Other answers may decode as well, but do not have it twice.
+            // Other responses may decode too, but do not contain the member twice.
             let member = added.member.filter(|new| added.members.contains(new))?;
             Some(member.id)
         };
@@ -89,7 +89,7 @@ impl Mask {
                 .find_map(|line| line.strip_prefix("\"ID\" : "))?;
             text.contains("\"TTL\" :").then(|| id.parse().ok())?
         };
-        // Small ids are not made up: they come from the script.
+        // Small IDs come from the script, not from the server.
         let id = simple.or_else(json).or_else(fields);
         self.leases
             .extend(id.filter(|id| *id > 1 << 32 && !self.leases.contains(id)));
@@ -107,7 +107,7 @@ impl Mask {
         for (at, member) in self.members.iter().enumerate() {
             let mut id = vec![ID_FIELD];
             prost::encoding::encode_varint(*member, &mut id);
-            // One id takes a byte more than another, and its message's length says so.
+            // Varint IDs differ in length, and so does the enclosing message's length prefix.
             for start in 1..bytes.len() {
                 if bytes[start..].starts_with(&id) {
                     bytes[start - 1] -= id.len() as u8;
@@ -125,7 +125,7 @@ impl Mask {
         }
     }
 
-    /// stderr: sentences, log lines, and usage texts, which are each client's own.
+    /// Masks stderr: messages, log lines, and usage texts, which differ between the clients.
     pub(crate) fn text(&self, text: &str, dir: &str) -> String {
         let mut out = String::new();
         let mut in_usage = false;
@@ -136,11 +136,11 @@ impl Mask {
             if line.starts_with("Error:") {
                 in_usage = false;
             }
-            // etcdctl has another program hide what is typed, which fails without a terminal.
+            // etcdctl runs stty to hide a password, which fails without a terminal.
             if in_usage || line.is_empty() || line.starts_with("stty: ") {
                 continue;
             }
-            // Go shows the inside of its struct here, with addresses in memory.
+            // Go prints its struct here, with memory addresses.
             let opaque = line.starts_with("Error: marshal unsupported for type ");
             let line = line.split(" (&").next().filter(|_| opaque).unwrap_or(line);
             let line = log_line(line).unwrap_or_else(|| line.to_owned());
@@ -149,7 +149,7 @@ impl Mask {
         out
     }
 
-    /// What differs in any text.
+    /// Masks what is common to stdout and stderr.
     pub(crate) fn common(&self, text: &str, dir: &str) -> String {
         let mut text = text
             .replace(&self.endpoint, "<endpoint>")
@@ -170,7 +170,7 @@ impl Mask {
         for (start, end) in SIZES {
             text = between(&text, start, end);
         }
-        // What is left of a lease of 1,000 seconds, on a slow machine as well.
+        // The remaining TTL of a 1,000-second lease, with a margin for a slow machine.
         for left in LEFT {
             for name in ["\"TTL\" : ", "\"ttl\":"] {
                 text = text.replace(&format!("{name}{left}"), &format!("{name}<left>"));
@@ -186,7 +186,7 @@ const ID_FIELD: u8 = 8;
 /// Seconds that a TTL of 1,000 may have left when it is read. It is rounded up, so it can still be 1,000.
 const LEFT: std::ops::RangeInclusive<u32> = 900..=1000;
 
-/// Sizes on disk and raft's applied index move by themselves.
+/// Disk sizes and the Raft applied index change on their own.
 const SIZES: [(&str, &str); 10] = [
     ("\"dbSize\":", ","),
     ("\"dbSizeInUse\":", ","),
@@ -200,7 +200,7 @@ const SIZES: [(&str, &str); 10] = [
     ("\"size\":\"", "\""),
 ];
 
-/// Whatever stands between two texts becomes `<size>`.
+/// Replaces the text between `start` and `end` with `<size>`.
 pub(crate) fn between(text: &str, start: &str, end: &str) -> String {
     let mut out = String::new();
     let mut rest = text;
@@ -243,7 +243,7 @@ fn squeeze(table: &str) -> String {
     out
 }
 
-/// A log line without what tells one run from another; `None` for other lines.
+/// A log line without its run-specific fields; `None` for other lines.
 fn log_line(line: &str) -> Option<String> {
     let mut value: serde_json::Value = serde_json::from_str(line).ok()?;
     let fields = value.as_object_mut()?;
@@ -292,9 +292,9 @@ fn durations(text: &str) -> String {
     out
 }
 
-/// Two servers make up the same id only if they are asked within the same second.
+/// Two servers generate the same member ID only within the same second.
 #[test]
-fn members_of_different_ids_look_alike() {
+fn different_member_ids_are_masked_alike() {
     let masked = |id: u64| {
         let member = proto::etcdserverpb::Member {
             id,

@@ -1,4 +1,4 @@
-//! `make-mirror`: what both clients make of the same source is the same, revision by revision.
+//! `make-mirror`: both clients produce the same mirror, revision by revision.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ fn keys(side: &mut Side) -> String {
     kvs.to_owned()
 }
 
-/// Fills a source, mirrors it, changes it meanwhile, and tells what the destination holds.
+/// Fills a source, changes it while it is mirrored, and returns the destination's contents.
 fn mirrored(mut source: Side, mut destination: Side, flags: &str) -> String {
     let change = |source: &mut Side, line: &str| {
         assert_eq!(source.run(&case(line)).code, 0, "{line}");
@@ -32,7 +32,7 @@ fn mirrored(mut source: Side, mut destination: Side, flags: &str) -> String {
     let endpoint = destination.server.endpoint();
     let mirror = source.spawn(&case(&format!("make-mirror {endpoint} {flags}")));
     let has = |destination: &mut Side, value: &str| keys(destination).contains(value);
-    // With --rev the keys of before come as changes.
+    // With --rev, the earlier keys arrive as events.
     assert!(eventually(TIMEOUT, || has(&mut destination, "YWdhaW4=")));
     for line in [
         "txn < \"\\n\\nput a/3 three\\nput b four\\ndel a/2\\n\\n\\n\"",

@@ -8,7 +8,7 @@ use std::time::Duration;
 use harness::{Signal, eventually};
 use tempfile::TempDir;
 
-/// How long anything may take that must happen in the end.
+/// The timeout for anything that must happen eventually.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// A running or finished etcdctl; dropping it kills it.

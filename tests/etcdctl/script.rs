@@ -23,20 +23,20 @@ pub(crate) const FORMATS: [&str; 5] = ["simple", "json", "fields", "protobuf", "
 pub(crate) struct Case {
     /// Its line in the script, from 1.
     pub(crate) line: usize,
-    /// As it stands there.
+    /// The line as written.
     pub(crate) shown: String,
     pub(crate) env: Vec<(String, String)>,
     pub(crate) args: Vec<Vec<u8>>,
     pub(crate) stdin: Vec<u8>,
-    /// More input never comes, and neither does its end.
+    /// Stdin stays open without further input.
     pub(crate) stdin_stays_open: bool,
     /// `--endpoints` is added.
     pub(crate) endpoint: bool,
-    /// The version, as `3.6`, that the cluster and its data have come to before it is run.
+    /// The cluster and storage version, such as `3.6`, to wait for before running it.
     pub(crate) settled: Option<String>,
 }
 
-/// Reads a script for etcdctl's third API.
+/// Parses a script for the v3 API.
 pub(crate) fn read(text: &str) -> Vec<Case> {
     read_with(text, "--write-out", &FORMATS)
 }
@@ -143,5 +143,5 @@ fn quoted(letters: &mut impl Iterator<Item = char>, word: &mut Vec<u8>) {
             _ => push(word, letter),
         }
     }
-    panic!("a quote without its end");
+    panic!("an unterminated quote");
 }

@@ -16,15 +16,15 @@ use tempfile::TempDir;
 use crate::mask::Mask;
 use crate::script::Case;
 
-/// Where both servers say that peers reach them.
+/// The peer port that both servers advertise.
 const OWN_PORT: u16 = 53538;
-/// The id that follows from it.
+/// The member ID derived from it.
 const OWN_ID: &str = "5a906d3e1771";
 
-/// How long a server may take to come to itself.
+/// The timeout for a server's versions to settle.
 const SETTLE_LIMIT: Duration = Duration::from_secs(60);
 
-/// What a command line did, masked.
+/// The masked result of a command line.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Outcome {
     pub(crate) code: i32,
@@ -39,7 +39,7 @@ pub(crate) enum Client {
     Real(PathBuf),
 }
 
-/// The server that both clients talk to, each to one of its own.
+/// The server binary. Each client gets its own instance.
 fn server() -> PathBuf {
     let named = std::env::var_os("PINTLE_TEST_ETCD").map(PathBuf::from);
     named.unwrap_or_else(|| peers::etcd().unwrap())
@@ -49,7 +49,7 @@ fn server() -> PathBuf {
 pub(crate) struct Side {
     client: Client,
     pub(crate) server: Server,
-    /// What stands before the server's address where it is given as an endpoint.
+    /// The prefix of the server's address in an endpoint.
     scheme: &'static str,
     dir: TempDir,
     pub(crate) mask: Mask,
@@ -73,16 +73,16 @@ impl Side {
         side
     }
 
-    /// Both servers announce the same peer address, so that they make up the same ids. That of the
-    /// member, [`OWN_ID`], is lower than any that comes later: lists have the same order.
+    /// Both servers advertise the same peer URL, so that they derive the same IDs. [`OWN_ID`] is lower than any later
+    /// member's, so lists have the same order.
     fn new(client: Client, binary: PathBuf) -> Self {
         let side = Self::start(client, binary, &[]);
         settle(&side.server);
         side
     }
 
-    /// A client of the second API and a server that speaks it.
-    pub(crate) fn second(client: Client, binary: PathBuf) -> Self {
+    /// A client and a server for the v2 API.
+    pub(crate) fn v2(client: Client, binary: PathBuf) -> Self {
         let side = Self::start(client, binary, &["--enable-v2"]);
         settle_as(&side.server, None, &["etcdcluster"]);
         Self {
@@ -111,7 +111,7 @@ impl Side {
         }
     }
 
-    /// Runs a command line to its end, once the server is as the case wants it.
+    /// Waits for the case's version, if any, and runs its command line.
     pub(crate) fn run(&mut self, case: &Case) -> Outcome {
         if let Some(minor) = &case.settled {
             settle_at(&self.server, Some(minor));
@@ -168,7 +168,7 @@ impl Side {
         args
     }
 
-    /// Starts a command line that does not end by itself.
+    /// Starts a long-running command line.
     pub(crate) fn spawn(&self, case: &Case) -> Live {
         let args = self.arguments(case);
         match &self.client {
@@ -176,7 +176,7 @@ impl Side {
                 let output = Shared::default();
                 let seen = output.clone();
                 let case = case.clone();
-                // The thread ends with this process: a watch goes on when its server is gone.
+                // The thread ends with this process, since a watch keeps retrying when its server is gone.
                 std::thread::spawn(move || run_ours(args, &case, &output, &Shared::default()));
                 Live { seen, child: None }
             }
@@ -300,19 +300,18 @@ fn run_ours(args: Vec<OsString>, case: &Case, stdout: &Shared, stderr: &Shared) 
     etcdctl::run(args, &env, &mut io)
 }
 
-/// Waits until a server's data count as of its own version: etcd's are of an older one for a moment
-/// after its first start.
+/// Waits until the storage version matches the server's. etcd's lags briefly after the first start.
 pub(crate) fn settle(server: &Server) {
     settle_at(server, None);
 }
 
-/// Waits until both the cluster and a server's data count as of a version: the one given, or the
-/// server's own. etcd looks after either every few seconds.
+/// Waits until the cluster and storage versions equal `minor`, by default the server's. etcd updates them every few
+/// seconds.
 fn settle_at(server: &Server, minor: Option<&str>) {
     settle_as(server, minor, &["etcdcluster", "storage"]);
 }
 
-/// Waits until what a server tells under these names is of a version.
+/// Waits until the version fields `names` equal `minor`.
 fn settle_as(server: &Server, minor: Option<&str>, names: &[&str]) {
     let is_settled = || {
         let (_, body) = harness::get(&server.endpoint(), "/version").ok()?;

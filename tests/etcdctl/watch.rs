@@ -1,4 +1,4 @@
-//! Watches that wait: events made after they started, in every format.
+//! Long-running watches: events after their start, in every output format.
 
 use std::time::Duration;
 
@@ -20,24 +20,24 @@ const LAST: [&[u8]; 2] = [b"END", b"RU5E"];
 fn watches_print_later_events_as_etcdctl_does() {
     let mut ours = Side::ours();
     let mut real = Side::real();
-    // Revision 2 is the next one: a watch on the past gets it in batches, cut as time goes.
+    // Revision 2 is the next one. A watch from the past would get timing-dependent batches.
     let flags = ["", " --prev-kv", " --prefix --rev 2", " --hex"];
-    let mut lives = Vec::new();
+    let mut watchers = Vec::new();
     for format in FORMATS.iter().filter(|format| **format != "table") {
         for flags in flags {
             let case = case(&format!("watch foo -w {format}{flags}"));
-            lives.push((case.shown.clone(), ours.spawn(&case), real.spawn(&case)));
+            watchers.push((case.shown.clone(), ours.spawn(&case), real.spawn(&case)));
         }
     }
     for side in [&mut ours, &mut real] {
         // Watches on "now" only see events made after the server has them: wait until it counts all
         // of them.
-        let metric = format!("etcd_debugging_mvcc_watcher_total {}", lives.len());
+        let metric = format!("etcd_debugging_mvcc_watcher_total {}", watchers.len());
         let counted = eventually(TIMEOUT, || {
             let page = harness::get(&side.server.endpoint(), "/metrics");
             page.is_ok_and(|(_, body)| body.contains(&metric))
         });
-        assert!(counted, "the server does not count {}", lives.len());
+        assert!(counted, "the server does not count {}", watchers.len());
         for line in [
             "put foo first",
             "put food other",
@@ -48,7 +48,7 @@ fn watches_print_later_events_as_etcdctl_does() {
             assert_eq!(side.run(&case(line)).code, 0, "{line}");
         }
     }
-    for (shown, ours, real) in &lives {
+    for (shown, ours, real) in &watchers {
         let ended = |bytes: &[u8]| {
             let hex = bytes.windows(12).any(|w| w == b"\\x45\\x4e\\x44");
             hex || LAST
@@ -70,7 +70,7 @@ fn watches_print_later_events_as_etcdctl_does() {
 }
 
 #[test]
-fn a_watch_goes_on_after_the_server_was_gone() {
+fn a_watch_resumes_after_a_server_restart() {
     let mut ours = Side::ours();
     let live = ours.spawn(&case("watch foo --rev 2 -w json"));
     let printed = |text: &str| {
@@ -104,7 +104,7 @@ fn interactive_watches_run_side_by_side() {
         page.is_ok_and(|(_, body)| body.contains(two))
     });
     assert!(started);
-    // One answer for each watch, though it may have been asked before the watch was there.
+    // One progress response per watch, even if the request preceded the watch's creation.
     assert!(eventually(TIMEOUT, || printed("progress notify: 1\n") == 2));
     for line in ["put a 1", "put b 2", "put c 3"] {
         assert_eq!(ours.run(&case(line)).code, 0, "{line}");

@@ -1,6 +1,6 @@
-//! A real Kubernetes API server on the store: `tests/apiserver`, a Go program which loads it as a
-//! cluster would and checks that nothing is lost. Here is the other half: this kills the store and
-//! starts it again when the program asks for it, and reads the store's log at the end.
+//! A real Kubernetes API server on the store. The Go program `tests/apiserver` generates a cluster's load and checks
+//! that nothing is lost. This module kills and restarts the store at the program's request, and checks the store's log
+//! at the end.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, Command, Stdio};
@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 
 use harness::Server;
 
-use crate::program::{QUIET, build, build_folder, sources};
+use crate::program::{QUIET, build, build_dir, sources};
 
 /// The longest the whole run may take; it takes about a minute on two cores.
-const LIMIT: Duration = Duration::from_secs(540);
+const TIMEOUT: Duration = Duration::from_secs(540);
 
 /// Steps of the program.
 const STEPS: usize = 14;
@@ -21,7 +21,7 @@ const STEPS: usize = 14;
 #[test]
 fn kubernetes_api_server() {
     let go = harness::tool("go", "install Go 1.26 or newer").unwrap_or_else(|e| panic!("{e}"));
-    let program = build_folder("go").join("apiserver");
+    let program = build_dir("go").join("apiserver");
     build(
         Command::new(go)
             .current_dir(sources("../apiserver"))
@@ -49,7 +49,7 @@ fn kubernetes_api_server() {
         if line == "outage" {
             server.kill();
             server.restart().unwrap_or_else(|error| panic!("{error}"));
-            run.answer("restarted");
+            run.respond("restarted");
         }
         passed += usize::from(line.starts_with("ok "));
         println!("{line}");
@@ -62,7 +62,7 @@ fn kubernetes_api_server() {
         run.errors()
     );
     assert!(errors.is_empty(), "the store's errors:\n{errors}");
-    assert!(server.is_running(), "the store ended:\n{}", server.log());
+    assert!(server.is_running(), "the store exited:\n{}", server.log());
 }
 
 /// The running program. Dropping it kills it.
@@ -93,29 +93,28 @@ impl Run {
             child,
             lines,
             errors: Some(errors),
-            deadline: Instant::now() + LIMIT,
+            deadline: Instant::now() + TIMEOUT,
         }
     }
 
-    /// The next line that the program prints; none after its end.
+    /// The program's next output line; `None` after its exit.
     fn line(&mut self) -> Option<String> {
         let left = self.deadline.saturating_duration_since(Instant::now());
         match self.lines.recv_timeout(left) {
             Ok(line) => Some(line),
             Err(mpsc::RecvTimeoutError::Disconnected) => None,
             Err(mpsc::RecvTimeoutError::Timeout) => {
-                panic!("no end within {LIMIT:?}:\n{}", self.errors())
+                panic!("no exit within {TIMEOUT:?}:\n{}", self.errors())
             }
         }
     }
 
-    fn answer(&mut self, line: &str) {
+    fn respond(&mut self, line: &str) {
         let stdin = self.child.stdin.as_mut().unwrap();
         writeln!(stdin, "{line}").expect("the program reads its input");
     }
 
-    /// Ends the program and gives the end of what it wrote to its error stream, where the API
-    /// server's log is.
+    /// Kills the program and returns the tail of its stderr, which has the API server's log.
     fn errors(&mut self) -> String {
         drop(self.child.kill());
         let text = self
@@ -131,7 +130,7 @@ impl Run {
 
 impl Drop for Run {
     fn drop(&mut self) {
-        // Both fail only for a program that has ended.
+        // Both fail only if the program has exited.
         drop(self.child.kill());
         drop(self.child.wait());
     }

@@ -2,12 +2,12 @@
 
 use std::process::Command;
 
-use crate::program::{build, build_folder, run, sources};
+use crate::program::{build, build_dir, run, sources};
 
 /// Builds `go/<name>` and runs it.
 fn program(name: &str, scenarios: usize) {
     let go = harness::tool("go", "install Go 1.26 or newer").unwrap_or_else(|e| panic!("{e}"));
-    let binary = build_folder("go").join(name);
+    let binary = build_dir("go").join(name);
     build(
         Command::new(go)
             .current_dir(sources("go").join(name))
@@ -28,7 +28,7 @@ fn client_3_5() {
     program("v35", COMMON);
 }
 
-/// The first release of 3.5 sends an `:authority` which is none.
+/// Client 3.5.0 sends an invalid `:authority`.
 #[test]
 fn client_3_5_0_with_odd_authority() {
     program("v350", COMMON + 1);

@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
-use crate::program::{build, build_folder, prepare, run, sources};
+use crate::program::{build, build_dir, prepare, run, sources};
 
-/// Everything that Maven is given.
+/// The Maven project's files.
 const FILES: [&str; 7] = [
     "pom.xml",
     "src/main/java/interop/Check.java",
@@ -21,12 +21,12 @@ fn jetcd() {
         harness::tool(tool, "install a JDK, 17 or newer, and Maven")
             .unwrap_or_else(|error| panic!("{error}"))
     });
-    let folder = build_folder("java");
-    let class_path = folder.join("class-path");
-    prepare(&sources("java"), &FILES, &folder, || {
+    let dir = build_dir("java");
+    let class_path = dir.join("class-path");
+    prepare(&sources("java"), &FILES, &dir, || {
         build(
             Command::new(maven)
-                .current_dir(&folder)
+                .current_dir(&dir)
                 .args([
                     "--batch-mode",
                     "--quiet",
@@ -37,7 +37,7 @@ fn jetcd() {
         );
     });
     let libraries = std::fs::read_to_string(&class_path).expect("Maven wrote the class path");
-    let classes = folder.join("target/classes");
+    let classes = dir.join("target/classes");
     let mut program = Command::new(java);
     program
         .arg("-cp")

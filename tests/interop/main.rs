@@ -1,9 +1,8 @@
-//! etcd's official clients against the store: each must find an etcd.
+//! Interoperability tests with etcd's official clients.
 //!
-//! One module per language. A client is a small program in that language which runs its scenarios
-//! against one endpoint and prints `ok <scenario>` for each; here a fresh server is started for
-//! each program, and the program is built, run and judged. The server is ours, or any binary that
-//! takes etcd's flags, named by `PINTLE_TEST_ETCD`: every test here passes against the real etcd.
+//! One module per language. Each builds a small program that runs its scenarios against a fresh server and prints `ok
+//! <scenario>` for each. `PINTLE_TEST_ETCD` selects another server that takes etcd's flags: every test here passes
+//! against the real etcd.
 //!
 //! A missing toolchain fails the test that needs it, saying what to install.
 

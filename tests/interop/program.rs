@@ -8,29 +8,28 @@ use std::time::Duration;
 use harness::Server;
 
 /// The longest a client's program may take; they take 5 to 30 s, most of it waiting for leases.
-const RUN_LIMIT: Duration = Duration::from_secs(240);
+const RUN_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// The longest a build may take when every dependency must be downloaded first.
-const BUILD_LIMIT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Held for reading by each client, and for writing by the test whose load leaves no processor time
-/// for others: clients renew leases of 2 s.
+/// Held for reading by each client, and for writing by the test that saturates the CPU, since clients renew leases of 2
+/// s.
 pub(crate) static QUIET: RwLock<()> = RwLock::new(());
 
-/// The folder of a client's sources, such as `go/v37`.
-pub(crate) fn sources(folder: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(folder)
+/// The directory of a client's sources, such as `go/v37`.
+pub(crate) fn sources(directory: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)
 }
 
-/// A folder for what is built for a client, such as `target/interop/go`. It stays, so that the
-/// next run finds it.
-pub(crate) fn build_folder(name: &str) -> PathBuf {
-    let folder = harness::target_dir()
+/// A client's build directory, such as `target/interop/go`. It is kept as a cache.
+pub(crate) fn build_dir(name: &str) -> PathBuf {
+    let directory = harness::target_dir()
         .expect("the test knows its own path")
         .join("interop");
-    let folder = folder.join(name);
-    std::fs::create_dir_all(&folder).expect("the target directory can be written");
-    folder
+    let directory = directory.join(name);
+    std::fs::create_dir_all(&directory).expect("the target directory can be written");
+    directory
 }
 
 /// Runs one step of a build, which must succeed.
@@ -38,7 +37,7 @@ pub(crate) fn build_folder(name: &str) -> PathBuf {
 /// # Panics
 /// With the step's output when it fails or takes longer than ten minutes.
 pub(crate) fn build(step: &mut Command) {
-    let output = harness::output(step, BUILD_LIMIT).unwrap_or_else(|error| panic!("{error}"));
+    let output = harness::output(step, BUILD_TIMEOUT).unwrap_or_else(|error| panic!("{error}"));
     assert!(
         output.status.success(),
         "{step:?} failed ({}):\n{}{}",
@@ -48,28 +47,28 @@ pub(crate) fn build(step: &mut Command) {
     );
 }
 
-/// Copies `files` of a client's sources into `folder` and prepares them there, unless `folder`
+/// Copies `files` of a client's sources into `directory` and prepares them there, unless `directory`
 /// holds the same files, prepared by an earlier run.
-pub(crate) fn prepare(source: &Path, files: &[&str], folder: &Path, prepare: impl FnOnce()) {
-    let stamp = folder.join("prepared");
+pub(crate) fn prepare(source: &Path, files: &[&str], directory: &Path, prepare: impl FnOnce()) {
+    let stamp = directory.join("prepared");
     let same = files.iter().all(|file| {
         let read = |dir: &Path| std::fs::read(dir.join(file)).ok();
-        read(source) == read(folder)
+        read(source) == read(directory)
     });
     if same && stamp.exists() {
         return;
     }
     if stamp.exists() {
-        std::fs::remove_file(&stamp).expect("the build folder can be written");
+        std::fs::remove_file(&stamp).expect("the build directory is writable");
     }
     for file in files {
-        let copy = folder.join(file);
-        let parent = copy.parent().expect("a file in a folder has a parent");
-        std::fs::create_dir_all(parent).expect("the build folder can be written");
+        let copy = directory.join(file);
+        let parent = copy.parent().expect("the file has a parent directory");
+        std::fs::create_dir_all(parent).expect("the build directory is writable");
         std::fs::copy(source.join(file), copy).expect("a source file can be copied");
     }
     prepare();
-    std::fs::write(stamp, "").expect("the build folder can be written");
+    std::fs::write(stamp, "").expect("the build directory is writable");
 }
 
 /// Starts a server, runs `program` with the server's `HOST:PORT` as its last argument, and checks
@@ -86,7 +85,7 @@ pub(crate) fn run(program: &mut Command, scenarios: usize) {
     let binary = harness::binary("etcd").unwrap_or_else(|error| panic!("{error}"));
     let mut server = Server::start(binary, &[]).unwrap_or_else(|error| panic!("{error}"));
     program.arg(server.endpoint());
-    let output = harness::output(program, RUN_LIMIT).unwrap_or_else(|error| panic!("{error}"));
+    let output = harness::output(program, RUN_TIMEOUT).unwrap_or_else(|error| panic!("{error}"));
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
     let errors = server.error_lines();
@@ -101,7 +100,7 @@ pub(crate) fn run(program: &mut Command, scenarios: usize) {
         .filter(|line| line.starts_with("ok "))
         .count();
     assert_eq!(passed, scenarios, "scenarios that ran:\n{stdout}");
-    assert!(server.is_running(), "the server ended:\n{}", server.log());
+    assert!(server.is_running(), "the server exited:\n{}", server.log());
     assert!(
         errors.is_empty(),
         "the server's errors:\n{}",

@@ -15,7 +15,7 @@ use tonic::Code;
 use crate::program::QUIET;
 
 /// Longest wait for any one scenario.
-const LIMIT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
 fn etcd_client() {
@@ -42,9 +42,9 @@ async fn all() {
 }
 
 async fn timed(name: &str, scenarios: impl Future<Output = ()>) {
-    timeout(LIMIT, scenarios)
+    timeout(TIMEOUT, scenarios)
         .await
-        .unwrap_or_else(|_| panic!("{name} took longer than {LIMIT:?}"));
+        .unwrap_or_else(|_| panic!("{name} took longer than {TIMEOUT:?}"));
 }
 
 /// The store's revision after a put.

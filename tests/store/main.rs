@@ -1,10 +1,7 @@
-//! Tests of the store from the outside: our processes and files next to those of the real etcd.
+//! Black-box tests of the store's processes and files against those of the real etcd.
 //!
 //! The real binaries are built by `cargo xtask peers`, ours by `cargo build`.
-#![allow(
-    clippy::unwrap_used,
-    reason = "in a test an unwrap is an assertion, also outside of the test function"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod released;
 mod snapshot;

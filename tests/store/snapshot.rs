@@ -2,8 +2,8 @@
 
 mod client;
 mod etcdutl;
+mod migration;
 mod model;
-mod moving;
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -15,7 +15,7 @@ use harness::{Options, Server, peers};
 use store::cluster::id;
 use store::snapshot::{self, Digest, Error, Import, Record, Spool, Status};
 
-use self::client::{Client, Everything};
+use self::client::{Client, Contents};
 use self::model::Model;
 
 const COMMAND_LIMIT: Duration = Duration::from_secs(60);
@@ -32,7 +32,7 @@ fn run(program: &Path, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// What the real etcdutl says of a file, as JSON. It checks every page on the way.
+/// The real etcdutl's `snapshot status` of a file, as JSON. It verifies every page.
 fn status_by_etcdutl(file: &Path) -> serde_json::Value {
     let etcdutl = peers::etcdutl().unwrap();
     let file = file.to_str().unwrap();
@@ -67,9 +67,9 @@ fn save(model: &Model, directory: &Path) -> PathBuf {
     path
 }
 
-/// What an etcdutl tells of a file's history, for each of these revisions.
+/// An etcdutl's hash of a file at each of these revisions.
 fn hashes(etcdutl: &Path, file: &Path, revisions: &[i64]) -> Vec<(bool, String)> {
-    let asked = revisions.iter().map(|revision| {
+    let results = revisions.iter().map(|revision| {
         let mut command = Command::new(etcdutl);
         command.arg("hashkv").arg(file).arg("--rev");
         let output = harness::output(command.arg(revision.to_string()), COMMAND_LIMIT).unwrap();
@@ -77,11 +77,11 @@ fn hashes(etcdutl: &Path, file: &Path, revisions: &[i64]) -> Vec<(bool, String)>
         let text = String::from_utf8(text).unwrap();
         (output.status.success(), text)
     });
-    asked.collect()
+    results.collect()
 }
 
 #[test]
-fn histories_have_the_hash_that_etcdutl_tells_and_stay_as_they_are() {
+fn hashes_match_etcdutls_and_the_file_is_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     for (seed, size) in [(4, 0), (5, 30), (6, 900)] {
         let model = Model::random(seed, size, 100);
@@ -91,14 +91,14 @@ fn histories_have_the_hash_that_etcdutl_tells_and_stay_as_they_are() {
         revisions.extend([0, 1, model.revision, model.revision + 1]);
         let ours = hashes(&harness::binary("etcdutl").unwrap(), &file, &revisions);
         assert!(fs::read(&file).unwrap() == before, "the file was changed");
-        // etcd's own changes the file.
+        // The real etcdutl modifies the file.
         let real = hashes(&peers::etcdutl().unwrap(), &file, &revisions);
         assert_eq!(ours, real, "at {revisions:?}");
     }
 }
 
 #[test]
-fn the_free_pages_of_an_etcd_s_database_are_given_back() {
+fn the_free_pages_of_an_etcd_database_are_reclaimed() {
     let mut server = Server::start(peers::etcd().unwrap(), &[]).unwrap();
     let mut client = Client::connect(&server.client_url());
     for _ in 0..50 {
@@ -125,8 +125,8 @@ fn the_free_pages_of_an_etcd_s_database_are_given_back() {
         status_by_etcdutl(&database),
     );
     assert!(after.0 < before.0, "{} bytes, then {}", before.0, after.0);
-    for figure in ["hash", "revision", "totalKey", "version"] {
-        assert_eq!(after.1[figure], before.1[figure], "{figure}");
+    for field in ["hash", "revision", "totalKey", "version"] {
+        assert_eq!(after.1[field], before.1[field], "{field}");
     }
 }
 
@@ -152,7 +152,7 @@ fn etcd_restored_from(file: &Path, directory: &Path) -> Server {
     Server::start_with(options).unwrap()
 }
 
-/// Writes a model, has the real tools check and restore it, and compares what the real server says.
+/// Saves a model, verifies and restores it with the real tools, and compares the real server's data with it.
 fn compare_with_etcd(model: &Model) {
     let directory = tempfile::tempdir().unwrap();
     let file = save(model, directory.path());
@@ -161,7 +161,7 @@ fn compare_with_etcd(model: &Model) {
 
     let server = etcd_restored_from(&file, directory.path());
     let mut client = Client::connect(&server.client_url());
-    let found = client.everything();
+    let found = client.contents();
     assert_eq!(found.pairs, model.alive_at(model.revision));
     assert_eq!(found.revision, model.revision);
     assert_eq!(found.leases, model.lease_table());
@@ -169,7 +169,7 @@ fn compare_with_etcd(model: &Model) {
         let pairs = client.pairs_at(revision);
         assert_eq!(pairs, model.alive_at(revision), "at revision {revision}");
     }
-    // The restored server goes on from there, and the pages it was given can be written to.
+    // The restored server accepts writes, which reuse the restored pages.
     for round in 0..50 {
         assert_eq!(client.put("after", &[1; 2000]), model.revision + 1 + round);
     }
@@ -190,12 +190,12 @@ fn etcd_restores_an_empty_backup_of_ours() {
     let directory = tempfile::tempdir().unwrap();
     let file = save(&Model::random(3, 0, 1), directory.path());
     let server = etcd_restored_from(&file, directory.path());
-    let found = Client::connect(&server.client_url()).everything();
+    let found = Client::connect(&server.client_url()).contents();
     assert_eq!((found.revision, found.pairs.len()), (1, 0));
 }
 
-/// What our reader makes of a file, in the form in which a server was asked.
-fn everything_in(file: &Path, digest: Digest) -> (Import, Everything) {
+/// Reads a file with our reader, into the form that a client collects from a server.
+fn contents_of(file: &Path, digest: Digest) -> (Import, Contents) {
     let import = Import::open(file, digest).unwrap();
     let records: Result<Vec<Record>, Error> = import.records().collect();
     let mut model = Model::default();
@@ -204,20 +204,20 @@ fn everything_in(file: &Path, digest: Digest) -> (Import, Everything) {
         .into_iter()
         .for_each(|record| model.take(record));
     model.leases = import.description().leases.clone();
-    let everything = Everything {
+    let contents = Contents {
         revision: model.revision,
         pairs: model.alive_at(model.revision),
         leases: model.lease_table(),
     };
-    (import, everything)
+    (import, contents)
 }
 
 #[test]
-fn a_backup_of_etcd_reads_as_its_server_says() {
+fn a_backup_of_etcd_reads_the_same_as_its_server() {
     let mut server = Server::start(peers::etcd().unwrap(), &[]).unwrap();
     let mut client = Client::connect(&server.client_url());
     client.exercise(3_000);
-    let said = client.everything();
+    let reported = client.contents();
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("backup.db");
     let etcdctl = peers::etcdctl().unwrap();
@@ -227,8 +227,8 @@ fn a_backup_of_etcd_reads_as_its_server_says() {
         &["--endpoints", &server.endpoint(), "snapshot", "save", saved],
     );
 
-    let (import, read) = everything_in(&file, Digest::Required);
-    assert_eq!(read, said);
+    let (import, read) = contents_of(&file, Digest::Required);
+    assert_eq!(read, reported);
     let member = client.member();
     let id = member.id;
     let description = import.description();
@@ -249,15 +249,15 @@ fn a_backup_of_etcd_reads_as_its_server_says() {
         Import::open(&database, Digest::Required),
         Err(Error::NoDigest)
     ));
-    assert_eq!(everything_in(&database, Digest::Ignored).1, said);
+    assert_eq!(contents_of(&database, Digest::Ignored).1, reported);
 }
 
 #[test]
-fn a_backup_of_etcd_goes_through_our_hands_unchanged() {
+fn a_backup_of_etcd_round_trips_unchanged() {
     let mut server = Server::start(peers::etcd().unwrap(), &[]).unwrap();
     let mut client = Client::connect(&server.client_url());
     client.exercise(500);
-    let said = client.everything();
+    let reported = client.contents();
     server.stop().unwrap();
     let database = server.data_dir().join("member/snap/db");
 
@@ -276,7 +276,7 @@ fn a_backup_of_etcd_goes_through_our_hands_unchanged() {
     // The hash covers every key and value of every bucket.
     assert_eq!(before.hash, after.hash);
     assert_eq!(status_by_etcdutl(&copy)["hash"], after.hash);
-    assert_eq!(everything_in(&copy, Digest::Ignored).1, said);
+    assert_eq!(contents_of(&copy, Digest::Ignored).1, reported);
     assert!(fs::metadata(&copy).unwrap().len() <= fs::metadata(&database).unwrap().len());
 }
 

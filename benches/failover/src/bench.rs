@@ -17,7 +17,7 @@ use self::summary::Rates;
 use self::throughput::Load;
 use crate::{Network, progress};
 
-/// A throughput is the median of so many measurements.
+/// A throughput is the median of this many measurements.
 const ROUNDS: usize = 3;
 /// A measurement that takes longer has failed, and counts as 0.
 const MEASUREMENT_LIMIT: Duration = Duration::from_secs(15);
@@ -61,7 +61,7 @@ pub async fn run(options: &Options) -> anyhow::Result<()> {
         format!("--heartbeat-interval={}", options.heartbeat),
         format!("--election-timeout={}", options.election),
     ];
-    let patience = Duration::from_millis(options.try_ms);
+    let retry_after = Duration::from_millis(options.try_ms);
     let hosts = |first: usize| {
         let hosts = (first..first + SIZE).map(Network::host);
         options.distance_ms.map(|_| hosts.collect())
@@ -70,8 +70,8 @@ pub async fn run(options: &Options) -> anyhow::Result<()> {
         Network::new(2 * SIZE)?.set_distance(Duration::from_millis(millis))?;
     }
     let mut sides = [
-        Side::start("etcd", theirs, &flags, patience, hosts(0))?,
-        Side::start("ours", ours, &flags, patience, hosts(SIZE))?,
+        Side::start("etcd", theirs, &flags, retry_after, hosts(0))?,
+        Side::start("ours", ours, &flags, retry_after, hosts(SIZE))?,
     ];
     writeln!(stdout(), "flags {}", flags.join(" "))?;
     if options.distance_ms.is_some() {
@@ -83,7 +83,7 @@ pub async fn run(options: &Options) -> anyhow::Result<()> {
     for (fault, times) in faults {
         let mut outages = [Vec::new(), Vec::new()];
         for round in 0..times {
-            // Who goes first alternates, so that a busy moment of the machine hits both.
+            // Alternate the order, so that background load affects both sides.
             for side in [round % 2, 1 - round % 2] {
                 let outage = sides[side].lose_leader(fault).await?;
                 outages[side].push(outage);
@@ -112,7 +112,7 @@ async fn measure_throughput(sides: &[Side; 2]) -> anyhow::Result<Vec<Rates>> {
     }
     let mut all = Vec::new();
     for load in Load::ALL {
-        for (place, after_leader) in [("the leader", 0), ("a follower", 1)] {
+        for (target, after_leader) in [("the leader", 0), ("a follower", 1)] {
             let mut rates = [Vec::new(), Vec::new()];
             for round in 0..ROUNDS {
                 for side in [round % 2, 1 - round % 2] {
@@ -122,7 +122,7 @@ async fn measure_throughput(sides: &[Side; 2]) -> anyhow::Result<Vec<Rates>> {
                         |error| {
                             let name = sides[side].name;
                             progress(format_args!(
-                                "{name}: {load:?} at {place} failed: {error:#}"
+                                "{name}: {load:?} at {target} failed: {error:#}"
                             ));
                             0.0
                         },
@@ -135,7 +135,7 @@ async fn measure_throughput(sides: &[Side; 2]) -> anyhow::Result<Vec<Rates>> {
             });
             all.push(Rates {
                 load,
-                place,
+                target,
                 theirs,
                 ours,
             });

@@ -33,7 +33,7 @@ fn main() -> ExitCode {
     match isolate(&arguments).and_then(|()| run(&arguments)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Nothing is left to tell anybody when stderr is gone.
+            // A failure to write to stderr cannot be reported.
             let _ = writeln!(stderr(), "failover: {error:#}");
             ExitCode::FAILURE
         }

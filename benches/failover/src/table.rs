@@ -1,7 +1,7 @@
 //! The failure table: one seeded schedule of faults against three members of a server, under the load of real clients.
 //!
 //! ```text
-//!   one row:  start clients ─▶ inject the fault ─▶ hold ─▶ repair ─▶ wait for all members ─▶ collect figures
+//!   one row:  start clients ─▶ inject the fault ─▶ hold ─▶ repair ─▶ wait for all members ─▶ collect results
 //! ```
 //!
 //! Rows share a cluster and its leases until one leaves it broken or needs other security settings. Both servers get
@@ -11,9 +11,9 @@ mod access;
 mod command;
 mod disk;
 mod etcdctl;
-mod figures;
 mod go_client;
 mod inject;
+mod measurements;
 mod report;
 mod resources;
 mod row;
@@ -27,8 +27,8 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 pub use self::command::{Compare, Table};
-pub use self::figures::{AT_FAULTY, Figure, Figures, Outcome};
 pub use self::go_client::build_go_client;
+pub use self::measurements::{AT_FAULTY, Measurement, Measurements, Outcome};
 pub use self::report::{Results, markdown};
 pub use self::schedule::{Fault, Row, Target, schedule};
 use self::testbed::Testbed;
@@ -68,7 +68,7 @@ pub struct Settings {
     pub logs: PathBuf,
 }
 
-/// Runs the rows in order. A row that cannot be completed has an error in its outcome, and the others go on.
+/// Runs the rows in order. A row that cannot be completed has an error in its outcome, and the others still run.
 ///
 /// Members and clients are killed when the calling thread ends, so the future must not be spawned as a task.
 pub async fn run(
@@ -86,7 +86,7 @@ pub async fn run(
         if let Err(error) = &result
             && !outcome.injected
         {
-            // What went wrong before the fault is a remnant of an earlier row, or happens again.
+            // An error before the fault is either left over from an earlier row or will recur.
             progress(format_args!("{}: starting over: {error:#}", outcome.row));
             outcome = Outcome::new(row);
             result = attempt(network, server, settings, row, &mut testbed, &mut outcome).await;

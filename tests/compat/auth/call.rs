@@ -1,18 +1,17 @@
-//! What can be called, and by whom.
+//! The calls and callers of the auth comparison.
 
 use proto::etcdserverpb as pb;
 
-/// Who calls.
+/// The credentials of a call.
 #[derive(Clone, Debug)]
 pub(crate) enum Caller {
-    Nobody,
-    /// With the last token of this user.
+    Anonymous,
+    /// This user's latest token.
     User(String),
-    /// With this for a token.
+    /// A literal token.
     Token(String),
 }
 
-/// One call.
 #[derive(Clone, Debug)]
 pub(crate) enum Call {
     Enable,
@@ -38,11 +37,11 @@ pub(crate) enum Call {
     DeleteRange(pb::DeleteRangeRequest),
     Txn(pb::TxnRequest),
     Compact(pb::CompactionRequest),
-    /// The first answer of a stream with this watch alone.
+    /// Opens a stream with only this watch and reads the first response.
     Watch(pb::WatchCreateRequest),
     LeaseGrant(pb::LeaseGrantRequest),
     LeaseRevoke(pb::LeaseRevokeRequest),
-    /// The first answer of a stream with this request alone.
+    /// Opens a stream with only this request and reads the first response.
     LeaseKeepAlive(pb::LeaseKeepAliveRequest),
     LeaseTimeToLive(pb::LeaseTimeToLiveRequest),
     LeaseLeases,

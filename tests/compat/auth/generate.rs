@@ -1,4 +1,4 @@
-//! Makes calls by a seed: few names and keys, so that they meet.
+//! Generates calls from a seed. It uses few names and keys, so that calls collide.
 
 use bytes::Bytes;
 use proto::authpb::permission::Type;
@@ -11,7 +11,7 @@ use rand::{Rng as _, SeedableRng as _};
 use super::call::{Call, Caller};
 
 /// How many calls are made before authentication is first enabled.
-const FREE: usize = 60;
+const CALLS_BEFORE_AUTH: usize = 60;
 
 const KEYS: [&str; 6] = ["a", "b", "ba", "c", "d", "e"];
 
@@ -20,7 +20,7 @@ pub(crate) struct Generator {
     rng: StdRng,
     made: usize,
     is_enabled: bool,
-    /// Who is in charge has no token that counts.
+    /// Root has no valid token.
     is_locked_out: bool,
 }
 
@@ -34,10 +34,10 @@ impl Generator {
         }
     }
 
-    /// The next call, and who makes it.
+    /// The next call and its caller.
     pub(crate) fn next(&mut self) -> (Caller, Call) {
         self.made += 1;
-        // Somebody is in charge from the beginning.
+        // Set up root first.
         let begin = match self.made {
             1 => Some(Call::UserAdd(pb::AuthUserAddRequest {
                 name: "root".into(),
@@ -51,15 +51,15 @@ impl Generator {
             _ => None,
         };
         if let Some(call) = begin {
-            return (Caller::Nobody, call);
+            return (Caller::Anonymous, call);
         }
         let call = self.call();
         (self.caller(&call), call)
     }
 
-    /// Learns what became of a call.
-    pub(crate) fn learn(&mut self, call: &Call, answer: &str) {
-        if !answer.starts_with("Ok") {
+    /// Updates the generator's state from a response.
+    pub(crate) fn learn(&mut self, call: &Call, response: &str) {
+        if !response.starts_with("Ok") {
             return;
         }
         match call {
@@ -89,7 +89,7 @@ impl Generator {
         let root = if is_change { 80 } else { 25 };
         match self.rng.random_range(0..100) {
             roll if roll < root => Caller::User("root".into()),
-            97 => Caller::Nobody,
+            97 => Caller::Anonymous,
             98 => Caller::Token("nonsense".into()),
             99 => Caller::Token("Bearer abc.1".into()),
             _ => Caller::User(self.user()),
@@ -98,7 +98,7 @@ impl Generator {
 
     fn call(&mut self) -> Call {
         if self.is_enabled {
-            // Tokens are worth nothing before they are asked for.
+            // Root needs a new token.
             if self.is_locked_out && self.rng.random_bool(0.2) {
                 return Call::Authenticate(pb::AuthenticateRequest {
                     name: "root".into(),
@@ -108,7 +108,7 @@ impl Generator {
             if self.rng.random_bool(0.08) {
                 return self.authenticate();
             }
-        } else if self.made > FREE && self.rng.random_bool(0.3) {
+        } else if self.made > CALLS_BEFORE_AUTH && self.rng.random_bool(0.3) {
             return Call::Enable;
         }
         match self.rng.random_range(0..100) {
@@ -121,7 +121,7 @@ impl Generator {
 
     fn authenticate(&mut self) -> Call {
         let name = self.user();
-        // The password that a user has is that of its name, unless it was changed.
+        // A user's password is derived from its name, unless it was changed.
         let right = format!("p{}", name.chars().last().unwrap_or('0'));
         let password = match self.rng.random_range(0..10) {
             0 => String::new(),
@@ -276,7 +276,7 @@ impl Generator {
             }),
             8 => Call::Leader(proto::v3electionpb::LeaderRequest { name }),
             9 => Call::Unlock(proto::v3lockpb::UnlockRequest { key: name }),
-            // Only one lease ever asks for this name, so nobody has to wait.
+            // Only one lease ever locks this name, so the call never blocks.
             _ => Call::Lock(proto::v3lockpb::LockRequest { name, lease: 9 }),
         }
     }
@@ -285,7 +285,7 @@ impl Generator {
         let count = self.rng.random_range(0..3);
         let mut puts = 0;
         let ops = (0..count).map(|_| match self.rng.random_range(0..8) {
-            // Two puts of one key are refused for another reason.
+            // Two puts of one key would be rejected as duplicates.
             0..3 if puts == 0 => {
                 puts += 1;
                 Request::RequestPut(self.put())
@@ -342,8 +342,7 @@ impl Generator {
         }
     }
 
-    /// A range that may be asked for. Whether one that holds nothing is permitted depends in etcd on
-    /// how its tree happens to have grown.
+    /// A non-empty range. Whether etcd permits an empty one depends on the shape of its interval tree.
     fn range(&mut self) -> (Bytes, Bytes) {
         loop {
             let (key, end) = self.any_range();
@@ -353,7 +352,7 @@ impl Generator {
         }
     }
 
-    /// Mostly one key; sometimes a range, also one to the end, or one that is none.
+    /// Usually one key; sometimes a bounded, open-ended or empty range.
     fn any_range(&mut self) -> (Bytes, Bytes) {
         let key = Bytes::from(self.key());
         let end = match self.rng.random_range(0..10) {

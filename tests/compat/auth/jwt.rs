@@ -1,4 +1,4 @@
-//! Tokens signed by one server count for the other.
+//! JWTs signed by either server are accepted by the other.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use super::Side;
 use super::call::{Call, Caller};
 use crate::pair::Servers;
 
-/// Keys that guard nothing, in forms that nothing here makes: PKCS #1 and SEC 1.
+/// Test-only keys, in formats that the tests cannot generate: PKCS #1 and SEC 1.
 const RSA: &str = include_str!("rsa.pem");
 const EC: &str = include_str!("ec.pem");
 
-/// Who is in charge, and then everybody has to say who they are.
+/// Creates root and enables authentication.
 fn begin() -> [Call; 3] {
     [
         Call::UserAdd(pb::AuthUserAddRequest {
@@ -45,8 +45,8 @@ async fn exchange(servers: &Servers, option: &str) {
     });
     for side in &mut sides {
         for call in begin().iter().chain([&login]) {
-            let answer = side.send(&Caller::Nobody, call).await;
-            assert!(answer.starts_with("Ok"), "{option}: {call:?}: {answer}");
+            let response = side.send(&Caller::Anonymous, call).await;
+            assert!(response.starts_with("Ok"), "{option}: {call:?}: {response}");
         }
     }
     let tokens = sides.each_ref().map(|side| side.tokens["root"].clone());
@@ -59,32 +59,32 @@ async fn exchange(servers: &Servers, option: &str) {
     let mut seen = BTreeMap::new();
     for side in &mut sides {
         side.tokens = BTreeMap::new();
-        let mut told = Vec::new();
+        let mut results = Vec::new();
         for token in tokens.iter().chain([&broken, &"none".to_owned()]) {
-            told.push(side.send(&Caller::Token(token.clone()), &put).await);
+            results.push(side.send(&Caller::Token(token.clone()), &put).await);
         }
-        // A token is of a revision of the tables, and not of later ones.
+        // A token is valid only for the auth revision at which it was issued.
         let by = Caller::Token(tokens[1].clone());
-        told.push(side.send(&by, &change).await);
-        told.push(side.send(&by, &put).await);
-        told.push(side.send(&by, &Call::RoleList).await);
-        *seen.entry(told).or_insert(0) += 1;
+        results.push(side.send(&by, &change).await);
+        results.push(side.send(&by, &put).await);
+        results.push(side.send(&by, &Call::RoleList).await);
+        *seen.entry(results).or_insert(0) += 1;
     }
     assert_eq!(seen.len(), 1, "{option}: {seen:#?}");
-    let told = seen.keys().next().unwrap();
+    let results = seen.keys().next().unwrap();
     assert!(
-        told[0].starts_with("Ok") && told[1].starts_with("Ok"),
-        "{told:#?}"
+        results[0].starts_with("Ok") && results[1].starts_with("Ok"),
+        "{results:#?}"
     );
-    assert!(told[2].contains("invalid auth token"), "{told:#?}");
+    assert!(results[2].contains("invalid auth token"), "{results:#?}");
     assert!(
-        told[5].contains("revision of auth store is old"),
-        "{told:#?}"
+        results[5].contains("revision of auth store is old"),
+        "{results:#?}"
     );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn tokens_of_one_count_for_the_other() {
+async fn each_server_accepts_the_others_tokens() {
     let servers = Servers::find().unwrap();
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str, content: &str| {

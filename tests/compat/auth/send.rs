@@ -1,4 +1,4 @@
-//! Sends a call, and makes a text of what was answered.
+//! Sends a call and formats its response as text.
 
 use std::fmt::Debug;
 
@@ -17,10 +17,10 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::call::Call;
 
-/// What is not compared: what a server makes up by itself.
-const MADE_UP: [&str; 4] = ["cluster_id: ", "member_id: ", "raft_term: ", "ttl: "];
+/// Server-generated fields, which are not compared.
+const GENERATED_FIELDS: [&str; 4] = ["cluster_id: ", "member_id: ", "raft_term: ", "ttl: "];
 
-/// The answer, and a token if one was given.
+/// Returns the response, and the token if one was issued.
 pub(crate) async fn send(
     channel: &Channel,
     token: Option<&str>,
@@ -33,95 +33,95 @@ pub(crate) async fn send(
     let maintenance = &mut MaintenanceClient::new(channel.clone());
     let mut given = None;
     /// Sends a request with the token.
-    macro_rules! ask {
+    macro_rules! rpc {
         ($client:ident.$method:ident($request:expr)) => {
             $client.$method(with(token, $request)).await
         };
     }
-    let answer = match call.clone() {
-        Call::Enable => text(ask!(auth.auth_enable(pb::AuthEnableRequest {}))),
-        Call::Disable => text(ask!(auth.auth_disable(pb::AuthDisableRequest {}))),
-        Call::AuthStatus => text(ask!(auth.auth_status(pb::AuthStatusRequest {}))),
+    let response = match call.clone() {
+        Call::Enable => text(rpc!(auth.auth_enable(pb::AuthEnableRequest {}))),
+        Call::Disable => text(rpc!(auth.auth_disable(pb::AuthDisableRequest {}))),
+        Call::AuthStatus => text(rpc!(auth.auth_status(pb::AuthStatusRequest {}))),
         Call::Authenticate(request) => {
-            let answered = ask!(auth.authenticate(request));
-            text(answered.map(|answer| {
-                let (metadata, mut answer, extensions) = answer.into_parts();
-                given = Some(std::mem::take(&mut answer.token));
-                Response::from_parts(metadata, answer, extensions)
+            let result = rpc!(auth.authenticate(request));
+            text(result.map(|response| {
+                let (metadata, mut response, extensions) = response.into_parts();
+                given = Some(std::mem::take(&mut response.token));
+                Response::from_parts(metadata, response, extensions)
             }))
         }
-        Call::UserAdd(request) => text(ask!(auth.user_add(request))),
-        Call::UserDelete(request) => text(ask!(auth.user_delete(request))),
-        Call::UserChangePassword(request) => text(ask!(auth.user_change_password(request))),
-        Call::UserGrantRole(request) => text(ask!(auth.user_grant_role(request))),
-        Call::UserRevokeRole(request) => text(ask!(auth.user_revoke_role(request))),
-        Call::UserGet(request) => text(ask!(auth.user_get(request))),
-        Call::UserList => text(ask!(auth.user_list(pb::AuthUserListRequest {}))),
-        Call::RoleAdd(request) => text(ask!(auth.role_add(request))),
-        Call::RoleDelete(request) => text(ask!(auth.role_delete(request))),
-        Call::RoleGrantPermission(request) => text(ask!(auth.role_grant_permission(request))),
-        Call::RoleRevokePermission(request) => text(ask!(auth.role_revoke_permission(request))),
-        Call::RoleGet(request) => text(ask!(auth.role_get(request))),
-        Call::RoleList => text(ask!(auth.role_list(pb::AuthRoleListRequest {}))),
-        Call::Put(request) => text(ask!(kv.put(request))),
-        Call::Range(request) => text(ask!(kv.range(request))),
-        Call::RangeStream(request) => first(ask!(kv.range_stream(request))).await,
-        Call::DeleteRange(request) => text(ask!(kv.delete_range(request))),
-        Call::Txn(request) => text(ask!(kv.txn(request))),
-        Call::Compact(request) => text(ask!(kv.compact(request))),
+        Call::UserAdd(request) => text(rpc!(auth.user_add(request))),
+        Call::UserDelete(request) => text(rpc!(auth.user_delete(request))),
+        Call::UserChangePassword(request) => text(rpc!(auth.user_change_password(request))),
+        Call::UserGrantRole(request) => text(rpc!(auth.user_grant_role(request))),
+        Call::UserRevokeRole(request) => text(rpc!(auth.user_revoke_role(request))),
+        Call::UserGet(request) => text(rpc!(auth.user_get(request))),
+        Call::UserList => text(rpc!(auth.user_list(pb::AuthUserListRequest {}))),
+        Call::RoleAdd(request) => text(rpc!(auth.role_add(request))),
+        Call::RoleDelete(request) => text(rpc!(auth.role_delete(request))),
+        Call::RoleGrantPermission(request) => text(rpc!(auth.role_grant_permission(request))),
+        Call::RoleRevokePermission(request) => text(rpc!(auth.role_revoke_permission(request))),
+        Call::RoleGet(request) => text(rpc!(auth.role_get(request))),
+        Call::RoleList => text(rpc!(auth.role_list(pb::AuthRoleListRequest {}))),
+        Call::Put(request) => text(rpc!(kv.put(request))),
+        Call::Range(request) => text(rpc!(kv.range(request))),
+        Call::RangeStream(request) => first(rpc!(kv.range_stream(request))).await,
+        Call::DeleteRange(request) => text(rpc!(kv.delete_range(request))),
+        Call::Txn(request) => text(rpc!(kv.txn(request))),
+        Call::Compact(request) => text(rpc!(kv.compact(request))),
         Call::Watch(request) => {
             let watch = &mut WatchClient::new(channel.clone());
             let request = pb::WatchRequest {
                 request_union: Some(RequestUnion::CreateRequest(request)),
             };
-            first(ask!(watch.watch(tokio_stream::once(request)))).await
+            first(rpc!(watch.watch(tokio_stream::once(request)))).await
         }
-        Call::LeaseGrant(request) => text(ask!(lease.lease_grant(request))),
-        Call::LeaseRevoke(request) => text(ask!(lease.lease_revoke(request))),
+        Call::LeaseGrant(request) => text(rpc!(lease.lease_grant(request))),
+        Call::LeaseRevoke(request) => text(rpc!(lease.lease_revoke(request))),
         Call::LeaseKeepAlive(request) => {
-            first(ask!(lease.lease_keep_alive(tokio_stream::once(request)))).await
+            first(rpc!(lease.lease_keep_alive(tokio_stream::once(request)))).await
         }
         Call::LeaseTimeToLive(request) => {
-            // In which order the keys come is not settled.
-            text(ask!(lease.lease_time_to_live(request)).map(|answer| {
-                let (metadata, mut answer, extensions) = answer.into_parts();
-                answer.keys.sort();
-                Response::from_parts(metadata, answer, extensions)
+            // The order of the keys is unspecified.
+            text(rpc!(lease.lease_time_to_live(request)).map(|response| {
+                let (metadata, mut response, extensions) = response.into_parts();
+                response.keys.sort();
+                Response::from_parts(metadata, response, extensions)
             }))
         }
-        // In the order of their ends, which each server reckons by itself.
-        Call::LeaseLeases => text(ask!(lease.lease_leases(pb::LeaseLeasesRequest {})).map(
-            |answer| {
-                let (metadata, mut answer, extensions) = answer.into_parts();
-                answer.leases.sort_by_key(|lease| lease.id);
-                Response::from_parts(metadata, answer, extensions)
+        // Leases are listed by expiry time, which differs between the servers.
+        Call::LeaseLeases => text(rpc!(lease.lease_leases(pb::LeaseLeasesRequest {})).map(
+            |response| {
+                let (metadata, mut response, extensions) = response.into_parts();
+                response.leases.sort_by_key(|lease| lease.id);
+                Response::from_parts(metadata, response, extensions)
             },
         )),
-        Call::MemberList => outcome(ask!(cluster.member_list(pb::MemberListRequest::default()))),
-        Call::MemberPromote => outcome(ask!(
+        Call::MemberList => outcome(rpc!(cluster.member_list(pb::MemberListRequest::default()))),
+        Call::MemberPromote => outcome(rpc!(
             cluster.member_promote(pb::MemberPromoteRequest { id: 1 })
         )),
-        Call::Status => outcome(ask!(maintenance.status(pb::StatusRequest {}))),
-        Call::HashKv => text(ask!(maintenance.hash_kv(pb::HashKvRequest::default()))),
-        Call::Defragment => outcome(ask!(maintenance.defragment(pb::DefragmentRequest {}))),
-        Call::MoveLeader => outcome(ask!(
+        Call::Status => outcome(rpc!(maintenance.status(pb::StatusRequest {}))),
+        Call::HashKv => text(rpc!(maintenance.hash_kv(pb::HashKvRequest::default()))),
+        Call::Defragment => outcome(rpc!(maintenance.defragment(pb::DefragmentRequest {}))),
+        Call::MoveLeader => outcome(rpc!(
             maintenance.move_leader(pb::MoveLeaderRequest { target_id: 1 })
         )),
-        Call::Alarm(request) => text(ask!(maintenance.alarm(request))),
+        Call::Alarm(request) => text(rpc!(maintenance.alarm(request))),
         Call::Lock(request) => {
             let lock = &mut LockClient::new(channel.clone());
-            text(ask!(lock.lock(request)))
+            text(rpc!(lock.lock(request)))
         }
         Call::Unlock(request) => {
             let lock = &mut LockClient::new(channel.clone());
-            text(ask!(lock.unlock(request)))
+            text(rpc!(lock.unlock(request)))
         }
         Call::Leader(request) => {
             let election = &mut ElectionClient::new(channel.clone());
-            text(ask!(election.leader(request)))
+            text(rpc!(election.leader(request)))
         }
     };
-    (answer, given)
+    (response, given)
 }
 
 fn with<T>(token: Option<&str>, message: T) -> Request<T> {
@@ -134,24 +134,24 @@ fn with<T>(token: Option<&str>, message: T) -> Request<T> {
     request
 }
 
-fn text<T: Debug>(answered: Result<Response<T>, Status>) -> String {
-    match answered {
-        Ok(answer) => format!("Ok {}", masked(&format!("{:?}", answer.get_ref()))),
+fn text<T: Debug>(result: Result<Response<T>, Status>) -> String {
+    match result {
+        Ok(response) => format!("Ok {}", masked(&format!("{:?}", response.get_ref()))),
         Err(status) => format!("Err {:?} {}", status.code(), status.message()),
     }
 }
 
-/// Whether it was done, where what is told differs between servers.
-fn outcome<T: Debug>(answered: Result<Response<T>, Status>) -> String {
-    match answered {
+/// Only success or failure, for responses that differ between servers.
+fn outcome<T: Debug>(result: Result<Response<T>, Status>) -> String {
+    match result {
         Ok(_) => "Ok".to_owned(),
         Err(status) => text::<T>(Err(status)),
     }
 }
 
-async fn first<T: Debug>(answered: Result<Response<Streaming<T>>, Status>) -> String {
-    let mut stream = match answered {
-        Ok(answer) => answer.into_inner(),
+async fn first<T: Debug>(result: Result<Response<Streaming<T>>, Status>) -> String {
+    let mut stream = match result {
+        Ok(response) => response.into_inner(),
         Err(status) => return text::<T>(Err(status)),
     };
     match stream.message().await {
@@ -161,9 +161,9 @@ async fn first<T: Debug>(answered: Result<Response<Streaming<T>>, Status>) -> St
     }
 }
 
-/// The text with a mark for the numbers that are not compared.
+/// Replaces the values of server-generated fields with a marker.
 fn masked(text: &str) -> String {
-    MADE_UP.iter().fold(text.to_owned(), |text, name| {
+    GENERATED_FIELDS.iter().fold(text.to_owned(), |text, name| {
         let mut parts = text.split(name);
         let head = parts.next().unwrap_or_default().to_owned();
         parts.fold(head, |head, part| {

@@ -1,4 +1,4 @@
-//! Short names for requests, and for what a check looks at.
+//! Request builders and response accessors for the directed cases.
 
 use bytes::Bytes;
 use proto::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
@@ -14,7 +14,7 @@ use proto::mvccpb::KeyValue;
 use crate::reply::{Item, Logs, Reply};
 use crate::step::{Step, WatchStep};
 
-/// Anything that reads as a key or a value.
+/// Converts to a key or value.
 pub(super) fn bytes(text: impl AsRef<[u8]>) -> Bytes {
     Bytes::copy_from_slice(text.as_ref())
 }
@@ -61,7 +61,7 @@ pub(super) fn range_with(
     Step::Range(request)
 }
 
-/// The same as a stream.
+/// Turns a Range into a RangeStream.
 pub(super) fn streamed(step: Step) -> Step {
     match step {
         Step::Range(request) => Step::RangeStream(request),
@@ -113,7 +113,7 @@ pub(super) fn txn<const C: usize, const S: usize, const F: usize>(
     })
 }
 
-/// A branch with as many operations as one likes.
+/// A txn whose success branch has any number of operations.
 pub(super) fn txn_of(success: Vec<Step>) -> Step {
     Step::Txn(TxnRequest {
         success: success.into_iter().map(op).collect(),
@@ -132,7 +132,7 @@ fn op(step: Step) -> RequestOp {
     RequestOp { request }
 }
 
-/// Something that [`op`] makes an operation without a union of.
+/// A step that [`op`] turns into an operation with an empty oneof.
 pub(super) fn nothing() -> Step {
     Step::Status
 }
@@ -182,17 +182,22 @@ pub(super) fn cancel(stream: u8, id: i64, wait: bool) -> Step {
     Step::Watch(WatchStep::Cancel { stream, id, wait })
 }
 
-pub(super) fn progress(stream: u8, answered: bool) -> Step {
-    Step::Watch(WatchStep::Progress { stream, answered })
+pub(super) fn progress(stream: u8, expect_response: bool) -> Step {
+    Step::Watch(WatchStep::Progress {
+        stream,
+        expect_response,
+    })
 }
 
 pub(super) fn events() -> Step {
-    Step::Quiesce { patient: true }
+    Step::Quiesce {
+        await_catch_up: true,
+    }
 }
 
 // === replies ===
 
-pub(super) fn ranged(reply: &Reply) -> &RangeResponse {
+pub(super) fn range_response(reply: &Reply) -> &RangeResponse {
     match reply {
         Reply::Range(reply) => reply,
         Reply::RangeStream { whole, .. } => whole,
@@ -201,25 +206,25 @@ pub(super) fn ranged(reply: &Reply) -> &RangeResponse {
 }
 
 pub(super) fn keys(reply: &Reply) -> Vec<String> {
-    let kvs = ranged(reply).kvs.iter();
+    let kvs = range_response(reply).kvs.iter();
     kvs.map(|kv| text(&kv.key)).collect()
 }
 
 pub(super) fn first(reply: &Reply) -> KeyValue {
-    let kv = ranged(reply).kvs.first();
+    let kv = range_response(reply).kvs.first();
     kv.cloned().unwrap_or_default()
 }
 
-pub(super) fn txned(reply: &Reply) -> &TxnResponse {
+pub(super) fn txn_response(reply: &Reply) -> &TxnResponse {
     match reply {
         Reply::Txn(reply) => reply,
         other => panic!("not a txn: {other:?}"),
     }
 }
 
-/// The range in this place of a transaction's replies.
+/// The range response at this index of a txn response.
 pub(super) fn inner(reply: &Reply, at: usize) -> RangeResponse {
-    match txned(reply)
+    match txn_response(reply)
         .responses
         .get(at)
         .and_then(|op| op.response.clone())
@@ -249,31 +254,31 @@ pub(super) fn revision(reply: &Reply) -> i64 {
         Reply::Status(r) => &r.header,
         Reply::Lock(r) => &r.header,
         Reply::Unlock(r) => &r.header,
-        other => panic!("no header is looked at in {other:?}"),
+        other => panic!("no header accessor for {other:?}"),
     };
     header.as_ref().map_or(-1, |header| header.revision)
 }
 
-/// What the watch brought.
+/// The items that a watch received.
 pub(super) fn items(reply: &Reply, stream: u8, id: i64) -> Vec<Item> {
     let logs: &Logs = match reply {
         Reply::Logs(logs) => logs,
-        other => panic!("not what watches brought: {other:?}"),
+        other => panic!("not watch logs: {other:?}"),
     };
     logs.get(&(stream, id)).cloned().unwrap_or_default()
 }
 
 /// The events of a watch as `PUT a=v@3`, without its create and cancel.
-pub(super) fn told(reply: &Reply, stream: u8, id: i64) -> Vec<String> {
+pub(super) fn event_texts(reply: &Reply, stream: u8, id: i64) -> Vec<String> {
     let items = items(reply, stream, id);
     let events = items.iter().filter_map(|item| match item {
         Item::Event(event) => Some(event),
         _ => None,
     });
-    let tell = |event: &proto::mvccpb::Event| {
+    let format_event = |event: &proto::mvccpb::Event| {
         let kv = event.kv.clone().unwrap_or_default();
         let what = if event.r#type == 0 { "PUT" } else { "DELETE" };
         format!("{what} {}={}", text(&kv.key), text(&kv.value))
     };
-    events.map(tell).collect()
+    events.map(format_event).collect()
 }

@@ -6,7 +6,7 @@ use proto::health::health_check_response::ServingStatus;
 use tonic::Code::{DataLoss, InvalidArgument, NotFound, ResourceExhausted};
 
 use super::build::{delete, get, grant, keys, put, range, revision, txn_of};
-use super::{Case, Expect, alone, holds, refused};
+use super::{Case, Expect, holds, pintle_only, rejected};
 use crate::ids::THIS_MEMBER;
 use crate::reply::Reply;
 use crate::step::Step;
@@ -60,16 +60,16 @@ fn alarm_cases() -> Vec<Case> {
     use AlarmType::{Corrupt, None, Nospace};
     vec![
         holds("no alarm is listed at first", |_| vec![list(None)], |reply, _| alarms(reply).is_empty()),
-        holds("raising tells the alarm", |_| vec![raise(Nospace)], |reply, _| alarms(reply) == [AlarmMember { member_id: THIS_MEMBER, alarm: Nospace as i32 }]),
-        holds("raising twice tells it again", |_| vec![raise(Nospace), raise(Nospace), list(None)], |reply, _| alarms(reply).len() == 1),
+        holds("raising reports the alarm", |_| vec![raise(Nospace)], |reply, _| alarms(reply) == [AlarmMember { member_id: THIS_MEMBER, alarm: Nospace as i32 }]),
+        holds("raising twice reports it again", |_| vec![raise(Nospace), raise(Nospace), list(None)], |reply, _| alarms(reply).len() == 1),
         holds("NONE lists all kinds", |_| vec![raise(Nospace), raise(Corrupt), list(None)], |reply, _| alarms(reply).len() == 2),
         holds("a kind lists its own", |_| vec![raise(Nospace), raise(Corrupt), list(Corrupt)], |reply, _| alarms(reply).len() == 1),
         holds("raising NONE does nothing", |_| vec![raise(None), list(None)], |reply, _| alarms(reply).is_empty()),
-        holds("disarming tells what was disarmed", |_| vec![raise(Nospace), disarm(Nospace)], |reply, _| alarms(reply).len() == 1),
-        holds("disarming what is not raised tells nothing", |_| vec![disarm(Nospace)], |reply, _| alarms(reply).is_empty()),
-        holds("an alarm of a member that is not there is kept too", |_| vec![alarm(AlarmAction::Activate, 0x0123_4567_89ab_cdef, Nospace), list(None)], |reply, _| alarms(reply).len() == 1),
-        alone("an action that nobody knows is refused", |_| vec![Step::Alarm(AlarmRequest { action: 3, ..AlarmRequest::default() })], Expect::Refused(InvalidArgument, "etcdserver: unknown alarm action")),
-        holds("status tells alarms as text", |_| vec![raise(Nospace), Step::Status], |reply, _| status(reply).errors == [format!("memberID:{THIS_MEMBER} alarm:NOSPACE")]),
+        holds("disarming reports what was disarmed", |_| vec![raise(Nospace), disarm(Nospace)], |reply, _| alarms(reply).len() == 1),
+        holds("disarming what is not raised reports nothing", |_| vec![disarm(Nospace)], |reply, _| alarms(reply).is_empty()),
+        holds("an alarm of an unknown member is kept too", |_| vec![alarm(AlarmAction::Activate, 0x0123_4567_89ab_cdef, Nospace), list(None)], |reply, _| alarms(reply).len() == 1),
+        pintle_only("an unknown action is rejected", |_| vec![Step::Alarm(AlarmRequest { action: 3, ..AlarmRequest::default() })], Expect::Rejected(InvalidArgument, "etcdserver: unknown alarm action")),
+        holds("status reports alarms as text", |_| vec![raise(Nospace), Step::Status], |reply, _| status(reply).errors == [format!("memberID:{THIS_MEMBER} alarm:NOSPACE")]),
         holds("also those of no member and no known kind", |_| vec![Step::Alarm(AlarmRequest { action: 1, member_id: 0, alarm: 99 }), Step::Status], |reply, _| status(reply).errors == ["alarm:99"]),
     ]
 }
@@ -78,16 +78,16 @@ fn alarm_cases() -> Vec<Case> {
 fn blocked() -> Vec<Case> {
     use AlarmType::{Corrupt, Nospace};
     vec![
-        refused("NOSPACE refuses a put", |_| vec![raise(Nospace), put("a", "1")], ResourceExhausted, NO_SPACE),
-        refused("NOSPACE refuses a txn with a put", |_| vec![raise(Nospace), txn_of(vec![get("a"), put("a", "1")])], ResourceExhausted, NO_SPACE),
-        refused("NOSPACE refuses a grant", |_| vec![raise(Nospace), grant(7, 1000)], ResourceExhausted, NO_SPACE),
+        rejected("NOSPACE rejects a put", |_| vec![raise(Nospace), put("a", "1")], ResourceExhausted, NO_SPACE),
+        rejected("NOSPACE rejects a txn with a put", |_| vec![raise(Nospace), txn_of(vec![get("a"), put("a", "1")])], ResourceExhausted, NO_SPACE),
+        rejected("NOSPACE rejects a grant", |_| vec![raise(Nospace), grant(7, 1000)], ResourceExhausted, NO_SPACE),
         holds("NOSPACE lets reads through", |_| vec![put("a", "1"), raise(Nospace), range("\0", "\0")], |reply, _| keys(reply) == ["a"]),
         holds("NOSPACE lets deletes through", |_| vec![put("a", "1"), raise(Nospace), delete("a", "")], |reply, r| revision(reply) == r + 2),
         holds("NOSPACE lets a txn of deletes through", |_| vec![put("a", "1"), raise(Nospace), txn_of(vec![delete("a", "")])], |reply, r| revision(reply) == r + 2),
-        holds("writes go on once it is disarmed", |_| vec![raise(Nospace), disarm(Nospace), put("a", "1")], |reply, r| revision(reply) == r + 1),
-        refused("CORRUPT refuses a put", |_| vec![raise(Corrupt), put("a", "1")], DataLoss, CORRUPT),
-        refused("CORRUPT refuses a delete", |_| vec![raise(Corrupt), delete("a", "")], DataLoss, CORRUPT),
-        refused("CORRUPT refuses a grant", |_| vec![raise(Corrupt), grant(7, 1000)], DataLoss, CORRUPT),
+        holds("writes resume once it is disarmed", |_| vec![raise(Nospace), disarm(Nospace), put("a", "1")], |reply, r| revision(reply) == r + 1),
+        rejected("CORRUPT rejects a put", |_| vec![raise(Corrupt), put("a", "1")], DataLoss, CORRUPT),
+        rejected("CORRUPT rejects a delete", |_| vec![raise(Corrupt), delete("a", "")], DataLoss, CORRUPT),
+        rejected("CORRUPT rejects a grant", |_| vec![raise(Corrupt), grant(7, 1000)], DataLoss, CORRUPT),
         holds("CORRUPT lets reads through", |_| vec![put("a", "1"), raise(Corrupt), get("a")], |reply, _| keys(reply) == ["a"]),
     ]
 }
@@ -113,7 +113,7 @@ fn others() -> Vec<Case> {
         holds("auth is off", |_| vec![Step::AuthStatus], |reply, _| matches!(reply, Reply::AuthStatus(reply) if !reply.enabled && reply.auth_revision == 1)),
         holds("the server is healthy", |_| vec![Step::Health(String::new())], healthy),
         holds("a health watch begins with the state", |_| vec![Step::HealthWatch(String::new())], healthy),
-        refused("an unknown service has no health", |_| vec![Step::Health("etcdserverpb.KV".to_owned())], NotFound, "unknown service"),
-        holds("a health watch of an unknown service says so", |_| vec![Step::HealthWatch("x".to_owned())], |reply, _| matches!(reply, Reply::Health(reply) if reply.status == ServingStatus::ServiceUnknown as i32)),
+        rejected("an unknown service has no health", |_| vec![Step::Health("etcdserverpb.KV".to_owned())], NotFound, "unknown service"),
+        holds("a health watch reports an unknown service", |_| vec![Step::HealthWatch("x".to_owned())], |reply, _| matches!(reply, Reply::Health(reply) if reply.status == ServingStatus::ServiceUnknown as i32)),
     ]
 }

@@ -1,7 +1,7 @@
 //! Locks and elections.
 //!
-//! A name for contention gets leases with ids of our own only: ids that a server picks stand in
-//! the keys, and would sort differently on the two sides.
+//! Contended names use only client-chosen lease IDs. IDs are part of the keys, and server-picked ones would sort
+//! differently on the two sides.
 
 use bytes::Bytes;
 use proto::etcdserverpb::LeaseRevokeRequest;
@@ -21,7 +21,7 @@ const LOCKS: [&str; 3] = ["lock", "l", "c/1"];
 const ELECTIONS: [&str; 3] = ["elect", "e", "c/2"];
 
 impl Generator {
-    /// A lease of our own that lives; 4242 never does.
+    /// A live lease with a client-chosen ID, or else 4242, which never exists.
     fn own_lease(&mut self) -> i64 {
         let own = self.model.leases.iter().copied();
         let own: Vec<i64> = own.filter(|lease| !is_picked(*lease)).collect();
@@ -56,13 +56,13 @@ impl Generator {
         let held = self.model.locks.choose(&mut self.rng);
         let key = match held.map(|lock| lock.key.clone()) {
             Some(key) if self.rng.random_bool(0.9) => key,
-            _ if self.nasty() => Bytes::new(),
+            _ if self.edge_case() => Bytes::new(),
             _ => self.key(),
         };
         Step::Unlock(UnlockRequest { key })
     }
 
-    /// A lock under a lease that the server makes, which would end by itself after 60 s.
+    /// A lock under a lease that the server grants, which would expire after 60 s.
     fn session_lock(&mut self) -> Vec<Step> {
         let lease = self.model.pick();
         self.model.picked_stored = true;
@@ -141,8 +141,8 @@ impl Generator {
         Step::Campaign { request, waits }
     }
 
-    /// What a new leader does with its key, sometimes.
-    pub(super) fn reign(&mut self, leader: &LeaderKey) -> Vec<Step> {
+    /// Optional follow-up steps of a new leader.
+    pub(super) fn leader_steps(&mut self, leader: &LeaderKey) -> Vec<Step> {
         let mut steps = Vec::new();
         if self.rng.random_bool(0.5) {
             steps.push(Step::Proclaim(ProclaimRequest {
@@ -174,7 +174,7 @@ impl Generator {
             rev: 3,
             lease: 1,
         });
-        if self.nasty() {
+        if self.edge_case() {
             match self.rng.random_range(0..4) {
                 0 => leader.rev += 1,
                 1 => leader.lease = 4242,

@@ -1,4 +1,4 @@
-//! Keys, ranges, values and numbers: a small space, so that requests meet.
+//! Keys, ranges, values and numbers, from a small space so that requests collide.
 
 use bytes::Bytes;
 use rand::Rng;
@@ -27,10 +27,10 @@ pub(super) const KEYS: [&[u8]; 16] = [
     b"z",
 ];
 
-/// The largest request that etcd takes by default, in bytes.
+/// etcd's default request size limit, in bytes.
 const MAX_REQUEST: usize = 1_572_864;
 
-/// The largest message that gRPC takes then.
+/// The corresponding gRPC message size limit.
 const MAX_MESSAGE: usize = MAX_REQUEST + 512 * 1024;
 
 impl Generator {
@@ -68,8 +68,8 @@ impl Generator {
         (key, end)
     }
 
-    /// The same, with an empty key, or an end at or before the key.
-    pub(super) fn nasty_range(&mut self) -> (Bytes, Bytes) {
+    /// A range with an empty key, or an end at or before the key.
+    pub(super) fn edge_range(&mut self) -> (Bytes, Bytes) {
         let (key, end) = self.key_range();
         match self.rng.random_range(0..6) {
             0 => (Bytes::new(), end),
@@ -81,7 +81,7 @@ impl Generator {
         }
     }
 
-    /// Small as a rule.
+    /// Usually small.
     pub(super) fn value(&mut self) -> Bytes {
         match self.rng.random_range(0..20) {
             0..2 => Bytes::new(),
@@ -109,7 +109,7 @@ impl Generator {
         Bytes::from(vec![b'h'; *size])
     }
 
-    /// A revision to read at: mostly the latest, else one that is there.
+    /// A revision to read at: usually the latest, otherwise an available one.
     pub(super) fn revision(&mut self) -> i64 {
         if self.rng.random_bool(0.6) {
             return 0;
@@ -119,8 +119,8 @@ impl Generator {
             .random_range(first..=self.model.revision.max(first))
     }
 
-    /// A revision that is not there, or at an edge.
-    pub(super) fn nasty_revision(&mut self) -> i64 {
+    /// An unavailable or boundary revision.
+    pub(super) fn edge_revision(&mut self) -> i64 {
         let (revision, compacted) = (self.model.revision, self.model.compacted);
         let choices = [
             revision,
@@ -137,15 +137,15 @@ impl Generator {
         *choices.choose(&mut self.rng).expect("there are choices")
     }
 
-    /// A number where only small ones make sense.
-    pub(super) fn nasty_number(&mut self) -> i64 {
+    /// An extreme value for a field that is normally small.
+    pub(super) fn edge_number(&mut self) -> i64 {
         let choices = [0, 1, 2, -1, -7, i64::MAX, i64::MAX - 1, i64::MIN, 1 << 40];
         *choices.choose(&mut self.rng).expect("there are choices")
     }
 
     /// The number of an enum, which may not exist.
-    pub(super) fn choice(&mut self, known: i32, nasty: bool) -> i32 {
-        if nasty && self.rng.random_bool(0.3) {
+    pub(super) fn choice(&mut self, known: i32, edge_case: bool) -> i32 {
+        if edge_case && self.rng.random_bool(0.3) {
             let unknown = [known, known + 1, 99, -1, i32::MAX, i32::MIN];
             return *unknown.choose(&mut self.rng).expect("there are choices");
         }

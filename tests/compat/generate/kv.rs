@@ -9,14 +9,14 @@ use super::Generator;
 
 impl Generator {
     pub(super) fn range(&mut self) -> RangeRequest {
-        let nasty = self.nasty();
-        let (key, range_end) = if nasty && self.rng.random_bool(0.4) {
-            self.nasty_range()
+        let edge_case = self.edge_case();
+        let (key, range_end) = if edge_case && self.rng.random_bool(0.4) {
+            self.edge_range()
         } else {
             self.key_range()
         };
-        let revision = if nasty && self.rng.random_bool(0.4) {
-            self.nasty_revision()
+        let revision = if edge_case && self.rng.random_bool(0.4) {
+            self.edge_revision()
         } else {
             self.revision()
         };
@@ -32,20 +32,20 @@ impl Generator {
         if self.rng.random_bool(0.4) {
             request.limit = self.rng.random_range(1..6);
         }
-        if nasty && self.rng.random_bool(0.3) {
-            request.limit = self.nasty_number();
+        if edge_case && self.rng.random_bool(0.3) {
+            request.limit = self.edge_number();
         }
         if self.rng.random_bool(0.35) {
-            request.sort_order = self.choice(3, nasty);
-            request.sort_target = self.choice(5, nasty);
+            request.sort_order = self.choice(3, edge_case);
+            request.sort_target = self.choice(5, edge_case);
         }
         if self.rng.random_bool(0.2) {
-            self.filter_revisions(&mut request, nasty);
+            self.filter_revisions(&mut request, edge_case);
         }
         request
     }
 
-    fn filter_revisions(&mut self, request: &mut RangeRequest, nasty: bool) {
+    fn filter_revisions(&mut self, request: &mut RangeRequest, edge_case: bool) {
         let filters = [
             &mut request.min_mod_revision,
             &mut request.max_mod_revision,
@@ -54,8 +54,8 @@ impl Generator {
         ];
         for filter in filters {
             if self.rng.random_bool(0.4) {
-                *filter = if nasty {
-                    self.nasty_number()
+                *filter = if edge_case {
+                    self.edge_number()
                 } else {
                     self.rng.random_range(1..=self.model.revision.max(1))
                 };
@@ -66,8 +66,7 @@ impl Generator {
     pub(super) fn range_stream(&mut self) -> RangeRequest {
         let mut request = self.range();
         if request.sort_order == 0 {
-            // Not refused, but etcd then goes on after the last pair of a sorted chunk, and leaves
-            // out what lies between.
+            // etcd accepts this, but continues after the last pair of each sorted chunk and so skips keys.
             request.sort_target = 0;
         }
         if self.rng.random_bool(0.8) {
@@ -82,7 +81,7 @@ impl Generator {
     }
 
     pub(super) fn put(&mut self) -> PutRequest {
-        let nasty = self.nasty();
+        let edge_case = self.edge_case();
         let mut request = PutRequest {
             key: self.key(),
             value: self.value(),
@@ -100,14 +99,14 @@ impl Generator {
             request.ignore_lease = true;
             request.lease = 0;
         }
-        if nasty {
+        if edge_case {
             match self.rng.random_range(0..60) {
                 0..10 => request.key = Bytes::new(),
-                10..25 => request.lease = self.nasty_lease(),
+                10..25 => request.lease = self.edge_lease(),
                 25..35 => request.ignore_value = true,
                 35..45 => {
                     request.ignore_lease = true;
-                    request.lease = self.nasty_lease();
+                    request.lease = self.edge_lease();
                 }
                 45..46 => request.value = self.huge_value(),
                 46..52 => request.key = self.long_key(),
@@ -123,7 +122,7 @@ impl Generator {
         key.into()
     }
 
-    /// A lease that lives, if there is one that may be stored.
+    /// A live lease that may be attached, if any.
     pub(super) fn lease_to_attach(&mut self) -> i64 {
         let stored = self.model.may_store_picked;
         let leases = self.model.leases.iter().copied();
@@ -136,9 +135,9 @@ impl Generator {
     }
 
     pub(super) fn delete(&mut self) -> DeleteRangeRequest {
-        let nasty = self.nasty();
-        let (key, range_end) = if nasty {
-            self.nasty_range()
+        let edge_case = self.edge_case();
+        let (key, range_end) = if edge_case {
+            self.edge_range()
         } else if self.rng.random_bool(0.5) {
             (self.key(), Bytes::new())
         } else {
@@ -152,8 +151,8 @@ impl Generator {
     }
 
     pub(super) fn compaction(&mut self) -> CompactionRequest {
-        let mut revision = if self.nasty() {
-            self.nasty_revision()
+        let mut revision = if self.edge_case() {
+            self.edge_revision()
         } else {
             let first = self.model.compacted + 1;
             self.rng

@@ -1,4 +1,4 @@
-//! Leases: granted under ids of our own or picked ones, kept alive, looked at, revoked.
+//! Lease steps: grant with client-chosen or server-picked IDs, keepalive, time to live, revoke.
 
 use proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest};
 use rand::Rng;
@@ -10,7 +10,7 @@ use crate::step::Step;
 /// Ids that the client chooses: few, so that they are used again.
 const IDS: [i64; 10] = [1, 2, 3, 4, 5, 0x1234, -3, -77, i64::MAX, i64::MIN];
 
-/// The longest TTL there is, in seconds.
+/// The maximum TTL, in seconds.
 const MAX_TTL: i64 = 9_000_000_000;
 
 impl Generator {
@@ -42,14 +42,14 @@ impl Generator {
         } else {
             self.own_id()
         };
-        if self.nasty() {
+        if self.edge_case() {
             let over = [MAX_TTL + 1, i64::MAX, MAX_TTL];
             let short = [0, -1, 1, 2, i64::MIN];
             if self.rng.random_bool(0.5) {
                 let ttl = *over.choose(&mut self.rng).expect("there are choices");
                 return vec![Step::Grant(LeaseGrantRequest { ttl, id })];
             }
-            // It would end by itself soon; it must not while anything else is compared.
+            // It would otherwise expire during a later comparison.
             let ttl = *short.choose(&mut self.rng).expect("there are choices");
             if self.model.leases.contains(&id) {
                 return vec![Step::Grant(LeaseGrantRequest { ttl, id })];
@@ -63,13 +63,13 @@ impl Generator {
         vec![Step::Grant(LeaseGrantRequest { ttl, id })]
     }
 
-    /// An id of our own, as a rule one that is free.
+    /// A client-chosen ID, usually unused.
     fn own_id(&mut self) -> i64 {
-        let lives = &self.model.leases;
+        let live = &self.model.leases;
         let free: Vec<i64> = IDS
             .iter()
             .copied()
-            .filter(|id| !lives.contains(id))
+            .filter(|id| !live.contains(id))
             .collect();
         if free.is_empty() || self.rng.random_bool(0.2) {
             return *IDS.choose(&mut self.rng).expect("there are ids");
@@ -77,17 +77,17 @@ impl Generator {
         *free.choose(&mut self.rng).expect("one is free")
     }
 
-    /// One that lives as a rule.
+    /// Usually a live lease.
     fn some_lease(&mut self) -> i64 {
-        if self.nasty() {
-            return self.nasty_lease();
+        if self.edge_case() {
+            return self.edge_lease();
         }
         let lease = self.model.leases.choose(&mut self.rng).copied();
         lease.unwrap_or(1)
     }
 
-    /// One that may or may not live, or cannot.
-    pub(super) fn nasty_lease(&mut self) -> i64 {
+    /// A lease ID that may be unknown or invalid.
+    pub(super) fn edge_lease(&mut self) -> i64 {
         let choices = [0, -1, 4242, 1, 2, 3, i64::MIN, i64::MAX];
         *choices.choose(&mut self.rng).expect("there are choices")
     }

@@ -1,4 +1,4 @@
-//! What the generator remembers of the servers' state: enough to make most requests valid.
+//! The generator's model of the servers' state: enough to make most requests valid.
 
 use proto::etcdserverpb as pb;
 use proto::etcdserverpb::alarm_request::AlarmAction;
@@ -24,13 +24,12 @@ pub(super) struct Holder {
 pub(super) struct Model {
     pub(super) revision: i64,
     pub(super) compacted: i64,
-    /// Compactions whose end nobody waited for. HashKV of such a revision tells the hash that the
-    /// compaction made once it is done, and another before.
+    /// Compactions that were not awaited. HashKV at such a revision changes when the compaction finishes.
     pub(super) lazy: Vec<i64>,
     /// Revisions of transactions that put a key which they had deleted. A compaction at one makes
     /// etcd 3.7.1 lose the put.
     pub(super) uncompactable: Vec<i64>,
-    /// Leases that live, by id or placeholder.
+    /// Live leases, by ID or placeholder.
     pub(super) leases: Vec<i64>,
     picked: i64,
     /// Whether ids picked by the server may be stored in this run; then HashKV differs.
@@ -38,7 +37,7 @@ pub(super) struct Model {
     pub(super) picked_stored: bool,
     pub(super) locks: Vec<Holder>,
     pub(super) leaders: Vec<LeaderKey>,
-    /// The alarms that were raised, and not yet taken away.
+    /// The active alarms.
     pub(super) alarms: Vec<(u64, i32)>,
     pub(super) names: u32,
 }
@@ -58,7 +57,7 @@ impl Model {
         PICKED + self.picked
     }
 
-    /// Learns from a step on which the sides agreed.
+    /// Applies a step on which the sides agreed.
     pub(super) fn observe(&mut self, step: &Step, outcome: &Outcome) {
         let Some(reply) = outcome.reply() else { return };
         match (step, reply) {

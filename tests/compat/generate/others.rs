@@ -31,22 +31,22 @@ impl Generator {
     }
 
     fn alarm(&mut self) -> AlarmRequest {
-        let nasty = self.nasty();
-        let member_id = if nasty {
-            // An id as long as a real one, so that texts which hold it are told apart.
+        let edge_case = self.edge_case();
+        let member_id = if edge_case {
+            // As long as a real ID, so that it can be recognized in messages.
             [0, 0x0123_4567_89ab_cdef][self.rng.random_range(0..2)]
         } else {
             THIS_MEMBER
         };
         AlarmRequest {
-            // etcd 3.7.1 dies of an action that does not exist.
+            // etcd 3.7.1 crashes on an unknown action.
             action: self.choice(3, false),
             member_id,
-            alarm: self.choice(3, nasty),
+            alarm: self.choice(3, edge_case),
         }
     }
 
-    /// Takes the oldest alarm away again: some hold writes up.
+    /// Disarms the oldest alarm, since some alarms block writes.
     pub(super) fn disarm(&mut self) -> Step {
         let alarm = self.model.alarms.first().copied();
         let (member_id, alarm) = alarm.unwrap_or((THIS_MEMBER, AlarmType::Nospace as i32));
@@ -58,8 +58,8 @@ impl Generator {
     }
 
     pub(super) fn hash_kv(&mut self) -> Step {
-        let revision = if self.nasty() {
-            self.nasty_revision()
+        let revision = if self.edge_case() {
+            self.edge_revision()
         } else {
             self.revision()
         };

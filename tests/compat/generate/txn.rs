@@ -1,7 +1,6 @@
 //! Transactions with compares of every kind and branches within branches.
 //!
-//! In a plain transaction no two operations of one branch touch the same key in a forbidden way;
-//! a nasty one does not care.
+//! Only edge-case transactions have operations that overlap illegally within a branch.
 
 use bytes::Bytes;
 use proto::etcdserverpb::compare::TargetUnion;
@@ -21,7 +20,7 @@ struct Used {
     deletes: Vec<(Bytes, Bytes)>,
 }
 
-/// True when `key` lies in the range.
+/// Whether `key` lies in the range.
 fn covers((from, end): &(Bytes, Bytes), key: &Bytes) -> bool {
     match &end[..] {
         [] => key == from,
@@ -30,34 +29,33 @@ fn covers((from, end): &(Bytes, Bytes), key: &Bytes) -> bool {
     }
 }
 
-/// True when a delete in the transaction ends in a zero byte, which etcd's look for overlaps takes
-/// for an empty range.
-fn deletes_unseen(request: &TxnRequest) -> bool {
+/// Whether a delete in the transaction ends in a zero byte, which etcd's overlap check treats as an empty range.
+fn has_unchecked_delete(request: &TxnRequest) -> bool {
     let mut ops = request.success.iter().chain(&request.failure);
     ops.any(|op| match &op.request {
         Some(Request::RequestDeleteRange(delete)) => delete.range_end == b"\0"[..],
-        Some(Request::RequestTxn(inner)) => deletes_unseen(inner),
+        Some(Request::RequestTxn(inner)) => has_unchecked_delete(inner),
         _ => false,
     })
 }
 
-/// Makes plain puts of those that need a key to be there. After a delete that went unseen, etcd
-/// 3.7.1 dies of them, and again at each start.
-fn forget_ignores(request: &mut TxnRequest) {
+/// Clears `ignore_value` and `ignore_lease`. After an undetected overlapping delete, they crash etcd 3.7.1, also at
+/// each later start.
+fn clear_ignore_flags(request: &mut TxnRequest) {
     for op in request.success.iter_mut().chain(&mut request.failure) {
         match &mut op.request {
             Some(Request::RequestPut(put)) => {
                 put.ignore_value = false;
                 put.ignore_lease = false;
             }
-            Some(Request::RequestTxn(inner)) => forget_ignores(inner),
+            Some(Request::RequestTxn(inner)) => clear_ignore_flags(inner),
             _ => {}
         }
     }
 }
 
-/// True when the transaction, as carried out, put a key after it had deleted it, which only a delete
-/// that etcd's look for overlaps did not see allows.
+/// Whether the executed branches put a key after deleting it, which is possible only if etcd's overlap check missed the
+/// delete.
 pub(super) fn put_what_it_deleted(request: &TxnRequest, reply: &TxnResponse) -> bool {
     fn walk(request: &TxnRequest, reply: &TxnResponse, gone: &mut Vec<(Bytes, Bytes)>) -> bool {
         let ops = if reply.succeeded {
@@ -93,13 +91,13 @@ pub(super) fn put_what_it_deleted(request: &TxnRequest, reply: &TxnResponse) -> 
 impl Generator {
     /// A transaction with at most `depth` levels.
     pub(super) fn txn(&mut self, depth: usize) -> TxnRequest {
-        let nasty = self.nasty();
-        if nasty && self.rng.random_bool(0.06) {
+        let edge_case = self.edge_case();
+        if edge_case && self.rng.random_bool(0.06) {
             return self.too_many();
         }
-        let mut request = self.level(depth, nasty, &mut Used::default(), &mut Used::default());
-        if deletes_unseen(&request) {
-            forget_ignores(&mut request);
+        let mut request = self.level(depth, edge_case, &mut Used::default(), &mut Used::default());
+        if has_unchecked_delete(&request) {
+            clear_ignore_flags(&mut request);
         }
         request
     }
@@ -107,53 +105,53 @@ impl Generator {
     fn level(
         &mut self,
         depth: usize,
-        nasty: bool,
+        edge_case: bool,
         success: &mut Used,
         failure: &mut Used,
     ) -> TxnRequest {
         let compares = self.rng.random_range(0..4);
         TxnRequest {
-            compare: (0..compares).map(|_| self.compare(nasty)).collect(),
-            success: self.branch(depth, nasty, success),
-            failure: self.branch(depth, nasty, failure),
+            compare: (0..compares).map(|_| self.compare(edge_case)).collect(),
+            success: self.branch(depth, edge_case, success),
+            failure: self.branch(depth, edge_case, failure),
         }
     }
 
-    fn branch(&mut self, depth: usize, nasty: bool, used: &mut Used) -> Vec<RequestOp> {
+    fn branch(&mut self, depth: usize, edge_case: bool, used: &mut Used) -> Vec<RequestOp> {
         let length = self.rng.random_range(0..5);
-        let ops = (0..length).map(|_| self.op(depth, nasty, used));
+        let ops = (0..length).map(|_| self.op(depth, edge_case, used));
         ops.collect()
     }
 
-    fn op(&mut self, depth: usize, nasty: bool, used: &mut Used) -> RequestOp {
-        if nasty && self.rng.random_bool(0.05) {
+    fn op(&mut self, depth: usize, edge_case: bool, used: &mut Used) -> RequestOp {
+        if edge_case && self.rng.random_bool(0.05) {
             return RequestOp { request: None };
         }
         let request = match self.rng.random_range(0..10) {
-            0..4 => self.txn_put(nasty, used),
-            4..7 => Request::RequestRange(self.txn_range(nasty)),
-            7..9 => self.txn_delete(nasty, used),
+            0..4 => self.txn_put(edge_case, used),
+            4..7 => Request::RequestRange(self.txn_range(edge_case)),
+            7..9 => self.txn_delete(edge_case, used),
             _ if depth > 1 => {
                 // Both branches of an inner transaction may touch one key, but neither may touch
                 // one that the outer branch touches before or after.
                 let (mut success, mut failure) = (used.clone(), used.clone());
-                let inner = self.level(depth - 1, nasty, &mut success, &mut failure);
+                let inner = self.level(depth - 1, edge_case, &mut success, &mut failure);
                 for branch in [success, failure] {
                     used.puts.extend(branch.puts);
                     used.deletes.extend(branch.deletes);
                 }
                 Request::RequestTxn(inner)
             }
-            _ => Request::RequestRange(self.txn_range(nasty)),
+            _ => Request::RequestRange(self.txn_range(edge_case)),
         };
         RequestOp {
             request: Some(request),
         }
     }
 
-    fn txn_range(&mut self, nasty: bool) -> RangeRequest {
+    fn txn_range(&mut self, edge_case: bool) -> RangeRequest {
         let mut request = self.range();
-        if !nasty {
+        if !edge_case {
             // A failing read would fail the whole transaction.
             request.revision = if request.revision > self.model.compacted {
                 request.revision.min(self.model.revision)
@@ -169,9 +167,9 @@ impl Generator {
         request
     }
 
-    fn txn_put(&mut self, nasty: bool, used: &mut Used) -> Request {
+    fn txn_put(&mut self, edge_case: bool, used: &mut Used) -> Request {
         let mut request = self.put();
-        if nasty {
+        if edge_case {
             return Request::RequestPut(request);
         }
         let key = self.key();
@@ -199,9 +197,9 @@ impl Generator {
         Request::RequestPut(request)
     }
 
-    fn txn_delete(&mut self, nasty: bool, used: &mut Used) -> Request {
+    fn txn_delete(&mut self, edge_case: bool, used: &mut Used) -> Request {
         let mut request = self.delete();
-        if nasty {
+        if edge_case {
             return Request::RequestDeleteRange(request);
         }
         if request.key.is_empty() {
@@ -228,9 +226,9 @@ impl Generator {
         })
     }
 
-    fn compare(&mut self, nasty: bool) -> Compare {
-        let target = self.choice(5, nasty);
-        let key = if nasty && self.rng.random_bool(0.1) {
+    fn compare(&mut self, edge_case: bool) -> Compare {
+        let target = self.choice(5, edge_case);
+        let key = if edge_case && self.rng.random_bool(0.1) {
             Bytes::new()
         } else {
             self.key()
@@ -240,9 +238,13 @@ impl Generator {
         } else {
             self.rng.random_range(0..=self.model.revision)
         };
-        let number = if nasty { self.nasty_number() } else { number };
-        // A target and another target's union is for the nasty.
-        let union = if nasty && self.rng.random_bool(0.3) {
+        let number = if edge_case {
+            self.edge_number()
+        } else {
+            number
+        };
+        // Edge case: a value that belongs to another target.
+        let union = if edge_case && self.rng.random_bool(0.3) {
             self.rng.random_range(0..6)
         } else {
             target
@@ -257,15 +259,15 @@ impl Generator {
             _ => None,
         };
         let mut compare = Compare {
-            result: self.choice(4, nasty),
+            result: self.choice(4, edge_case),
             target,
             key,
             target_union,
             range_end: Bytes::new(),
         };
         if self.rng.random_bool(0.15) {
-            (compare.key, compare.range_end) = if nasty {
-                self.nasty_range()
+            (compare.key, compare.range_end) = if edge_case {
+                self.edge_range()
             } else {
                 self.key_range()
             };
@@ -273,8 +275,7 @@ impl Generator {
         compare
     }
 
-    /// Many keys under one prefix, so that ranges have more than a few; now and then with values
-    /// of which a stream takes only some at a time.
+    /// Puts many keys under one prefix, for large ranges. Sometimes the values are large enough to split a RangeStream.
     pub(super) fn many_puts(&mut self) -> TxnRequest {
         let count = self.rng.random_range(10..60);
         let size = if self.rng.random_bool(0.2) { 20_000 } else { 3 };
@@ -292,7 +293,7 @@ impl Generator {
         }
     }
 
-    /// More than 128 operations, or just as many, on this level or by an inner one.
+    /// 128 operations or more, at this level or nested.
     fn too_many(&mut self) -> TxnRequest {
         let length = self.rng.random_range(126..131);
         let get = RequestOp {

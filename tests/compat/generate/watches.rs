@@ -1,5 +1,5 @@
-//! Rounds of watching: creates of every kind on a few streams, writes meanwhile, cancels,
-//! progress. What a server does on its own time is waited for where the next step depends on it.
+//! Watch rounds: creates of every kind on a few streams, concurrent writes, cancels and progress requests. Asynchronous
+//! work is awaited where the next step depends on it.
 
 use bytes::Bytes;
 use proto::etcdserverpb::{PutRequest, WatchCreateRequest};
@@ -44,23 +44,31 @@ impl Generator {
             steps.extend((0..writes).map(|_| self.write()));
         }
         // Watches that started in the past have caught up after this.
-        steps.push(Step::Quiesce { patient: true });
+        steps.push(Step::Quiesce {
+            await_catch_up: true,
+        });
         let writes = self.rng.random_range(3..15);
         steps.extend((0..writes).map(|_| self.write()));
         if self.rng.random_bool(0.08) {
-            steps.extend((0..3).map(|_| self.fat_write()));
+            steps.extend((0..3).map(|_| self.large_write()));
         }
-        steps.push(Step::Quiesce { patient: false });
+        steps.push(Step::Quiesce {
+            await_catch_up: false,
+        });
         self.progress(&mut steps);
         self.cancels(&mut steps, &ids);
         let writes = self.rng.random_range(1..6);
         steps.extend((0..writes).map(|_| self.write()));
         if self.rng.random_bool(0.3) {
-            steps.push(Step::Quiesce { patient: false });
+            steps.push(Step::Quiesce {
+                await_catch_up: false,
+            });
             steps.push(Step::Compact(self.compaction()));
             steps.extend((0..2).map(|_| self.write()));
         }
-        steps.push(Step::Quiesce { patient: false });
+        steps.push(Step::Quiesce {
+            await_catch_up: false,
+        });
         for stream in 0..STREAMS {
             steps.push(Step::Watch(WatchStep::Close { stream }));
         }
@@ -76,7 +84,7 @@ impl Generator {
     }
 
     /// Several of these do not fit in one response.
-    fn fat_write(&mut self) -> Step {
+    fn large_write(&mut self) -> Step {
         Step::Put(PutRequest {
             key: self.key(),
             value: Bytes::from(vec![b'f'; 700_000]),
@@ -85,9 +93,9 @@ impl Generator {
     }
 
     fn watch_request(&mut self) -> (WatchCreateRequest, bool) {
-        let nasty = self.nasty();
-        let (key, range_end) = if nasty && self.rng.random_bool(0.5) {
-            self.nasty_range()
+        let edge_case = self.edge_case();
+        let (key, range_end) = if edge_case && self.rng.random_bool(0.5) {
+            self.edge_range()
         } else {
             self.key_range()
         };
@@ -110,13 +118,13 @@ impl Generator {
         }
         if self.rng.random_bool(0.3) {
             let count = self.rng.random_range(1..3);
-            request.filters = (0..count).map(|_| self.choice(2, nasty)).collect();
+            request.filters = (0..count).map(|_| self.choice(2, edge_case)).collect();
         }
-        if nasty && self.rng.random_bool(0.5) {
-            request.start_revision = self.nasty_revision();
+        if edge_case && self.rng.random_bool(0.5) {
+            request.start_revision = self.edge_revision();
         }
-        if nasty && self.rng.random_bool(0.2) {
-            // A watch may be called -1, but then its log mixes with that of refused creates.
+        if edge_case && self.rng.random_bool(0.2) {
+            // -1 is a valid watch ID, but its log would mix with that of rejected creates.
             let ids = [-2, -3, i64::MAX, i64::MIN, 77];
             request.watch_id = *ids.choose(&mut self.rng).expect("there are ids");
         }
@@ -134,16 +142,16 @@ impl Generator {
             if self.rng.random_bool(0.1) {
                 steps.push(Step::Watch(WatchStep::Empty { stream }));
             }
-            // Every watch has caught up by now, so one request tells.
+            // Every watch has caught up by now, so one request is enough.
             steps.push(Step::Watch(WatchStep::Progress {
                 stream,
-                answered: false,
+                expect_response: false,
             }));
         }
     }
 
-    /// Cancels of watches and of nothing. A reply is waited for by the quiesce that follows, since
-    /// the generator does not know which ids are in use.
+    /// Cancels existing and unknown watches. The following quiesce awaits the responses, since the generator does not
+    /// know which IDs are in use.
     fn cancels(&mut self, steps: &mut Vec<Step>, ids: &[(u8, i64)]) {
         let count = self.rng.random_range(0..4);
         for _ in 0..count {
@@ -163,6 +171,8 @@ impl Generator {
                 wait: false,
             }));
         }
-        steps.push(Step::Quiesce { patient: false });
+        steps.push(Step::Quiesce {
+            await_catch_up: false,
+        });
     }
 }

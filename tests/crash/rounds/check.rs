@@ -1,20 +1,20 @@
-//! After a restart: what the server holds against what was promised.
+//! Checks the server's state after a restart against what it acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::load::Traces;
 use super::model::{Change, History, Model, changes};
-use super::record::{Outcome, Record, Sample, Wanted};
+use super::record::{Mutation, Outcome, Record, Sample};
 use crate::client::Client;
 
-/// What a round had, for the figures at the end.
+/// A round's counts, for the final report.
 #[derive(Debug, Default, Clone, Copy)]
-pub(crate) struct Figures {
+pub(crate) struct Stats {
     pub(crate) revisions: i64,
     pub(crate) acknowledged: usize,
     pub(crate) in_doubt: usize,
-    /// In-doubt changes that turned out to have been made.
-    pub(crate) made: usize,
+    /// In-doubt changes that turned out to be applied.
+    pub(crate) applied: usize,
     /// Samples of hashes that could be compared.
     pub(crate) hashes: usize,
 }
@@ -22,15 +22,15 @@ pub(crate) struct Figures {
 /// Checks the server against the model and a round's traces, and brings the model up to date.
 ///
 /// # Errors
-/// What was promised and is not there, or is there and was never asked for.
+/// An acknowledged change is missing, or an unrequested one is present.
 pub(crate) async fn check(
     client: &mut Client,
     model: &mut Model,
     traces: Traces,
-) -> Result<Figures, String> {
-    let said = |status: tonic::Status| format!("after the restart: {status}");
-    let (revision, pairs) = client.all().await.map_err(said)?;
-    let (compacted, events) = client.history(revision).await.map_err(said)?;
+) -> Result<Stats, String> {
+    let describe = |status: tonic::Status| format!("after the restart: {status}");
+    let (revision, pairs) = client.all().await.map_err(describe)?;
+    let (compacted, events) = client.history(revision).await.map_err(describe)?;
     let found = changes(&events)?;
     check_compaction(model, compacted, &traces.records)?;
     same(&model.history, &found, compacted, "checked before")?;
@@ -38,7 +38,7 @@ pub(crate) async fn check(
     same(&observed, &found, compacted, "observed by a watch")?;
 
     let mut expected = Expected::new(&traces.records)?;
-    let mut figures = Figures {
+    let mut stats = Stats {
         revisions: revision - model.revision,
         acknowledged: expected.acknowledged,
         in_doubt: traces
@@ -46,7 +46,7 @@ pub(crate) async fn check(
             .iter()
             .filter(|record| record.outcome == Outcome::InDoubt)
             .count(),
-        ..Figures::default()
+        ..Stats::default()
     };
     for at in model.revision + 1..=revision {
         let source = if at > compacted { &found } else { &observed };
@@ -56,7 +56,7 @@ pub(crate) async fn check(
         expected.take(at, changes, model)?;
         model.apply(at, changes)?;
     }
-    figures.made = expected.made;
+    stats.applied = expected.applied;
     if let Some((at, record)) = expected.acknowledged_at.pop_first() {
         return Err(format!(
             "acknowledged at {at}, and gone (now {revision}): {record:?}"
@@ -64,13 +64,13 @@ pub(crate) async fn check(
     }
     model.compact(compacted);
     model.check_pairs(&pairs)?;
-    let leases = client.leases().await.map_err(said)?;
+    let leases = client.leases().await.map_err(describe)?;
     check_leases(model, &leases, &traces.records)?;
-    figures.hashes = check_hashes(client, compacted, &traces.samples).await?;
-    Ok(figures)
+    stats.hashes = check_hashes(client, compacted, &traces.samples).await?;
+    Ok(stats)
 }
 
-/// Every revision above the compact revision that is known already must be told the same again.
+/// Checks that every known revision above the compact revision is unchanged.
 fn same(known: &History, found: &History, compacted: i64, how: &str) -> Result<(), String> {
     for (at, changes) in known.range(compacted + 1..) {
         match found.get(at) {
@@ -89,7 +89,7 @@ fn check_compaction(model: &Model, found: i64, records: &[Record]) -> Result<(),
     let mut least = model.compacted;
     let mut most = model.compacted;
     for record in records {
-        if let Wanted::Compact(revision) = record.wanted {
+        if let Mutation::Compact(revision) = record.wanted {
             most = most.max(revision);
             if record.outcome != Outcome::InDoubt {
                 least = least.max(revision);
@@ -104,12 +104,12 @@ fn check_compaction(model: &Model, found: i64, records: &[Record]) -> Result<(),
     }
 }
 
-/// What the new revisions must be made of.
+/// The requests that the new revisions must come from.
 struct Expected<'a> {
     acknowledged_at: BTreeMap<i64, &'a Record>,
     in_doubt: VecDeque<&'a Record>,
     acknowledged: usize,
-    made: usize,
+    applied: usize,
 }
 
 impl<'a> Expected<'a> {
@@ -118,7 +118,7 @@ impl<'a> Expected<'a> {
             acknowledged_at: BTreeMap::new(),
             in_doubt: VecDeque::new(),
             acknowledged: 0,
-            made: 0,
+            applied: 0,
         };
         for record in records {
             match record.outcome {
@@ -126,26 +126,26 @@ impl<'a> Expected<'a> {
                 Outcome::InDoubt => {}
             }
             match (&record.wanted, record.outcome) {
-                (Wanted::Write { .. }, Outcome::Done(at)) => {
+                (Mutation::Write { .. }, Outcome::Done(at)) => {
                     if let Some(other) = expected.acknowledged_at.insert(at, record) {
                         return Err(format!(
                             "revision {at} was given to {other:?} and {record:?}"
                         ));
                     }
                 }
-                (Wanted::Write { .. } | Wanted::Revoke(_), _) => {
+                (Mutation::Write { .. } | Mutation::Revoke(_), _) => {
                     expected.in_doubt.push_back(record)
                 }
-                (Wanted::Grant(_) | Wanted::Compact(_), _) => {}
+                (Mutation::Grant(_) | Mutation::Compact(_), _) => {}
             }
         }
         Ok(expected)
     }
 
-    /// Finds who made a revision's changes; each request makes at most one.
+    /// Finds the request that produced a revision; each produces at most one.
     fn take(&mut self, at: i64, changes: &[Change], model: &Model) -> Result<(), String> {
         if let Some(record) = self.acknowledged_at.remove(&at) {
-            let wanted = wanted_changes(record, model);
+            let wanted = expected_changes(record, model);
             return match wanted == changes {
                 true => Ok(()),
                 false => Err(format!(
@@ -153,36 +153,36 @@ impl<'a> Expected<'a> {
                 )),
             };
         }
-        let makes = |record: &&Record| wanted_changes(record, model) == changes;
-        let Some(place) = self.in_doubt.iter().position(makes) else {
-            return Err(format!("nobody asked for revision {at}: {changes:?}"));
+        let makes = |record: &&Record| expected_changes(record, model) == changes;
+        let Some(index) = self.in_doubt.iter().position(makes) else {
+            return Err(format!("no request matches revision {at}: {changes:?}"));
         };
         let record = self
             .in_doubt
-            .remove(place)
-            .ok_or("the place was just found")?;
+            .remove(index)
+            .ok_or("the index was just found")?;
         match record.outcome {
             // A revocation's revision is only known to be at least this.
-            Outcome::Done(told) if told != at => Err(format!(
-                "a lease was revoked at {at}, the reply said {told}"
+            Outcome::Done(reported) if reported != at => Err(format!(
+                "a lease was revoked at {at}, but the response had {reported}"
             )),
             Outcome::Done(_) => Ok(()),
             Outcome::InDoubt => {
-                self.made += 1;
+                self.applied += 1;
                 Ok(())
             }
         }
     }
 }
 
-/// The changes that a request makes to a store as the model says.
-fn wanted_changes(record: &Record, model: &Model) -> Vec<Change> {
+/// The changes that a request makes to the model's state.
+fn expected_changes(record: &Record, model: &Model) -> Vec<Change> {
     let deleted = |key: &String| Change {
         key: key.clone(),
         put: None,
     };
     match &record.wanted {
-        Wanted::Write { op, puts, deletes } => {
+        Mutation::Write { op, puts, deletes } => {
             let puts = puts.iter().map(|key| Change {
                 key: key.clone(),
                 put: Some(*op),
@@ -190,8 +190,8 @@ fn wanted_changes(record: &Record, model: &Model) -> Vec<Change> {
             let there = deletes.iter().filter(|key| model.pairs.contains_key(*key));
             puts.chain(there.map(deleted)).collect()
         }
-        Wanted::Revoke(id) => model.keys_of(*id).map(deleted).collect(),
-        Wanted::Grant(_) | Wanted::Compact(_) => Vec::new(),
+        Mutation::Revoke(id) => model.keys_of(*id).map(deleted).collect(),
+        Mutation::Grant(_) | Mutation::Compact(_) => Vec::new(),
     }
 }
 
@@ -201,36 +201,38 @@ fn check_leases(model: &mut Model, found: &[i64], records: &[Record]) -> Result<
     let mut may = BTreeSet::new();
     for record in records {
         match (&record.wanted, record.outcome) {
-            (Wanted::Grant(id), Outcome::Done(_)) => {
+            (Mutation::Grant(id), Outcome::Done(_)) => {
                 must.insert(*id);
             }
-            (Wanted::Grant(id), Outcome::InDoubt) => {
+            (Mutation::Grant(id), Outcome::InDoubt) => {
                 may.insert(*id);
             }
-            (Wanted::Revoke(id), outcome) => {
+            (Mutation::Revoke(id), outcome) => {
                 must.remove(id);
                 if outcome == Outcome::InDoubt {
                     may.insert(*id);
                 }
             }
-            (Wanted::Write { .. } | Wanted::Compact(_), _) => {}
+            (Mutation::Write { .. } | Mutation::Compact(_), _) => {}
         }
     }
     if let Some(lost) = must.difference(&found).next() {
         let known = model.leases.contains(lost);
-        let asked: Vec<_> = records
+        let requests: Vec<_> = records
             .iter()
-            .filter(|r| matches!(&r.wanted, Wanted::Grant(id) | Wanted::Revoke(id) if id == lost))
+            .filter(
+                |r| matches!(&r.wanted, Mutation::Grant(id) | Mutation::Revoke(id) if id == lost),
+            )
             .collect();
         return Err(format!(
-            "lease {lost} is gone; before the round: {known}; in it: {asked:?}; all {must:?} {found:?}"
+            "lease {lost} is gone; before the round: {known}; in it: {requests:?}; all {must:?} {found:?}"
         ));
     }
-    if let Some(risen) = found
+    if let Some(unexpected) = found
         .iter()
         .find(|id| !must.contains(id) && !may.contains(id))
     {
-        return Err(format!("lease {risen} was revoked, or nobody asked for it"));
+        return Err(format!("lease {unexpected} was revoked or never granted"));
     }
     if let Some(pair) = model
         .pairs
@@ -243,7 +245,7 @@ fn check_leases(model: &mut Model, found: &[i64], records: &[Record]) -> Result<
     Ok(())
 }
 
-/// Hashes that the server gave before it died, where it has the same history still.
+/// Rechecks the hashes sampled before the kill, where their history is still available.
 async fn check_hashes(
     client: &mut Client,
     compacted: i64,

@@ -1,5 +1,5 @@
-//! The load of one round: writers on keys of their own, a counter that all of them raise, one
-//! task that compacts and samples hashes, and one that watches everything.
+//! The load of one round: writers with their own keys and a shared counter, one task that compacts and samples hashes,
+//! and one that watches all keys.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -17,27 +17,27 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 
 use super::model::Model;
-use super::record::{Outcome, Record, Sample, Wanted};
+use super::record::{Mutation, Outcome, Record, Sample};
 use super::value::Op;
 use crate::client::{Client, Started, delete_op, put_op, unchanged_since};
 
-/// Writers, each with one request under way.
+/// Writers, each with one request in flight.
 pub(crate) const WRITERS: u32 = 16;
 /// Keys of each writer.
 const KEYS: u32 = 40;
 /// Leases of each writer at most.
 const LEASES_MAX: usize = 6;
-/// Seconds of a lease: far longer than any run.
+/// The lease TTL in seconds, far longer than any run.
 const TTL: i64 = 1_000_000;
-/// The key that all writers count up.
+/// The key that all writers increment.
 pub(crate) const COUNTER: &str = "counter";
 /// How often the history is compacted, at most.
 const COMPACT_INTERVAL: Duration = Duration::from_millis(150);
 
-/// How long the watch may take to see as much of the load as is waited for.
+/// The timeout for the watch to reach an awaited revision.
 const PROGRESS_LIMIT: Duration = Duration::from_secs(60);
 
-/// All that a round left behind.
+/// Everything recorded during a round.
 #[derive(Debug, Default)]
 pub(crate) struct Traces {
     pub(crate) records: Vec<Record>,
@@ -45,16 +45,16 @@ pub(crate) struct Traces {
     pub(crate) observed: Vec<Event>,
 }
 
-/// The tasks of a load that runs.
+/// The tasks of a running load.
 pub(crate) struct Load {
     tasks: JoinSet<Result<(), String>>,
     traces: Arc<Mutex<Traces>>,
-    /// The newest revision that the watch has brought.
+    /// The newest revision that the watch has received.
     observed_to: watch::Receiver<i64>,
 }
 
 impl Load {
-    /// Starts the load against the server at `url`, which holds what `model` says.
+    /// Starts the load against the server at `url`, whose state must match `model`.
     pub(crate) async fn start(
         url: &str,
         round: u32,
@@ -66,15 +66,15 @@ impl Load {
         let mut tasks = JoinSet::new();
         let mut client = connect(url).await?;
         let watch = client.watch(model.revision + 1).await;
-        tasks.spawn(observe(watch.map_err(said)?, traces.clone(), observing));
-        let keeper = Keeper {
+        tasks.spawn(observe(watch.map_err(describe)?, traces.clone(), observing));
+        let compactor = Compactor {
             client,
             random: StdRng::seed_from_u64(seed),
             traces: traces.clone(),
             observed_to: observed_to.clone(),
             compacted: model.compacted,
         };
-        tasks.spawn(keeper.run());
+        tasks.spawn(compactor.run());
         for number in 0..WRITERS {
             // Four writers share a connection.
             let mut writer = Writer::new(connect(url).await?, round, number, seed, model, &traces);
@@ -87,11 +87,11 @@ impl Load {
         })
     }
 
-    /// Waits until the watch has brought so many revisions more.
+    /// Waits until the watch has received this many more revisions.
     ///
     /// # Errors
     /// It took too long, or the server is gone.
-    pub(crate) async fn goes_on(&mut self, revisions: i64) -> Result<(), String> {
+    pub(crate) async fn await_revisions(&mut self, revisions: i64) -> Result<(), String> {
         let from = *self.observed_to.borrow();
         let seen = self.observed_to.wait_for(|at| *at >= from + revisions);
         match timeout(PROGRESS_LIMIT, seen).await {
@@ -106,7 +106,7 @@ impl Load {
     /// Waits until every task has noticed that the server is gone.
     ///
     /// # Errors
-    /// One of them saw what a client must never see.
+    /// A task observed a consistency violation.
     pub(crate) async fn end(mut self) -> Result<Traces, String> {
         while let Some(task) = self.tasks.join_next().await {
             task.map_err(|error| error.to_string())??;
@@ -121,13 +121,12 @@ async fn connect(url: &str) -> Result<Client, String> {
         .map_err(|error| format!("cannot connect: {error}"))
 }
 
-fn said(status: Status) -> String {
+fn describe(status: Status) -> String {
     format!("{:?}: {}", status.code(), status.message())
 }
 
-/// Errors that a server may answer with while it dies are not errors of the test; what it refuses
-/// is, since every request here is one it must carry out.
-fn is_end(status: &Status) -> bool {
+/// Whether a dying server may return this error. Any other fails the test, since every request is valid.
+fn is_shutdown_error(status: &Status) -> bool {
     let refused = [
         Code::InvalidArgument,
         Code::NotFound,
@@ -147,7 +146,7 @@ async fn observe(
     observed_to: watch::Sender<i64>,
 ) -> Result<(), String> {
     let Started::Watching(mut watching) = started else {
-        return Err("a watch of what comes next is told of a compaction".into());
+        return Err("a watch from the next revision was reported as compacted".into());
     };
     while let Ok(response) = watching.next().await {
         if response.canceled {
@@ -164,7 +163,7 @@ async fn observe(
 }
 
 /// Compacts what has been observed, and samples hashes.
-struct Keeper {
+struct Compactor {
     client: Client,
     random: StdRng,
     traces: Arc<Mutex<Traces>>,
@@ -172,7 +171,7 @@ struct Keeper {
     compacted: i64,
 }
 
-impl Keeper {
+impl Compactor {
     async fn run(mut self) -> Result<(), String> {
         loop {
             let result = match self.random.random_ratio(1, 2) {
@@ -181,10 +180,10 @@ impl Keeper {
             };
             match result {
                 Ok(()) => {}
-                Err(status) if is_end(&status) => return Ok(()),
-                Err(status) => return Err(said(status)),
+                Err(status) if is_shutdown_error(&status) => return Ok(()),
+                Err(status) => return Err(describe(status)),
             }
-            // This paces the load and waits for nothing.
+            // The sleep only paces the load.
             tokio::time::sleep(self.random.random_range(Duration::ZERO..COMPACT_INTERVAL)).await;
         }
     }
@@ -194,7 +193,7 @@ impl Keeper {
         if observed <= self.compacted + 1 {
             return Ok(());
         }
-        // Nobody can tell whether the first revision, which is empty, was compacted.
+        // A compaction of the first revision, which is empty, cannot be observed.
         let least = (self.compacted + 1).max(2);
         let revision = self.random.random_range(least..=observed);
         self.compacted = revision;
@@ -208,7 +207,7 @@ impl Keeper {
             Err(_) => Outcome::InDoubt,
         };
         self.traces.lock().records.push(Record {
-            wanted: Wanted::Compact(revision),
+            wanted: Mutation::Compact(revision),
             outcome,
         });
         result.map(drop)
@@ -233,7 +232,7 @@ struct Writer {
     next: u32,
     random: StdRng,
     traces: Arc<Mutex<Traces>>,
-    /// The revision of each own key that is there.
+    /// The mod revision of each of its existing keys.
     keys: BTreeMap<String, i64>,
     leases: Vec<i64>,
 }
@@ -275,7 +274,7 @@ impl Writer {
                 50..60 => self.delete().await,
                 60..75 => self.txn().await,
                 75..85 => self.count().await,
-                85..90 => self.look().await,
+                85..90 => self.read_back().await,
                 90..96 => self.grant().await,
                 _ => self.revoke().await,
             };
@@ -285,24 +284,24 @@ impl Writer {
         }
     }
 
-    /// Notes the answer to a request, or that there was none.
+    /// Records the response to a request, or that it is in doubt.
     fn note<T>(
         &self,
-        wanted: Wanted,
+        wanted: Mutation,
         result: Result<T, Status>,
         done: impl FnOnce(&T) -> Option<i64>,
     ) -> Result<ControlFlow<(), T>, String> {
         let outcome = match &result {
-            Ok(answer) => done(answer).map(Outcome::Done),
+            Ok(response) => done(response).map(Outcome::Done),
             Err(_) => Some(Outcome::InDoubt),
         };
         if let Some(outcome) = outcome {
             self.traces.lock().records.push(Record { wanted, outcome });
         }
         match result {
-            Ok(answer) => Ok(ControlFlow::Continue(answer)),
-            Err(status) if is_end(&status) => Ok(ControlFlow::Break(())),
-            Err(status) => Err(said(status)),
+            Ok(response) => Ok(ControlFlow::Continue(response)),
+            Err(status) if is_shutdown_error(&status) => Ok(ControlFlow::Break(())),
+            Err(status) => Err(describe(status)),
         }
     }
 
@@ -346,7 +345,7 @@ impl Writer {
         let (key, lease) = (self.any_key(), self.any_lease());
         let op = self.op(lease, 0);
         let result = self.client.put(key.clone(), op.value(), lease).await;
-        let wanted = Wanted::Write {
+        let wanted = Mutation::Write {
             op,
             puts: vec![key.clone()],
             deletes: Vec::new(),
@@ -364,7 +363,7 @@ impl Writer {
         let key = self.any_key();
         let op = self.op(0, 0);
         let result = self.client.delete(&key).await;
-        let wanted = Wanted::Write {
+        let wanted = Mutation::Write {
             op,
             puts: Vec::new(),
             deletes: vec![key.clone()],
@@ -373,16 +372,14 @@ impl Writer {
         let ControlFlow::Continue((_, deleted)) = self.note(wanted, result, done)? else {
             return Ok(ControlFlow::Break(()));
         };
-        let was_there = self.keys.remove(&key).is_some();
-        match (deleted == 1) == was_there {
+        let existed = self.keys.remove(&key).is_some();
+        match (deleted == 1) == existed {
             true => Ok(ControlFlow::Continue(())),
-            false => Err(format!(
-                "deleted {deleted} of {key}, which was there: {was_there}"
-            )),
+            false => Err(format!("deleted {deleted} of {key}, existed: {existed}")),
         }
     }
 
-    /// Two puts and a deletion at once, if a key is as it was left.
+    /// Two puts and a delete, on condition that a key is unchanged.
     async fn txn(&mut self) -> Result<ControlFlow<()>, String> {
         let mut keys = vec![self.any_key(), self.any_key(), self.any_key()];
         keys.dedup();
@@ -397,7 +394,7 @@ impl Writer {
             .chain(deletes.iter().map(|key| delete_op(key)))
             .collect();
         let result = self.client.txn(vec![guard], ops).await;
-        let wanted = Wanted::Write {
+        let wanted = Mutation::Write {
             op,
             puts: keys.clone(),
             deletes: deletes.clone(),
@@ -417,12 +414,12 @@ impl Writer {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Raises the counter, unless another writer was quicker.
+    /// Increments the counter by compare-and-swap.
     async fn count(&mut self) -> Result<ControlFlow<()>, String> {
         let found = match self.client.get(COUNTER).await {
             Ok(found) => found,
-            Err(status) if is_end(&status) => return Ok(ControlFlow::Break(())),
-            Err(status) => return Err(said(status)),
+            Err(status) if is_shutdown_error(&status) => return Ok(ControlFlow::Break(())),
+            Err(status) => return Err(describe(status)),
         };
         let (modified, count) = match &found {
             Some(kv) => (kv.mod_revision, Op::parse(&kv.value)?.count),
@@ -432,7 +429,7 @@ impl Writer {
         let put = put_op(COUNTER, op.value(), 0);
         let guard = unchanged_since(COUNTER, modified);
         let result = self.client.txn(vec![guard], vec![put]).await;
-        let wanted = Wanted::Write {
+        let wanted = Mutation::Write {
             op,
             puts: vec![COUNTER.into()],
             deletes: Vec::new(),
@@ -442,12 +439,12 @@ impl Writer {
     }
 
     /// A read must see the last write.
-    async fn look(&mut self) -> Result<ControlFlow<()>, String> {
+    async fn read_back(&mut self) -> Result<ControlFlow<()>, String> {
         let key = self.any_key();
         let found = match self.client.get(&key).await {
             Ok(found) => found.map(|kv| kv.mod_revision),
-            Err(status) if is_end(&status) => return Ok(ControlFlow::Break(())),
-            Err(status) => return Err(said(status)),
+            Err(status) if is_shutdown_error(&status) => return Ok(ControlFlow::Break(())),
+            Err(status) => return Err(describe(status)),
         };
         match found == self.keys.get(&key).copied() {
             true => Ok(ControlFlow::Continue(())),
@@ -466,7 +463,7 @@ impl Writer {
         let id = serial * i64::from(WRITERS) + i64::from(self.number);
         let request = pb::LeaseGrantRequest { ttl: TTL, id };
         let result = self.client.lease.lease_grant(request).await;
-        let flow = self.note(Wanted::Grant(id), result, |_| Some(0))?;
+        let flow = self.note(Mutation::Grant(id), result, |_| Some(0))?;
         if flow.is_continue() {
             self.leases.push(id);
         }
@@ -488,11 +485,11 @@ impl Writer {
         let done = |reply: &tonic::Response<pb::LeaseRevokeResponse>| {
             Some(crate::client::revision(reply.get_ref().header))
         };
-        let flow = self.note(Wanted::Revoke(id), result, done)?;
+        let flow = self.note(Mutation::Revoke(id), result, done)?;
         if flow.is_break() {
             return Ok(ControlFlow::Break(()));
         }
-        // Which of the keys went with it is asked for, not guessed.
+        // Read back which keys the revocation deleted.
         let prefix = format!("w{:02}/", self.number);
         let request = pb::RangeRequest {
             key: prefix.clone().into(),
@@ -513,8 +510,8 @@ impl Writer {
                     .collect();
                 Ok(ControlFlow::Continue(()))
             }
-            Err(status) if is_end(&status) => Ok(ControlFlow::Break(())),
-            Err(status) => Err(said(status)),
+            Err(status) if is_shutdown_error(&status) => Ok(ControlFlow::Break(())),
+            Err(status) => Err(describe(status)),
         }
     }
 }

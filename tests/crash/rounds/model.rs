@@ -1,4 +1,4 @@
-//! What the store must hold, and every change that led there.
+//! The model: the expected contents of the store, and their history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,10 +14,10 @@ pub(crate) struct Change {
     pub(crate) put: Option<Op>,
 }
 
-/// Changes by revision. A revision's changes stand in the order in which they were made.
+/// Changes by revision, in execution order.
 pub(crate) type History = BTreeMap<i64, Vec<Change>>;
 
-/// A key as it must be.
+/// The expected state of a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Pair {
     pub(crate) op: Op,
@@ -40,7 +40,7 @@ pub(crate) struct Model {
 }
 
 impl Model {
-    /// A store that nobody has written to.
+    /// An empty store.
     pub(crate) fn new() -> Model {
         Model {
             revision: 1,
@@ -48,10 +48,10 @@ impl Model {
         }
     }
 
-    /// Makes the next revision's changes.
+    /// Applies the next revision's changes.
     ///
     /// # Errors
-    /// They cannot follow on what is there.
+    /// They are inconsistent with the current state.
     pub(crate) fn apply(&mut self, revision: i64, changes: &[Change]) -> Result<(), String> {
         if revision != self.revision + 1 {
             return Err(format!("revision {revision} follows on {}", self.revision));
@@ -62,9 +62,7 @@ impl Model {
                 match before {
                     Some(_) => continue,
                     None => {
-                        return Err(format!(
-                            "revision {revision} deletes {key}, which is not there"
-                        ));
+                        return Err(format!("revision {revision} deletes the missing key {key}"));
                     }
                 }
             };
@@ -94,7 +92,7 @@ impl Model {
         self.history = self.history.split_off(&revision);
     }
 
-    /// Compares the pairs with what a range over all keys gave.
+    /// Compares the pairs with the result of a range over all keys.
     ///
     /// # Errors
     /// The first difference.
@@ -152,7 +150,7 @@ pub(crate) fn changes(events: &[Event]) -> Result<History, String> {
             ));
         }
         if kv.mod_revision < last {
-            return Err(format!("revision {} is told after {last}", kv.mod_revision));
+            return Err(format!("revision {} arrived after {last}", kv.mod_revision));
         }
         last = kv.mod_revision;
         history.entry(last).or_default().push(Change { key, put });

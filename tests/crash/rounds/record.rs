@@ -1,41 +1,41 @@
-//! What writers wanted, and what they were told.
+//! The writers' requests and their outcomes.
 
 use super::value::Op;
 
 /// A request that changes the store.
 #[derive(Debug, Clone)]
-pub(crate) enum Wanted {
+pub(crate) enum Mutation {
     /// Puts of one write and deletions, in this order, in one revision.
     Write {
         op: Op,
         puts: Vec<String>,
         deletes: Vec<String>,
     },
-    /// A lease.
+    /// Grants a lease.
     Grant(i64),
-    /// The end of a lease and of its keys.
+    /// Revokes a lease, which deletes its keys.
     Revoke(i64),
-    /// The history below a revision may go.
+    /// Compacts at a revision.
     Compact(i64),
 }
 
-/// What came of a request.
+/// The outcome of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// Acknowledged; the revision in the reply.
     Done(i64),
-    /// Nobody knows: the server died before it answered.
+    /// Unknown: the server died before it responded.
     InDoubt,
 }
 
 /// One request.
 #[derive(Debug, Clone)]
 pub(crate) struct Record {
-    pub(crate) wanted: Wanted,
+    pub(crate) wanted: Mutation,
     pub(crate) outcome: Outcome,
 }
 
-/// A hash that the running server gave.
+/// A hash sampled from the running server.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sample {
     pub(crate) revision: i64,

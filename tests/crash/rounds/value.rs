@@ -1,4 +1,4 @@
-//! Values that say which write made them, and prove that they are whole.
+//! Self-verifying values that identify the write that produced them.
 //!
 //! ```text
 //! <round>.<writer>.<number>.<lease>.<count>.<length>:<length bytes that follow from the rest>
@@ -6,12 +6,12 @@
 
 use std::fmt;
 
-/// The write that a value comes from, and what it must look like.
+/// A write's identity, which determines its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Op {
     /// The round it was sent in.
     pub(crate) round: u32,
-    /// Who sent it.
+    /// The writer that sent it.
     pub(crate) writer: u32,
     /// The writer's number for it, unique within the round.
     pub(crate) number: u32,
@@ -19,7 +19,7 @@ pub(crate) struct Op {
     pub(crate) lease: i64,
     /// For the counter, what it was set to.
     pub(crate) count: u64,
-    /// Bytes behind the head.
+    /// The number of bytes after the header.
     pub(crate) length: u32,
 }
 
@@ -45,7 +45,7 @@ impl Op {
         value
     }
 
-    /// The write behind a value.
+    /// Recovers the write from a value.
     ///
     /// # Errors
     /// The value is not what any write put.
@@ -75,7 +75,7 @@ impl Op {
         parts.next().is_none().then_some(op)
     }
 
-    /// Bytes that no other write has in the same place (xorshift, seeded by the write).
+    /// Padding that is unique to this write (xorshift, seeded by the write).
     fn filler(&self) -> impl Iterator<Item = u8> + use<> {
         let ids =
             u64::from(self.round) << 40 | u64::from(self.writer) << 32 | u64::from(self.number);

@@ -11,8 +11,8 @@ use proto::etcdserverpb::lease_client::LeaseClient;
 use proto::etcdserverpb::watch_request::RequestUnion;
 
 use super::{lead_by_first, options};
-use crate::client::LIMIT;
-use crate::{ALONE, load};
+use crate::client::TIMEOUT;
+use crate::{SERIAL, load};
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
@@ -63,7 +63,7 @@ impl Burst {
     /// Sends everything, and returns the first `count` responses on `stream`.
     fn exchange<T: Message + Default>(self, endpoint: &str, stream: u32, count: usize) -> Vec<T> {
         let mut socket = TcpStream::connect(endpoint).unwrap();
-        socket.set_read_timeout(Some(LIMIT)).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut reader = BufReader::new(socket.try_clone().unwrap());
         // A closed connection shows in what is read.
         let writing = std::thread::spawn(move || drop(socket.write_all(&self.0)));
@@ -96,7 +96,7 @@ impl Burst {
 async fn renewals_on_one_stream_share_quorum_rounds() {
     const RENEWALS: i64 = 30_000;
     const GRANTED: i64 = 50;
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let cluster = Cluster::start(options()).unwrap();
     lead_by_first(&cluster).await;
     let mut leases = LeaseClient::new(load::connection(&cluster.client_url(0)));

@@ -10,9 +10,9 @@ use proto::etcdserverpb::kv_client::KvClient;
 use proto::etcdserverpb::lease_client::LeaseClient;
 
 use super::{lead_by_first, options, warns};
-use crate::client::{self, LIMIT};
+use crate::client::{self, TIMEOUT};
 use crate::secure::Running;
-use crate::{ALONE, load};
+use crate::{SERIAL, load};
 
 fn accepts_clients(cluster: &Cluster, member: usize) -> bool {
     TcpStream::connect(cluster.endpoint(member)).is_ok()
@@ -43,7 +43,7 @@ fn stall(cluster: &Cluster, member: usize) -> Running {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_with_a_stalled_disk_gives_up_its_renewals_and_clients() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let cluster = Cluster::start(options()).unwrap();
     lead_by_first(&cluster).await;
     let follower = load::connection(&cluster.client_url(1));
@@ -71,7 +71,7 @@ async fn a_leader_with_a_stalled_disk_gives_up_its_renewals_and_clients() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_with_a_full_disk_has_clients_only_while_it_is_needed() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     // The disk of member 2 holds one WAL segment, but not the next.
     let dir = tempfile::tempdir().unwrap();
     let script = dir.path().join("etcd");
@@ -88,7 +88,7 @@ exec unshare --mount sh -c 'mount -t tmpfs -o size=110m,mode=700 tmpfs "${{2#*=}
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
     options.binary = script;
     let mut cluster = Cluster::start(options).unwrap();
-    assert!(eventually(LIMIT, || !accepts_clients(&cluster, 2)));
+    assert!(eventually(TIMEOUT, || !accepts_clients(&cluster, 2)));
     assert!(warns(
         &cluster.log(2),
         &["closing client listeners", "no space left"]
@@ -107,7 +107,7 @@ exec unshare --mount sh -c 'mount -t tmpfs -o size=110m,mode=700 tmpfs "${{2#*=}
     assert_eq!(client::eventually("a read", read).await.get_ref().count, 1);
 
     cluster.launch(&[0]).unwrap();
-    assert!(eventually(LIMIT, || !accepts_clients(&cluster, 2)));
+    assert!(eventually(TIMEOUT, || !accepts_clients(&cluster, 2)));
     let mut grow = Command::new("nsenter");
     grow.arg(format!("--target={}", cluster.pid(2).unwrap()));
     grow.args(["--mount", "mount", "-o", "remount,size=400m"]);

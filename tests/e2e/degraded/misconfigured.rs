@@ -1,17 +1,17 @@
-//! A member without a quorum answers probes, and logs the cause with its remedy.
+//! A member without a quorum responds to probes, and logs the cause with its remedy.
 
 use std::path::Path;
 
 use harness::{Cluster, eventually, peers};
 
 use super::{lead_by_first, options, warns};
-use crate::client::{self, LIMIT};
+use crate::client::{self, TIMEOUT};
 use crate::member::{Member, cluster, url};
 use crate::secure::{Running, certificates};
-use crate::{ALONE, load};
+use crate::{SERIAL, load};
 
 fn eventually_warns(member: &Member, texts: &[&str]) {
-    let found = eventually(LIMIT, || warns(&member.log(), texts));
+    let found = eventually(TIMEOUT, || warns(&member.log(), texts));
     assert!(found, "{texts:?} is not in\n{}", member.log());
 }
 
@@ -26,7 +26,7 @@ fn a_member_without_a_quorum_is_alive_but_not_ready() {
         let response = harness::get(metrics.trim_start_matches("http://"), path);
         response.map_or(0, |(code, _)| code)
     };
-    assert!(eventually(LIMIT, || code("/livez") == 200));
+    assert!(eventually(TIMEOUT, || code("/livez") == 200));
     let paths = [
         "/health?serializable=true",
         "/metrics",
@@ -36,7 +36,7 @@ fn a_member_without_a_quorum_is_alive_but_not_ready() {
     assert_eq!(paths.map(code), [200, 200, 503, 503]);
     eventually_warns(&a, &[&peers[1], "refused"]);
     let _b = Member::start(dir.path(), "b", &peers[1], &[&initial]);
-    assert!(eventually(LIMIT, || code("/readyz") == 200));
+    assert!(eventually(TIMEOUT, || code("/readyz") == 200));
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_peer_that_is_etcd_is_named() {
         .arg(format!("--initial-cluster=b={}", peers[1]));
     let _etcd = Running(etcd.spawn().unwrap());
     let address = client.trim_start_matches("http://");
-    assert!(eventually(LIMIT, || harness::get(address, "/version").is_ok()));
+    assert!(eventually(TIMEOUT, || harness::get(address, "/version").is_ok()));
     let initial = format!("--initial-cluster={}", cluster(&["a", "b"], &peers));
     for state in ["existing", "new"] {
         let state = format!("--initial-cluster-state={state}");
@@ -63,7 +63,7 @@ fn a_peer_that_is_etcd_is_named() {
 }
 
 #[test]
-fn a_peer_certificate_of_another_authority_is_named() {
+fn a_peer_certificate_from_another_ca_is_reported() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let peers = [(); 2].map(|()| url().replace("http", "https"));
     let initial = format!("--initial-cluster={}", cluster(&["a", "b"], &peers));
@@ -88,7 +88,7 @@ fn a_peer_certificate_of_another_authority_is_named() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wiped_member_stops_and_names_the_remedy() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     // A long election timeout: a new leader would not know what the member has acknowledged.
     let mut cluster = Cluster::start(options().flags(["--election-timeout=3000"])).unwrap();
     lead_by_first(&cluster).await;

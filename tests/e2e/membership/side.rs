@@ -1,4 +1,4 @@
-//! One cluster, `etcdctl` to talk to it, and what was told, without what differs between clusters.
+//! One of the compared clusters: runs `etcdctl` against it and records the masked output.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use harness::{Cluster, ClusterOptions, eventually, peers};
 
-use crate::client::LIMIT;
+use crate::client::TIMEOUT;
 
 /// How long one command may take; etcdctl itself gives up after 5 s.
-const COMMAND: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What is told to anybody while a cluster elects a leader, or finds its members again.
-const UNSETTLED: [&str; 5] = [
+/// Transient errors during an election or while members reconnect.
+const TRANSIENT: [&str; 5] = [
     "unhealthy cluster",
     "request timed out",
     "leader changed",
@@ -22,7 +22,7 @@ const UNSETTLED: [&str; 5] = [
     "deadline exceeded",
 ];
 
-/// After which of them nobody knows whether a change was made.
+/// Errors after which the outcome of a change is unknown.
 const UNKNOWN: [&str; 4] = [
     "request timed out",
     "leader changed",
@@ -30,29 +30,31 @@ const UNKNOWN: [&str; 4] = [
     "error reading from server",
 ];
 
-/// What a change is told that was made before: by an attempt of which nobody knew.
-const MADE: [&str; 3] = [
+/// Errors that show that an earlier attempt was applied.
+const ALREADY_APPLIED: [&str; 3] = [
     "member not found",
     "Peer URLs already exists",
     "can only promote a learner member",
 ];
 
-/// What one command told, masked.
+/// One command's masked output.
 #[derive(Debug)]
 pub(crate) struct Step {
     command: String,
     code: Option<i32>,
     stdout: String,
     stderr: String,
-    /// The change was made, but by an attempt that timed out: what it would have told is not known.
-    is_untold: bool,
+    /// An attempt that timed out applied the change, so its output is unknown.
+    is_output_unknown: bool,
 }
 
 impl Step {
-    /// Whether two clusters told the same, as far as both told.
+    /// Whether the outputs are equal, where both are known.
     pub(crate) fn is_like(&self, other: &Step) -> bool {
-        let told = |step: &Step| (step.code, step.stdout.clone(), step.stderr.clone());
-        let is_same = told(self) == told(other) || self.is_untold || other.is_untold;
+        let output_of = |step: &Step| (step.code, step.stdout.clone(), step.stderr.clone());
+        let is_same = output_of(self) == output_of(other)
+            || self.is_output_unknown
+            || other.is_output_unknown;
         self.command == other.command && is_same
     }
 
@@ -68,7 +70,7 @@ impl fmt::Display for Step {
             code,
             stdout,
             stderr,
-            is_untold: _,
+            is_output_unknown: _,
         } = self;
         writeln!(out, "etcdctl {command}: exit {code:?}\n{stdout}{stderr}")
     }
@@ -80,8 +82,8 @@ pub(crate) struct Side {
     etcdctl: PathBuf,
     /// Ids by member, as `{m0}`; they stay when a member is gone.
     ids: BTreeMap<String, String>,
-    /// Members that are asked when a command does not say whom.
-    asked: Vec<usize>,
+    /// The default endpoints of a command, as member indexes.
+    targets: Vec<usize>,
     pub(crate) steps: Vec<Step>,
 }
 
@@ -93,58 +95,56 @@ impl Side {
             cluster,
             etcdctl: peers::etcdctl().unwrap(),
             ids: BTreeMap::new(),
-            asked: vec![0, 1, 2],
+            targets: vec![0, 1, 2],
             steps: Vec::new(),
         };
         side.learn();
         side
     }
 
-    /// Runs a command and keeps what it told, be it a refusal; again while it is told only that the
-    /// cluster is unsettled.
+    /// Runs a command and records its output, even an error. Retries transient errors.
     pub(crate) fn run(&mut self, command: &[&str]) {
         let start = Instant::now();
         loop {
             let step = self.step(command);
-            if !step.contains(&UNSETTLED) {
+            if !step.contains(&TRANSIENT) {
                 self.steps.push(step);
                 return;
             }
-            assert!(start.elapsed() < LIMIT, "{step}");
+            assert!(start.elapsed() < TIMEOUT, "{step}");
         }
     }
 
-    /// Runs a command until it succeeds, and keeps what it told then: what a cluster refuses while
-    /// it is unsettled is a matter of time.
+    /// Retries a command until it succeeds, and records that output.
     pub(crate) fn run_until_done(&mut self, command: &[&str]) {
         let start = Instant::now();
-        let mut may_be_made = false;
+        let mut may_be_applied = false;
         loop {
             let mut step = self.step(command);
-            step.is_untold = may_be_made && step.contains(&MADE);
-            if step.code == Some(0) || step.is_untold {
+            step.is_output_unknown = may_be_applied && step.contains(&ALREADY_APPLIED);
+            if step.code == Some(0) || step.is_output_unknown {
                 self.steps.push(step);
                 return;
             }
-            may_be_made |= step.contains(&UNKNOWN);
-            assert!(start.elapsed() < LIMIT, "{step}");
+            may_be_applied |= step.contains(&UNKNOWN);
+            assert!(start.elapsed() < TIMEOUT, "{step}");
         }
     }
 
-    /// Sees to it that a member leads.
+    /// Makes `member` the leader.
     pub(crate) fn make_leader(&mut self, member: usize) {
         let target = self.ids[&format!("{{m{member}}}")].clone();
-        let leads = eventually(LIMIT, || {
+        let leads = eventually(TIMEOUT, || {
             let moved = self.execute(&["move-leader".to_owned(), target.clone()]);
             moved.2.contains("already the leader") || moved.0 == Some(0)
         });
-        assert!(leads, "member {member} does not come to lead");
+        assert!(leads, "member {member} did not become leader");
     }
 
-    /// Waits until all members have applied all there is, and their data count as of their own version:
-    /// those of one that has just come are of an older one for a while.
+    /// Waits until all members have applied the whole log and their storage version is current. A new member's lags for
+    /// a while.
     pub(crate) fn settle(&self) {
-        let settled = eventually(LIMIT, || {
+        let settled = eventually(TIMEOUT, || {
             let (_, stdout, _) = self.execute(&words("endpoint status --cluster -w json"));
             let statuses: Vec<serde_json::Value> =
                 serde_json::from_str(&stdout).unwrap_or_default();
@@ -157,29 +157,29 @@ impl Side {
         assert!(settled, "the members do not settle");
     }
 
-    /// Makes room for a member; gives its number.
-    pub(crate) fn add_room(&mut self) -> usize {
+    /// Allocates ports and a directory for a new member, and returns its index.
+    pub(crate) fn allocate_member(&mut self) -> usize {
         self.cluster.add().unwrap()
     }
 
-    /// Starts a member that has been added, with nothing.
+    /// Starts an added member with an empty data directory.
     pub(crate) fn join(&mut self, member: usize, peers: &[usize]) {
         self.cluster.join(member, peers).unwrap();
-        if !self.asked.contains(&member) {
-            self.asked.push(member);
-            self.asked.sort_unstable();
+        if !self.targets.contains(&member) {
+            self.targets.push(member);
+            self.targets.sort_unstable();
         }
     }
 
     /// SIGKILL.
     pub(crate) fn kill(&mut self, member: usize) {
         self.cluster.kill(member);
-        self.asked.retain(|asked| *asked != member);
+        self.targets.retain(|targets| *targets != member);
     }
 
-    /// Waits for a process to end by itself.
-    pub(crate) fn await_end(&mut self, member: usize) {
-        let ended = eventually(LIMIT, || !self.cluster.is_running(member));
+    /// Waits for a member's process to exit.
+    pub(crate) fn await_exit(&mut self, member: usize) {
+        let ended = eventually(TIMEOUT, || !self.cluster.is_running(member));
         assert!(ended, "member {member} was removed, but runs");
         self.kill(member);
     }
@@ -203,14 +203,14 @@ impl Side {
             code,
             stdout,
             stderr: errors(&self.mask(&stderr)),
-            is_untold: false,
+            is_output_unknown: false,
         }
     }
 
     /// The exit code and both streams.
     fn execute(&self, arguments: &[String]) -> (Option<i32>, String, String) {
         let endpoints: Vec<String> = self
-            .asked
+            .targets
             .iter()
             .map(|member| self.cluster.endpoint(*member))
             .collect();
@@ -219,11 +219,11 @@ impl Side {
             .env_clear()
             .env("ETCDCTL_ENDPOINTS", endpoints.join(","))
             .args(arguments);
-        // A flag beside its variable is refused.
+        // etcdctl rejects a flag whose environment variable is also set.
         if arguments.iter().any(|word| word.starts_with("--endpoints")) {
             command.env_remove("ETCDCTL_ENDPOINTS");
         }
-        let output = harness::output(&mut command, COMMAND).unwrap();
+        let output = harness::output(&mut command, COMMAND_TIMEOUT).unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         (
             output.status.code(),
@@ -232,7 +232,7 @@ impl Side {
         )
     }
 
-    /// Keeps the ids of members, by the address that their peers know.
+    /// Records the member IDs, matched by peer URL.
     fn learn(&mut self) {
         let (_, stdout, _) = self.execute(&words("member list --consistency=s"));
         for line in stdout.lines() {
@@ -248,7 +248,7 @@ impl Side {
         }
     }
 
-    /// The names of what differs between clusters, and what it is in this one.
+    /// The placeholders and their values in this cluster.
     fn names(&self) -> Vec<(String, String)> {
         let mut names: Vec<(String, String)> = self
             .ids
@@ -273,11 +273,11 @@ impl Side {
     fn mask(&self, text: &str) -> String {
         let mask = |text: String, (name, value): (String, String)| text.replace(&value, &name);
         let masked = self.names().into_iter().fold(text.to_owned(), mask);
-        figures(&masked)
+        mask_measurements(&masked)
     }
 }
 
-/// Whether a member's data count as of its own version.
+/// Whether a member's storage version matches its server version.
 fn is_current(status: &serde_json::Value) -> bool {
     let minor = |name: &str| {
         status[name]
@@ -293,7 +293,7 @@ fn words(command: &str) -> Vec<String> {
 }
 
 /// Replaces durations, sizes, the cluster's id and numbers of seven digits and more.
-fn figures(text: &str) -> String {
+fn mask_measurements(text: &str) -> String {
     let mask_word = |word: &str| {
         let bare = word.trim_matches([',', ')', '(', '"', ':']);
         let is_time = bare.ends_with('s') && bare.starts_with(|first: char| first.is_ascii_digit());
@@ -312,8 +312,7 @@ fn figures(text: &str) -> String {
     lines.collect()
 }
 
-/// Members are told in the order of their ids, which nobody chooses: paragraphs, lines, and lists in
-/// lines are put in order.
+/// Sorts paragraphs, lines and inline lists, since members are listed by their arbitrary IDs.
 fn unordered(text: &str) -> String {
     let sort = |text: &str, separator: &str| {
         let mut parts: Vec<&str> = text.split(separator).collect();
@@ -333,25 +332,25 @@ fn unordered(text: &str) -> String {
     }
 }
 
-/// A table's cells without its lines and widths; figures in it are replaced.
+/// A table's cells without borders and padding, and with measurements masked.
 fn table(text: &str) -> String {
     let rows = text.lines().filter(|line| line.starts_with('|'));
     let mut rows: Vec<String> = rows.map(|row| cells(row.trim_matches('|'), "|")).collect();
-    // Members are told in the order of their ids, which nobody chooses.
+    // Members are listed by their arbitrary IDs.
     if let Some((_, members)) = rows.split_first_mut() {
         members.sort();
     }
     rows.concat()
 }
 
-/// Cells of lines, with figures replaced.
+/// Splits lines into cells and masks measurements.
 fn cells(text: &str, separator: &str) -> String {
     let mask = |cell: &str| {
         let cell = cell.trim();
         let unit = cell.trim_start_matches(|digit: char| digit.is_ascii_digit() || digit == '.');
-        let is_figure = unit != cell && ["", "%", " B", " kB", " MB"].contains(&unit);
+        let is_measurement = unit != cell && ["", "%", " B", " kB", " MB"].contains(&unit);
         // Versions have three parts.
-        match is_figure && cell.matches('.').count() < 2 && cell != "0" {
+        match is_measurement && cell.matches('.').count() < 2 && cell != "0" {
             true => "*".to_owned(),
             false => cell.to_owned(),
         }

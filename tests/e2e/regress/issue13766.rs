@@ -1,15 +1,15 @@
-//! #13766: members that were killed under high load came back with other revisions than the others,
-//! since data and the index up to which it was applied were written apart.
+//! #13766: members that were killed under high load restarted with different revisions, because the data and the
+//! applied index were not written atomically.
 
 use harness::{Cluster, ClusterOptions};
 
 use super::writers::{Writers, check_log};
 use crate::rejoin::same_everywhere;
-use crate::{ALONE, client, load};
+use crate::{SERIAL, client, load};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn issue_13766_members_killed_under_load_stay_equal() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let mut options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
     options.links = false;
     let mut cluster = Cluster::start(options.flags(["--snapshot-count=100"])).unwrap();

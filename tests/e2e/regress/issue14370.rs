@@ -1,15 +1,14 @@
-//! #14370: a cluster of one acknowledged writes that a kill could take back, since the sole member
-//! did not wait for its own log.
+//! #14370: a single-member cluster acknowledged writes that a kill could lose, because it did not wait for its own WAL.
 
 use std::time::Duration;
 
 use super::writers::{Writers, check_log};
-use super::{a_moment, server};
-use crate::{ALONE, load};
+use super::{random_sleep, server};
+use crate::{SERIAL, load};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn issue_14370_one_member_loses_no_acknowledged_write() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let mut server = server(&[]);
     let channel = load::connection(&server.client_url());
     let mut writes = Vec::new();
@@ -21,9 +20,9 @@ async fn issue_14370_one_member_loses_no_acknowledged_write() {
             0,
         );
         writers.more(100).await;
-        a_moment(Duration::from_millis(50)).await;
+        random_sleep(Duration::from_millis(50)).await;
         server.kill();
-        // Writers see that it is gone before it is back.
+        // Stop the writers before the restart.
         let killed = writers.end().await;
         server.restart().unwrap();
         writes.extend(killed);

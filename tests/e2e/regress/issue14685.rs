@@ -1,5 +1,5 @@
-//! #14685: a member killed while it was defragmenting carried entries out again after the restart,
-//! since the index up to which they had been applied was behind the data.
+//! #14685: a member killed during defragmentation reapplied entries after the restart, because the applied index was
+//! behind the data.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use proto::etcdserverpb::DefragmentRequest;
 use proto::etcdserverpb::maintenance_client::MaintenanceClient;
 
 use super::writers::{Writers, check_log};
-use super::{a_moment, server};
-use crate::{ALONE, load};
+use super::{random_sleep, server};
+use crate::{SERIAL, load};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn issue_14685_a_kill_during_defragmentation_repeats_nothing() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let mut server = server(&[]);
     let channel = load::connection(&server.client_url());
     let mut writes = Vec::new();
@@ -27,9 +27,9 @@ async fn issue_14685_a_kill_during_defragmentation_repeats_nothing() {
         let mut maintenance = MaintenanceClient::new(channel.clone());
         let defragment = async move { maintenance.defragment(DefragmentRequest {}).await };
         let defragment = tokio::spawn(defragment);
-        a_moment(Duration::from_millis(15)).await;
+        random_sleep(Duration::from_millis(15)).await;
         server.kill();
-        // It was done, or the member was killed under it.
+        // It either finished or was interrupted by the kill.
         drop(defragment.await.unwrap());
         let killed = writers.end().await;
         server.restart().unwrap();

@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use super::{a_moment, compact, delete, revision, server};
-use crate::{ALONE, load};
+use super::{compact, delete, random_sleep, revision, server};
+use crate::{SERIAL, load};
 
-/// Keys that come and go in a round: more than a slice of the compaction takes.
+/// Keys created and deleted per round: more than one compaction batch.
 const KEYS: u64 = 60;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn issue_17780_a_kill_during_compaction_turns_no_revision_back() {
-    let _alone = ALONE.lock().await;
+async fn issue_17780_a_kill_during_compaction_does_not_lower_the_revision() {
+    let _serial = SERIAL.lock().await;
     let mut server = server(&["--compaction-batch-limit=10"]);
     let channel = load::connection(&server.client_url());
     for round in 0..6 {
@@ -22,8 +22,8 @@ async fn issue_17780_a_kill_during_compaction_turns_no_revision_back() {
         }
         compact(&channel, newest).await.unwrap();
         if round > 0 {
-            // The first round gives the compaction all the time it wants.
-            a_moment(Duration::from_millis(30)).await;
+            // The first round lets the compaction finish.
+            random_sleep(Duration::from_millis(30)).await;
         }
         server.kill();
         server.restart().unwrap();

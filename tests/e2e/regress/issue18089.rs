@@ -1,27 +1,26 @@
-//! #18089: a watch missed a deletion when the store was compacted at the deletion's revision before
-//! the watch had told it.
+//! #18089: a watch missed a delete event if the store was compacted at its revision before the event was sent.
 
-use super::watching::Watching;
+use super::watch_stream::WatchStream;
 use super::writers::PREFIX;
 use super::{compact, delete, server};
-use crate::{ALONE, load};
+use crate::{SERIAL, load};
 
 const ROUNDS: usize = 20;
-/// Writes that nobody reads, and how long each is: more than lies in the buffers between.
+/// The number and size of unread writes, which exceed the buffers.
 const UNREAD: u64 = 600;
 const VALUE_BYTES: usize = 32 << 10;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn issue_18089_a_deletion_is_told_although_it_was_compacted() {
-    let _alone = ALONE.lock().await;
+async fn issue_18089_a_compacted_delete_event_is_sent() {
+    let _serial = SERIAL.lock().await;
     let server = server(&[]);
     let channel = load::connection(&server.client_url());
     let key = format!("{PREFIX}key");
     for round in 0..ROUNDS {
         load::put(&channel, key.clone(), "1").await.unwrap();
         let last = load::put(&channel, key.clone(), "2").await.unwrap();
-        // One of the past may be ended by the compaction before it has told anything.
-        let mut before = Watching::all(&channel, &[last + 1]).await;
+        // A watch from an earlier revision could be canceled by the compaction before its first event.
+        let mut before = WatchStream::all(&channel, &[last + 1]).await;
         let deleted = delete(&channel, &key).await.unwrap();
         match round % 2 {
             0 => compact(&channel, deleted).await.unwrap(),
@@ -29,26 +28,26 @@ async fn issue_18089_a_deletion_is_told_although_it_was_compacted() {
             _ => {
                 let compacting = compact(&channel, deleted);
                 let starts = [deleted];
-                let beginning = Watching::all(&channel, &starts);
+                let beginning = WatchStream::all(&channel, &starts);
                 let (compacted, mut beginning) = tokio::join!(compacting, beginning);
                 compacted.unwrap();
-                told(&mut beginning, deleted).await;
+                assert_deleted(&mut beginning, deleted).await;
             }
         }
-        told(&mut before, deleted).await;
-        let mut after = Watching::all(&channel, &[deleted]).await;
-        told(&mut after, deleted).await;
+        assert_deleted(&mut before, deleted).await;
+        let mut after = WatchStream::all(&channel, &[deleted]).await;
+        assert_deleted(&mut after, deleted).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn issue_18089_a_starved_watch_is_told_too_or_ended() {
-    let _alone = ALONE.lock().await;
+async fn issue_18089_a_starved_watch_gets_the_event_or_is_canceled() {
+    let _serial = SERIAL.lock().await;
     let server = server(&[]);
     let channel = load::connection(&server.client_url());
-    let apart = load::connection(&server.client_url());
+    let separate = load::connection(&server.client_url());
     let key = format!("{PREFIX}key");
-    let mut starved = Watching::all(&apart, &[1]).await;
+    let mut starved = WatchStream::all(&separate, &[1]).await;
     load::fill(
         std::slice::from_ref(&channel),
         PREFIX,
@@ -62,10 +61,10 @@ async fn issue_18089_a_starved_watch_is_told_too_or_ended() {
     compact(&channel, deleted).await.unwrap();
     let newest = load::put(&channel, key, "2").await.unwrap();
     starved.until(newest).await;
-    // It was ended when it was to tell what is forgotten; then a new one goes on where it may.
+    // If it was canceled as compacted, a new watch resumes at the compact revision.
     if let Some(compacted) = starved.compacted {
         assert_eq!(compacted, deleted);
-        starved = Watching::all(&channel, &[compacted]).await;
+        starved = WatchStream::all(&channel, &[compacted]).await;
         starved.until(newest).await;
     }
     let last_two = starved.events[0].iter().rev().take(2);
@@ -73,11 +72,11 @@ async fn issue_18089_a_starved_watch_is_told_too_or_ended() {
     assert_eq!(kinds, [PUT, DELETE]);
 }
 
-/// Sees that the last thing a watch tells is the deletion.
-async fn told(watching: &mut Watching, deleted: i64) {
-    watching.until(deleted).await;
-    assert_eq!(watching.compacted, None);
-    let last = watching.events[0].last().unwrap();
+/// Checks that the watch's last event is the deletion.
+async fn assert_deleted(watch_stream: &mut WatchStream, deleted: i64) {
+    watch_stream.until(deleted).await;
+    assert_eq!(watch_stream.compacted, None);
+    let last = watch_stream.events[0].last().unwrap();
     let kv = last.kv.as_ref().unwrap();
     assert_eq!((last.r#type, kv.mod_revision), (DELETE, deleted));
 }

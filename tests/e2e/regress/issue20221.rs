@@ -1,17 +1,17 @@
-//! #20221: a watch of the future, begun at a member that was behind, told of the past when the
-//! member caught up by a snapshot that leapt over where the watch began.
+//! #20221: a watch from a future revision on a lagging member got earlier events, when the member caught up by a Raft
+//! snapshot that skipped past the watch's start.
 
 use harness::Held;
 
-use super::watching::Watching;
+use super::watch_stream::WatchStream;
 use super::writers::Writers;
 use super::{lag, revision};
 use crate::rejoin::snapshots_received;
-use crate::{ALONE, client, load};
+use crate::{SERIAL, client, load};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn issue_20221_a_watch_of_the_future_tells_nothing_of_the_past() {
-    let _alone = ALONE.lock().await;
+async fn issue_20221_a_future_watch_gets_no_earlier_events() {
+    let _serial = SERIAL.lock().await;
     let cluster = lag::cluster(&[
         "--snapshot-count=10",
         "--snapshot-catchup-entries=10",
@@ -20,7 +20,7 @@ async fn issue_20221_a_watch_of_the_future_tells_nothing_of_the_past() {
     let all = [0, 1, 2];
     client::healthy(&cluster, &all).await;
     let leader = client::leader(&cluster, &all).await;
-    let away = (leader + 1) % all.len();
+    let lagging = (leader + 1) % all.len();
     let channels = load::connections(&cluster, &all);
     let others = [
         channels[leader].clone(),
@@ -28,9 +28,10 @@ async fn issue_20221_a_watch_of_the_future_tells_nothing_of_the_past() {
     ];
     let writers = Writers::start("load", &others, 4, 0);
     writers.more(50).await;
-    lag::cut_off(&cluster, away, leader, 200).await;
-    // The member knows nothing of what the others have by now.
-    let known = client::eventually("a status", async || lag::revision(&cluster, away).await).await;
+    lag::cut_off(&cluster, lagging, leader, 200).await;
+    // The member lacks the others' recent revisions.
+    let known =
+        client::eventually("a status", async || lag::revision(&cluster, lagging).await).await;
     let reached = revision(&channels[leader]).await;
     let starts = [
         known,
@@ -39,18 +40,18 @@ async fn issue_20221_a_watch_of_the_future_tells_nothing_of_the_past() {
         known + 100,
         reached + 1_000_000,
     ];
-    let mut watching = Watching::all(&channels[away], &starts).await;
-    watching.ask();
+    let mut watch_stream = WatchStream::all(&channels[lagging], &starts).await;
+    watch_stream.request_progress();
     cluster.links().heal(Held::Lost);
     writers.more(100).await;
     drop(writers.end().await);
     let newest = revision(&channels[leader]).await;
     for watch in 0..starts.len() - 1 {
-        watching.until_of(watch, newest).await;
+        watch_stream.until_of(watch, newest).await;
     }
     assert!(
-        snapshots_received(&cluster, away) > 0,
+        snapshots_received(&cluster, lagging) > 0,
         "there was no snapshot"
     );
-    assert!(watching.events[starts.len() - 1].is_empty());
+    assert!(watch_stream.events[starts.len() - 1].is_empty());
 }

@@ -1,4 +1,4 @@
-//! A member that is cut off until the others have cut the log it lacks.
+//! Partitions a member until its peers have truncated the log entries that it lacks.
 
 use harness::{Cluster, ClusterOptions};
 
@@ -10,19 +10,18 @@ pub(super) fn cluster(flags: &[&str]) -> Cluster {
     Cluster::start(options.flags(flags.iter().copied())).unwrap()
 }
 
-/// Cuts a member off, and waits until another is so many revisions ahead of it, by the writes of
-/// somebody else.
-pub(super) async fn cut_off(cluster: &Cluster, away: usize, leader: usize, revisions: i64) {
-    cluster.links().isolate(away);
+/// Partitions a member and waits until the leader is `revisions` ahead. The caller supplies the writes.
+pub(super) async fn cut_off(cluster: &Cluster, lagging: usize, leader: usize, revisions: i64) {
+    cluster.links().isolate(lagging);
     client::eventually("the member to fall behind", async || {
-        let behind = revision(cluster, away).await?;
+        let behind = revision(cluster, lagging).await?;
         let ahead = revision(cluster, leader).await?;
         (ahead - behind > revisions).then_some(())
     })
     .await;
 }
 
-/// The newest revision that a member knows by itself.
+/// A member's local revision.
 pub(super) async fn revision(cluster: &Cluster, member: usize) -> Option<i64> {
     let status = client::status(cluster, member).await.ok()?;
     Some(status.header?.revision)

@@ -1,4 +1,4 @@
-//! Clients that write all the time, and what the store must have of it afterwards.
+//! Continuous writers, and a check of the store's history against their writes.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -9,16 +9,16 @@ use proto::mvccpb::Event;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
-use super::watching::Watching;
+use super::watch_stream::WatchStream;
 use crate::client;
 use crate::load;
 
-/// Every key that is written here begins so.
+/// The prefix of all written keys.
 pub(super) const PREFIX: &str = "w/";
 /// How long a write may take until its outcome counts as unknown.
-const TRY: Duration = Duration::from_secs(2);
-/// The pause after a write that failed.
-const PAUSE: Duration = Duration::from_millis(5);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The delay after a failed write.
+const RETRY_DELAY: Duration = Duration::from_millis(5);
 /// Keys of each writer.
 const KEYS: u64 = 5;
 
@@ -31,7 +31,7 @@ pub(super) struct Write {
     revision: Option<i64>,
 }
 
-/// Writers at work.
+/// Running writers.
 pub(super) struct Writers {
     over: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
@@ -39,7 +39,7 @@ pub(super) struct Writers {
 }
 
 impl Writers {
-    /// `count` of them, spread over the members, write to keys of their own. `name` is theirs alone.
+    /// Starts `count` writers with their own keys, spread over the members. `name` must be unique.
     pub(super) fn start(name: &str, members: &[Channel], count: usize, padding: usize) -> Writers {
         let (over, acknowledged) = (Arc::default(), Arc::default());
         let mut writers = Writers {
@@ -62,13 +62,13 @@ impl Writers {
                     let key = format!("{PREFIX}{name}/{}", number % KEYS);
                     let value = format!("{name}-{number:0padding$}");
                     let put = load::put(&to, key.clone(), value.clone());
-                    let outcome = tokio::time::timeout(TRY, put).await;
+                    let outcome = tokio::time::timeout(WRITE_TIMEOUT, put).await;
                     let revision = outcome.ok().and_then(Result::ok);
                     match revision {
                         Some(_) => {
                             acknowledged.fetch_add(1, Ordering::Relaxed);
                         }
-                        None => tokio::time::sleep(PAUSE).await,
+                        None => tokio::time::sleep(RETRY_DELAY).await,
                     }
                     writes.push(Write {
                         key,
@@ -83,7 +83,7 @@ impl Writers {
         writers
     }
 
-    /// Waits until so many more writes were acknowledged.
+    /// Waits for `count` more acknowledged writes.
     pub(super) async fn more(&self, count: u64) {
         let target = self.acknowledged.load(Ordering::Relaxed) + count;
         client::eventually("writes", async || {
@@ -92,20 +92,20 @@ impl Writers {
         .await;
     }
 
-    /// Ends them; all their writes.
+    /// Stops the writers and returns all their writes.
     pub(super) async fn end(self) -> Vec<Write> {
         self.over.store(true, Ordering::Relaxed);
         self.tasks.join_all().await.concat()
     }
 }
 
-/// Sees that a member has each acknowledged write at its revision, no write twice, nothing else, and
-/// nothing that is not one revision after the other. Nothing else may have been written there.
+/// Checks that a member's history has each acknowledged write at its revision, and no duplicates, other writes or gaps.
+/// These writers must be the only ones.
 pub(super) async fn check_log(of: &Channel, writes: &[Write]) {
     let newest = super::revision(of).await;
-    let mut watching = Watching::all(of, &[1]).await;
-    watching.until(newest).await;
-    let events = &watching.events[0];
+    let mut watch_stream = WatchStream::all(of, &[1]).await;
+    watch_stream.until(newest).await;
+    let events = &watch_stream.events[0];
     assert_eq!(events.len(), usize::try_from(newest - 1).unwrap());
     let mut versions: HashMap<&[u8], i64> = HashMap::new();
     let mut found: HashMap<&[u8], (&[u8], i64)> = HashMap::new();
@@ -118,7 +118,7 @@ pub(super) async fn check_log(of: &Channel, writes: &[Write]) {
             "versions of a key follow each other: {kv:?}"
         );
         let again = found.insert(&kv.value, (&kv.key, kv.mod_revision));
-        assert_eq!(again, None, "carried out twice: {kv:?}");
+        assert_eq!(again, None, "applied twice: {kv:?}");
     }
     let mut acknowledged = 0;
     for write in writes {
@@ -129,6 +129,6 @@ pub(super) async fn check_log(of: &Channel, writes: &[Write]) {
             acknowledged += 1;
         }
     }
-    assert!(found.is_empty(), "nobody asked for these: {found:?}");
+    assert!(found.is_empty(), "unrequested writes: {found:?}");
     assert!(acknowledged > 0, "nothing was tested");
 }

@@ -16,8 +16,8 @@ use crate::client;
 const SHARE: i64 = 100;
 /// Renewals on one stream. Release a2a9516 spends a quorum round on each, in series, which is slow on a busy machine.
 const PER_STREAM: usize = 5;
-/// In seconds. It leaves room for a slow machine: a new leader extends all leases anyway, so it is the rounds that
-/// show whether renewals work.
+/// In seconds, with a margin for a slow machine. A new leader extends all leases anyway, so it is the rounds that show
+/// whether renewals work.
 const TTL: i64 = 60;
 /// The pause between two rounds.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -59,7 +59,7 @@ impl Leases {
         assert!(ended.is_none(), "the renewals have ended: {ended:?}");
     }
 
-    /// Checks that every member has every lease, and can tell the time that a lease has left.
+    /// Checks that every member has every lease, and can report its remaining TTL.
     pub(super) async fn assert_present(&self) {
         for (member, channel) in self.members.iter().enumerate() {
             let mut lease = LeaseClient::new(channel.clone());
@@ -89,7 +89,7 @@ fn share(member: usize) -> std::ops::RangeInclusive<i64> {
 
 async fn grant(channel: Channel, id: i64) {
     let mut lease = LeaseClient::new(channel);
-    let deadline = tokio::time::Instant::now() + client::LIMIT;
+    let deadline = tokio::time::Instant::now() + client::TIMEOUT;
     while let Err(status) = lease
         .lease_grant(pb::LeaseGrantRequest { id, ttl: TTL })
         .await

@@ -16,12 +16,12 @@ use proto::etcdserverpb::kv_client::KvClient;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
-use super::VERDICT;
+use super::CHECK_TIMEOUT;
 use super::leases::Leases;
 use crate::chaos::endpoints;
 use crate::program::Traffic;
 use crate::rejoin::snapshots_received;
-use crate::{ALONE, client, load};
+use crate::{SERIAL, client, load};
 
 const ALL: [usize; 3] = [0, 1, 2];
 /// `--snapshot-count` and `--snapshot-catchup-entries`.
@@ -29,7 +29,7 @@ const LOG_ENTRIES: u64 = 40;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_of_the_last_release_are_upgraded_without_loss() {
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let new = harness::binary("etcd").unwrap();
     let old = std::env::var_os("PINTLE_RELEASED_BINARY").map_or(new.clone(), PathBuf::from);
     let mut upgrade = Upgrade::start(&old).await;
@@ -140,7 +140,7 @@ impl Upgrade {
 
     /// Ends the traffic, and returns its report.
     async fn end(mut self) -> String {
-        let (report, passed) = self.traffic.end(VERDICT);
+        let (report, passed) = self.traffic.end(CHECK_TIMEOUT);
         let history = self.history.display();
         assert!(passed, "{report}\nthe history is {history}");
         self.leases.assert_renewed().await;

@@ -5,7 +5,7 @@ use std::thread::{self, JoinHandle};
 
 use tokio::sync::{mpsc, oneshot};
 
-use crate::{LIMIT, program};
+use crate::{TIMEOUT, program};
 
 /// The running example. Dropping it stops the example.
 pub(crate) struct Example {
@@ -63,7 +63,7 @@ impl Example {
     /// Waits until more than `seen` lines start with `prefix`, and returns the first after those.
     pub(crate) async fn wait_for(&self, prefix: &str, seen: usize) -> String {
         let settled = async || self.thread.is_finished() || self.lines(prefix).len() > seen;
-        let _in_time = harness::eventually_async(LIMIT, settled).await;
+        let _in_time = harness::eventually_async(TIMEOUT, settled).await;
         let line = self.lines(prefix).into_iter().nth(seen);
         line.unwrap_or_else(|| panic!("no new {prefix:?} in\n{}", self.lines("").join("\n")))
     }

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::example::Example;
 use crate::requests::{connect, put, retry};
-use crate::{KEY, LIMIT, PREFIX};
+use crate::{KEY, PREFIX, TIMEOUT};
 
 /// The writers. Dropping it stops them.
 pub(crate) struct Load {
@@ -33,7 +33,7 @@ impl Load {
         example.wait_for(&format!("PUT {last} "), 0).await;
         let [list] = example.lines("list ").try_into().unwrap();
         let listed = list.split(' ').nth(1).unwrap().parse().unwrap();
-        let expected = timeout(LIMIT, history(&mut client, listed, last)).await;
+        let expected = timeout(TIMEOUT, history(&mut client, listed, last)).await;
         let (mut printed, expected) = (example.lines(""), expected.unwrap());
         printed.retain(|line| line.starts_with("PUT ") || line.starts_with("DELETE "));
         // A write that timed out may still be applied after the last one.
@@ -51,7 +51,7 @@ impl Load {
     }
 }
 
-/// Puts and deletes a key through one member until it is aborted. The history tells which writes were applied.
+/// Puts and deletes a key through one member until it is aborted. The history shows which writes were applied.
 async fn write(mut client: Client, member: usize) {
     let key = format!("{PREFIX}{member}");
     loop {

@@ -19,7 +19,7 @@ use crate::load::Load;
 use crate::requests::{connect, keep_alive, leader, put, retry};
 
 /// The longest wait for anything that must happen.
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const PREFIX: &str = "/services/";
 /// The key that the example registers.
 const KEY: &str = "/services/example";
@@ -33,7 +33,7 @@ async fn the_example_leaves_a_hung_member_and_one_without_a_leader() {
     assert_progress(&example, &cluster, second).await;
     cluster.resume(first).unwrap();
 
-    // The second member still answers pings, but hears from no peer.
+    // The second member still responds to pings, but has lost all peers.
     let failures = example.lines("failed to watch").len();
     cluster.pause(first).unwrap();
     cluster.pause(third).unwrap();
@@ -79,7 +79,7 @@ async fn the_example_lists_again_after_a_compaction_and_ends_with_its_lease() {
         // A member rejects the compaction once it has applied it.
         for member in all {
             let mut client = connect(&cluster, member).await;
-            let compacted = harness::eventually_async(LIMIT, async || {
+            let compacted = harness::eventually_async(TIMEOUT, async || {
                 let result = client.compact(revision, None).await;
                 result.is_err_and(|error| error.to_string().contains("has been compacted"))
             });

@@ -6,7 +6,7 @@ use etcd_client::{Client, ConnectOptions, Error};
 use harness::Cluster;
 use tokio::time::{Instant, sleep};
 
-use crate::LIMIT;
+use crate::TIMEOUT;
 
 pub(crate) async fn connect(cluster: &Cluster, member: usize) -> Client {
     let options = ConnectOptions::new().with_timeout(Duration::from_secs(2));
@@ -42,7 +42,7 @@ pub(crate) async fn keep_alive(mut client: Client, lease: i64) {
 }
 
 pub(crate) async fn retry<T>(mut request: impl AsyncFnMut() -> Result<T, Error>) -> T {
-    let deadline = Instant::now() + LIMIT;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         match request().await {
             Ok(response) => return response,

@@ -8,12 +8,12 @@ use tonic::Code;
 use super::{fails, revision};
 
 pub(super) async fn scenarios(mut client: Client) {
-    life(&mut client).await;
+    lifetime(&mut client).await;
     expiry(&mut client).await;
     errors(&mut client).await;
 }
 
-async fn life(client: &mut Client) {
+async fn lifetime(client: &mut Client) {
     let reply = client.lease_grant(60, None).await.unwrap();
     let id = reply.id();
     assert!(id > 0 && reply.ttl() == 60, "{reply:?}");

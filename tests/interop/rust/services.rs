@@ -15,7 +15,7 @@ pub(super) async fn scenarios(mut client: Client) {
     maintenance(&mut client).await;
 }
 
-/// How long a waiting call is watched for an answer that must not come.
+/// How long to check that a blocked call does not return.
 const QUIET: Duration = Duration::from_millis(300);
 
 async fn lease(client: &mut Client) -> i64 {

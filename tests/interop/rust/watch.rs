@@ -102,7 +102,7 @@ async fn history_and_filters(client: &mut Client) {
 
 async fn several_on_one_stream(client: &mut Client) {
     let mut stream = start(client, "w/one", WatchOptions::new().with_watch_id(7)).await;
-    // A given id is taken over, one in use is refused, and 0 gets a free one.
+    // An explicit ID is accepted, one in use is rejected, and 0 gets a free one.
     stream
         .watch("w/two", Some(WatchOptions::new().with_watch_id(7)))
         .await
@@ -133,7 +133,7 @@ async fn several_on_one_stream(client: &mut Client) {
 async fn progress(client: &mut Client) {
     let mut stream = start(client, "w/progress", WatchOptions::new()).await;
     let now = put(client, "w/elsewhere", "1").await;
-    // Answered only when all watches of the stream have caught up, so it is asked again.
+    // The server responds only once all watches of the stream have caught up, so retry.
     loop {
         stream.request_progress().await.unwrap();
         let wait = std::time::Duration::from_millis(100);

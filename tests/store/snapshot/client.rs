@@ -1,4 +1,4 @@
-//! A plain client of the generated kind, blocking, with the few calls these tests make.
+//! A blocking wrapper of the generated clients, with the few calls that these tests make.
 
 use std::collections::BTreeMap;
 
@@ -22,9 +22,9 @@ pub(super) const COMPACTED: i64 = 40;
 /// A large message limit: a full range of these tests is a few MiB.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
-/// All that a client can see of a store.
+/// The client-visible contents of a store.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Everything {
+pub(super) struct Contents {
     pub(super) revision: i64,
     pub(super) pairs: Vec<KeyValue>,
     /// By id: granted seconds, and keys.
@@ -54,7 +54,7 @@ impl Client {
     }
 
     /// All pairs, and all leases with their keys.
-    pub(super) fn everything(&mut self) -> Everything {
+    pub(super) fn contents(&mut self) -> Contents {
         let (revision, pairs) = self.range(0);
         let list = self
             .runtime
@@ -77,7 +77,7 @@ impl Client {
             keys.sort();
             leases.insert(id, (reply.granted_ttl, keys));
         }
-        Everything {
+        Contents {
             revision,
             pairs,
             leases,
@@ -103,7 +103,7 @@ impl Client {
         (reply.header.unwrap().revision, reply.kvs)
     }
 
-    /// Why the pairs at a revision cannot be had.
+    /// The error from reading at a revision.
     pub(super) fn pairs_before(&mut self, revision: i64) -> String {
         let request = RangeRequest {
             key: "x".into(),
@@ -156,7 +156,7 @@ impl Client {
         reply.header.unwrap().revision
     }
 
-    /// The one member, as MemberList tells.
+    /// The only member, from MemberList.
     pub(super) fn member(&mut self) -> Member {
         let request = MemberListRequest { linearizable: true };
         let reply = self.runtime.block_on(self.cluster.member_list(request));

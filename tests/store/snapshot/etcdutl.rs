@@ -41,7 +41,7 @@ fn without_descriptions(output: &str) -> String {
     lines.join("\n")
 }
 
-/// The lines of stderr that are no log: the real etcdutl logs each with a time, ours with a level.
+/// The lines of stderr other than logs, which begin with a time in the real etcdutl and with a level in ours.
 fn errors(output: &Output) -> Vec<String> {
     let is_log = |line: &str| line.contains("\tinfo\t") || line.starts_with("info\t");
     let all = without_descriptions(&text(&output.stderr));
@@ -50,7 +50,7 @@ fn errors(output: &Output) -> Vec<String> {
 }
 
 #[test]
-fn words_and_exit_codes_are_those_of_etcdutl() {
+fn messages_and_exit_codes_match_etcdutl() {
     let directory = tempfile::tempdir().unwrap();
     save(&Model::random(9, 300, 50), directory.path());
     fs::create_dir(directory.path().join("full")).unwrap();
@@ -140,17 +140,21 @@ fn words_and_exit_codes_are_those_of_etcdutl() {
 fn a_failed_restore_leaves_nothing_and_no_file_is_changed() {
     let directory = tempfile::tempdir().unwrap();
     let file = save(&Model::random(10, 300, 50), directory.path());
-    let sound = fs::read(&file).unwrap();
+    let intact = fs::read(&file).unwrap();
     let etcdutl = binary("etcdutl").unwrap();
     let target = directory.path().join("deep/er/data");
     let arguments =
         |file: &'static str| ["snapshot", "restore", file, "--data-dir", "deep/er/data"].to_vec();
-    let mut damaged = sound.clone();
+    let mut damaged = intact.clone();
     // Inside a leaf of the bucket `key`, which a status does not read as protobuf.
     damaged[5 * 4096 + 3000] ^= 0x55;
     fs::write(directory.path().join("flipped.db"), &damaged).unwrap();
-    fs::write(directory.path().join("cut.db"), &sound[..sound.len() - 1]).unwrap();
-    fs::write(directory.path().join("bare.db"), &sound[..sound.len() - 32]).unwrap();
+    fs::write(directory.path().join("cut.db"), &intact[..intact.len() - 1]).unwrap();
+    fs::write(
+        directory.path().join("bare.db"),
+        &intact[..intact.len() - 32],
+    )
+    .unwrap();
     let cases = [
         (arguments("flipped.db"), "Error: expected sha256 ["),
         (arguments("cut.db"), "snapshot missing hash"),
@@ -176,7 +180,7 @@ fn a_failed_restore_leaves_nothing_and_no_file_is_changed() {
     let found = call(&etcdutl, directory.path(), &arguments("backup.db"));
     assert!(found.status.success(), "{}", text(&found.stderr));
     assert!(target.join("member/wal").is_dir());
-    assert_eq!(fs::read(&file).unwrap(), sound);
+    assert_eq!(fs::read(&file).unwrap(), intact);
     assert_eq!(fs::read_dir(target.parent().unwrap()).unwrap().count(), 1);
     let again = call(&etcdutl, directory.path(), &arguments("backup.db"));
     assert!(
@@ -196,10 +200,10 @@ fn a_database_in_use_is_not_read() {
     let arguments = ["snapshot", "status", "backup.db", "--timeout=100ms"];
     let found = call(&etcdutl, directory.path(), &arguments);
     assert_eq!(found.status.code(), Some(1));
-    let said = text(&found.stderr);
+    let reported = text(&found.stderr);
     assert!(
-        said.starts_with("Error: timeout: backup.db is in use"),
-        "{said}"
+        reported.starts_with("Error: timeout: backup.db is in use"),
+        "{reported}"
     );
     user.unlock().unwrap();
     assert!(
@@ -212,21 +216,21 @@ fn a_database_in_use_is_not_read() {
 #[test]
 fn the_directory_of_a_dead_member_is_restored_from_checkpoint_and_log() {
     let directory = tempfile::tempdir().unwrap();
-    let place = directory.path();
+    let dir = directory.path();
     let start = |name: &str, flags: &[String]| {
         let mut options = Options::new(binary("etcd").unwrap()).flags(flags.iter().cloned());
-        options.dir = Some(place.join(name));
-        fs::create_dir_all(place.join(name)).unwrap();
+        options.dir = Some(dir.join(name));
+        fs::create_dir_all(dir.join(name)).unwrap();
         Server::start_with(options).unwrap()
     };
     let etcdctl = |server: &Server, arguments: &[&str]| {
         let endpoint = format!("--endpoints={}", server.endpoint());
         let arguments = [&[&endpoint, "--command-timeout=50s"], arguments].concat();
-        let output = call(&binary("etcdctl").unwrap(), place, &arguments);
+        let output = call(&binary("etcdctl").unwrap(), dir, &arguments);
         assert!(output.status.success(), "{output:?}");
         text(&output.stdout)
     };
-    let wal = format!("--wal-dir={}", place.join("wal").display());
+    let wal = format!("--wal-dir={}", dir.join("wal").display());
     let mut dead = start("dead", &[wal, "--snapshot-count=10".into()]);
     for number in 0..12 {
         etcdctl(&dead, &["put", &format!("key{number}"), "value"]);
@@ -238,7 +242,7 @@ fn the_directory_of_a_dead_member_is_restored_from_checkpoint_and_log() {
     dead.kill();
 
     let etcdutl = binary("etcdutl").unwrap();
-    let checked = call(&etcdutl, place, &["snapshot", "restore", "dead/data"]);
+    let checked = call(&etcdutl, dir, &["snapshot", "restore", "dead/data"]);
     assert!(
         text(&checked.stderr).contains("--skip-hash-check"),
         "{checked:?}"
@@ -250,10 +254,10 @@ fn the_directory_of_a_dead_member_is_restored_from_checkpoint_and_log() {
     ] {
         let target = format!("--data-dir={name}/data");
         let arguments = ["snapshot", "restore", source, "--skip-hash-check", &target];
-        let restored = call(&etcdutl, place, &arguments);
+        let restored = call(&etcdutl, dir, &arguments);
         assert!(restored.status.success(), "{restored:?}");
         assert_eq!(
-            fs::read_dir(place.join(name).join("data")).unwrap().count(),
+            fs::read_dir(dir.join(name).join("data")).unwrap().count(),
             1
         );
         assert_eq!(

@@ -1,4 +1,4 @@
-//! What a store must hold, kept in the simplest way: every record, read from the start.
+//! A simple model of the store: the list of all its records.
 
 use std::collections::BTreeMap;
 

@@ -11,25 +11,24 @@ use tonic::transport::Channel;
 
 /// Delay after an attempt that failed immediately, as it does against a dead member.
 const RETRY_INTERVAL: Duration = Duration::from_millis(2);
-/// Tries under way at one member at most: with the pause between them, how long one may take.
+/// The most attempts in flight per member. With the retry interval, it bounds the duration of one.
 const TRIES_MAX: usize = 50;
 
-/// Puts to all members at once, over and over, until one is acknowledged; gives when that was.
-/// A new try begins when the last one failed, or has had no answer for the time of `patience`; it
-/// is not given up then, since a slow member may be about to answer. None when there was no answer
-/// within `limit`.
+/// Puts to all members concurrently until one put is acknowledged, and returns when that was, or `None` after `limit`.
+/// A new attempt starts when the last one fails or exceeds `retry_after`. The slow one is not canceled, since it may be
+/// about to succeed.
 pub(crate) async fn first_write(
     members: &[Channel],
-    patience: Duration,
+    retry_after: Duration,
     limit: Duration,
 ) -> Option<Instant> {
-    // One place: the first that comes is all that is wanted.
+    // Capacity one: only the first acknowledgement matters.
     let (sender, mut acknowledged) = mpsc::channel(1);
-    let mut members_asked = JoinSet::new();
+    let mut member_tasks = JoinSet::new();
     for member in members {
         let (client, sender) = (KvClient::new(member.clone()), sender.clone());
-        members_asked.spawn(async move {
-            let at = until_acknowledged(&client, patience).await;
+        member_tasks.spawn(async move {
+            let at = until_acknowledged(&client, retry_after).await;
             // It is full when another member was first.
             let _ = sender.try_send(at);
         });
@@ -38,13 +37,13 @@ pub(crate) async fn first_write(
     first.ok().flatten()
 }
 
-async fn until_acknowledged(client: &KvClient<Channel>, patience: Duration) -> Instant {
+async fn until_acknowledged(client: &KvClient<Channel>, retry_after: Duration) -> Instant {
     let mut tries = JoinSet::new();
     loop {
         if tries.len() < TRIES_MAX {
             tries.spawn(put(client.clone()));
         }
-        match tokio::time::timeout(patience, tries.join_next()).await {
+        match tokio::time::timeout(retry_after, tries.join_next()).await {
             Ok(Some(Ok(Ok(at)))) => return at,
             Ok(_) => tokio::time::sleep(RETRY_INTERVAL).await,
             Err(_) => {}
@@ -52,7 +51,7 @@ async fn until_acknowledged(client: &KvClient<Channel>, patience: Duration) -> I
     }
 }
 
-/// One put; gives when it was acknowledged.
+/// One put and returns when it was acknowledged.
 async fn put(mut client: KvClient<Channel>) -> Result<Instant, Status> {
     let request = PutRequest {
         key: "failover".into(),

@@ -16,8 +16,8 @@ use super::outage::first_write;
 
 /// How many members each side has.
 pub(super) const SIZE: usize = 3;
-/// How long anything may take that must happen in the end.
-const LIMIT: Duration = Duration::from_secs(120);
+/// The timeout for anything that must happen eventually.
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// Timeout of a request to one member.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest delay before a fault, in milliseconds: several heartbeats.
@@ -46,18 +46,18 @@ impl fmt::Display for Fault {
 pub(crate) struct Side {
     pub(super) name: &'static str,
     cluster: Cluster,
-    /// One connection to each member, which is made again by itself.
+    /// One reconnecting connection per member.
     members: Vec<Channel>,
-    patience: Duration,
+    retry_after: Duration,
 }
 
 impl Side {
-    /// Starts the members of `binary`, on `hosts` or on the loopback. A put is tried again after `patience`.
+    /// Starts the members of `binary`, on `hosts` or on the loopback. A put is tried again after `retry_after`.
     pub(crate) fn start(
         name: &'static str,
         binary: PathBuf,
         flags: &[String],
-        patience: Duration,
+        retry_after: Duration,
         hosts: Option<Vec<Host>>,
     ) -> anyhow::Result<Side> {
         let mut options = ClusterOptions::new(binary, SIZE).flags(flags);
@@ -81,12 +81,12 @@ impl Side {
             name,
             cluster,
             members,
-            patience,
+            retry_after,
         })
     }
 
-    /// Waits until all is well, lets the fault happen to the leader, and makes it good again; gives
-    /// how long no write was acknowledged.
+    /// Waits for a healthy cluster, injects the fault at the leader and heals it. Returns how long no write was
+    /// acknowledged.
     pub(crate) async fn lose_leader(&mut self, fault: Fault) -> anyhow::Result<Duration> {
         self.settle().await?;
         let rest = rand::rng().random_range(0..MAX_FAULT_DELAY_MS);
@@ -97,30 +97,30 @@ impl Side {
             Fault::Kill => self.cluster.kill(leader),
             Fault::Pause => self.pause(leader)?,
         }
-        let first = first_write(&self.members, self.patience, LIMIT).await;
+        let first = first_write(&self.members, self.retry_after, TIMEOUT).await;
         match fault {
             Fault::Kill => self.cluster.launch(&[leader])?,
             Fault::Pause => self.cluster.resume(leader)?,
         }
         let name = self.name;
         let first = first.with_context(|| {
-            format!("{name}: no write succeeded within {LIMIT:?} after a {fault}")
+            format!("{name}: no write succeeded within {TIMEOUT:?} after a {fault}")
         })?;
         Ok(first - begin)
     }
 
-    /// A new connection to the leader, or to the member that many places after it.
+    /// A new connection to the member at this offset from the leader.
     pub(super) async fn member(&self, after_leader: usize) -> anyhow::Result<Channel> {
         let member = (self.settle().await? + after_leader) % SIZE;
         let endpoint = Endpoint::from_shared(self.cluster.client_url(member))?;
         Ok(endpoint.connect().await?)
     }
 
-    /// Pauses a member and waits until it stands still: a signal takes a moment to be seen.
+    /// Pauses a member and waits until it is stopped, since signals are asynchronous.
     fn pause(&mut self, member: usize) -> anyhow::Result<()> {
         self.cluster.pause(member)?;
         let pid = self.cluster.pid(member).context("leader is not running")?;
-        let stopped = harness::eventually(LIMIT, || {
+        let stopped = harness::eventually(TIMEOUT, || {
             let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
             // The name before the state may hold anything, even parentheses.
             stat.rsplit(") ")
@@ -131,8 +131,7 @@ impl Side {
         Ok(())
     }
 
-    /// Waits until all members answer reads that take a leader, and tell of the same one; gives its
-    /// number.
+    /// Waits until all members serve linearizable reads and agree on the leader, and returns its index.
     async fn settle(&self) -> anyhow::Result<usize> {
         let begin = Instant::now();
         loop {
@@ -140,7 +139,10 @@ impl Side {
                 return Ok(leader);
             }
             let name = self.name;
-            ensure!(begin.elapsed() < LIMIT, "{name}: no leader for {LIMIT:?}");
+            ensure!(
+                begin.elapsed() < TIMEOUT,
+                "{name}: no leader for {TIMEOUT:?}"
+            );
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

@@ -11,7 +11,7 @@ use super::throughput::{LEASES, Load, RENEWAL_LIMIT};
 /// The requests per second of one load at one member.
 pub(super) struct Rates {
     pub(super) load: Load,
-    pub(super) place: &'static str,
+    pub(super) target: &'static str,
     pub(super) theirs: f64,
     pub(super) ours: f64,
 }
@@ -37,11 +37,11 @@ pub(super) fn throughput(all: &[Rates]) -> String {
                 _ => format!("{rate:.0}/s"),
             }
         });
-        let (place, ratio) = (rates.place, rates.ours / rates.theirs);
+        let (target, ratio) = (rates.target, rates.ours / rates.theirs);
         // Writing to a string does not fail.
         let _ = writeln!(
             text,
-            "| {load} | {place} | {theirs} | {ours} | {ratio:.2} |"
+            "| {load} | {target} | {theirs} | {ours} | {ratio:.2} |"
         );
     }
     text
@@ -66,7 +66,7 @@ pub(crate) fn table(rows: &[(String, [Vec<Duration>; 2])]) -> String {
     text
 }
 
-/// What is told of some durations.
+/// Summary statistics of durations.
 #[derive(Debug, PartialEq, Eq)]
 struct Spread {
     count: usize,
@@ -76,7 +76,7 @@ struct Spread {
 }
 
 impl Spread {
-    /// None of none.
+    /// `None` for an empty slice.
     fn of(all: &[Duration]) -> Option<Spread> {
         let mut sorted = all.to_vec();
         sorted.sort_unstable();

@@ -21,7 +21,7 @@ const WINDOW: Duration = Duration::from_secs(1);
 pub(super) const RENEWAL_LIMIT: Duration = Duration::from_secs(4);
 const VALUE_BYTES: usize = 256;
 
-/// What is measured. Puts and gets come from so many concurrent clients.
+/// What is measured. Puts and gets come from this many concurrent clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Load {
     Puts(usize),

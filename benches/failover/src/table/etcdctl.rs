@@ -15,7 +15,7 @@ use serde_json::Value;
 use tokio::time::timeout;
 
 use super::access::{PASSWORD, USER};
-use super::figures::{Figure, Sample};
+use super::measurements::{Measurement, Sample};
 use super::rust_client::{TICK, has_expired};
 use super::testbed::{REQUEST_TIMEOUT, Testbed};
 use super::{MEMBERS, Server, Settings};
@@ -117,36 +117,36 @@ impl Commands {
         eventually_async(settle, async || self.sets.iter_mut().all(settled)).await;
         let mut samples = Vec::new();
         for (home, set) in self.sets.iter_mut().enumerate() {
-            let mut count = |figure, name: &str, happened: bool| {
+            let mut count = |measurement, name: &str, happened: bool| {
                 let name = format!("etcdctl {name}");
-                let member = (figure != Figure::Done).then_some(home);
-                samples.push(Sample::new(figure, &name, member, happened.into()));
+                let member = (measurement != Measurement::Done).then_some(home);
+                samples.push(Sample::new(measurement, &name, member, happened.into()));
             };
             let second_job = set.waiter.output();
-            count(Figure::Overlap, "lock", second_job.contains("overlap"));
-            count(Figure::Done, "lock", second_job.contains("alone"));
+            count(Measurement::Overlap, "lock", second_job.contains("overlap"));
+            count(Measurement::Done, "lock", second_job.contains("alone"));
             // A lock that was lost under its job has failed, whether or not etcdctl says so.
             for (lock, intact) in [(&mut set.holder, held[home]), (&mut set.waiter, true)] {
                 let succeeded = lock
                     .child
                     .try_wait()?
                     .is_some_and(|status| status.success());
-                count(Figure::Ended, lock.name, !(succeeded && intact));
+                count(Measurement::Ended, lock.name, !(succeeded && intact));
             }
             let lost = has_expired(&mut operator, set.lease).await?;
-            count(Figure::Lost, "lease", lost);
+            count(Measurement::Lost, "lease", lost);
             let versions = versions(&set.watch.output());
             let skips = versions.windows(2).any(|pair| pair[1] != pair[0] + 1);
             let behind = !set.watch.has_ended() && versions.last() < Some(&ticks);
-            count(Figure::Gap, "watch", skips);
-            count(Figure::Gap, "watch that stays behind", behind);
+            count(Measurement::Gap, "watch", skips);
+            count(Measurement::Gap, "watch that stays behind", behind);
             for process in [
                 &mut set.candidate,
                 &mut set.observer,
                 &mut set.watch,
                 &mut set.keep_alive,
             ] {
-                count(Figure::Ended, process.name, process.has_ended());
+                count(Measurement::Ended, process.name, process.has_ended());
             }
         }
         Ok(samples)

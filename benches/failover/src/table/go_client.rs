@@ -10,7 +10,7 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
 use super::Settings;
 use super::access::{Certificates, PASSWORD};
-use super::figures::{Roles, Sample};
+use super::measurements::{Roles, Sample};
 use super::testbed::Testbed;
 
 /// Long enough to download every dependency.

@@ -9,7 +9,7 @@ use rand::{RngCore as _, SeedableRng as _};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::figures::{Figure, Roles, Sample};
+use super::measurements::{Measurement, Roles, Sample};
 use super::testbed::{METRICS_PORT, REQUEST_TIMEOUT, Testbed};
 use super::{Fault, MEMBERS};
 use crate::Network;
@@ -126,7 +126,12 @@ impl Injected {
                 _ => false,
             };
             let exits = u64::from(!expected);
-            samples.push(Sample::new(Figure::Exited, "server", Some(other), exits));
+            samples.push(Sample::new(
+                Measurement::Exited,
+                "server",
+                Some(other),
+                exits,
+            ));
         }
         testbed.freeze = None;
         testbed.network.heal(member)?;
@@ -174,7 +179,7 @@ impl Injected {
         let address = format!("{}:{METRICS_PORT}", Network::host(self.member).client.ip());
         for path in PROBES {
             let address = address.clone();
-            let (sender, answered) = tokio::sync::oneshot::channel();
+            let (sender, responded) = tokio::sync::oneshot::channel();
             std::thread::spawn(move || {
                 let start = Instant::now();
                 while start.elapsed() < PROBE_LIMIT {
@@ -185,9 +190,9 @@ impl Injected {
                 }
             });
             self.probes.spawn(async move {
-                let answered = timeout(PROBE_LIMIT, answered).await;
-                let missing = !matches!(answered, Ok(Ok(())));
-                Sample::new(Figure::Unanswered, path, None, missing.into())
+                let responded = timeout(PROBE_LIMIT, responded).await;
+                let missing = !matches!(responded, Ok(Ok(())));
+                Sample::new(Measurement::Unanswered, path, None, missing.into())
             });
         }
     }

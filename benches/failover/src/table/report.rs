@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::figures::{AT_FAULTY, Figure, Outcome};
+use super::measurements::{AT_FAULTY, Measurement, Outcome};
 use super::misses;
 
 /// What a run saves. A side that did not run has no outcomes.
@@ -60,7 +60,7 @@ impl Results {
     }
 }
 
-/// The table, with Pintle's and etcd's figure in each cell, and the verdict.
+/// The table, with Pintle's and etcd's value in each cell, and the verdict.
 #[must_use]
 pub fn markdown(results: &Results) -> String {
     let (seed, leases) = (results.seed, results.leases);
@@ -106,32 +106,33 @@ pub fn markdown(results: &Results) -> String {
 const COLUMNS: usize = 12;
 
 fn cells(outcome: &Outcome) -> [String; COLUMNS] {
-    let figures = &outcome.figures;
-    if figures.total(Figure::Done) == 0 {
+    let measurements = &outcome.measurements;
+    if measurements.total(Measurement::Done) == 0 {
         return std::array::from_fn(|_| "error".to_owned());
     }
-    let part = |figure: Figure, faulty: bool| {
-        let values = figures
-            .of(figure)
+    let part = |measurement: Measurement, faulty: bool| {
+        let values = measurements
+            .of(measurement)
             .filter(|(name, _)| name.ends_with(AT_FAULTY) == faulty);
-        figure.combine(values.map(|(_, value)| value))
+        measurement.combine(values.map(|(_, value)| value))
     };
-    let total = |figure| figures.total(figure).to_string();
+    let total = |measurement| measurements.total(measurement).to_string();
     [
-        part(Figure::Failed, false).to_string(),
-        part(Figure::Pause, false).to_string(),
-        match part(Figure::Pause, true) {
+        part(Measurement::Failed, false).to_string(),
+        part(Measurement::Pause, false).to_string(),
+        match part(Measurement::Pause, true) {
             0 => "-".to_owned(),
             pause => pause.to_string(),
         },
-        total(Figure::Lost),
-        (figures.total(Figure::Late) + figures.total(Figure::Unexpired)).to_string(),
-        total(Figure::Overlap),
-        total(Figure::Gap),
-        total(Figure::Ended),
-        part(Figure::Dropped, false).to_string(),
-        total(Figure::Memory),
-        total(Figure::Disk),
+        total(Measurement::Lost),
+        (measurements.total(Measurement::Late) + measurements.total(Measurement::Unexpired))
+            .to_string(),
+        total(Measurement::Overlap),
+        total(Measurement::Gap),
+        total(Measurement::Ended),
+        part(Measurement::Dropped, false).to_string(),
+        total(Measurement::Memory),
+        total(Measurement::Disk),
         if outcome.warning.is_some() {
             "yes"
         } else {

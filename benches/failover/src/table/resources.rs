@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::MEMBERS;
-use super::figures::{Figure, Sample};
+use super::measurements::{Measurement, Sample};
 use super::testbed::Testbed;
 
 const MIB: u64 = 1 << 20;
@@ -32,7 +32,7 @@ impl Baseline {
     pub(super) fn memory_growth(&self, testbed: &Testbed<'_>) -> Vec<Sample> {
         let growth = |member: usize| {
             let bytes = peak_memory(testbed, member).saturating_sub(self.memory[member]);
-            Sample::new(Figure::Memory, "server", None, bytes / MIB)
+            Sample::new(Measurement::Memory, "server", None, bytes / MIB)
         };
         (0..MEMBERS).map(growth).collect()
     }
@@ -42,7 +42,7 @@ impl Baseline {
             let bytes = testbed.disks[member]
                 .used()?
                 .saturating_sub(self.disk[member]);
-            Ok(Sample::new(Figure::Disk, "server", None, bytes / MIB))
+            Ok(Sample::new(Measurement::Disk, "server", None, bytes / MIB))
         };
         (0..MEMBERS).map(growth).collect()
     }

@@ -1,4 +1,4 @@
-//! One row of the failure table, from the start of its clients to its figures.
+//! Runs one row of the failure table, from the start of its clients to its results.
 
 use std::fs;
 use std::path::Path;
@@ -8,16 +8,16 @@ use anyhow::{Context as _, ensure};
 use tokio::time::sleep;
 
 use super::etcdctl::Commands;
-use super::figures::Roles;
 use super::go_client::GoClient;
 use super::inject::{Injected, JOINER};
+use super::measurements::Roles;
 use super::resources::Baseline;
 use super::rust_client::RustClient;
 use super::testbed::{Membership, Testbed};
 use super::{Fault, HOSTS, MEMBERS, Outcome, Row, Server, Settings, Target, warnings};
 use crate::Network;
 
-/// How long the loads go on after all members serve again.
+/// How long the loads continue after all members serve again.
 const AFTERMATH: Duration = Duration::from_secs(1);
 
 /// Runs the row, and saves what members and clients logged meanwhile.
@@ -87,7 +87,7 @@ async fn measure(
     });
     go.send("drain").await?;
     let mut samples = injected.repair(testbed).await?;
-    // The figures of a cluster that does not recover are still worth having.
+    // Keep the measurements even if the cluster does not recover.
     let recovered = testbed.await_healthy(settings.recovery).await;
     sleep(AFTERMATH).await;
 
@@ -100,10 +100,10 @@ async fn measure(
         samples.extend(commands.finish(operator, ticks, settings.settle).await?);
         anyhow::Ok(samples)
     });
-    outcome.figures.extend(roles, samples);
-    outcome.figures.extend(roles, go?);
+    outcome.measurements.extend(roles, samples);
+    outcome.measurements.extend(roles, go?);
     recovered?;
-    outcome.figures.extend(roles, others?);
+    outcome.measurements.extend(roles, others?);
     Ok(())
 }
 

@@ -12,14 +12,14 @@ use etcd_client::{Client, LockOptions, WatchOptions};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::figures::{Figure, Sample};
+use super::measurements::{Measurement, Sample};
 use super::testbed::{REQUEST_TIMEOUT, Testbed};
 use super::{MEMBERS, Settings};
 
 /// The key, after the row's prefix, that is put at a fixed rate; its version counts the puts.
 pub(super) const TICK: &str = "tick";
 /// How long a task waits for one member before it tries the next.
-const PATIENCE: Duration = Duration::from_secs(2);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -97,14 +97,14 @@ impl RustClient {
         harness::eventually_async(settle, async || !(0..MEMBERS).any(|i| behind(&i))).await;
         for home in (0..MEMBERS).filter(behind) {
             shared.count(
-                Figure::Gap,
+                Measurement::Gap,
                 "etcd-client watch that stays behind",
                 Some(home),
             );
         }
         for (home, lease) in self.leases.iter().enumerate() {
             if has_expired(&mut operator, *lease).await? {
-                shared.count(Figure::Lost, "etcd-client lease", Some(home));
+                shared.count(Measurement::Lost, "etcd-client lease", Some(home));
             }
         }
         let mut samples = shared.samples.lock().expect("no holder panics");
@@ -127,8 +127,8 @@ impl Shared {
             let shared = Arc::clone(&self);
             puts.spawn(async move {
                 match timeout(REQUEST_TIMEOUT, client.put(shared.key(TICK), "", None)).await {
-                    Ok(Ok(_)) => shared.count(Figure::Done, "etcd-client put", None),
-                    _ => shared.count(Figure::Failed, "etcd-client put", Some(member)),
+                    Ok(Ok(_)) => shared.count(Measurement::Done, "etcd-client put", None),
+                    _ => shared.count(Measurement::Failed, "etcd-client put", Some(member)),
                 }
             });
         }
@@ -149,19 +149,20 @@ impl Shared {
         next: &mut i64,
     ) -> anyhow::Result<()> {
         let options = WatchOptions::new().with_start_revision(*next);
-        let mut stream = timeout(PATIENCE, client.watch(self.key(TICK), Some(options))).await??;
-        while let Some(response) = timeout(PATIENCE, stream.message()).await?? {
+        let mut stream =
+            timeout(ATTEMPT_TIMEOUT, client.watch(self.key(TICK), Some(options))).await??;
+        while let Some(response) = timeout(ATTEMPT_TIMEOUT, stream.message()).await?? {
             if response.canceled() {
                 // The crate renews its token only when a call is refused.
-                timeout(PATIENCE, client.refresh_token()).await??;
+                timeout(ATTEMPT_TIMEOUT, client.refresh_token()).await??;
                 bail!("the watch was cancelled");
             }
             for kv in response.events().iter().filter_map(|event| event.kv()) {
                 let previous = self.versions[home].swap(kv.version(), Ordering::Relaxed);
                 if kv.version() != previous + 1 {
-                    self.count(Figure::Gap, "etcd-client watch", Some(home));
+                    self.count(Measurement::Gap, "etcd-client watch", Some(home));
                 }
-                self.count(Figure::Done, "etcd-client watch", None);
+                self.count(Measurement::Done, "etcd-client watch", None);
                 *next = kv.mod_revision() + 1;
             }
         }
@@ -170,7 +171,7 @@ impl Shared {
 
     async fn keep_alive(self: Arc<Self>, home: usize, lease: i64) {
         for (_, client) in self.starting_at(home) {
-            // Whether the lease survived is asked at the end.
+            // Whether the lease survived is checked at the end.
             drop(keep_alive_at(client, lease).await);
             sleep(RETRY_DELAY).await;
         }
@@ -180,8 +181,11 @@ impl Shared {
     async fn contend(self: Arc<Self>, home: usize) {
         let mut abandoned = None;
         for (_, mut client) in self.starting_at(home) {
-            while let Ok(Ok(())) =
-                timeout(PATIENCE, self.hold(&mut client, home, &mut abandoned)).await
+            while let Ok(Ok(())) = timeout(
+                ATTEMPT_TIMEOUT,
+                self.hold(&mut client, home, &mut abandoned),
+            )
+            .await
             {}
             sleep(RETRY_DELAY).await;
         }
@@ -208,10 +212,10 @@ impl Shared {
             .expect("no holder panics")
             .replace((home, valid_until));
         if other.is_some_and(|(_, until)| Instant::now() < until.min(valid_until)) {
-            self.count(Figure::Overlap, "etcd-client lock", None);
+            self.count(Measurement::Overlap, "etcd-client lock", None);
         }
-        self.count(Figure::Done, "etcd-client lock", None);
-        sleep((4 * self.pace).min(PATIENCE / 4)).await;
+        self.count(Measurement::Done, "etcd-client lock", None);
+        sleep((4 * self.pace).min(ATTEMPT_TIMEOUT / 4)).await;
         Ok(())
     }
 
@@ -234,18 +238,19 @@ impl Shared {
         format!("{}{name}", self.prefix)
     }
 
-    fn count(&self, figure: Figure, name: &str, member: Option<usize>) {
+    fn count(&self, measurement: Measurement, name: &str, member: Option<usize>) {
         let mut samples = self.samples.lock().expect("no holder panics");
-        samples.push(Sample::new(figure, name, member, 1));
+        samples.push(Sample::new(measurement, name, member, 1));
     }
 }
 
 async fn keep_alive_at(mut client: Client, lease: i64) -> anyhow::Result<()> {
-    let (mut keeper, mut responses) = timeout(PATIENCE, client.lease_keep_alive(lease)).await??;
+    let (mut keeper, mut responses) =
+        timeout(ATTEMPT_TIMEOUT, client.lease_keep_alive(lease)).await??;
     loop {
         sleep(RENEWAL_INTERVAL).await;
         keeper.keep_alive().await?;
-        let response = timeout(PATIENCE, responses.message()).await??;
+        let response = timeout(ATTEMPT_TIMEOUT, responses.message()).await??;
         response.context("the stream ended")?;
     }
 }

@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-/// What goes wrong.
+/// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// SIGKILL.
@@ -58,7 +58,7 @@ pub enum Target {
 /// One fault with its circumstances.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
-    /// What goes wrong.
+    /// The injected fault.
     pub fault: Fault,
     /// Whom it hits.
     pub target: Target,

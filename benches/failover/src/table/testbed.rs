@@ -109,12 +109,12 @@ impl<'a> Testbed<'a> {
     async fn membership(&self) -> anyhow::Result<Membership> {
         let (mut ids, mut leaders) = (Vec::new(), Vec::new());
         for member in 0..MEMBERS {
-            let ask = async {
+            let query = async {
                 let mut client = self.client(member).await?;
                 client.get("health", None).await?;
                 anyhow::Ok(client.status().await?)
             };
-            let status = timeout(Duration::from_secs(2), ask).await;
+            let status = timeout(Duration::from_secs(2), query).await;
             let status = status.map_err(anyhow::Error::from).flatten();
             let status = status.with_context(|| format!("member {member} does not serve"))?;
             ids.push(status.header().context("no header")?.member_id());

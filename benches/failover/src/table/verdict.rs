@@ -3,24 +3,24 @@
 #[cfg(test)]
 mod tests;
 
-use super::figures::{AT_FAULTY, Figure, Outcome};
+use super::measurements::{AT_FAULTY, Measurement, Outcome};
 
-/// The figures that are judged, with their unit and what they mean.
-const JUDGED: [(Figure, &str); 14] = [
-    (Figure::Failed, "failed requests"),
-    (Figure::Pause, "ms of pause"),
-    (Figure::Lost, "lost"),
-    (Figure::Overdue, "ms overdue"),
-    (Figure::Late, "expired late"),
-    (Figure::Unexpired, "never expired"),
-    (Figure::Overlap, "overlaps"),
-    (Figure::Gap, "gaps"),
-    (Figure::Dropped, "dropped connections"),
-    (Figure::Ended, "ended or failed"),
-    (Figure::Unanswered, "unanswered"),
-    (Figure::Exited, "exits"),
-    (Figure::Memory, "MiB more memory"),
-    (Figure::Disk, "MiB more disk"),
+/// The measurements that decide the verdict, with their descriptions.
+const JUDGED: [(Measurement, &str); 14] = [
+    (Measurement::Failed, "failed requests"),
+    (Measurement::Pause, "ms of pause"),
+    (Measurement::Lost, "lost"),
+    (Measurement::Overdue, "ms overdue"),
+    (Measurement::Late, "expired late"),
+    (Measurement::Unexpired, "never expired"),
+    (Measurement::Overlap, "overlaps"),
+    (Measurement::Gap, "gaps"),
+    (Measurement::Dropped, "dropped connections"),
+    (Measurement::Ended, "ended or failed"),
+    (Measurement::Unanswered, "unanswered"),
+    (Measurement::Exited, "exits"),
+    (Measurement::Memory, "MiB more memory"),
+    (Measurement::Disk, "MiB more disk"),
 ];
 
 /// Each way in which `ours` is worse than `theirs`, as a line of text.
@@ -34,10 +34,10 @@ pub fn misses(ours: &Outcome, theirs: &Outcome) -> Vec<String> {
         misses.push(format!("not completed by etcd: {}", first_line(error)));
         return misses;
     }
-    for (figure, unit) in JUDGED {
-        for (name, value) in ours.figures.of(figure) {
-            let reference = theirs.figures.get(figure, name);
-            if is_judged(figure, name) && value > allowed(figure, reference) {
+    for (measurement, unit) in JUDGED {
+        for (name, value) in ours.measurements.of(measurement) {
+            let reference = theirs.measurements.get(measurement, name);
+            if is_judged(measurement, name) && value > allowed(measurement, reference) {
                 misses.push(format!("{name}: {value} {unit}, etcd {reference}"));
             }
         }
@@ -50,20 +50,21 @@ pub fn misses(ours: &Outcome, theirs: &Outcome) -> Vec<String> {
 
 /// A member in trouble should turn its clients away, so refusals and closed connections there are no loss. Its
 /// pauses and its clients' leases still count.
-fn is_judged(figure: Figure, name: &str) -> bool {
-    !(matches!(figure, Figure::Failed | Figure::Dropped) && name.ends_with(AT_FAULTY))
+fn is_judged(measurement: Measurement, name: &str) -> bool {
+    !(matches!(measurement, Measurement::Failed | Measurement::Dropped)
+        && name.ends_with(AT_FAULTY))
 }
 
 /// The greatest value that passes, given etcd's.
-fn allowed(figure: Figure, reference: u64) -> u64 {
+fn allowed(measurement: Measurement, reference: u64) -> u64 {
     let scaled = reference + reference / 5;
-    match figure {
-        Figure::Pause | Figure::Overdue => scaled + 100,
+    match measurement {
+        Measurement::Pause | Measurement::Overdue => scaled + 100,
         // The requests that a probe sends in 100 ms.
-        Figure::Failed if reference > 0 => scaled + 2,
+        Measurement::Failed if reference > 0 => scaled + 2,
         // Allocators and preallocated files grow in steps.
-        Figure::Memory => scaled + 16,
-        Figure::Disk => scaled + 64,
+        Measurement::Memory => scaled + 16,
+        Measurement::Disk => scaled + 64,
         _ => scaled,
     }
 }

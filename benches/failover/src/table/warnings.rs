@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::Fault;
 
 const LEVELS: [&str; 5] = ["warn", "error", "dpanic", "panic", "fatal"];
-/// Words by which a line about another member says that it is out of reach.
+/// Phrases with which a log line reports an unreachable member.
 const UNREACHABLE: [&str; 8] = [
     "reach",
     "connect",

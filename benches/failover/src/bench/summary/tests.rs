@@ -16,7 +16,7 @@ fn the_median_of_an_even_number_lies_between_two() {
 }
 
 #[test]
-fn a_row_tells_both_sides_and_leaves_out_what_was_not_measured() {
+fn a_row_shows_both_sides_and_omits_missing_measurements() {
     let rows = [
         (
             "kill".to_owned(),

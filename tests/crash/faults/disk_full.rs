@@ -1,7 +1,7 @@
-//! A disk without room: writes say so, reads go on, and when there is room again all is well.
+//! A full disk: writes fail with a clear error, reads continue, and the member recovers once space is freed.
 //!
-//! The data directory is a small file system of its own. It is mounted in a mount namespace of
-//! its own, held by a process that only waits, so nothing is left when the test ends:
+//! The data directory is a small tmpfs in a private mount namespace. An idle process holds the namespace, so nothing is
+//! left when the test ends:
 //!
 //! ```text
 //! test ──/proc/<holder>/root/...──▶ namespace of the holder: <dir>/data is a tmpfs
@@ -23,9 +23,9 @@ use super::{checkpointed, serves};
 use crate::client::Client;
 use crate::copy::copy_dir;
 
-/// Room for the segments of a log, a checkpoint of as much, and some more.
+/// Space for the WAL segments, a checkpoint of the same size, and a margin.
 const DISK_MIB: u64 = 400;
-/// How long the server may take to notice that there is room again.
+/// The timeout for the server to detect freed space.
 const NOTICE_LIMIT: Duration = Duration::from_secs(20);
 const VALUE_BYTES: usize = 512 * 1024;
 
@@ -97,7 +97,7 @@ impl SmallDisk {
         Path::new(&format!("/proc/{}/root", self.holder.id())).join(inside)
     }
 
-    /// Takes all the room there is.
+    /// Uses up all free space.
     fn fill(&self) {
         let filler = self.data().join("filler");
         let mut file = fs::File::options()
@@ -110,8 +110,8 @@ impl SmallDisk {
         while file.write_all(&[1]).is_ok() {}
     }
 
-    /// Gives back a part of it, in bytes.
-    fn leave(&self, bytes: u64) {
+    /// Frees this many bytes.
+    fn free(&self, bytes: u64) {
         let file = fs::File::options()
             .write(true)
             .open(self.data().join("filler"))
@@ -120,21 +120,21 @@ impl SmallDisk {
         file.set_len(size - bytes).unwrap();
     }
 
-    fn make_room(&self) {
+    fn free_all(&self) {
         fs::remove_file(self.data().join("filler")).unwrap();
     }
 }
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // It ends, and with it the namespace and the mount.
+        // Its exit removes the namespace and the mount.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
     }
 }
 
-/// Puts keys of their own until one is refused; gives how many went well, and the refusal.
-async fn put_until_refused(client: &mut Client, name: &str) -> (usize, Status) {
+/// Puts distinct keys until one is rejected. Returns the number of successful puts and the error.
+async fn put_until_rejected(client: &mut Client, name: &str) -> (usize, Status) {
     for number in 0.. {
         let value = vec![number as u8; VALUE_BYTES];
         if let Err(status) = client.put(format!("{name}{number:04}"), value, 0).await {
@@ -157,7 +157,7 @@ async fn check(client: &mut Client, name: &str, count: usize) {
     }
 }
 
-/// Writes as soon as the server takes it, which must not take long.
+/// Retries a write until the server accepts it, with a timeout.
 async fn write_again(client: &mut Client, server: &Server) {
     let taken = eventually_async(NOTICE_LIMIT, async || {
         let result = client.put("small", "again", 0).await;
@@ -170,7 +170,7 @@ async fn write_again(client: &mut Client, server: &Server) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_disk_refuses_writes_until_there_is_room() {
+async fn a_full_disk_rejects_writes_until_space_is_freed() {
     let disk = SmallDisk::mount();
     let mut options = Options::new(disk.server());
     options.dir = Some(disk.dir.path().to_path_buf());
@@ -179,15 +179,15 @@ async fn a_full_disk_refuses_writes_until_there_is_room() {
     client.put("small", "before", 0).await.unwrap();
 
     disk.fill();
-    let (written, status) = put_until_refused(&mut client, "first").await;
-    // The log has its space reserved, so a good part of it still fits.
+    let (written, status) = put_until_rejected(&mut client, "first").await;
+    // The WAL is preallocated, so many writes still fit.
     assert!(written > 50, "only {written} were written: {status}");
     assert_eq!(status.code(), Code::ResourceExhausted, "{status}");
     assert_eq!(
         status.message(),
         "etcdserver: mvcc: database space exceeded"
     );
-    // Reads go on, and the member does not end.
+    // Reads continue, and the member keeps running.
     check(&mut client, "first", written).await;
     assert_eq!(client.get("small").await.unwrap().unwrap().value, "before");
     for _ in 0..3 {
@@ -196,14 +196,14 @@ async fn a_full_disk_refuses_writes_until_there_is_room() {
     }
     assert!(server.is_running(), "{}", server.log());
 
-    // A member that is killed now comes back to the same.
+    // A member that is killed now restarts with the same data.
     server.kill();
     server.restart().unwrap();
     let mut client = Client::connect(&server.client_url()).await.unwrap();
     check(&mut client, "first", written).await;
     assert_eq!(client.get("small").await.unwrap().unwrap().value, "before");
 
-    disk.make_room();
+    disk.free_all();
     write_again(&mut client, &server).await;
     client
         .put("second0000", vec![0; VALUE_BYTES], 0)
@@ -219,9 +219,9 @@ async fn a_full_disk_refuses_writes_until_there_is_room() {
     assert!(server.is_running());
 }
 
-/// The same without a restart in between: the running member notices that there is room.
+/// Recovery needs no restart.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_running_member_notices_that_there_is_room_again() {
+async fn a_running_member_detects_freed_space() {
     let disk = SmallDisk::mount();
     let mut options = Options::new(disk.server());
     options.dir = Some(disk.dir.path().to_path_buf());
@@ -229,9 +229,9 @@ async fn a_running_member_notices_that_there_is_room_again() {
     let mut client = Client::connect(&server.client_url()).await.unwrap();
     for round in 0..2 {
         disk.fill();
-        let (written, status) = put_until_refused(&mut client, &format!("round{round}-")).await;
+        let (written, status) = put_until_rejected(&mut client, &format!("round{round}-")).await;
         assert_eq!(status.code(), Code::ResourceExhausted, "{status}");
-        disk.make_room();
+        disk.free_all();
         write_again(&mut client, &server).await;
         check(&mut client, &format!("round{round}-"), written).await;
     }
@@ -241,10 +241,10 @@ async fn a_running_member_notices_that_there_is_room_again() {
     assert_eq!(client.get("small").await.unwrap().unwrap().value, "again");
 }
 
-/// A checkpoint that failed is made once there is room, also when nothing is written any more: only
-/// then the log can be cut, which may be what takes the room.
+/// A failed checkpoint is retried even without new writes, because only a checkpoint lets the WAL be truncated, and the
+/// WAL may be what fills the disk.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_failed_checkpoint_needs_no_write_to_be_tried_again() {
+async fn a_failed_checkpoint_is_retried_without_new_writes() {
     let disk = SmallDisk::mount();
     let mut options = Options::new(disk.server()).flags(["--snapshot-count=40"]);
     options.dir = Some(disk.dir.path().to_path_buf());
@@ -253,42 +253,42 @@ async fn a_failed_checkpoint_needs_no_write_to_be_tried_again() {
     let failures = || server.log().matches("failed to save a snapshot").count();
     let saved = || server.log().matches("saved snapshot").count();
     disk.fill();
-    disk.leave(10 << 20);
-    let (written, _) = put_until_refused(&mut client, "first").await;
-    // While there is no room it is tried again and again.
+    disk.free(10 << 20);
+    let (written, _) = put_until_rejected(&mut client, "first").await;
+    // It is retried for as long as the disk is full.
     assert!(
         eventually(NOTICE_LIMIT, || failures() > 1),
         "{}",
         server.log()
     );
     assert_eq!(saved(), 0, "{}", server.log());
-    disk.make_room();
+    disk.free_all();
     assert!(eventually(NOTICE_LIMIT, || saved() > 0), "{}", server.log());
     check(&mut client, "first", written).await;
 }
 
-/// A checkpoint that runs out of room half way does not stop the member, and a later one is made.
+/// A checkpoint that runs out of space halfway does not stop the member, and a later one succeeds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_checkpoint_without_room_is_made_later() {
+async fn a_checkpoint_that_runs_out_of_space_succeeds_later() {
     let disk = SmallDisk::mount();
     let mut options = Options::new(disk.server()).flags(["--snapshot-count=40"]);
     options.dir = Some(disk.dir.path().to_path_buf());
     let mut server = Server::start_with(options).unwrap();
     let mut client = Client::connect(&server.client_url()).await.unwrap();
     disk.fill();
-    disk.leave(10 << 20);
-    let (written, status) = put_until_refused(&mut client, "first").await;
+    disk.free(10 << 20);
+    let (written, status) = put_until_rejected(&mut client, "first").await;
     assert_eq!(status.code(), Code::ResourceExhausted, "{status}");
     check(&mut client, "first", written).await;
     let failed = server.log().contains("failed to save a snapshot");
     assert!(failed, "{}", server.log());
-    // It starts as well, and serves reads, while the disk has no room at all.
+    // The member also starts and serves reads on a completely full disk.
     disk.fill();
     server.kill();
     server.restart().unwrap();
     let mut client = Client::connect(&server.client_url()).await.unwrap();
     check(&mut client, "first", written).await;
-    disk.make_room();
+    disk.free_all();
     write_again(&mut client, &server).await;
     for number in 0..60 {
         let value = vec![number; VALUE_BYTES];
@@ -306,9 +306,9 @@ async fn a_checkpoint_without_room_is_made_later() {
     check(&mut client, "second", 60).await;
 }
 
-/// The engine of the checkpoint writes while it opens, and has room of its own for that.
+/// The backend writes while it opens, and has reserved space for that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_with_a_checkpoint_starts_on_a_full_disk_again_and_again() {
+async fn a_member_with_a_checkpoint_restarts_repeatedly_on_a_full_disk() {
     let disk = SmallDisk::mount();
     let mut options = Options::new(disk.server()).flags(["--snapshot-count=10"]);
     options.dir = Some(disk.dir.path().to_path_buf());

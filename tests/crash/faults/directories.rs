@@ -1,5 +1,4 @@
-//! Data directories and ports that are not to be had: one fatal line, exit code 1, and nothing is
-//! changed.
+//! Unusable data directories and ports: the server logs one fatal line, exits with 1, and changes nothing.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,12 +13,12 @@ use tempfile::TempDir;
 
 use super::{serves, start};
 use crate::client::Client;
-use crate::start::{flags, refusal, refusal_of, refusal_on};
+use crate::start::{failed_start, failed_start_of, failed_start_on, flags};
 
-/// The id of a user without any rights.
+/// The UID of the unprivileged user `nobody`.
 const NOBODY: u32 = 65_534;
 
-/// All that is below a directory: modes, and the contents of files.
+/// The modes and contents of everything below a directory.
 fn tree(dir: &Path) -> BTreeMap<PathBuf, (u32, Vec<u8>)> {
     let mut all = BTreeMap::new();
     for entry in fs::read_dir(dir).unwrap() {
@@ -39,7 +38,7 @@ fn tree(dir: &Path) -> BTreeMap<PathBuf, (u32, Vec<u8>)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_data_of_the_real_etcd_are_refused_and_left_alone() {
+async fn a_data_directory_of_the_real_etcd_is_rejected_and_unchanged() {
     let dir = TempDir::with_prefix("pintle-days-").unwrap();
     let mut options = Options::new(peers::etcd().unwrap());
     options.dir = Some(dir.path().to_path_buf());
@@ -48,14 +47,14 @@ async fn the_data_of_the_real_etcd_are_refused_and_left_alone() {
     serves(&mut client, "theirs").await;
     etcd.stop().unwrap();
     let before = tree(&etcd.data_dir());
-    let error = refusal_on(&etcd.data_dir()).error();
+    let error = failed_start_on(&etcd.data_dir()).error();
     assert!(error.contains("holds the data of another etcd"), "{error}");
     assert!(error.contains("member/snap/db"), "{error}");
     assert!(
         tree(&etcd.data_dir()) == before,
         "the directory was changed"
     );
-    // It still is theirs.
+    // etcd can still use it.
     etcd.restart().unwrap();
     let mut client = Client::connect(&etcd.client_url()).await.unwrap();
     assert_eq!(client.get("alive").await.unwrap().unwrap().value, "theirs");
@@ -64,14 +63,17 @@ async fn the_data_of_the_real_etcd_are_refused_and_left_alone() {
 #[test]
 fn a_file_in_place_of_the_directory_is_refused() {
     let dir = TempDir::with_prefix("pintle-days-").unwrap();
-    for place in ["data", "data/member"] {
-        let file = dir.path().join(place);
+    for relative in ["data", "data/member"] {
+        let file = dir.path().join(relative);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(&file, "a letter").unwrap();
         let before = tree(dir.path());
-        let error = refusal_on(&dir.path().join("data")).error();
+        let error = failed_start_on(&dir.path().join("data")).error();
         assert!(error.contains(file.to_str().unwrap()), "{error}");
-        assert!(tree(dir.path()) == before, "{place}: something was changed");
+        assert!(
+            tree(dir.path()) == before,
+            "{relative}: something was changed"
+        );
         fs::remove_file(&file).unwrap();
     }
 }
@@ -79,7 +81,7 @@ fn a_file_in_place_of_the_directory_is_refused() {
 #[test]
 fn a_directory_without_permission_is_refused() {
     let dir = TempDir::with_prefix("pintle-days-").unwrap();
-    // Root may do anything, so the server runs as somebody who must be able to read the binary.
+    // Root bypasses permissions, so the server runs as another user, who must be able to read the binary.
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let binary = dir.path().join("etcd");
     fs::copy(harness::binary("etcd").unwrap(), &binary).unwrap();
@@ -94,16 +96,16 @@ fn a_directory_without_permission_is_refused() {
     if is_root {
         command.uid(NOBODY).gid(NOBODY);
     }
-    let error = refusal_of(&mut command).error();
+    let error = failed_start_of(&mut command).error();
     assert!(
         error.contains("permission denied") && error.contains(data.to_str().unwrap()),
         "{error}"
     );
     fs::set_permissions(&closed, fs::Permissions::from_mode(0o700)).unwrap();
-    assert!(tree(&closed).is_empty(), "something was made");
+    assert!(tree(&closed).is_empty(), "something was created");
 }
 
-/// Whether what this process made belongs to root.
+/// Whether a file that this process created belongs to root.
 fn is_owned_by_root(made: &Path) -> bool {
     fs::metadata(made).unwrap().uid() == 0
 }
@@ -113,7 +115,7 @@ async fn a_second_instance_on_a_directory_is_refused() {
     let (mut server, mut client) = start(&[]).await;
     serves(&mut client, "first").await;
     let before = tree(&server.data_dir());
-    let error = refusal_on(&server.data_dir()).error();
+    let error = failed_start_on(&server.data_dir()).error();
     assert!(error.contains("is in use by another process"), "{error}");
     assert!(
         error.contains(server.data_dir().to_str().unwrap()),
@@ -130,7 +132,7 @@ async fn a_second_instance_on_a_directory_is_refused() {
 }
 
 #[test]
-fn a_port_in_use_is_refused_before_anything_is_made() {
+fn a_port_in_use_is_rejected_before_anything_is_created() {
     let dir = TempDir::with_prefix("pintle-days-").unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap();
@@ -139,17 +141,17 @@ fn a_port_in_use_is_refused_before_anything_is_made() {
         let mut flags = flags(&data);
         flags.retain(|given| !given.starts_with(&format!("--{flag}=")));
         flags.push(format!("--{flag}=http://{address}"));
-        let refusal = refusal(&flags.iter().map(String::as_str).collect::<Vec<_>>());
+        let failed_start = failed_start(&flags.iter().map(String::as_str).collect::<Vec<_>>());
         let expected =
             format!("failed to start: listen tcp {address}: bind: address already in use");
-        assert_eq!(refusal.error(), expected);
-        assert!(!data.exists(), "{flag}: a directory was made");
+        assert_eq!(failed_start.error(), expected);
+        assert!(!data.exists(), "{flag}: a directory was created");
     }
 }
 
-/// Flags that cannot be read end with 2, settings that do not fit with 1, as in etcd.
+/// As in etcd, unparsable flags exit with 2, and invalid settings with 1.
 #[test]
-fn bad_flags_end_with_etcds_codes() {
+fn bad_flags_exit_with_etcds_codes() {
     let dir = TempDir::with_prefix("pintle-days-").unwrap();
     let data = format!("--data-dir={}", dir.path().join("data").display());
     let cases: [(&[&str], i32, &str); 7] = [
@@ -180,10 +182,14 @@ fn bad_flags_end_with_etcds_codes() {
     for (flags, code, text) in cases {
         let mut flags = flags.to_vec();
         flags.insert(0, &data);
-        let refusal = refusal(&flags);
-        assert_eq!(refusal.code, Some(code), "{flags:?}: {refusal:#?}");
-        let says = refusal.lines.iter().any(|line| line.contains(text));
-        assert!(says, "{flags:?}: {refusal:#?}");
+        let failed_start = failed_start(&flags);
+        assert_eq!(
+            failed_start.code,
+            Some(code),
+            "{flags:?}: {failed_start:#?}"
+        );
+        let is_logged = failed_start.lines.iter().any(|line| line.contains(text));
+        assert!(is_logged, "{flags:?}: {failed_start:#?}");
     }
     assert!(!dir.path().join("data").exists());
 }

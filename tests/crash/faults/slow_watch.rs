@@ -1,23 +1,23 @@
-//! A client that asks for events and does not read them.
+//! A watcher that does not read its events.
 
 use bytes::Bytes;
 use tonic::Code;
 
 use super::clients::resident;
 use super::{serves, start};
-use crate::client::{Client, Started, Watching};
+use crate::client::{Client, Started, WatchStream};
 
 const VALUE_BYTES: usize = 64 * 1024;
 /// About 300 MiB of events.
 const EVENTS: usize = 4_800;
-/// What is written before memory is measured: caches and buffers have their size then.
+/// Writes before memory is measured, to warm up caches and buffers.
 const WARM: usize = 1_600;
-/// The server may take this much more memory while nobody reads, in KiB.
+/// The allowed RSS growth while the watcher is stalled, in KiB.
 const GROWTH_MAX: u64 = 64 * 1024;
-/// Puts under way at once.
+/// Concurrent puts.
 const PARALLEL: usize = 8;
 
-/// Puts `count` values to a few keys; gives the last revision.
+/// Puts `count` values to a few keys and returns the last revision.
 async fn write(client: &Client, count: usize) -> i64 {
     let mut tasks = tokio::task::JoinSet::new();
     for task in 0..PARALLEL {
@@ -35,7 +35,7 @@ async fn write(client: &Client, count: usize) -> i64 {
     tasks.join_all().await.into_iter().max().unwrap()
 }
 
-async fn watch(client: &mut Client, from: i64) -> Box<Watching> {
+async fn watch(client: &mut Client, from: i64) -> Box<WatchStream> {
     match client.watch(from).await.unwrap() {
         Started::Watching(watching) => watching,
         Started::Compacted(at) => panic!("compacted at {at}"),
@@ -43,7 +43,7 @@ async fn watch(client: &mut Client, from: i64) -> Box<Watching> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_never_reads_costs_little_and_misses_nothing() {
+async fn a_stalled_watcher_uses_little_memory_and_misses_no_event() {
     let (mut server, client) = start(&[]).await;
     let start = write(&client, WARM).await;
     let mut reader = Client::connect(&server.client_url()).await.unwrap();
@@ -68,7 +68,7 @@ async fn who_never_reads_costs_little_and_misses_nothing() {
         }
     }
     assert_eq!(next, last + 1);
-    // It is up to date now: what comes next is told at once.
+    // It has caught up, so the next event arrives at once.
     let revision = client.clone().put("key", "now", 0).await.unwrap();
     let response = silent.next().await.unwrap();
     assert_eq!(
@@ -79,7 +79,7 @@ async fn who_never_reads_costs_little_and_misses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_lags_behind_a_compaction_is_told_so() {
+async fn a_watcher_behind_a_compaction_is_canceled_as_compacted() {
     let (server, mut client) = start(&[]).await;
     serves(&mut client, "before").await;
     let mut reader = Client::connect(&server.client_url()).await.unwrap();
@@ -90,21 +90,24 @@ async fn who_lags_behind_a_compaction_is_told_so() {
         physical: true,
     };
     client.kv.compact(request).await.unwrap();
-    let mut told = 0;
+    let mut reported = 0;
     let compacted = loop {
         let response = silent.next().await.unwrap();
         for event in &response.events {
             let revision = event.kv.as_ref().unwrap().mod_revision;
-            assert!(told == 0 || revision == told + 1, "{revision} after {told}");
-            told = revision;
+            assert!(
+                reported == 0 || revision == reported + 1,
+                "{revision} after {reported}"
+            );
+            reported = revision;
         }
         if response.canceled {
             break response.compact_revision;
         }
     };
     assert_eq!(compacted, last);
-    assert!(told < last, "nothing was missed, so this shows nothing");
-    // The connection is as good as before.
+    assert!(reported < last, "the watcher never fell behind");
+    // The connection still works.
     serves(&mut reader, "after").await;
     let status = reader.put("", "", 0).await.unwrap_err();
     assert_eq!(status.code(), Code::InvalidArgument);

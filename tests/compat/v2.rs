@@ -1,10 +1,7 @@
-//! API 2: the same HTTP requests to the server under test and to the distribution's etcd 3.4, the
-//! last that has it. What comes back is compared byte by byte, but for ids and times.
+//! The etcd v2 API: the same HTTP requests to the server under test and to the distribution's etcd 3.4. Responses are
+//! compared byte by byte, except for IDs and times.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "the helpers of a test fail it by panicking, as the test itself does"
-)]
+#![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, Read};
@@ -17,14 +14,14 @@ use rand::{Rng as _, SeedableRng};
 
 use crate::gateway::{head, send};
 
-/// Requests of a random row, and rows; each on servers of its own.
+/// Requests per seed. Each seed gets fresh servers.
 const REQUESTS: usize = 600;
 const SEEDS: u64 = 3;
-/// How far apart in seconds two servers may be in what a key has left; a busy machine may pause between them.
+/// Tolerance for a key's remaining TTL, in seconds: a busy machine may stall between the two requests.
 const TTL_SLACK: u64 = 2;
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
-/// Requests, each with its method, path and form or object; headers stand before it in brackets.
+/// One request per line: method, path, headers in brackets, and a form or JSON body.
 const KEYS: &str = r#"
 GET /v2/keys
 GET /v2/keys/
@@ -147,7 +144,7 @@ GET /v2/stats/leader
 POST /v2/members [Content-Type: application/json; charset=utf-8] {"peerURLs":["http://127.0.0.1:1"]}
 "#;
 
-/// The same of users and roles. `{root}`, `{u}` and `{bad}` stand for what they show.
+/// Requests for users and roles. `{root}`, `{u}` and `{bad}` are placeholders for credentials.
 const AUTH: &str = r#"
 GET /v2/auth/enable
 GET /v2/auth/users
@@ -248,7 +245,7 @@ struct Both {
 }
 
 /// Status, the headers that matter, and the body.
-type Answer = (u16, BTreeMap<String, String>, String);
+type HttpResponse = (u16, BTreeMap<String, String>, String);
 
 impl Both {
     fn start() -> Self {
@@ -268,30 +265,30 @@ impl Both {
             ours: start(ours),
             real: start(harness::peers::etcd_of_api_2().unwrap()),
         };
-        both.level();
+        both.align_indexes();
         both
     }
 
     /// etcd keeps its members in the same tree, so that its index has moved before the first request.
-    fn level(&self) {
+    fn align_indexes(&self) {
         let index = |server: &Server| {
-            let (_, headers, _) = ask(server, "GET /v2/keys");
+            let (_, headers, _) = round_trip(server, "GET /v2/keys");
             headers["x-etcd-index"].parse::<u64>().unwrap()
         };
         let (ours, real) = (index(&self.ours), index(&self.real));
         for (server, puts) in [(&self.ours, real + 1 - ours), (&self.real, 1)] {
             for _ in 0..puts {
-                ask(server, "PUT /v2/keys/level value=1");
+                round_trip(server, "PUT /v2/keys/level value=1");
             }
-            ask(server, "DELETE /v2/keys/level");
+            round_trip(server, "DELETE /v2/keys/level");
         }
         assert_eq!(index(&self.ours), index(&self.real));
     }
 
-    /// What is answered differently; nothing if it is the same.
+    /// The difference between the two responses, if any.
     fn differ(&self, line: &str) -> Option<String> {
-        let ours = ask(&self.ours, line);
-        let real = ask(&self.real, line);
+        let ours = round_trip(&self.ours, line);
+        let real = round_trip(&self.real, line);
         (!is_same(&ours, &real)).then(|| format!("\n{line}\n ours: {ours:?}\n etcd: {real:?}"))
     }
 
@@ -302,8 +299,8 @@ impl Both {
     }
 }
 
-/// A line as it is sent: forms and objects say what they are.
-fn spelled(line: &str) -> String {
+/// Expands a line's placeholders and adds its content type.
+fn expand(line: &str) -> String {
     let basic = |user: &str| format!("Basic {user}");
     let line = line
         .replace("{root}", &basic("cm9vdDpwdw=="))
@@ -326,22 +323,21 @@ fn spelled(line: &str) -> String {
     }
 }
 
-fn ask(server: &Server, line: &str) -> Answer {
-    let mut answer = send(&server.endpoint(), &spelled(line));
-    let (status, mut headers) = head(&mut answer);
+fn round_trip(server: &Server, line: &str) -> HttpResponse {
+    let mut response = send(&server.endpoint(), &expand(line));
+    let (status, mut headers) = head(&mut response);
     for own in ["x-etcd-cluster-id", "x-raft-index", "x-raft-term"] {
         if let Some(value) = headers.get_mut(own) {
             *value = "own".to_owned();
         }
     }
     let mut body = String::new();
-    answer.read_to_string(&mut body).unwrap();
+    response.read_to_string(&mut body).unwrap();
     (status, headers, masked(&body))
 }
 
-/// Whether two answers are the same but for what is left to live: the servers are asked one after the other,
-/// as they were told, so that the second may have gone on to the next second.
-fn is_same(ours: &Answer, real: &Answer) -> bool {
+/// Whether two responses are equal, with a tolerance for TTLs because the servers are queried one after the other.
+fn is_same(ours: &HttpResponse, real: &HttpResponse) -> bool {
     let (our_body, our_times) = without_times(&ours.2);
     let (real_body, real_times) = without_times(&real.2);
     let is_near = |(one, other): (&i64, &i64)| one.abs_diff(*other) <= TTL_SLACK;
@@ -350,7 +346,7 @@ fn is_same(ours: &Answer, real: &Answer) -> bool {
         && our_times.iter().zip(&real_times).all(is_near)
 }
 
-/// A body without the seconds that its keys have left, and those.
+/// Splits a body into the text without TTLs, and the TTLs.
 fn without_times(body: &str) -> (String, Vec<i64>) {
     let mut parts = body.split("\"ttl\":");
     let mut rest = parts.next().unwrap_or_default().to_owned();
@@ -368,27 +364,30 @@ fn without_times(body: &str) -> (String, Vec<i64>) {
 }
 
 #[test]
-fn what_is_left_to_live_may_be_a_little_off_and_nothing_else() {
-    let answer = |body: &str| (200, BTreeMap::new(), body.to_owned());
-    let one = answer(r#"{"ttl":999,"createdIndex":7}"#);
-    assert!(is_same(&one, &answer(r#"{"ttl":1000,"createdIndex":7}"#)));
-    assert!(!is_same(&one, &answer(r#"{"ttl":1010,"createdIndex":7}"#)));
-    assert!(!is_same(&one, &answer(r#"{"ttl":999,"createdIndex":8}"#)));
-    assert!(!is_same(&one, &answer(r#"{"createdIndex":7}"#)));
+fn only_ttls_are_compared_with_a_tolerance() {
+    let response = |body: &str| (200, BTreeMap::new(), body.to_owned());
+    let one = response(r#"{"ttl":999,"createdIndex":7}"#);
+    assert!(is_same(&one, &response(r#"{"ttl":1000,"createdIndex":7}"#)));
+    assert!(!is_same(
+        &one,
+        &response(r#"{"ttl":1010,"createdIndex":7}"#)
+    ));
+    assert!(!is_same(&one, &response(r#"{"ttl":999,"createdIndex":8}"#)));
+    assert!(!is_same(&one, &response(r#"{"createdIndex":7}"#)));
 }
 
-/// A body without what each server makes up or measures.
+/// Masks server-generated and measured values.
 fn masked(body: &str) -> String {
-    const OWN: [&str; 6] = ["expiration", "id", "name", "leader", "message", "cause"];
+    const GENERATED_FIELDS: [&str; 6] = ["expiration", "id", "name", "leader", "message", "cause"];
     let mut out = body.to_owned();
-    for own in OWN {
+    for own in GENERATED_FIELDS {
         let begin = format!("\"{own}\":\"");
         let mut parts = out.split(&begin);
         let mut masked = parts.next().unwrap().to_owned();
         for part in parts {
             let (text, rest) = part.split_once('"').unwrap_or((part, ""));
             let is_own = match own {
-                // What Go's parsers of JSON and URLs say is in their own words.
+                // The wording of Go's JSON and URL parse errors is not compared.
                 "message" => text.starts_with("invalid character") || text.starts_with("parse "),
                 "cause" => false,
                 _ => true,
@@ -405,7 +404,7 @@ fn masked(body: &str) -> String {
         }
     }
     if out.starts_with("{\"getsSuccess\"") {
-        // What is read of users and roles differs, and what was done before the first request.
+        // The counters include internal reads of users and roles, and operations before the first request.
         return out.split(|c: char| c.is_ascii_digit()).collect();
     }
     match out.starts_with("http://") {
@@ -415,12 +414,12 @@ fn masked(body: &str) -> String {
 }
 
 #[test]
-fn keys_of_api_2_are_answered_as_by_etcd() {
+fn key_requests_get_the_same_responses() {
     Both::start().compare(KEYS.lines());
 }
 
 #[test]
-fn users_of_api_2_may_what_they_may_in_etcd() {
+fn users_have_the_same_permissions() {
     Both::start().compare(AUTH.lines());
 }
 
@@ -467,14 +466,14 @@ fn random(random: &mut StdRng) -> String {
 }
 
 #[test]
-fn random_requests_of_api_2_get_the_same_answers() {
+fn random_requests_get_the_same_responses() {
     for seed in 0..SEEDS {
         let mut rng = StdRng::seed_from_u64(seed);
         let lines: Vec<String> = (0..REQUESTS).map(|_| random(&mut rng)).collect();
         let both = Both::start();
         both.compare(lines.iter().map(String::as_str));
-        // Everything that can still be watched, and what was counted.
-        let (_, headers, _) = ask(&both.ours, "GET /v2/keys");
+        // Compare the remaining event history and the statistics.
+        let (_, headers, _) = round_trip(&both.ours, "GET /v2/keys");
         let last: u64 = headers["x-etcd-index"].parse().unwrap();
         let watches = (1..=last).map(|index| {
             let key = ["", "/a", "/a/b", "/b", "/_h"][usize::try_from(index % 5).unwrap()];
@@ -488,23 +487,23 @@ fn random_requests_of_api_2_get_the_same_answers() {
     }
 }
 
-/// Whether a watch ends at once: its first line is there before anything else happens.
+/// Whether a watch returns immediately, with a past event.
 fn has_happened(both: &Both, line: &str) -> bool {
     let short = std::time::Duration::from_millis(100);
-    let is_told = |server: &Server| {
-        let mut answer = send(&server.endpoint(), &spelled(line));
-        head(&mut answer);
-        answer.get_ref().set_read_timeout(Some(short)).unwrap();
+    let has_event = |server: &Server| {
+        let mut response = send(&server.endpoint(), &expand(line));
+        head(&mut response);
+        response.get_ref().set_read_timeout(Some(short)).unwrap();
         let mut text = String::new();
-        answer.read_line(&mut text).is_ok() && !text.is_empty()
+        response.read_line(&mut text).is_ok() && !text.is_empty()
     };
-    let (ours, real) = (is_told(&both.ours), is_told(&both.real));
+    let (ours, real) = (has_event(&both.ours), has_event(&both.real));
     assert_eq!(ours, real, "{line}");
     ours
 }
 
 #[test]
-fn watches_of_api_2_tell_what_etcd_s_tell() {
+fn watches_get_the_same_events() {
     let both = Both::start();
     let servers = [&both.ours, &both.real];
     let watch =
@@ -521,8 +520,8 @@ fn watches_of_api_2_tell_what_etcd_s_tell() {
     .into_iter()
     .map(watch)
     .collect();
-    for answers in &mut watches {
-        let [ours, real] = answers.each_mut().map(|answer| head(answer).0);
+    for responses in &mut watches {
+        let [ours, real] = responses.each_mut().map(|response| head(response).0);
         assert_eq!((ours, real), (200, 200));
     }
     for line in [
@@ -540,26 +539,26 @@ fn watches_of_api_2_tell_what_etcd_s_tell() {
     ] {
         assert_eq!(both.differ(line), None);
     }
-    for (at, answers) in watches.iter_mut().enumerate() {
-        let [ours, real] = answers.each_mut().map(|answer| {
-            let mut told = Vec::new();
+    for (at, responses) in watches.iter_mut().enumerate() {
+        let [ours, real] = responses.each_mut().map(|response| {
+            let mut events = Vec::new();
             let mut line = String::new();
-            while answer.read_line(&mut line).is_ok_and(|read| read > 0) {
+            while response.read_line(&mut line).is_ok_and(|read| read > 0) {
                 let is_last = line.contains("/last");
-                told.push(masked(&std::mem::take(&mut line)));
+                events.push(masked(&std::mem::take(&mut line)));
                 if is_last {
                     break;
                 }
                 let short = std::time::Duration::from_secs(if at == 6 { 20 } else { 1 });
-                answer.get_ref().set_read_timeout(Some(short)).unwrap();
+                response.get_ref().set_read_timeout(Some(short)).unwrap();
             }
-            told
+            events
         });
         assert_eq!(ours, real, "watch {at}");
         assert!(!ours.is_empty(), "watch {at}");
     }
-    // What ran out is gone on both.
-    let is_gone = |server: &Server| ask(server, "GET /v2/keys/ttl").0 == 404;
+    // The expired key is deleted on both.
+    let is_gone = |server: &Server| round_trip(server, "GET /v2/keys/ttl").0 == 404;
     assert!(eventually(TIMEOUT, || servers
         .iter()
         .all(|server| is_gone(server))));

@@ -1,6 +1,6 @@
-//! A cluster goes back to a revision in the middle of its history, from the archive of one member.
+//! Point-in-time restore of a cluster from one member's archive.
 //!
-//! `PINTLE_DRILL_WRITES` says how long the history is.
+//! `PINTLE_DRILL_WRITES` sets the length of the history.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,14 +14,14 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
-use crate::client::LIMIT;
+use crate::client::TIMEOUT;
 use crate::command::etcdctl;
 use crate::member::{Member, cluster, restore, url};
-use crate::{ALONE, from_env};
+use crate::{SERIAL, from_env};
 
 const WRITES: u64 = 3_000;
-/// Requests under way at once.
-const WIDTH: usize = 200;
+/// Concurrent requests.
+const CONCURRENCY: usize = 200;
 /// Keys that are written.
 const KEYS: u32 = 5_000;
 
@@ -77,10 +77,10 @@ async fn write_all(endpoint: &str, seeds: std::ops::Range<u64>, lease: i64) {
     for _ in 0..8 {
         clients.push(connect(endpoint).await);
     }
-    let room = Arc::new(Semaphore::new(WIDTH));
+    let permits = Arc::new(Semaphore::new(CONCURRENCY));
     let mut tasks = JoinSet::new();
     for seed in seeds {
-        let permit = Arc::clone(&room).acquire_owned().await.unwrap();
+        let permit = Arc::clone(&permits).acquire_owned().await.unwrap();
         let kv = clients[seed as usize % clients.len()].clone();
         tasks.spawn(async move {
             write(kv, seed, lease).await;
@@ -109,8 +109,8 @@ async fn all(endpoint: &str, revision: i64) -> (Vec<KeyValue>, i64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_goes_back_to_a_revision() {
-    let _alone = ALONE.lock().await;
+async fn a_cluster_is_restored_to_a_revision() {
+    let _serial = SERIAL.lock().await;
     let writes = from_env("PINTLE_DRILL_WRITES").unwrap_or(WRITES);
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).display().to_string();
@@ -128,7 +128,7 @@ async fn a_cluster_goes_back_to_a_revision() {
         .collect();
     for member in &members {
         assert!(
-            member.says("ready to serve client requests"),
+            member.await_log("ready to serve client requests"),
             "{}",
             member.log()
         );
@@ -138,7 +138,7 @@ async fn a_cluster_goes_back_to_a_revision() {
     let lease = granted.split(' ').nth(1).unwrap();
     let lease = i64::from_str_radix(lease, 16).unwrap();
     write_all(&endpoint, 0..writes / 4, lease).await;
-    // A backup on the way, to begin with instead of with nothing.
+    // An intermediate backup, as a base for one of the restores.
     let backup = path("backup.db");
     assert!(etcdctl(&["--endpoints", &endpoint, "snapshot", "save", &backup]).0);
     write_all(&endpoint, writes / 4..writes / 2, lease).await;
@@ -149,8 +149,8 @@ async fn a_cluster_goes_back_to_a_revision() {
     let compacted = etcdctl(&["--endpoints", &endpoint, "compaction", &last.to_string()]);
     assert!(compacted.0, "{}", compacted.1);
     for member in &members {
-        // Lets the archive be written behind the last of it.
-        let caught_up = eventually(LIMIT, || {
+        // Wait until the archive includes the last write.
+        let caught_up = eventually(TIMEOUT, || {
             let at = [
                 "--endpoints",
                 &member.client,
@@ -164,11 +164,11 @@ async fn a_cluster_goes_back_to_a_revision() {
         });
         assert!(caught_up);
     }
-    // Nobody has the time to tidy up.
+    // Kill the members without a clean shutdown.
     drop(members);
     let restore = |name: &str, peer: &str, base: Option<&str>, to: &str| {
         let data = path(name);
-        // What is there belongs to the cluster before.
+        // Existing data belongs to the old cluster.
         if Path::new(&data).exists() {
             std::fs::remove_dir_all(&data).unwrap();
         }
@@ -181,14 +181,14 @@ async fn a_cluster_goes_back_to_a_revision() {
     let to = format!("--to-revision={revision}");
     let bases = [None, Some(backup.as_str()), None];
     for ((name, peer), base) in names.iter().zip(&peers).zip(bases) {
-        let (success, said) = restore(name, peer, base, &to);
-        assert!(success, "{said}");
+        let (success, printed) = restore(name, peer, base, &to);
+        assert!(success, "{printed}");
     }
     let beyond = format!("--to-revision={}", last + 1);
-    let (success, said) = restore("beyond", &peers[0], None, &beyond);
+    let (success, printed) = restore("beyond", &peers[0], None, &beyond);
     assert!(
-        !success && said.contains("the archive ends at revision"),
-        "{said}"
+        !success && printed.contains("the archive ends at revision"),
+        "{printed}"
     );
     assert!(
         !Path::new(&path("beyond")).exists(),
@@ -200,7 +200,7 @@ async fn a_cluster_goes_back_to_a_revision() {
         .collect();
     for member in &members {
         assert!(
-            member.says("ready to serve client requests"),
+            member.await_log("ready to serve client requests"),
             "{}",
             member.log()
         );

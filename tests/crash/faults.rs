@@ -1,4 +1,4 @@
-//! Bad days, one file for each kind.
+//! Faults of a single member's environment, one module per kind.
 
 mod clients;
 mod directories;
@@ -46,14 +46,14 @@ async fn has_its_data(server: &Server) {
     assert_eq!(client.get("alive").await.unwrap().unwrap().value, "kept");
 }
 
-/// Writes and reads a key: the server serves.
+/// Checks that the server can write and read a key.
 async fn serves(client: &mut Client, value: &str) {
     client.put("alive", value.to_owned(), 0).await.unwrap();
     let found = client.get("alive").await.unwrap().unwrap();
     assert_eq!(found.value, value.as_bytes());
 }
 
-/// Reads linearizably: the server serves.
+/// Checks that the server serves a linearizable read.
 async fn serves_reads(client: &mut Client) {
     client.get("alive").await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! Certificates of the curve P-521, as etcd makes them for itself.
+//! P-521 certificates, which etcd generates for auto TLS.
 
 use std::fs;
 use std::path::Path;
@@ -6,12 +6,12 @@ use std::process::{Command, Stdio};
 
 use harness::{eventually, peers};
 
-use crate::ALONE;
-use crate::client::LIMIT;
-use crate::command::told;
+use crate::SERIAL;
+use crate::client::TIMEOUT;
+use crate::command::capture;
 use crate::secure::Running;
 
-/// Starts a server that speaks TLS to clients; gives it and its URL.
+/// Starts a server with client TLS, and returns it with its URL.
 fn serve(etcd: &Path, dir: &Path, flags: &[String]) -> (Running, String) {
     let [client, peer] = [(); 2].map(|()| harness::free_port().unwrap());
     let url = format!("https://127.0.0.1:{client}");
@@ -35,8 +35,8 @@ fn serve(etcd: &Path, dir: &Path, flags: &[String]) -> (Running, String) {
 }
 
 #[test]
-fn clients_and_servers_speak_by_etcd_s_own_certificates() {
-    let _alone = ALONE.blocking_lock();
+fn etcds_generated_certificates_work_with_our_client_and_server() {
+    let _serial = SERIAL.blocking_lock();
     let dir = tempfile::tempdir().unwrap();
     let (real, ours) = (dir.path().join("real"), dir.path().join("ours"));
     let etcdctl = [
@@ -45,14 +45,14 @@ fn clients_and_servers_speak_by_etcd_s_own_certificates() {
     ];
     let put = |etcdctl: &Path, url: &str, trust: &[&str]| {
         let at = ["--endpoints", url, "--command-timeout=20s"];
-        told(etcdctl, &[&at, trust, &["put", "a", "1"]].concat())
+        capture(etcdctl, &[&at, trust, &["put", "a", "1"]].concat())
     };
     let any = ["--insecure-transport=false", "--insecure-skip-tls-verify"];
     let flags = ["--auto-tls".to_owned()];
     let (_server, url) = serve(&peers::etcd().unwrap(), &real, &flags);
     let is_served = || put(&etcdctl[0], &url, &any).0;
     assert!(
-        eventually(LIMIT, is_served),
+        eventually(TIMEOUT, is_served),
         "{:?}",
         put(&etcdctl[0], &url, &any)
     );
@@ -65,7 +65,7 @@ fn clients_and_servers_speak_by_etcd_s_own_certificates() {
     let checked = ["--cacert", cert.as_str()];
     let is_served = || put(&etcdctl[1], &url, &checked).0;
     assert!(
-        eventually(LIMIT, is_served),
+        eventually(TIMEOUT, is_served),
         "{:?}",
         put(&etcdctl[1], &url, &checked)
     );

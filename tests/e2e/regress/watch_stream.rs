@@ -1,8 +1,7 @@
-//! Watches as they come over the wire, and what must be true of them at every moment.
+//! A raw watch stream that checks its invariants on every response.
 //!
-//! All that is watched here begins with [`PREFIX`], nothing else is written meanwhile, and each
-//! write has a revision of its own. So a watch has a gap, repeats itself or goes back in time if and
-//! only if its events are not at one revision after the other.
+//! All watched keys begin with [`PREFIX`], nothing else is written, and each write has its own revision. So a watch is
+//! free of gaps, duplicates and reordering exactly if its events have consecutive revisions.
 
 use std::time::Duration;
 
@@ -16,32 +15,32 @@ use tonic::Streaming;
 use tonic::transport::Channel;
 
 use super::writers::PREFIX;
-use crate::client::LIMIT;
+use crate::client::TIMEOUT;
 
-/// Requests that wait to be sent at most: those that open watches, and some questions.
+/// The capacity of the request queue, for creates and some progress requests.
 const REQUESTS: usize = 64;
-/// The watch id of an answer that is for all watches of a stream.
+/// The watch ID of a response for all watches of a stream.
 const ALL: i64 = -1;
 
 /// One stream with some watches.
-pub(super) struct Watching {
+pub(super) struct WatchStream {
     requests: mpsc::Sender<pb::WatchRequest>,
     responses: Streaming<pb::WatchResponse>,
-    /// Where each watch began.
+    /// Each watch's start revision.
     starts: Vec<i64>,
-    /// What each has told.
+    /// Each watch's events.
     pub(super) events: Vec<Vec<Event>>,
-    /// How far each has come, as events and notices of progress tell.
-    pub(super) told: Vec<i64>,
-    /// Where a watch was ended, because what it was to tell next is forgotten.
+    /// The revision that each watch has reached, by events or progress notifications.
+    pub(super) received: Vec<i64>,
+    /// The compact revision, if a watch was canceled as compacted.
     pub(super) compacted: Option<i64>,
-    /// How many notices of progress came.
-    pub(super) notices: usize,
+    /// The number of progress notifications.
+    pub(super) notifications: usize,
 }
 
-impl Watching {
-    /// Opens a stream with one watch for each start, and waits until all are there.
-    pub(super) async fn all(to: &Channel, starts: &[i64]) -> Watching {
+impl WatchStream {
+    /// Opens a stream with one watch per start revision, and waits until all are created.
+    pub(super) async fn all(to: &Channel, starts: &[i64]) -> WatchStream {
         let (requests, queue) = mpsc::channel(REQUESTS);
         for (id, start) in (1_i64..).zip(starts) {
             let create = pb::WatchCreateRequest {
@@ -60,38 +59,39 @@ impl Watching {
         let mut client = client.max_decoding_message_size(usize::MAX);
         let stream = client.watch(ReceiverStream::new(queue));
         let responses = stream.await.unwrap().into_inner();
-        let mut watching = Watching {
+        let mut watch_stream = WatchStream {
             requests,
             responses,
             // An empty store is at revision 1 already.
             starts: starts.iter().map(|start| *start.max(&2)).collect(),
             events: vec![Vec::new(); starts.len()],
-            told: starts.iter().map(|start| *start.max(&2) - 1).collect(),
+            received: starts.iter().map(|start| *start.max(&2) - 1).collect(),
             compacted: None,
-            notices: 0,
+            notifications: 0,
         };
         for _ in starts {
-            while !watching.next().await.created {}
+            while !watch_stream.next().await.created {}
         }
-        watching
+        watch_stream
     }
 
-    /// Asks how far all watches of the stream have come. A question more or less does not matter.
-    pub(super) fn ask(&self) {
+    /// Requests a progress notification. The request may be dropped.
+    pub(super) fn request_progress(&self) {
         let request = RequestUnion::ProgressRequest(pb::WatchProgressRequest {});
         let _ = self.requests.try_send(request_of(request));
     }
 
-    /// Reads until each watch has come to a revision, or one was ended.
+    /// Reads until every watch has reached `revision`, or one is canceled.
     pub(super) async fn until(&mut self, revision: i64) {
-        while self.compacted.is_none() && self.told.iter().any(|told| *told < revision) {
+        while self.compacted.is_none() && self.received.iter().any(|received| *received < revision)
+        {
             self.next().await;
         }
     }
 
-    /// Reads until one watch has come to a revision.
+    /// Reads until one watch has reached `revision`.
     pub(super) async fn until_of(&mut self, watch: usize, revision: i64) {
-        while self.compacted.is_none() && self.told[watch] < revision {
+        while self.compacted.is_none() && self.received[watch] < revision {
             self.next().await;
         }
     }
@@ -103,15 +103,15 @@ impl Watching {
                 self.next().await;
             }
         };
-        // What is cut off is only the wait for the next response.
+        // The timeout cancels only the wait for the next response.
         let _: Result<(), _> = tokio::time::timeout(time, reading).await;
     }
 
-    /// Reads one response, and looks whether it may come now.
+    /// Reads one response and checks the invariants.
     pub(super) async fn next(&mut self) -> pb::WatchResponse {
-        let message = tokio::time::timeout(LIMIT, self.responses.message()).await;
-        let message = message.unwrap_or_else(|_| panic!("no more comes, {}", self.place()));
-        let response = message.unwrap().expect("nobody has closed the stream");
+        let message = tokio::time::timeout(TIMEOUT, self.responses.message()).await;
+        let message = message.unwrap_or_else(|_| panic!("timed out, {}", self.describe()));
+        let response = message.unwrap().expect("the stream is open");
         let revision = response.header.as_ref().unwrap().revision;
         if response.created {
             return response;
@@ -122,10 +122,10 @@ impl Watching {
             return response;
         }
         if response.events.is_empty() {
-            self.notices += 1;
+            self.notifications += 1;
             for watch in 0..self.starts.len() {
                 if response.watch_id == ALL || response.watch_id == watch_id(watch) {
-                    self.notice(watch, revision);
+                    self.check_progress(watch, revision);
                 }
             }
             return response;
@@ -133,28 +133,28 @@ impl Watching {
         let watch = usize::try_from(response.watch_id - 1).unwrap();
         for event in &response.events {
             let at = event.kv.as_ref().unwrap().mod_revision;
-            let next = self.told[watch] + 1;
-            assert_eq!(at, next, "watch {watch} tells {event:?}; {}", self.place());
-            self.told[watch] = at;
+            let next = self.received[watch] + 1;
+            assert_eq!(at, next, "watch {watch} got {event:?}; {}", self.describe());
+            self.received[watch] = at;
         }
         self.events[watch].extend(response.events.iter().cloned());
         response
     }
 
-    /// A notice of progress says that all was told up to a revision. A watch of the future has
-    /// nothing to tell until there.
-    fn notice(&self, watch: usize, revision: i64) {
-        let told = self.told[watch];
-        let future = told < self.starts[watch] && revision < self.starts[watch];
+    /// Checks a progress notification: all events up to `revision` must have been sent. A watch that starts later has
+    /// none.
+    fn check_progress(&self, watch: usize, revision: i64) {
+        let received = self.received[watch];
+        let future = received < self.starts[watch] && revision < self.starts[watch];
         assert!(
-            told == revision || future,
-            "watch {watch} calls itself complete up to {revision}; {}",
-            self.place()
+            received == revision || future,
+            "watch {watch} reported progress up to {revision}; {}",
+            self.describe()
         );
     }
 
-    fn place(&self) -> String {
-        format!("began at {:?}, has told up to {:?}", self.starts, self.told)
+    fn describe(&self) -> String {
+        format!("started at {:?}, reached {:?}", self.starts, self.received)
     }
 }
 

@@ -1,5 +1,4 @@
-//! Clients that send anything but requests: others are served on, and nothing is logged as an
-//! error of the server.
+//! Clients that send garbage: others are still served, and the server logs no error.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -12,7 +11,7 @@ use tonic::Code;
 
 use super::{serves, start};
 
-/// How HTTP/2 connections begin.
+/// The HTTP/2 connection preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// An empty SETTINGS frame.
 const SETTINGS: &[u8] = &[0, 0, 0, 4, 0, 0, 0, 0, 0];
@@ -20,7 +19,7 @@ const HEADERS: u8 = 1;
 const CONTINUATION: u8 = 9;
 /// Connections of each kind.
 const CONNECTIONS: usize = 8;
-/// The server may take this much more memory for all of them, in KiB.
+/// The allowed RSS growth for all connections, in KiB.
 const GROWTH_MAX: u64 = 64 * 1024;
 
 /// `VmRSS` of a process, in KiB.
@@ -32,7 +31,7 @@ pub(super) fn resident(server: &Server) -> u64 {
     number.unwrap().parse().unwrap()
 }
 
-/// Writes as much as the server takes; it may hang up at any time.
+/// Writes until the server stops reading or closes the connection.
 fn send(server: &Server, parts: &[&[u8]]) -> TcpStream {
     let mut stream = TcpStream::connect(server.endpoint()).unwrap();
     stream
@@ -56,7 +55,7 @@ fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn garbage_hurts_nobody_else() {
+async fn garbage_does_not_affect_other_clients() {
     let (mut server, mut client) = start(&[]).await;
     serves(&mut client, "before").await;
     let before = resident(&server);
@@ -70,14 +69,14 @@ async fn garbage_hurts_nobody_else() {
         held.push(send(&server, &[PREFACE, SETTINGS, &noise]));
         held.push(send(&server, &[&PREFACE[..PREFACE.len() / 2]]));
         held.push(send(&server, &[PREFACE]));
-        // Nothing at all, or one byte: who waits for more must not keep others waiting.
+        // No data, or one byte: a stalled connection must not block others.
         held.push(send(&server, &[]));
         held.push(send(&server, &[b"P"]));
         held.push(send(
             &server,
             &[b"POST /v3/kv/range HTTP/1.1\r\nContent-Length: 99999999\r\n\r\n{"],
         ));
-        // A header without end, in both versions of HTTP.
+        // An endless header, in HTTP/1 and HTTP/2.
         let long = vec![b'a'; 1 << 20];
         held.push(send(&server, &[b"GET / HTTP/1.1\r\nX: ", &long, &long]));
         let block = vec![0x40; 16_000];
@@ -96,7 +95,7 @@ async fn garbage_hurts_nobody_else() {
     let growth = resident(&server).saturating_sub(before);
     assert!(growth < GROWTH_MAX, "{growth} KiB more");
     for stream in held {
-        // The other end may have hung up long ago.
+        // The server may have closed the connection already.
         let _ = stream.shutdown(Shutdown::Both);
     }
     serves(&mut client, "after").await;
@@ -104,7 +103,7 @@ async fn garbage_hurts_nobody_else() {
     assert_eq!(server.error_lines(), [""; 0]);
 }
 
-/// HTTP/1 requests that are none are answered or hung up on, at once.
+/// A malformed HTTP/1 request gets an error or a closed connection at once.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_bad_request_line_is_refused() {
     let (server, mut client) = start(&[]).await;
@@ -118,14 +117,14 @@ async fn a_bad_request_line_is_refused() {
         stream
             .set_read_timeout(Some(Duration::from_secs(10)))
             .unwrap();
-        let mut answer = Vec::new();
+        let mut response = Vec::new();
         stream.shutdown(Shutdown::Write).unwrap();
-        // Hanging up may show as a reset.
-        if stream.read_to_end(&mut answer).is_ok() && !answer.is_empty() {
-            let answer = String::from_utf8_lossy(&answer);
+        // The close may surface as a reset.
+        if stream.read_to_end(&mut response).is_ok() && !response.is_empty() {
+            let response = String::from_utf8_lossy(&response);
             assert!(
-                answer.starts_with("HTTP/1.1 4") || answer.starts_with("HTTP/1.1 5"),
-                "{request:?}: {answer}"
+                response.starts_with("HTTP/1.1 4") || response.starts_with("HTTP/1.1 5"),
+                "{request:?}: {response}"
             );
         }
     }
@@ -147,7 +146,7 @@ async fn a_message_that_is_too_large_is_refused_with_etcds_texts() {
         (status.code(), status.message()),
         (Code::InvalidArgument, "etcdserver: request is too large")
     );
-    // More than gRPC takes, which is 512 KiB more: the key and the lengths count.
+    // More than the gRPC limit, which is 512 KiB higher and includes the key and the length fields.
     let status = put(2_200_000).await.unwrap_err();
     let expected = "grpc: received message larger than max (2200012 vs. 2097152)";
     assert_eq!(

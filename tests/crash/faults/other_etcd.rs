@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::{checkpointed, has_its_data, serves};
 use crate::client::Client;
-use crate::start::{flags, refusal_of, refusal_on};
+use crate::start::{failed_start_of, failed_start_on, flags};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_empty_database_of_a_failed_start_is_ignored() {
@@ -18,7 +18,7 @@ async fn the_empty_database_of_a_failed_start_is_ignored() {
     let data = server.data_dir();
     let database = data.join("member/snap/db");
     for etcd in [peers::etcd(), peers::etcd_of_api_2()] {
-        let failed = refusal_of(Command::new(etcd.unwrap()).args(flags(&data)));
+        let failed = failed_start_of(Command::new(etcd.unwrap()).args(flags(&data)));
         assert!(database.exists(), "{failed:#?}");
         let defrag = etcdutl(&["defrag", "--data-dir", data.to_str().unwrap()]);
         assert!(defrag.status.success(), "{defrag:?}");
@@ -52,7 +52,7 @@ async fn data_that_etcd_wrote_beside_ours_are_refused_until_they_are_moved() {
     for theirs in ["wal", "snap"] {
         let restore = restore(&data, &dir.path().join("restored"));
         let restore = String::from_utf8(restore.stderr).unwrap();
-        for error in [refusal_on(&data).error(), restore] {
+        for error in [failed_start_on(&data).error(), restore] {
             assert!(error.contains("holds the data of another etcd"), "{error}");
             assert!(error.contains("move its `member/snap`"), "{error}");
         }

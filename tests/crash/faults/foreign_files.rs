@@ -11,7 +11,7 @@ use rustix::fs::{CWD, Mode, mkfifoat};
 
 use super::other_etcd::restores;
 use super::{checkpointed, has_its_data};
-use crate::start::refusal_on;
+use crate::start::failed_start_on;
 
 const TEXT: &str = "not the store's";
 
@@ -104,7 +104,7 @@ async fn an_entry_that_is_in_the_way_stops_the_start_and_changes_nothing() {
         let path = data.join("member").join(OsStr::from_bytes(name));
         make(&path);
         let before = stamps(&data);
-        let error = refusal_on(&data).error();
+        let error = failed_start_on(&data).error();
         assert!(
             error.contains(&*path.to_string_lossy()),
             "{path:?}: {error}"

@@ -1,4 +1,4 @@
-//! What a row measures, and how samples from single members become figures that both sides share.
+//! The measurements of a row, and how per-member samples are aggregated so that both sides can be compared.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::Row;
 
-/// A kind of measurement. Less is better, except for [`Figure::Done`].
+/// A kind of measurement. Less is better, except for [`Measurement::Done`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Figure {
+pub enum Measurement {
     /// Requests that failed or timed out.
     Failed,
     /// The longest time between two successes, in milliseconds.
@@ -42,9 +42,9 @@ pub enum Figure {
     Done,
 }
 
-/// Each figure's values, by the client and the role of the member that they were taken at.
+/// Each measurement's values, by client and by the role of the member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Figures(BTreeMap<Figure, BTreeMap<String, u64>>);
+pub struct Measurements(BTreeMap<Measurement, BTreeMap<String, u64>>);
 
 /// The result of one row on one side.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -56,7 +56,8 @@ pub struct Outcome {
     /// Whether it got as far as the fault.
     pub injected: bool,
     /// What was measured.
-    pub figures: Figures,
+    #[serde(rename = "figures")]
+    pub measurements: Measurements,
     /// The first warning that names the cause.
     pub warning: Option<String>,
     /// Why the row could not be completed.
@@ -66,7 +67,8 @@ pub struct Outcome {
 /// One client's measurement.
 #[derive(Debug, Deserialize)]
 pub(super) struct Sample {
-    pub(super) figure: Figure,
+    #[serde(rename = "figure")]
+    pub(super) measurement: Measurement,
     pub(super) name: String,
     /// The member that the client uses or started at, or -1.
     member: isize,
@@ -86,12 +88,12 @@ pub(super) struct Roles {
 /// The end of the name of a value that was taken at the member with the fault.
 pub const AT_FAULTY: &str = " at the faulty member";
 
-impl Figure {
+impl Measurement {
     /// Whether values combine by their maximum rather than their sum.
     pub(super) fn is_peak(self) -> bool {
         matches!(
             self,
-            Figure::Pause | Figure::Overdue | Figure::Memory | Figure::Disk
+            Measurement::Pause | Measurement::Overdue | Measurement::Memory | Measurement::Disk
         )
     }
 
@@ -103,42 +105,42 @@ impl Figure {
     }
 }
 
-impl Figures {
-    /// The named values of one figure.
-    pub fn of(&self, figure: Figure) -> impl Iterator<Item = (&str, u64)> {
-        let values = self.0.get(&figure).into_iter().flatten();
+impl Measurements {
+    /// The named values of one measurement.
+    pub fn of(&self, measurement: Measurement) -> impl Iterator<Item = (&str, u64)> {
+        let values = self.0.get(&measurement).into_iter().flatten();
         values.map(|(name, value)| (name.as_str(), *value))
     }
 
     /// One value; 0 if nothing was recorded.
     #[must_use]
-    pub fn get(&self, figure: Figure, name: &str) -> u64 {
-        let value = self.0.get(&figure).and_then(|values| values.get(name));
+    pub fn get(&self, measurement: Measurement, name: &str) -> u64 {
+        let value = self.0.get(&measurement).and_then(|values| values.get(name));
         value.copied().unwrap_or(0)
     }
 
-    /// The sum of a figure's counts, or the greatest of its peaks.
+    /// The sum of a measurement's counts, or the greatest of its peaks.
     #[must_use]
-    pub fn total(&self, figure: Figure) -> u64 {
-        figure.combine(self.of(figure).map(|(_, value)| value))
+    pub fn total(&self, measurement: Measurement) -> u64 {
+        measurement.combine(self.of(measurement).map(|(_, value)| value))
     }
 
-    pub(super) fn add(&mut self, figure: Figure, name: &str, value: u64) {
-        let values = self.0.entry(figure).or_default();
+    pub(super) fn add(&mut self, measurement: Measurement, name: &str, value: u64) {
+        let values = self.0.entry(measurement).or_default();
         let entry = values.entry(name.to_owned()).or_default();
-        *entry = figure.combine([*entry, value].into_iter());
+        *entry = measurement.combine([*entry, value].into_iter());
     }
 
     /// Adds samples under their members' roles, since the members' numbers differ between runs.
     pub(super) fn extend(&mut self, roles: Roles, samples: Vec<Sample>) {
         for sample in samples {
-            let place = match usize::try_from(sample.member) {
+            let target = match usize::try_from(sample.member) {
                 Err(_) => "",
                 Ok(member) if Some(member) == roles.faulty => AT_FAULTY,
                 Ok(member) if member == roles.leader => " at the leader",
                 Ok(_) => " at a follower",
             };
-            self.add(sample.figure, &(sample.name + place), sample.value);
+            self.add(sample.measurement, &(sample.name + target), sample.value);
         }
     }
 }
@@ -154,9 +156,14 @@ impl Outcome {
 }
 
 impl Sample {
-    pub(super) fn new(figure: Figure, name: &str, member: Option<usize>, value: u64) -> Sample {
+    pub(super) fn new(
+        measurement: Measurement,
+        name: &str,
+        member: Option<usize>,
+        value: u64,
+    ) -> Sample {
         Sample {
-            figure,
+            measurement,
             name: name.to_owned(),
             member: member.map_or(-1, usize::cast_signed),
             value,

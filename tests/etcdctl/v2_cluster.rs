@@ -1,4 +1,4 @@
-//! The second API at clusters of two members, one of which goes away: one cluster for each client.
+//! The v2 API on two-member clusters that lose a member, with one cluster per client.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use harness::{Options, Server, eventually, free_port};
 
-use crate::second::{case, real_client, server};
 use crate::side::{Client, run_unmasked};
+use crate::v2::{case, real_client, server};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Pair {
     client: Client,
     servers: Vec<Server>,
-    /// What stands in outputs, and what it is called.
+    /// Values in the output, and their placeholders.
     names: Vec<(String, String)>,
 }
 
@@ -32,7 +32,7 @@ impl Pair {
             ]);
             Server::start_with(options).unwrap()
         };
-        // A member is ready only when the other is there.
+        // A member becomes ready only with a quorum.
         let servers = std::thread::scope(|scope| {
             let starts: Vec<_> = [0, 1].map(|at| scope.spawn(move || start(at))).into();
             starts
@@ -50,7 +50,7 @@ impl Pair {
             servers,
             names,
         };
-        // Both have told their addresses.
+        // Wait until both have published their client URLs.
         let mut list = String::new();
         assert!(eventually(TIMEOUT, || {
             list = pair.output("member list").1;
@@ -64,7 +64,7 @@ impl Pair {
         pair
     }
 
-    /// What a command line at the first member does.
+    /// Runs a command line against the first member.
     fn output(&self, line: &str) -> (i32, String, String) {
         let mut line = line.to_owned();
         for (value, name) in &self.names {
@@ -80,7 +80,7 @@ impl Pair {
             let text = String::from_utf8_lossy(bytes).into_owned();
             let names = self.names.iter();
             let text = names.fold(text, |text, (value, name)| text.replace(value, name));
-            // Members come by their ids, which follow from the addresses.
+            // Members are listed by ID, which depends on their addresses.
             let mut lines: Vec<&str> = text.lines().collect();
             lines.sort_unstable();
             lines.join("\n")
@@ -90,7 +90,7 @@ impl Pair {
 }
 
 #[test]
-fn a_member_goes_away_as_with_etcdctl() {
+fn member_loss_and_removal_match_etcdctl() {
     let mut pairs = [Client::Ours, real_client()].map(Pair::start);
     let compare = |pairs: &[Pair; 2], line: &str| {
         let [ours, real] = [0, 1].map(|at| pairs[at].output(line));
@@ -118,7 +118,7 @@ fn a_member_goes_away_as_with_etcdctl() {
     compare(&pairs, "--no-sync --timeout 300ms mk a 1");
     for pair in &mut pairs {
         pair.servers[1].restart().unwrap();
-        // Until the other is long enough with it the leader lets nobody go.
+        // The leader rejects a removal until its peer has been connected long enough.
         let mut removed = (1, String::new(), String::new());
         let is_done = || {
             removed = pair.output("member remove <member 1>");

@@ -1,4 +1,4 @@
-//! The second API: our client against etcdctl 3.4, each with a server of etcd 3.4 of its own.
+//! The v2 API: our client against etcdctl 3.4, each with its own etcd 3.4 server.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -28,11 +28,11 @@ pub(crate) fn real_client() -> Client {
 }
 
 fn ours() -> Side {
-    Side::second(Client::Ours, server())
+    Side::v2(Client::Ours, server())
 }
 
 fn real() -> Side {
-    Side::second(real_client(), server())
+    Side::v2(real_client(), server())
 }
 
 fn cases(text: &str) -> Vec<Case> {
@@ -56,7 +56,7 @@ fn run(side: &mut Side, case: &Case) -> Outcome {
         let text = String::from_utf8_lossy(bytes);
         between(&side.mask.common(&text, dir), "\"expiration\":\"", "\"")
     };
-    // etcdctl has another program hide what is typed, which fails without a terminal.
+    // etcdctl runs stty to hide a password, which fails without a terminal.
     let errors = common(&stderr);
     let errors = errors
         .split_inclusive('\n')
@@ -68,7 +68,7 @@ fn run(side: &mut Side, case: &Case) -> Outcome {
     }
 }
 
-/// Help texts are each client's own.
+/// Removes help texts, which differ between the clients.
 fn without_help(text: &str) -> String {
     let lines = text.split_inclusive('\n');
     let is_help = |line: &&str| line.starts_with("NAME:") || line.starts_with("Usage:");
@@ -79,7 +79,7 @@ fn without_help(text: &str) -> String {
     out
 }
 
-/// What is left of the 1,000 seconds of a key.
+/// Masks the remaining TTL of a 1,000-second key.
 fn seconds_left(text: &str) -> String {
     (970..1000).fold(text.to_owned(), |text, left| {
         text.replace(&format!("TTL: {left}\n"), "TTL: <left>\n")
@@ -87,17 +87,17 @@ fn seconds_left(text: &str) -> String {
 }
 
 #[test]
-fn every_command_line_of_the_second_api_answers_as_etcdctl_does() {
+fn every_v2_command_line_matches_etcdctl() {
     compare(ours(), real(), &|outcome| outcome);
 }
 
 #[test]
-fn etcdctl_of_the_second_api_works_with_our_server_too() {
-    let at_ours = Side::second(real_client(), harness::binary("etcd").unwrap());
+fn the_v2_etcdctl_works_with_our_server_too() {
+    let at_ours = Side::v2(real_client(), harness::binary("etcd").unwrap());
     compare(at_ours, real(), &without_indexes);
 }
 
-/// Indexes are each server's own: etcd keeps members in the same tree, whose changes move them.
+/// Masks indexes, which differ because etcd keeps its members in the same tree.
 fn without_indexes(outcome: Outcome) -> Outcome {
     let mut text = String::from_utf8_lossy(&outcome.stdout).into_owned();
     let mut errors = outcome.stderr;
@@ -105,8 +105,8 @@ fn without_indexes(outcome: Outcome) -> Outcome {
         text = without_numbers(&text, begin);
     }
     // `Error:  100: Key not found (/a) [12]`
-    if let Some((told, _)) = errors.rsplit_once(" [") {
-        errors = told.to_owned();
+    if let Some((message, _)) = errors.rsplit_once(" [") {
+        errors = message.to_owned();
     }
     Outcome {
         stdout: text.into(),
@@ -126,10 +126,10 @@ fn without_numbers(text: &str, begin: &str) -> String {
     out
 }
 
-/// Runs the script on both sides; `shown` leaves out what is not to be compared. Where etcd's server
-/// goes down on the way there is nothing to compare with.
+/// Runs the script on both sides; `shown` masks what is not compared. Cases that crash etcd's server cannot be
+/// compared.
 fn compare(mut ours: Side, mut real: Side, shown: &dyn Fn(Outcome) -> Outcome) {
-    let cases = cases(include_str!("second.txt"));
+    let cases = cases(include_str!("v2.txt"));
     assert!(cases.len() >= 600, "only {} cases", cases.len());
     let mut report = String::new();
     for case in &cases {
@@ -150,7 +150,7 @@ fn compare(mut ours: Side, mut real: Side, shown: &dyn Fn(Outcome) -> Outcome) {
     assert!(report.is_empty(), "{report}");
 }
 
-/// Adds what etcdctl did to a file, for people.
+/// Appends etcdctl's outcome to a log file, for debugging.
 fn log(file: &std::ffi::OsStr, case: &Case, outcome: &Outcome) {
     let mut text = std::fs::read_to_string(file).unwrap_or_default();
     let (stdout, stderr) = (String::from_utf8_lossy(&outcome.stdout), &outcome.stderr);
@@ -158,7 +158,7 @@ fn log(file: &std::ffi::OsStr, case: &Case, outcome: &Outcome) {
     std::fs::write(file, text).unwrap();
 }
 
-/// First words of indented lines; what stands there before two spaces.
+/// The first column of indented lines, up to two spaces.
 fn entries(help: &[u8]) -> BTreeSet<String> {
     let help = String::from_utf8(help.to_vec()).unwrap();
     let (_, lists) = help.split_once("\n\n").unwrap();
@@ -179,7 +179,7 @@ fn entries(help: &[u8]) -> BTreeSet<String> {
 }
 
 #[test]
-fn help_names_the_same_commands_and_flags_of_the_second_api() {
+fn v2_help_names_the_same_commands_and_flags() {
     let (mut ours, mut real) = (ours(), real());
     let groups = [
         "",
@@ -206,11 +206,11 @@ fn help_names_the_same_commands_and_flags_of_the_second_api() {
         "user revoke",
     ];
     for command in groups {
-        let asked = case(&format!("! {command} --help"));
-        let (left, right) = (ours.run_unmasked(&asked), real.run_unmasked(&asked));
+        let help_case = case(&format!("! {command} --help"));
+        let (left, right) = (ours.run_unmasked(&help_case), real.run_unmasked(&help_case));
         assert_eq!((left.0, right.0), (0, 0), "{command}");
         let (mut left, mut right) = (entries(&left.1), entries(&right.1));
-        // What asks for help is not shown everywhere by etcdctl.
+        // etcdctl does not list the help flag and command everywhere.
         for list in [&mut left, &mut right] {
             for name in ["--help", "-h", "help", "h"] {
                 list.remove(name);
@@ -229,23 +229,23 @@ fn set(side: &mut Side, line: &str) {
 }
 
 #[test]
-fn watches_of_the_second_api_print_later_changes_as_etcdctl_does() {
+fn v2_watches_print_later_changes_as_etcdctl_does() {
     let (mut ours, mut real) = (ours(), real());
-    let mut lives = Vec::new();
+    let mut watchers = Vec::new();
     for format in FORMATS {
         for flags in ["-f k", "-f -r /", "--after-index 1 --forever --recursive d"] {
             let case = case(&format!("-o {format} watch {flags}"));
-            lives.push((case.shown.clone(), ours.spawn(&case), real.spawn(&case)));
+            watchers.push((case.shown.clone(), ours.spawn(&case), real.spawn(&case)));
         }
     }
     for side in [&mut ours, &mut real] {
-        // A watch on now sees what comes once the server has it.
-        let metric = format!("etcd_debugging_store_watchers {}", lives.len());
+        // A watch without an index sees only changes after the server has registered it.
+        let metric = format!("etcd_debugging_store_watchers {}", watchers.len());
         let counted = eventually(TIMEOUT, || {
             let page = harness::get(&side.server.endpoint(), "/metrics");
             page.is_ok_and(|(_, body)| body.contains(&metric))
         });
-        assert!(counted, "the server does not count {}", lives.len());
+        assert!(counted, "the server does not count {}", watchers.len());
     }
     for line in [
         "set k one",
@@ -258,9 +258,9 @@ fn watches_of_the_second_api_print_later_changes_as_etcdctl_does() {
         for side in [&mut ours, &mut real] {
             set(side, line);
         }
-        // Each watch is asked anew after each change, and does not miss one in between.
+        // Each watch is reissued after each change, and must not miss one in between.
     }
-    for (shown, left, right) in &lives {
+    for (shown, left, right) in &watchers {
         let both = eventually(TIMEOUT, || {
             let ended = printed(left, "END") && printed(right, "END");
             ended && left.seen.bytes() == right.seen.bytes()
