@@ -75,8 +75,8 @@ fn a_server_that_joined_later_restores_to_before_a_deleted_namespace_and_the_oth
 
     one.stop();
     two.stop();
-    let said = two.pintle(&["snapshot", "restore", "--to", &before]);
-    assert!(said.contains("pintle server reset"), "{said}");
+    let printed = two.pintle(&["snapshot", "restore", "--to", &before]);
+    assert!(printed.contains("pintle server reset"), "{printed}");
     two.start(&up);
     one.pintle(&["server", "reset"]);
     join(&mut one, &two);

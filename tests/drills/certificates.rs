@@ -29,9 +29,9 @@ fn reach(server: &Machine, pod: &str) {
 
 /// Waits until all certificates that these machines have at the moment, apart from the CAs', have expired.
 fn outlive(machines: &[&Machine]) {
-    let folders = machines.iter().map(|it| it.data_dir().join("pki"));
-    let folders = folders.flat_map(|pki| [pki.join("etcd"), pki]);
-    let entries = folders.filter_map(|it| fs::read_dir(it).ok()).flatten();
+    let dirs = machines.iter().map(|it| it.data_dir().join("pki"));
+    let dirs = dirs.flat_map(|pki| [pki.join("etcd"), pki]);
+    let entries = dirs.filter_map(|it| fs::read_dir(it).ok()).flatten();
     let ends = entries.filter_map(|entry| {
         let path = entry.unwrap().path();
         let is_leaf = path.extension()? == "crt" && !path.to_str()?.ends_with("ca.crt");
@@ -74,7 +74,7 @@ fn certificates_expire_under_a_running_cluster() {
             .try_kubectl("--kubeconfig=first.kubeconfig get pods")
             .is_err()
     );
-    // The store's members connect to each other anew, with renewed certificates.
+    // The store's members reconnect with renewed certificates.
     second.stop();
     second.respawn();
     second.wait_until_ready();

@@ -114,10 +114,10 @@ fn a_real_control_plane_is_imported_and_exported_again() {
     );
     assert!(!machine.data_dir().exists());
     let encryption = "--encryption-provider-config=encryption.yaml";
-    let said = machine.pintle(&[&live[..], &[encryption]].concat());
+    let printed = machine.pintle(&[&live[..], &[encryption]].concat());
     assert!(
-        said.contains("pod CIDR: 172.20.0.0/16, /25 for each node"),
-        "{said}"
+        printed.contains("pod CIDR: 172.20.0.0/16, /25 for each node"),
+        "{printed}"
     );
     let save = format!("--endpoints=https://127.0.0.1:2379 {ETCD_TLS} snapshot save etcd.db");
     run(&machine, peers::etcdctl().unwrap(), &save);

@@ -125,7 +125,7 @@ impl Node {
 }
 
 /// The first number after `label` in a file of /proc.
-fn kernel_figure(file: &str, label: &str) -> u64 {
+fn kernel_stat(file: &str, label: &str) -> u64 {
     let text = fs::read_to_string(format!("/proc/{file}")).unwrap();
     let rest = text.split_once(label).unwrap().1;
     rest.split_whitespace().next().unwrap().parse().unwrap()
@@ -136,7 +136,7 @@ fn memory() {
     let Some(network) = Network::isolated() else {
         return;
     };
-    let reserved = kernel_figure("meminfo", "MemTotal:") - (500 << 10);
+    let reserved = kernel_stat("meminfo", "MemTotal:") - (500 << 10);
     let flags = [
         &format!("system-reserved=memory={reserved}Ki"),
         "eviction-hard=memory.available<200Mi",
@@ -221,9 +221,9 @@ fn pids() {
         return;
     };
     let limit =
-        kernel_figure("sys/kernel/pid_max", "").min(kernel_figure("sys/kernel/threads-max", ""));
-    // The figure is the whole machine's, so other programs get a margin in both directions.
-    let threshold = limit - kernel_figure("loadavg", "/") - 1000;
+        kernel_stat("sys/kernel/pid_max", "").min(kernel_stat("sys/kernel/threads-max", ""));
+    // The count is the whole machine's, so other programs get a margin in both directions.
+    let threshold = limit - kernel_stat("loadavg", "/") - 1000;
     let node = Node::start(
         &network,
         "nodefs",

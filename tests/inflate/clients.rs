@@ -12,7 +12,7 @@ use crate::rig::{Machine, result};
 use crate::trial::Fault;
 
 /// The longest a build may take when every dependency must be downloaded first.
-const BUILD_LIMIT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 
 fn source(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -20,7 +20,7 @@ fn source(path: &str) -> PathBuf {
         .join(path)
 }
 
-/// The clients are those of `tests/kube`, in the same place.
+/// The clients and their build directories are those of `tests/kube`.
 fn built(path: &str) -> PathBuf {
     harness::target_dir().unwrap().join("kube").join(path)
 }
@@ -28,7 +28,7 @@ fn built(path: &str) -> PathBuf {
 /// Builds both clients, which may need the network.
 pub(crate) fn build() {
     let succeed = |command: &mut Command| {
-        result(harness::output(command, BUILD_LIMIT).unwrap()).unwrap();
+        result(harness::output(command, BUILD_TIMEOUT).unwrap()).unwrap();
     };
     let mut go = Command::new(harness::tool("go", "install Go 1.26 or newer").unwrap());
     go.args(["build", "-mod=readonly", "-buildvcs=false", "-o"]);
@@ -48,7 +48,7 @@ pub(crate) fn build() {
 pub(crate) struct Client {
     name: &'static str,
     child: Child,
-    answers: BufReader<ChildStdout>,
+    responses: BufReader<ChildStdout>,
 }
 
 impl Client {
@@ -58,11 +58,11 @@ impl Client {
             let mut command = machine.command(built(program));
             command.arg(argument).stdin(Stdio::piped());
             let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
-            let answers = BufReader::new(child.stdout.take().unwrap());
+            let responses = BufReader::new(child.stdout.take().unwrap());
             Self {
                 name,
                 child,
-                answers,
+                responses,
             }
         };
         [
@@ -75,9 +75,9 @@ impl Client {
     pub(crate) fn read(&mut self, kind: &Kind, file: Option<&Path>) -> Result<(), Fault> {
         let order = json!({"collection": kind.collection, "apiVersion": kind.api_version, "kind": kind.name, "file": file});
         writeln!(self.child.stdin.as_mut().unwrap(), "{order}").unwrap();
-        let mut answer = String::new();
-        self.answers.read_line(&mut answer).unwrap();
-        match answer.trim() {
+        let mut response = String::new();
+        self.responses.read_line(&mut response).unwrap();
+        match response.trim() {
             "ok" => Ok(()),
             error => Err(Fault::Unreadable(self.name, error.to_owned())),
         }

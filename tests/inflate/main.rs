@@ -2,7 +2,10 @@
 //! to a node with 1 GiB of memory. `cargo xtask test inflate` runs it, as root.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
-#![allow(clippy::print_stdout, reason = "figures and failed cases are printed")]
+#![allow(
+    clippy::print_stdout,
+    reason = "measurements and failed cases are printed"
+)]
 
 mod api;
 mod case;

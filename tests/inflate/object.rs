@@ -48,21 +48,27 @@ pub(crate) fn inflated(kind: &Kind, case: &Case, fraction: usize) -> Vec<u8> {
             (true, _) => (whole, fraction),
             (false, _) => (whole / inflations.len(), fraction),
         };
-        let (value, place) = reach(&mut object, kind.root(), &inflation.path);
-        inflate(value, place, inflation.fill, bytes / fraction, fraction);
+        let (value, schema_node) = reach(&mut object, kind.root(), &inflation.path);
+        inflate(
+            value,
+            schema_node,
+            inflation.fill,
+            bytes / fraction,
+            fraction,
+        );
     }
     serde_json::to_vec(&object).unwrap()
 }
 
 /// A field: its type, and the names under which `samples.yaml` may have its value.
 #[derive(Clone, Copy)]
-struct Place<'a> {
+struct SchemaNode<'a> {
     of: Type<'a>,
     owner: &'a str,
     field: &'a str,
 }
 
-impl<'a> Place<'a> {
+impl<'a> SchemaNode<'a> {
     fn child(self, step: &'a str) -> Self {
         let of = self.of.child(step);
         match self.of.shape() {
@@ -143,15 +149,15 @@ fn reach<'v, 'a>(
     mut value: &'v mut Value,
     root: Type<'a>,
     path: &'a str,
-) -> (&'v mut Value, Place<'a>) {
-    let mut place = Place {
+) -> (&'v mut Value, SchemaNode<'a>) {
+    let mut schema_node = SchemaNode {
         of: root,
         owner: "",
         field: "",
     };
     for step in path.split('.') {
-        let child = place.child(step);
-        value = match place.of.shape() {
+        let child = schema_node.child(step);
+        value = match schema_node.of.shape() {
             Shape::List => &mut value[0],
             Shape::Map => value.as_object_mut().unwrap().values_mut().next().unwrap(),
             _ => &mut value[step],
@@ -159,12 +165,18 @@ fn reach<'v, 'a>(
         if value.is_null() {
             *value = child.small(0);
         }
-        place = child;
+        schema_node = child;
     }
-    (value, place)
+    (value, schema_node)
 }
 
-fn inflate(value: &mut Value, place: Place<'_>, fill: Fill, bytes: usize, fraction: usize) {
+fn inflate(
+    value: &mut Value,
+    schema_node: SchemaNode<'_>,
+    fill: Fill,
+    bytes: usize,
+    fraction: usize,
+) {
     let text = |unit: &str| Value::from(unit.repeat(bytes / 4));
     let count = |item: &Value| bytes / (item.to_string().len() + 1).max(MIN_ITEM_BYTES);
     *value = match fill {
@@ -174,15 +186,15 @@ fn inflate(value: &mut Value, place: Place<'_>, fill: Fill, bytes: usize, fracti
         Fill::Dotted => text("a.bc"),
         Fill::Slashed => text("a/bc"),
         Fill::Million => (1_000_000 / fraction).into(),
-        Fill::Largest if place.of.schema["format"] == "int64" => {
+        Fill::Largest if schema_node.of.schema["format"] == "int64" => {
             (i64::MAX / fraction as i64).into()
         }
         Fill::Largest => (i32::MAX / fraction as i32).into(),
-        Fill::Distinct if place.of.shape() == Shape::Map => {
+        Fill::Distinct if schema_node.of.shape() == Shape::Map => {
             let mut entries = value.as_object().unwrap().clone();
             let first = entries.values().next().unwrap().clone();
-            let count = bytes / (place.key(99_999).len() + first.to_string().len() + 4);
-            entries.extend((1..count).map(|n| (place.key(n), first.clone())));
+            let count = bytes / (schema_node.key(99_999).len() + first.to_string().len() + 4);
+            entries.extend((1..count).map(|n| (schema_node.key(n), first.clone())));
             entries.into()
         }
         Fill::Malformed => {
@@ -195,7 +207,7 @@ fn inflate(value: &mut Value, place: Place<'_>, fill: Fill, bytes: usize, fracti
             )
         }
         Fill::Distinct | Fill::Flagged => {
-            let (item, first) = (place.child("*"), &value[0]);
+            let (item, first) = (schema_node.child("*"), &value[0]);
             let zeroth = item.small(0);
             let nth = |n| {
                 let mut nth = varied(first, &zeroth, item.small(n));

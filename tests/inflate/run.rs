@@ -1,4 +1,4 @@
-//! Chooses the cases, judges each, and prints the figures.
+//! Chooses the cases, checks each, and prints statistics.
 
 use std::env;
 use std::time::Duration;
@@ -31,7 +31,7 @@ fn words(name: &str) -> Option<Vec<String>> {
     Some(text.split(',').map(str::to_owned).collect())
 }
 
-/// The highest value of a figure, and its case.
+/// The highest value of a measurement, and its case.
 #[derive(Default)]
 struct Highest(f64, String);
 
@@ -44,7 +44,7 @@ impl Highest {
 }
 
 #[derive(Default)]
-struct Figures {
+struct Stats {
     cases: usize,
     stored: usize,
     compared: usize,
@@ -60,7 +60,7 @@ struct Run<'a> {
     /// None after a fault, so that the next case gets a new one.
     node: Option<Node>,
     read: Read,
-    figures: Figures,
+    stats: Stats,
     is_verbose: bool,
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn run() {
         network: &network,
         node: Some(node),
         read: Read::default(),
-        figures: Figures::default(),
+        stats: Stats::default(),
         is_verbose: replayed.is_some() || number("VERBOSE", 0) > 0,
     };
     if let Some(cases) = replayed {
@@ -86,27 +86,23 @@ pub(crate) fn run() {
         let is_chosen = |kind: &&Kind| names.as_ref().is_none_or(|it| it.contains(&kind.name));
         kinds.iter().filter(is_chosen).for_each(|it| run.kind(it));
     }
-    let figures = run.figures;
+    let stats = run.stats;
     let panics = run.node.map_or(Ok(()), |node| node.check_panics());
     println!(
         "{} cases, {} stored, {} compared with their tenth",
-        figures.cases, figures.stored, figures.compared
+        stats.cases, stats.stored, stats.compared
     );
     for (name, Highest(value, case)) in [
-        ("resident memory, MiB", &figures.memory),
-        ("latency of /livez, s", &figures.livez),
-        ("CPU time, s", &figures.cpu),
-        ("CPU time over that of a tenth", &figures.ratio),
+        ("resident memory, MiB", &stats.memory),
+        ("latency of /livez, s", &stats.livez),
+        ("CPU time, s", &stats.cpu),
+        ("CPU time over that of a tenth", &stats.ratio),
     ] {
         println!("highest {name}: {value:.1} by {case}");
     }
     panics.unwrap();
-    assert!(figures.cases > 0, "no kind was chosen");
-    assert!(
-        figures.failures.is_empty(),
-        "{}",
-        figures.failures.join("\n")
-    );
+    assert!(stats.cases > 0, "no kind was chosen");
+    assert!(stats.failures.is_empty(), "{}", stats.failures.join("\n"));
 }
 
 impl Run<'_> {
@@ -162,7 +158,7 @@ impl Run<'_> {
             .node
             .take()
             .unwrap_or_else(|| Node::start(self.network));
-        self.figures.cases += 1;
+        self.stats.cases += 1;
         let fault = match self.judge(&mut node, kind, case) {
             Ok(outcome) => {
                 self.node = Some(node);
@@ -179,19 +175,19 @@ impl Run<'_> {
         };
         let failure = format!("PINTLE_INFLATE_CASES='{case}': {fault}");
         println!("FAILED {failure}");
-        self.figures.failures.push(failure);
+        self.stats.failures.push(failure);
         false
     }
 
     fn judge(&mut self, node: &mut Node, kind: &Kind, case: &Case) -> Result<Outcome, Fault> {
         let object = object::inflated(kind, case, 1);
-        let figures = &mut self.figures;
+        let stats = &mut self.stats;
         let outcome = trial::measure(node, kind, &object, |node| {
-            if figures.stored.is_multiple_of(ROLLOUT_PERIOD) || figures.cases == 1 {
+            if stats.stored.is_multiple_of(ROLLOUT_PERIOD) || stats.cases == 1 {
                 node.roll_out()?;
                 node.check_panics()?;
             }
-            figures.stored += 1;
+            stats.stored += 1;
             trial::list(node, kind)
         })?;
         self.read.repeat(node, kind, &object, &outcome.response)?;
@@ -199,9 +195,9 @@ impl Run<'_> {
             node.check_panics()?;
         }
         let (memory, livez) = (node.take_peak().ok_or(Fault::Died)?, node.take_livez()?);
-        figures.memory.record(memory as f64, case);
-        figures.livez.record(livez.as_secs_f64(), case);
-        figures.cpu.record(outcome.cpu.as_secs_f64(), case);
+        stats.memory.record(memory as f64, case);
+        stats.livez.record(livez.as_secs_f64(), case);
+        stats.cpu.record(outcome.cpu.as_secs_f64(), case);
         if self.is_verbose {
             let (code, cpu) = (outcome.response.code, outcome.cpu.as_millis());
             let size = outcome.response.body.len();
@@ -234,8 +230,8 @@ impl Run<'_> {
             full = full.min(cost(1)?);
         }
         let ratio = full.div_duration_f64(tenth);
-        self.figures.compared += 1;
-        self.figures.ratio.record(ratio, case);
+        self.stats.compared += 1;
+        self.stats.ratio.record(ratio, case);
         (ratio <= MAX_RATIO)
             .then_some(())
             .ok_or(Fault::Superlinear { full, tenth })

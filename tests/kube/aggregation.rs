@@ -1,4 +1,4 @@
-//! Servers behind this one: their kinds are found and used as if they were its own.
+//! API aggregation: an extension API server's kinds are discovered and served through this server.
 
 mod extension;
 
@@ -20,14 +20,14 @@ const THINGS: &str = "/apis/things.example/v1/namespaces/default/things";
 const AGGREGATED: &str =
     "Accept: application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
-/// A cluster that shows extension API servers a certificate.
-fn cluster(folder: &std::path::Path) -> Cluster {
+/// A cluster with a front-proxy client certificate.
+fn cluster(dir: &std::path::Path) -> Cluster {
     let names = pki::Names {
         node: "test".to_owned(),
         host: "test".to_owned(),
         ..pki::Names::default()
     };
-    let pki = pki::ensure(folder, &names, SystemTime::now()).unwrap();
+    let pki = pki::ensure(dir, &names, SystemTime::now()).unwrap();
     let file = |name: &str, path: &std::path::Path| format!("--{name}={}", path.display());
     Cluster::start_with(&Options {
         flags: vec![
@@ -36,13 +36,13 @@ fn cluster(folder: &std::path::Path) -> Cluster {
             file("proxy-client-cert-file", &pki.front_proxy_client.cert),
             file("proxy-client-key-file", &pki.front_proxy_client.key),
         ],
-        certificates: Some(folder.to_owned()),
+        certificates: Some(dir.to_owned()),
         ..Options::default()
     })
 }
 
-/// Waits until the APIService of the test says this; its message.
-fn says(admin: &Client, status: &str, reason: &str) -> String {
+/// Waits until the APIService's condition has this status and reason, and returns its message.
+fn await_condition(admin: &Client, status: &str, reason: &str) -> String {
     let mut found = Value::Null;
     let is_so = eventually(crate::LIMIT, || {
         let object = admin.get(OWN).value();
@@ -53,7 +53,7 @@ fn says(admin: &Client, status: &str, reason: &str) -> String {
     found["message"].as_str().unwrap().to_owned()
 }
 
-/// What aggregated discovery tells of the test's group.
+/// The test's group in aggregated discovery.
 fn discovered(admin: &Client) -> Value {
     let all = admin.send("GET", "/apis", &[AGGREGATED], b"").value();
     let items = all["items"].as_array().unwrap().iter();
@@ -63,10 +63,10 @@ fn discovered(admin: &Client) -> Value {
 
 #[test]
 fn an_extension_server_is_part_of_the_api() {
-    let folder = tempfile::tempdir().unwrap();
-    let cluster = cluster(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = cluster(dir.path());
     let admin = cluster.api.admin();
-    // By what it knows this server, it has from this server.
+    // The extension server gets the front-proxy CA from this ConfigMap.
     let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
     assert!(eventually(crate::LIMIT, || admin.get(path).code == 200));
     let trust = admin.get(path).value();
@@ -77,34 +77,37 @@ fn an_extension_server_is_part_of_the_api() {
         trust["data"]["requestheader-allowed-names"],
         "[\"front-proxy-client\"]"
     );
-    let authority = Authority::new("things");
-    let extension = Extension::start(&authority.host("things.default.svc"), front);
+    let ca = Authority::new("things");
+    let extension = Extension::start(&ca.host("things.default.svc"), front);
 
     admin.make(
         APISERVICES,
         &json!({"metadata": {"name": "v1.things.example"}, "spec": {
             "group": "things.example", "version": "v1", "groupPriorityMinimum": 500, "versionPriority": 10,
             "service": {"namespace": "default", "name": "things", "port": extension.port},
-            "caBundle": BASE64_STANDARD.encode(authority.pem()),
+            "caBundle": BASE64_STANDARD.encode(ca.pem()),
         }}),
     );
-    let told = says(&admin, "False", "ServiceNotFound");
-    assert_eq!(told, "service/things in \"default\" is not present");
+    let received = await_condition(&admin, "False", "ServiceNotFound");
+    assert_eq!(received, "service/things in \"default\" is not present");
     let reply = admin.get(THINGS);
     assert_eq!((reply.code, &*reply.text()), (503, "service unavailable\n"));
     let stale = json!([{"version": "v1", "resources": [], "freshness": "Stale"}]);
     assert_eq!(discovered(&admin)["versions"], stale);
 
-    // A name outside of the cluster, since nothing makes addresses of services lead anywhere here.
+    // An ExternalName, since nothing routes ClusterIPs in this test.
     let spec = json!({"type": "ExternalName", "externalName": "localhost"});
     let service = json!({"metadata": {"name": "things"}, "spec": spec});
     admin.make("/api/v1/namespaces/default/services", &service);
-    assert_eq!(says(&admin, "True", "Passed"), "all checks passed");
+    assert_eq!(
+        await_condition(&admin, "True", "Passed"),
+        "all checks passed"
+    );
     is_discovered(&cluster, &admin);
     is_used(&cluster, &admin);
     is_streamed(&admin, &extension);
 
-    // It goes: whoever asks is told, and the next look, which a change of the service brings about, finds out.
+    // Stop the extension server: requests fail, and a change of the Service triggers an availability check.
     let port = extension.port;
     drop(extension);
     let gone = format!("dial tcp localhost:{port}: connect: connection refused");
@@ -120,16 +123,16 @@ fn an_extension_server_is_part_of_the_api() {
         "/api/v1/namespaces/default/services/things",
         &changed,
     );
-    let told = says(&admin, "False", "FailedDiscoveryCheck");
+    let received = await_condition(&admin, "False", "FailedDiscoveryCheck");
     let url = format!("https://localhost:{port}/apis/things.example/v1");
     assert_eq!(
-        told,
+        received,
         format!("failing or missing response from {url}: Get \"{url}\": {gone}")
     );
-    let told = cluster.api.kubectl(&["get", "things"]);
+    let received = cluster.api.kubectl(&["get", "things"]);
     assert!(
-        told.contains("the server is currently unable to handle the request"),
-        "{told}"
+        received.contains("the server is currently unable to handle the request"),
+        "{received}"
     );
     assert_eq!(admin.send("DELETE", OWN, &[], b"").code, 200);
     assert!(eventually(crate::LIMIT, || discovered(&admin).is_null()));
@@ -137,8 +140,8 @@ fn an_extension_server_is_part_of_the_api() {
 
 fn is_discovered(cluster: &Cluster, admin: &Client) {
     let kubectl = |arguments: &[&str]| {
-        let told = cluster.api.kubectl(arguments);
-        told.split_whitespace().collect::<Vec<_>>().join(" ")
+        let received = cluster.api.kubectl(arguments);
+        received.split_whitespace().collect::<Vec<_>>().join(" ")
     };
     let is_current = || discovered(admin)["versions"][0]["freshness"] == "Current";
     assert!(eventually(crate::LIMIT, is_current));
@@ -162,7 +165,7 @@ fn is_discovered(cluster: &Cluster, admin: &Client) {
         "{services}"
     );
     assert!(services.contains("v1.apps Local True"), "{services}");
-    // Its documents are its own, and found beside the others.
+    // Its OpenAPI documents are listed with the built-in ones.
     let index = admin.get("/openapi/v3").value();
     assert_eq!(
         index["paths"]["apis/things.example/v1"]["serverRelativeURL"],
@@ -174,24 +177,27 @@ fn is_discovered(cluster: &Cluster, admin: &Client) {
 }
 
 fn is_used(cluster: &Cluster, admin: &Client) {
-    let told = cluster.api.kubectl(&["get", "th", "-o", "name"]);
-    assert_eq!(told, "thing.things.example/one\nthing.things.example/two");
-    // It hears who asks from this server alone.
-    let liar = admin
+    let received = cluster.api.kubectl(&["get", "th", "-o", "name"]);
+    assert_eq!(
+        received,
+        "thing.things.example/one\nthing.things.example/two"
+    );
+    // Clients cannot forge the identity headers.
+    let forger = admin
         .with("X-Remote-User: somebody")
         .with("X-Remote-Group: else");
-    let one = liar.get(&format!("{THINGS}/one")).value();
+    let one = forger.get(&format!("{THINGS}/one")).value();
     assert_eq!(one["user"], json!(["kubernetes-admin"]));
     assert_eq!(
         one["groups"],
         json!(["system:masters", "system:authenticated"])
     );
     assert_eq!(one["authorization"], json!([]));
-    let acting = admin
+    let impersonator = admin
         .with("Impersonate-User: jane")
         .with("Impersonate-Group: readers");
-    let reply = acting.get(&format!("{THINGS}/one"));
-    // Rights are decided here, before it is asked.
+    let reply = impersonator.get(&format!("{THINGS}/one"));
+    // Requests are authorized before they are proxied.
     assert_eq!(
         reply.message(),
         "things.things.example \"one\" is forbidden: User \"jane\" cannot get resource \"things\" in API group \
@@ -208,13 +214,13 @@ fn is_used(cluster: &Cluster, admin: &Client) {
         "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "readers"}],
     });
     admin.make(&of("clusterrolebindings"), &binding);
-    let is_let = || acting.get(&format!("{THINGS}/one")).code == 200;
+    let is_let = || impersonator.get(&format!("{THINGS}/one")).code == 200;
     assert!(eventually(crate::LIMIT, is_let));
-    let one = acting.get(&format!("{THINGS}/one")).value();
+    let one = impersonator.get(&format!("{THINGS}/one")).value();
     assert_eq!(one["user"], json!(["jane"]));
     assert_eq!(one["groups"], json!(["readers", "system:authenticated"]));
     assert_eq!(one["impersonated"], json!([]));
-    // Bodies go there as they are, answers come back so.
+    // Request and response bodies pass through unchanged.
     let thing = json!({"kind": "Thing", "apiVersion": VERSION, "metadata": {"name": "new"}, "size": "x".repeat(100_000)});
     assert_eq!(admin.make(THINGS, &thing), thing);
     let reply = admin.get("/apis/things.example/v1/others");
@@ -223,8 +229,8 @@ fn is_used(cluster: &Cluster, admin: &Client) {
 
 fn is_streamed(admin: &Client, extension: &Extension) {
     let mut wire = admin.connect().unwrap();
-    let asked = admin.request("GET", &format!("{THINGS}?watch=true"), &[], b"");
-    wire.write(&asked).unwrap();
+    let request = admin.request("GET", &format!("{THINGS}?watch=true"), &[], b"");
+    wire.write(&request).unwrap();
     assert_eq!(wire.head().unwrap().code, 200);
     let mut event = || -> Value { serde_json::from_slice(&wire.chunk().unwrap()).unwrap() };
     assert_eq!(event()["object"]["metadata"]["name"], "one");
@@ -233,8 +239,8 @@ fn is_streamed(admin: &Client, extension: &Extension) {
 
     let mut wire = admin.connect().unwrap();
     let upgrade = ["Connection: Upgrade", "Upgrade: shout"];
-    let asked = admin.request("GET", &format!("{THINGS}/one/shout"), &upgrade, b"");
-    wire.write(&asked).unwrap();
+    let request = admin.request("GET", &format!("{THINGS}/one/shout"), &upgrade, b"");
+    wire.write(&request).unwrap();
     let reply = wire.head().unwrap();
     assert_eq!((reply.code, reply.header("upgrade")), (101, "shout"));
     wire.write(b"hello").unwrap();

@@ -1,4 +1,4 @@
-//! A store and an API server, on ports that the kernel gave, gone when the test is.
+//! A store and an API server on ephemeral ports, which are stopped on drop.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -12,32 +12,32 @@ use crate::wire::{Client, Identity};
 /// How long a server may take to be ready on a busy machine.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// What an API server says once it listens.
+/// The line that an API server logs once it listens.
 const SERVING: &str = "Serving securely on ";
 
 /// A running store and API server.
 pub(crate) struct Cluster {
     /// The API server.
     pub(crate) api: Api,
-    /// Where it keeps what there is.
+    /// Its store.
     pub(crate) store: harness::Server,
 }
 
-/// How an API server is started, besides what all are told.
+/// Extra settings of an API server.
 #[derive(Default)]
 pub(crate) struct Options {
-    /// Further authorities of clients, PEM.
+    /// Additional client CAs, as PEM.
     pub(crate) authorities: String,
-    /// Further flags.
+    /// Additional flags.
     pub(crate) flags: Vec<String>,
     /// Where its certificates and keys are, if it shares them with another server.
     pub(crate) certificates: Option<PathBuf>,
 }
 
-/// An API server on a store that is somebody else's.
+/// An API server process. It does not own its store.
 pub(crate) struct Api {
     child: Child,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
     certificates: pki::Pki,
     /// Where it listens: `127.0.0.1:port`.
     pub(crate) address: String,
@@ -45,7 +45,7 @@ pub(crate) struct Api {
 
 impl Drop for Api {
     fn drop(&mut self) {
-        // It may have ended already, which its log tells.
+        // It may have exited already, which its log shows.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -77,12 +77,12 @@ impl Cluster {
         })
     }
 
-    /// The same with more flags.
+    /// Starts both with extra options.
     pub(crate) fn start_with(options: &Options) -> Self {
         Self::start_on(harness::binary("etcd").unwrap(), options)
     }
 
-    /// The same on another store: anything that takes etcd's flags.
+    /// Starts both with another store binary, which must accept etcd's flags.
     pub(crate) fn start_on(store: PathBuf, options: &Options) -> Self {
         let store = harness::Server::start(store, &[]).unwrap();
         let api = Api::start(&store.client_url(), options);
@@ -92,19 +92,19 @@ impl Cluster {
 }
 
 impl Api {
-    /// Starts one on a store, and waits until it listens.
+    /// Starts an API server on `store` and waits until it listens.
     pub(crate) fn start(store: &str, options: &Options) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let log = folder.path().join("log");
+        let dir = tempfile::tempdir().unwrap();
+        let log = dir.path().join("log");
         let names = pki::Names {
             node: "test".to_owned(),
             host: "test".to_owned(),
             ..pki::Names::default()
         };
-        let own = folder.path().join("pki");
-        let place = options.certificates.as_ref().unwrap_or(&own);
-        let certificates = pki::ensure(place, &names, SystemTime::now()).unwrap();
-        let clients = folder.path().join("clients.pem");
+        let own = dir.path().join("pki");
+        let pki_dir = options.certificates.as_ref().unwrap_or(&own);
+        let certificates = pki::ensure(pki_dir, &names, SystemTime::now()).unwrap();
+        let clients = dir.path().join("clients.pem");
         fs::write(
             &clients,
             certificates.ca.cert_pem.clone() + &options.authorities,
@@ -131,14 +131,14 @@ impl Api {
             .unwrap();
         let mut api = Self {
             child,
-            folder,
+            dir,
             certificates,
             address: String::new(),
         };
         let mut address = None;
         let is_up = eventually(LIMIT, || {
-            let told = api.log();
-            let line = told.lines().find_map(|line| line.split_once(SERVING));
+            let logged = api.log();
+            let line = logged.lines().find_map(|line| line.split_once(SERVING));
             address = line.map(|(_, rest)| rest.trim().to_owned());
             address.is_some()
         });
@@ -156,7 +156,7 @@ impl Api {
         api
     }
 
-    /// Waits until the roles that every cluster has are there, and count.
+    /// Waits until the bootstrap RBAC roles exist and are in effect.
     pub(crate) fn await_ready(&self) {
         let last = || {
             self.kubectl(&[
@@ -177,31 +177,31 @@ impl Api {
         assert!(eventually(LIMIT, ready), "{}", self.log());
     }
 
-    /// What kubectl prints, in short.
+    /// Runs kubectl and returns its trimmed stdout and stderr.
     pub(crate) fn kubectl(&self, arguments: &[&str]) -> String {
         let mut command = Command::new(crate::kubectl::own());
         command
             .args(arguments)
             .env("KUBECONFIG", self.kubeconfig())
-            .env("HOME", self.folder());
+            .env("HOME", self.dir());
         let output = harness::output(&mut command, LIMIT).unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         text.trim().to_owned() + String::from_utf8_lossy(&output.stderr).trim()
     }
 
-    /// A folder that goes with the server.
-    pub(crate) fn folder(&self) -> PathBuf {
-        self.folder.path().to_owned()
+    /// A temporary directory that is removed with the server.
+    pub(crate) fn dir(&self) -> PathBuf {
+        self.dir.path().to_owned()
     }
 
-    /// The file by which clients find the server.
+    /// The path of the admin kubeconfig.
     pub(crate) fn kubeconfig(&self) -> PathBuf {
-        self.folder.path().join("kubeconfig")
+        self.dir.path().join("kubeconfig")
     }
 
-    /// What it told so far.
+    /// Its log so far.
     pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
+        fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
     }
 
     /// Its certificates and keys.
@@ -209,17 +209,17 @@ impl Api {
         &self.certificates
     }
 
-    /// Somebody who shows a certificate, or nothing.
+    /// A client with this certificate, or an anonymous one.
     pub(crate) fn client(&self, identity: Option<&Identity>) -> Client {
         Client::new(&self.address, &self.certificates.ca.cert_pem, identity)
     }
 
-    /// Who may everything.
+    /// A cluster-admin client.
     pub(crate) fn admin(&self) -> Client {
         self.client(Some(&self.admin_identity()))
     }
 
-    /// The certificate of who may everything.
+    /// The cluster admin's certificate.
     pub(crate) fn admin_identity(&self) -> Identity {
         let admin = &self.certificates.admin;
         Identity {
@@ -233,7 +233,7 @@ impl Api {
         harness::signal(&mut self.child, signal).unwrap();
     }
 
-    /// Whether the process lives.
+    /// Whether the process is running.
     pub(crate) fn is_running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }

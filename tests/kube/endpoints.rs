@@ -42,7 +42,7 @@ fn etcdctl(store: &harness::Server, arguments: &[&str]) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// What the three objects say.
+/// The contents of the three objects.
 fn published(admin: &Client) -> Value {
     let [service, endpoints, slice] = [SERVICE, ENDPOINTS, SLICE].map(|it| admin.get(it).value());
     let spec = &service["spec"];
@@ -143,7 +143,7 @@ fn servers_agree_by_leases_and_write_nothing_when_idle() {
     assert!(eventually(LIMIT, || keys()["count"] == 2));
     expect(&second, &both, &first);
 
-    // A dead server goes when its lease ends; revoking it saves the wait.
+    // A dead server is removed when its lease expires; revoking it saves the wait.
     drop(first);
     etcdctl(&store, &["lease", "revoke", &lease_of("192.0.2.1")]);
     expect(&second, &["192.0.2.2"], &second);

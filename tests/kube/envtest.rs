@@ -8,12 +8,12 @@ use std::time::Duration;
 use crate::go::succeed;
 
 /// The longest a build may take when every dependency must be downloaded first.
-const BUILD_LIMIT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 /// The longest that all scenarios may take.
-const RUN_LIMIT: Duration = Duration::from_secs(150);
+const RUN_TIMEOUT: Duration = Duration::from_secs(150);
 
 #[test]
-fn envtest_takes_our_binaries_for_its_own() {
+fn envtest_runs_with_our_binaries() {
     let program = harness::target_dir().unwrap().join("kube/envtest");
     let go = harness::tool("go", "install Go 1.26 or newer").unwrap();
     let mut build = Command::new(go);
@@ -22,7 +22,7 @@ fn envtest_takes_our_binaries_for_its_own() {
         .args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
         .arg(&program)
         .arg(".");
-    succeed(&mut build, BUILD_LIMIT);
+    succeed(&mut build, BUILD_TIMEOUT);
     let assets = tempfile::tempdir().unwrap();
     for name in ["etcd", "kube-apiserver"] {
         symlink(env!("CARGO_BIN_EXE_pintle"), assets.path().join(name)).unwrap();
@@ -30,14 +30,14 @@ fn envtest_takes_our_binaries_for_its_own() {
     symlink(crate::kubectl::own(), assets.path().join("kubectl")).unwrap();
     let mut run = Command::new(program);
     run.env("KUBEBUILDER_ASSETS", assets.path());
-    let told = succeed(&mut run, RUN_LIMIT);
-    let passed: Vec<&str> = told
+    let printed = succeed(&mut run, RUN_TIMEOUT);
+    let passed: Vec<&str> = printed
         .lines()
         .filter(|line| line.starts_with("ok "))
         .collect();
     assert_eq!(
         passed,
         ["ok reconciled", "ok changed", "ok deleted", "ok stop"],
-        "{told}"
+        "{printed}"
     );
 }

@@ -1,7 +1,7 @@
-//! Requests that are nearly right, from several clients at once: whatever they ask for is answered or refused;
-//! nothing breaks the server, makes it forget who it is, or lets it grow.
+//! Fuzzes the API server with mutated requests from concurrent clients. Each must be served or rejected, without a
+//! crash, an authorization bypass or a memory leak.
 //!
-//! They go on for a few seconds, or for `PINTLE_FUZZ_SECONDS`; `PINTLE_FUZZ_SEED` chooses other
+//! It runs for a few seconds, or for `PINTLE_FUZZ_SECONDS`; `PINTLE_FUZZ_SEED` chooses other
 //! requests. What was done, and how much memory the server took, is printed.
 
 use std::collections::BTreeMap;
@@ -24,30 +24,30 @@ use request::Request;
 use resources::Resources;
 use verdict::Verdict;
 
-/// How long it goes on if nobody says.
-const MOMENT: Duration = Duration::from_secs(6);
-/// Clients at once.
+/// The default duration.
+const DEFAULT_DURATION: Duration = Duration::from_secs(6);
+/// Concurrent clients.
 const CLIENTS: u64 = 3;
-/// After so many requests a client deletes what it has made, so that it does not make the server grow.
-const TIDIES_EVERY: u64 = 2000;
-/// The server may hold so many bytes more at the end than when it was warm: what the store's history and the
-/// cache's ring of events keep of objects that are gone is among them.
+/// Requests between cleanups, which keep stored objects from counting as memory growth.
+const CLEANUP_EVERY: u64 = 2000;
+/// The allowed RSS growth after the warm-up, in bytes. It includes deleted objects in the store's history and the watch
+/// cache's event buffer.
 const GROWTH_MAX: u64 = 192 * 1024 * 1024;
 
-/// What one client has seen.
+/// One client's results.
 #[derive(Default)]
-struct Seen {
-    /// Answers by their codes; 0 for connections that ended without one.
+struct Results {
+    /// Response counts by status code; 0 for connections closed without a response.
     codes: BTreeMap<u16, u64>,
-    /// What must not be.
-    wrong: Vec<String>,
+    /// Invalid responses.
+    invalid: Vec<String>,
 }
 
 #[test]
-fn requests_that_are_nearly_right_break_nothing() {
-    let asked = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    let lasts = asked("PINTLE_FUZZ_SECONDS").map_or(MOMENT, Duration::from_secs);
-    let seed: u64 = asked("PINTLE_FUZZ_SEED").unwrap_or(1);
+fn mutated_requests_break_nothing() {
+    let from_env = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
+    let duration = from_env("PINTLE_FUZZ_SECONDS").map_or(DEFAULT_DURATION, Duration::from_secs);
+    let seed: u64 = from_env("PINTLE_FUZZ_SEED").unwrap_or(1);
     let mut cluster = Cluster::start_with(&Options {
         flags: vec!["--enable-admission-plugins=NodeRestriction".to_owned()],
         ..Options::default()
@@ -59,7 +59,7 @@ fn requests_that_are_nearly_right_break_nothing() {
         let accounts = format!("{path}/{namespace}/serviceaccounts");
         admin.make(&accounts, &json!({"metadata": {"name": "default"}}));
     }
-    let definition: Value = serde_json::from_str(resources::DEFINITION).unwrap();
+    let definition: Value = serde_json::from_str(resources::CRD).unwrap();
     admin.make(
         "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
         &definition,
@@ -67,13 +67,13 @@ fn requests_that_are_nearly_right_break_nothing() {
     let is_served = || admin.get("/apis/example.com/v1/things").code == 200;
     assert!(harness::eventually(crate::LIMIT, is_served));
     let resources = Resources::of(&admin);
-    let nobody = cluster.client(None);
+    let anonymous = cluster.client(None);
     let before = cluster.memory();
-    let (end, mut most) = (Instant::now() + lasts, before);
-    let seen: Vec<Seen> = std::thread::scope(|scope| {
+    let (end, mut most) = (Instant::now() + duration, before);
+    let seen: Vec<Results> = std::thread::scope(|scope| {
         let clients: Vec<_> = (0..CLIENTS)
             .map(|number| {
-                let (both, resources) = ([admin.clone(), nobody.clone()], &resources);
+                let (both, resources) = ([admin.clone(), anonymous.clone()], &resources);
                 scope.spawn(move || {
                     let random = StdRng::seed_from_u64(seed.wrapping_add(number));
                     Worker::new(both, resources, random).until(end)
@@ -90,12 +90,12 @@ fn requests_that_are_nearly_right_break_nothing() {
             .collect()
     });
     let mut codes: BTreeMap<u16, u64> = BTreeMap::new();
-    let mut wrong = Vec::new();
+    let mut invalid = Vec::new();
     for seen in seen {
         for (code, count) in seen.codes {
             *codes.entry(code).or_default() += count;
         }
-        wrong.extend(seen.wrong);
+        invalid.extend(seen.invalid);
     }
     let all: u64 = codes.values().sum();
     let mib = |bytes: u64| bytes / (1024 * 1024);
@@ -112,18 +112,18 @@ fn requests_that_are_nearly_right_break_nothing() {
         .collect();
     assert!(panics.is_empty(), "seed {seed}: {panics:#?}");
     assert!(
-        wrong.is_empty(),
-        "seed {seed}, {} answers are wrong:\n{}",
-        wrong.len(),
-        wrong[..wrong.len().min(20)].join("\n\n")
+        invalid.is_empty(),
+        "seed {seed}, {} invalid responses:\n{}",
+        invalid.len(),
+        invalid[..invalid.len().min(20)].join("\n\n")
     );
     assert!(cluster.api.is_running(), "seed {seed}: {log}");
     assert!(most < before + GROWTH_MAX, "seed {seed}: {} MiB", mib(most));
-    still_right(&admin);
+    assert_healthy(&admin);
 }
 
-/// The server does what it did before.
-fn still_right(admin: &Client) {
+/// Checks that the server still works.
+fn assert_healthy(admin: &Client) {
     admin.make(
         "/api/v1/namespaces",
         &json!({"metadata": {"name": "after"}}),
@@ -168,17 +168,17 @@ fn still_right(admin: &Client) {
 
 /// A client that sends one request after the other.
 struct Worker<'a> {
-    /// Who may everything, and who may nothing.
+    /// The admin and the anonymous client.
     clients: [Client; 2],
     resources: &'a Resources,
     random: StdRng,
     /// One for each client.
     wires: [Option<Wire>; 2],
-    /// Bodies that the server has sent, to be sent back nearly as they were.
+    /// Response bodies, reused as seeds for mutation.
     pool: Vec<Vec<u8>>,
-    /// Tokens by which lists go on.
+    /// Continue tokens of lists.
     tokens: Vec<String>,
-    seen: Seen,
+    seen: Results,
 }
 
 impl<'a> Worker<'a> {
@@ -190,21 +190,21 @@ impl<'a> Worker<'a> {
             wires: [None, None],
             pool: Vec::new(),
             tokens: Vec::new(),
-            seen: Seen::default(),
+            seen: Results::default(),
         }
     }
 
-    fn until(mut self, end: Instant) -> Seen {
+    fn until(mut self, end: Instant) -> Results {
         let mut count = 0;
-        while Instant::now() < end && self.seen.wrong.len() < 50 {
+        while Instant::now() < end && self.seen.invalid.len() < 50 {
             count += 1;
-            if count % TIDIES_EVERY == 0 {
-                self.tidy();
+            if count % CLEANUP_EVERY == 0 {
+                self.clean_up();
             }
             let request = Request::any(&mut self.random, self.resources, &self.pool, &self.tokens);
             self.send(&request);
         }
-        self.tidy();
+        self.clean_up();
         self.seen
     }
 
@@ -214,8 +214,8 @@ impl<'a> Worker<'a> {
         let verdict = Verdict::of(request, &outcome, began.elapsed());
         let code = outcome.as_ref().map_or(0, |reply| reply.code);
         *self.seen.codes.entry(code).or_default() += 1;
-        if let Verdict::Wrong(why) = verdict {
-            self.seen.wrong.push(format!("{why}\n{request}"));
+        if let Verdict::Invalid(why) = verdict {
+            self.seen.invalid.push(format!("{why}\n{request}"));
         }
         match outcome {
             Ok(reply) => self.keep(reply),
@@ -224,32 +224,32 @@ impl<'a> Worker<'a> {
     }
 
     fn exchange(&mut self, request: &Request) -> std::io::Result<Reply> {
-        let who = usize::from(request.is_of_nobody);
-        if let Some(wire) = self.wires[who].take()
+        let client_index = usize::from(request.is_anonymous);
+        if let Some(wire) = self.wires[client_index].take()
             && !request.is_raw
             && let Ok(reply) = self.exchange_on(wire, request)
         {
             return Ok(reply);
         }
         // The server may have ended a connection between two requests.
-        let wire = self.clients[who].connect()?;
+        let wire = self.clients[client_index].connect()?;
         self.exchange_on(wire, request)
     }
 
     fn exchange_on(&mut self, mut wire: Wire, request: &Request) -> std::io::Result<Reply> {
         if request.is_raw {
-            // Whether more is to come is not to be known.
+            // The server may be waiting for more input.
             wire.wait_for(Duration::from_millis(200));
         }
-        let who = usize::from(request.is_of_nobody);
-        wire.write(&request.bytes(&self.clients[who]))?;
+        let client_index = usize::from(request.is_anonymous);
+        wire.write(&request.bytes(&self.clients[client_index]))?;
         if request.is_watch() {
-            // The events do not end by themselves.
+            // A watch never ends, so read only the head.
             return wire.head();
         }
         let reply = wire.reply(&request.method)?;
         if !request.is_raw && reply.header("connection") != "close" {
-            self.wires[who] = Some(wire);
+            self.wires[client_index] = Some(wire);
         }
         Ok(reply)
     }
@@ -273,9 +273,9 @@ impl<'a> Worker<'a> {
         }
     }
 
-    /// Deletes what was made, whatever it was.
-    fn tidy(&mut self) {
-        for resource in self.resources.all.iter().filter(|one| one.is_made_here()) {
+    /// Deletes all created objects.
+    fn clean_up(&mut self) {
+        for resource in self.resources.all.iter().filter(|one| one.is_disposable()) {
             for path in resource.collections() {
                 let request = Request::plain("DELETE", &path);
                 self.send(&request);

@@ -1,5 +1,5 @@
-//! Programs built on client-go: informers with the initial list as a watch, in protobuf both ways; clients
-//! that know no kinds; leader election; pages, conflicts, apply configurations, eviction and reviews.
+//! Programs built on client-go: informers with WatchList, in protobuf both ways; dynamic clients; leader election;
+//! pagination, conflicts, apply configurations, eviction and reviews.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,23 +9,23 @@ use std::time::Duration;
 use crate::cluster::Cluster;
 
 /// The longest a build may take when every dependency must be downloaded first.
-const BUILD_LIMIT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 /// The longest a scenario may take.
-const RUN_LIMIT: Duration = Duration::from_secs(150);
+const RUN_TIMEOUT: Duration = Duration::from_secs(150);
 
 #[test]
-fn programs_built_on_client_go_find_what_they_expect() {
+fn client_go_scenarios_pass() {
     let program = program();
     let cluster = Cluster::start();
     for scenario in ["informers", "dynamic", "metadata", "leader", "users"] {
         let mut run = Command::new(program);
         run.arg(scenario).env("KUBECONFIG", cluster.kubeconfig());
-        succeed(&mut run, RUN_LIMIT);
+        succeed(&mut run, RUN_TIMEOUT);
     }
 }
 
 #[test]
-fn what_is_kept_is_kept_as_upstream_keeps_it() {
+fn objects_are_stored_as_kubernetes_stores_them() {
     let program = program();
     let cluster = Cluster::start();
     let etcdctl = harness::binary("etcdctl").unwrap();
@@ -37,7 +37,7 @@ fn what_is_kept_is_kept_as_upstream_keeps_it() {
             "ETCDCTL",
             format!("{} --endpoints={endpoint}", etcdctl.display()),
         );
-    succeed(&mut run, RUN_LIMIT);
+    succeed(&mut run, RUN_TIMEOUT);
 }
 
 /// The program, built once for all tests.
@@ -55,11 +55,11 @@ fn build() -> PathBuf {
         .args(["build", "-mod=readonly", "-buildvcs=false", "-o"])
         .arg(&program)
         .arg(".");
-    succeed(&mut build, BUILD_LIMIT);
+    succeed(&mut build, BUILD_TIMEOUT);
     program
 }
 
-/// Runs a command that has to succeed; what it prints.
+/// Runs a command that must succeed, and returns its output.
 pub(crate) fn succeed(command: &mut Command, limit: Duration) -> String {
     let output = harness::output(command, limit).unwrap();
     assert!(

@@ -1,11 +1,11 @@
-//! Health and metrics, as those who look after servers ask for them.
+//! The health and metrics endpoints.
 
 use serde_json::json;
 
 use crate::cluster::Cluster;
 
 #[test]
-fn health_is_told_as_a_whole_and_by_check() {
+fn health_is_reported_overall_and_per_check() {
     let cluster = Cluster::start();
     let admin = cluster.admin();
     for name in ["healthz", "livez", "readyz"] {
@@ -48,7 +48,7 @@ fn health_is_told_as_a_whole_and_by_check() {
 }
 
 #[test]
-fn health_fails_without_a_store_and_does_not_say_why() {
+fn health_fails_without_a_store_and_withholds_the_reason() {
     let store = harness::Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
     let api = crate::cluster::Api::start(&store.client_url(), &crate::cluster::Options::default());
     api.await_ready();
@@ -69,7 +69,7 @@ fn health_fails_without_a_store_and_does_not_say_why() {
 }
 
 #[test]
-fn metrics_have_upstreams_names() {
+fn metrics_have_kubernetes_names() {
     let cluster = Cluster::start();
     let admin = cluster.admin();
     let maps = "/api/v1/namespaces/default/configmaps";

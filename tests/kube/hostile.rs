@@ -1,4 +1,4 @@
-//! Clients that mean no good: others are served on, and the server neither ends nor grows without bound.
+//! Hostile clients: others are still served, and the server neither exits nor grows without bound.
 
 use std::io;
 use std::time::Duration;
@@ -16,11 +16,11 @@ mod lists;
 mod slow;
 mod watches;
 
-/// How much more memory the server may hold for what a test does to it.
+/// The allowed RSS growth per test.
 const GROWTH_MAX: u64 = 192 * 1024 * 1024;
 
-/// A cluster with a namespace, whose requests have to be whole within two seconds.
-struct Scene {
+/// A cluster with a namespace and a request timeout of two seconds.
+struct Fixture {
     cluster: Cluster,
     admin: Client,
     before: u64,
@@ -28,12 +28,12 @@ struct Scene {
 
 const MAPS: &str = "/api/v1/namespaces/work/configmaps";
 
-impl Scene {
+impl Fixture {
     fn new() -> Self {
         Self::within("2s")
     }
 
-    /// The same with other bounds for requests.
+    /// Starts a cluster with another request timeout.
     fn within(longest: &str) -> Self {
         let cluster = Cluster::start_with(&Options {
             flags: vec![format!("--request-timeout={longest}")],
@@ -41,16 +41,16 @@ impl Scene {
         });
         let admin = cluster.admin();
         admin.make("/api/v1/namespaces", &json!({"metadata": {"name": "work"}}));
-        let scene = Self {
+        let fixture = Self {
             before: cluster.memory(),
             cluster,
             admin,
         };
-        scene.serves("before");
-        scene
+        fixture.serves("before");
+        fixture
     }
 
-    /// Somebody else gets what they ask for.
+    /// Checks that another client is served.
     fn serves(&self, name: &str) {
         let object = json!({"metadata": {"name": name}, "data": {"a": "b"}});
         self.admin.make(MAPS, &object);
@@ -58,8 +58,8 @@ impl Scene {
         assert_eq!(found.value()["data"]["a"], "b");
     }
 
-    /// All is as it was, and this much memory is enough.
-    fn ends(mut self, what: &str) {
+    /// Checks that the server still works and its memory growth is within the limit.
+    fn finish(mut self, what: &str) {
         self.serves("after");
         let now = self.cluster.memory();
         let mib = |bytes: u64| bytes / (1024 * 1024);
@@ -75,11 +75,11 @@ impl Scene {
     }
 }
 
-/// Whether the other end has hung up, or does so in time.
-fn hangs_up(wire: &mut Wire, limit: Duration) -> bool {
+/// Whether the server closes the connection within `limit`.
+fn is_closed(wire: &mut Wire, limit: Duration) -> bool {
     wire.wait_for(limit);
     match wire.head() {
-        Ok(_) => hangs_up(wire, limit),
+        Ok(_) => is_closed(wire, limit),
         Err(error) => !matches!(
             error.kind(),
             io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut

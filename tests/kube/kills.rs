@@ -1,5 +1,5 @@
-//! Servers that are killed while clients write and look on: every acknowledged write is there, none is half
-//! there, and nobody sees an object go back in time (`go/restarts.go` keeps the books).
+//! Kills servers under writers and watchers: every acknowledged write survives, none is partial, and no client sees an
+//! object go back in time. `go/restarts.go` does the checking.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -16,22 +16,22 @@ use crate::cluster::{Api, Options};
 use crate::go;
 use crate::up::Up;
 
-/// How often servers are killed if `PINTLE_KUBE_KILLS` does not say.
+/// The default of `PINTLE_KUBE_KILLS`.
 const KILLS: u64 = 6;
 /// Writes that are acknowledged between two kills.
-const BETWEEN: u64 = 140;
-/// How long so many writes may take.
+const WRITES_PER_KILL: u64 = 140;
+/// The timeout for that many writes.
 const LIMIT: Duration = Duration::from_secs(90);
 
 fn kills() -> u64 {
-    let asked = std::env::var("PINTLE_KUBE_KILLS").ok();
-    asked.map_or(KILLS, |text| text.parse().unwrap())
+    let configured = std::env::var("PINTLE_KUBE_KILLS").ok();
+    configured.map_or(KILLS, |text| text.parse().unwrap())
 }
 
-/// The program that writes and looks on.
+/// The Go program that writes and watches.
 struct Writers {
     child: Child,
-    /// While it is open, the program goes on.
+    /// The program runs until this is closed.
     stdin: Option<ChildStdin>,
     acknowledged: Arc<AtomicU64>,
     reading: Option<JoinHandle<String>>,
@@ -39,7 +39,7 @@ struct Writers {
 
 impl Drop for Writers {
     fn drop(&mut self) {
-        // It may have ended already.
+        // It may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
@@ -50,7 +50,7 @@ impl Writers {
         Self::start_beside(servers, Path::new(""))
     }
 
-    /// The same, where one more server is looked at and not written to.
+    /// Starts the program with one more server, which it only reads from.
     fn start_beside(servers: &[&Path], other: &Path) -> Self {
         let files: Vec<String> = servers
             .iter()
@@ -88,7 +88,7 @@ impl Writers {
         }
     }
 
-    /// Waits until so many more writes were acknowledged.
+    /// Waits for `more` further acknowledged writes.
     fn await_more(&mut self, more: u64) {
         let wanted = self.acknowledged.load(Ordering::Relaxed) + more;
         let is_enough = eventually(LIMIT, || {
@@ -98,7 +98,7 @@ impl Writers {
         assert!(is_enough, "{wanted} writes take longer than {LIMIT:?}");
     }
 
-    /// Waits for the end, and sees that all was well.
+    /// Stops the program and checks that it succeeded.
     fn end(mut self) {
         drop(self.stdin.take());
         let mut status = None;
@@ -106,14 +106,14 @@ impl Writers {
             status = self.child.try_wait().unwrap();
             status.is_some()
         });
-        let mut complaints = String::new();
+        let mut stderr_text = String::new();
         if let Some(mut stderr) = self.child.stderr.take() {
             let _ = self.child.kill();
-            std::io::Read::read_to_string(&mut stderr, &mut complaints).unwrap();
+            std::io::Read::read_to_string(&mut stderr, &mut stderr_text).unwrap();
         }
         assert!(
             status.is_some_and(|status| status.success()),
-            "{status:?} {complaints}"
+            "{status:?} {stderr_text}"
         );
         println!("{}", self.reading.take().unwrap().join().unwrap());
     }
@@ -125,7 +125,7 @@ fn a_killed_server_has_every_acknowledged_write() {
     let kubeconfig = up.kubeconfig();
     let mut writers = Writers::start(&[&kubeconfig]);
     for _ in 0..kills() {
-        writers.await_more(BETWEEN);
+        writers.await_more(WRITES_PER_KILL);
         up.kill();
         up.restart();
     }
@@ -147,20 +147,20 @@ fn a_store_that_loses_its_leaders_loses_no_write() {
     let kubeconfigs = apis.each_ref().map(|api| api.kubeconfig());
     let mut writers = Writers::start(&kubeconfigs.each_ref().map(|path| path.as_path()));
     for _ in 0..kills() {
-        writers.await_more(BETWEEN / 2);
+        writers.await_more(WRITES_PER_KILL / 2);
         let leader = leader(&store);
         store.kill(leader);
-        writers.await_more(BETWEEN / 2);
+        writers.await_more(WRITES_PER_KILL / 2);
         store.launch(&[leader]).unwrap();
     }
     writers.end();
 }
 
-/// The member that leads.
+/// The index of the leader.
 fn leader(store: &harness::Cluster) -> usize {
     let leads = |member: usize| {
-        let told = harness::get(&store.endpoint(member), "/metrics");
-        told.is_ok_and(|(_, text)| text.lines().any(|line| line == "etcd_server_is_leader 1"))
+        let received = harness::get(&store.endpoint(member), "/metrics");
+        received.is_ok_and(|(_, text)| text.lines().any(|line| line == "etcd_server_is_leader 1"))
     };
     let mut found = None;
     assert!(eventually(LIMIT, || {
@@ -170,31 +170,31 @@ fn leader(store: &harness::Cluster) -> usize {
     found.unwrap()
 }
 
-/// A watch that goes on after a restart hears of a deletion before it, or that it has to begin anew; even if
-/// nothing of that kind is left.
+/// A watch that resumes after a restart gets an earlier deletion or an expiry error, even if no object of the kind is
+/// left.
 #[test]
 fn a_watch_over_a_restart_misses_no_deletion() {
     let mut up = Up::start();
     let admin = up.admin();
     let path = "/api/v1/namespaces/default/limitranges";
-    let made = admin.make(path, &json!({"metadata": {"name": "last"}}));
-    let revision = made["metadata"]["resourceVersion"].as_str().unwrap();
+    let created = admin.make(path, &json!({"metadata": {"name": "last"}}));
+    let revision = created["metadata"]["resourceVersion"].as_str().unwrap();
     let deleted = admin.send("DELETE", &format!("{path}/last"), &[], b"");
     assert_eq!(deleted.code, 200, "{}", deleted.text());
     up.kill();
     up.restart();
     let watch = format!("{path}?watch=1&timeoutSeconds=1&resourceVersion={revision}");
-    let told = up.admin().get(&watch).text();
+    let received = up.admin().get(&watch).text();
     assert!(
-        told.contains("DELETED") || told.contains("too old resource version"),
-        "{told}"
+        received.contains("DELETED") || received.contains("too old resource version"),
+        "{received}"
     );
 }
 
-/// While the store is away what the cache has is told, and everything else is refused in time; when it is back
-/// all goes on.
+/// During a store outage cached reads succeed and other requests fail in time. The server recovers when the store
+/// returns.
 #[test]
-fn a_store_that_is_away_is_waited_for() {
+fn the_server_survives_a_store_outage() {
     let mut store = harness::Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
     let options = Options {
         flags: vec!["--request-timeout=5s".to_owned()],
@@ -238,8 +238,7 @@ fn a_store_that_is_away_is_waited_for() {
     assert_eq!(names, ["after", "before"]);
 }
 
-/// A server that stood still while the store went on and forgot what was before lists again, and those who look
-/// at it get to what there is.
+/// A server that was paused while the store advanced and compacted relists, and its clients converge.
 #[test]
 fn a_server_that_missed_history_lists_again() {
     let mut store = harness::Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
@@ -252,14 +251,14 @@ fn a_server_that_missed_history_lists_again() {
     served.await_ready();
     paused.await_ready();
     let mut writers = Writers::start_beside(&[&served.kubeconfig()], &paused.kubeconfig());
-    writers.await_more(BETWEEN);
+    writers.await_more(WRITES_PER_KILL);
     for _ in 0..2 {
         paused.signal(Signal::STOP);
-        writers.await_more(BETWEEN);
-        // Its watch of the store has ended, and what it would go on with is gone.
+        writers.await_more(WRITES_PER_KILL);
+        // Its watch of the store has ended, and its resume revision is compacted.
         store.kill();
         store.restart().unwrap();
-        writers.await_more(BETWEEN);
+        writers.await_more(WRITES_PER_KILL);
         let list = served.admin().get("/api/v1/namespaces").value();
         let revision = list["metadata"]["resourceVersion"].as_str().unwrap();
         let mut compact = Command::new(harness::binary("etcdctl").unwrap());
@@ -267,9 +266,9 @@ fn a_server_that_missed_history_lists_again() {
         let output = harness::output(&mut compact, LIMIT).unwrap();
         assert!(output.status.success(), "{output:?}");
         paused.signal(Signal::CONT);
-        writers.await_more(BETWEEN);
+        writers.await_more(WRITES_PER_KILL);
     }
     writers.end();
-    let told = paused.log();
-    assert_eq!(told.matches("relisting").count(), 2, "{told}");
+    let received = paused.log();
+    assert_eq!(received.matches("relisting").count(), 2, "{received}");
 }

@@ -1,4 +1,4 @@
-//! kubectl of every version that is at hand goes through the same scripts.
+//! Runs the same scripts with every installed version of kubectl.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ pub(crate) fn own() -> PathBuf {
 }
 
 #[test]
-fn kubectl_of_every_version_does_what_it_does() {
+fn the_scripts_pass_with_every_kubectl_version() {
     let mut versions = harness::peers::kubectls().unwrap();
     // The gate runs the current version and the oldest; `cargo xtask test kubectl` runs all.
     if std::env::var_os("PINTLE_EVERY_KUBECTL").is_none() {
@@ -25,7 +25,7 @@ fn kubectl_of_every_version_does_what_it_does() {
             scope.spawn(|| {
                 versions
                     .iter()
-                    .filter_map(|kubectl| go(kubectl, &Cluster::start()))
+                    .filter_map(|kubectl| run_scripts(kubectl, &Cluster::start()))
                     .collect::<Vec<_>>()
             })
         });
@@ -36,24 +36,24 @@ fn kubectl_of_every_version_does_what_it_does() {
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
-/// The scripts, with how many commands they have at least.
+/// The scripts, each with its minimum number of commands.
 const SCRIPTS: [(&str, usize); 2] = [
     (include_str!("kubectl.txt"), 120),
     (include_str!("custom.txt"), 30),
 ];
 
 #[test]
-fn a_real_etcd_keeps_what_kubectl_makes() {
+fn the_scripts_pass_on_a_real_etcd() {
     let etcd = harness::peers::etcd().unwrap();
     let cluster = Cluster::start_on(etcd, &Options::default());
-    assert_eq!(go(&own(), &cluster), None);
+    assert_eq!(run_scripts(&own(), &cluster), None);
 }
 
-/// Runs the scripts; what was wrong, if anything was.
-fn go(kubectl: &Path, cluster: &Cluster) -> Option<String> {
-    let folder = cluster.folder();
+/// Runs the scripts and returns the failures, if any.
+fn run_scripts(kubectl: &Path, cluster: &Cluster) -> Option<String> {
+    let dir = cluster.dir();
     // The script's `kubectl` is this one.
-    let link = folder.join("bin");
+    let link = dir.join("bin");
     std::fs::create_dir(&link).unwrap();
     std::os::unix::fs::symlink(kubectl, link.join("kubectl")).unwrap();
     let path = format!(
@@ -62,7 +62,7 @@ fn go(kubectl: &Path, cluster: &Cluster) -> Option<String> {
         std::env::var("PATH").unwrap_or_default()
     );
     let kubeconfig = cluster.kubeconfig().display().to_string();
-    let home = folder.display().to_string();
+    let home = dir.display().to_string();
     let server = format!("https://{}", cluster.address);
     let environment = [
         ("SERVER", server.as_str()),
@@ -73,12 +73,12 @@ fn go(kubectl: &Path, cluster: &Cluster) -> Option<String> {
     ];
     let name = kubectl.file_name().unwrap_or_default().to_string_lossy();
     let version = name.strip_prefix("kubectl.").unwrap_or_default();
-    let mut wrong = String::new();
+    let mut failures = String::new();
     for (text, least) in SCRIPTS {
-        match script::run(text, &folder, &environment, version) {
+        match script::run(text, &dir, &environment, version) {
             Ok(commands) => assert!(commands >= least, "{commands}"),
-            Err(found) => wrong += &found,
+            Err(found) => failures += &found,
         }
     }
-    (!wrong.is_empty()).then(|| format!("{}:\n{wrong}", kubectl.display()))
+    (!failures.is_empty()).then(|| format!("{}:\n{failures}", kubectl.display()))
 }

@@ -1,4 +1,4 @@
-//! What is asked of nodes and pods through the API server, against a kubelet that only answers.
+//! Node and pod subresources that the API server proxies, against a mock kubelet.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -18,24 +18,24 @@ use crate::cluster::{Cluster, Options};
 
 type Stream = StreamOwned<ServerConnection, TcpStream>;
 
-/// What it was asked: first lines and headers.
-type Heard = Arc<Mutex<Vec<String>>>;
+/// The request lines and headers that the mock received.
+type Requests = Arc<Mutex<Vec<String>>>;
 
-/// Answers connections until the test ends.
-fn serve(listener: TcpListener, config: Arc<ServerConfig>, heard: Heard) {
+/// Serves connections until the test ends.
+fn serve(listener: TcpListener, config: Arc<ServerConfig>, requests: Requests) {
     thread::spawn(move || {
         for socket in listener.incoming() {
-            let (config, heard) = (config.clone(), heard.clone());
+            let (config, requests) = (config.clone(), requests.clone());
             thread::spawn(move || {
                 let connection = ServerConnection::new(config).unwrap();
-                // Whoever does not get through the handshake has said nothing.
-                let _ = answer(StreamOwned::new(connection, socket.unwrap()), &heard);
+                // Failed handshakes are ignored.
+                let _ = respond(StreamOwned::new(connection, socket.unwrap()), &requests);
             });
         }
     });
 }
 
-fn answer(mut stream: Stream, heard: &Heard) -> std::io::Result<()> {
+fn respond(mut stream: Stream, requests: &Requests) -> std::io::Result<()> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         let mut byte = [0];
@@ -43,7 +43,7 @@ fn answer(mut stream: Stream, heard: &Heard) -> std::io::Result<()> {
         head.extend_from_slice(&byte);
     }
     let head = String::from_utf8_lossy(&head).into_owned();
-    heard.lock().push(head.clone());
+    requests.lock().push(head.clone());
     let target = head.split(' ').nth(1).unwrap_or_default();
     let reply = match target.split('?').next().unwrap_or_default() {
         path if path.starts_with("/containerLogs/default/two/a") => {
@@ -53,17 +53,17 @@ fn answer(mut stream: Stream, heard: &Heard) -> std::io::Result<()> {
             "HTTP/1.1 400 Bad Request\r\nContent-Length: 11\r\n\r\nnot running".to_owned()
         }
         path if path.starts_with("/exec/") || path.starts_with("/portForward/") => {
-            let told = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n\
+            let response = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n\
                         X-Stream-Protocol-Version: v4.channel.k8s.io\r\n\r\n";
-            stream.write_all(told.as_bytes())?;
+            stream.write_all(response.as_bytes())?;
             stream.flush()?;
-            let mut piece = [0; 1024];
+            let mut chunk = [0; 1024];
             loop {
-                let count = stream.read(&mut piece)?;
+                let count = stream.read(&mut chunk)?;
                 if count == 0 {
                     return Ok(());
                 }
-                stream.write_all(&piece[..count].to_ascii_uppercase())?;
+                stream.write_all(&chunk[..count].to_ascii_uppercase())?;
                 stream.flush()?;
             }
         }
@@ -86,19 +86,19 @@ fn answer(mut stream: Stream, heard: &Heard) -> std::io::Result<()> {
     stream.flush()
 }
 
-/// A cluster whose node is the kubelet, what that hears, and where it listens.
-fn start() -> (Cluster, Heard, SocketAddr, tempfile::TempDir) {
-    let folder = tempfile::tempdir().unwrap();
+/// Starts a cluster whose node is the mock. Also returns the mock's requests and address.
+fn start() -> (Cluster, Requests, SocketAddr, tempfile::TempDir) {
+    let dir = tempfile::tempdir().unwrap();
     let names = pki::Names {
         node: "test".to_owned(),
         host: "test".to_owned(),
         ..pki::Names::default()
     };
-    let certificates = pki::ensure(folder.path(), &names, SystemTime::now()).unwrap();
+    let certificates = pki::ensure(dir.path(), &names, SystemTime::now()).unwrap();
     let flag = |name: &str, path: &PathBuf| format!("--{name}={}", path.display());
     let client = &certificates.kubelet_client;
     let options = Options {
-        certificates: Some(folder.path().to_owned()),
+        certificates: Some(dir.path().to_owned()),
         flags: vec![
             flag("kubelet-client-certificate", &client.cert),
             flag("kubelet-client-key", &client.key),
@@ -123,8 +123,8 @@ fn start() -> (Cluster, Heard, SocketAddr, tempfile::TempDir) {
         .unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    let heard = Heard::default();
-    serve(listener, Arc::new(config), heard.clone());
+    let requests = Requests::default();
+    serve(listener, Arc::new(config), requests.clone());
     let cluster = Cluster::start_with(&options);
     let admin = cluster.admin();
     admin.make("/api/v1/nodes", &json!({"metadata": {"name": "n"}}));
@@ -146,22 +146,22 @@ fn start() -> (Cluster, Heard, SocketAddr, tempfile::TempDir) {
         let pod = json!({"metadata": {"name": name}, "spec": {"nodeName": node, "containers": containers}});
         admin.make("/api/v1/namespaces/default/pods", &pod);
     }
-    (cluster, heard, address, folder)
+    (cluster, requests, address, dir)
 }
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
 #[test]
-fn logs_are_those_of_the_kubelet() {
-    let (cluster, heard, _, _folder) = start();
+fn logs_are_proxied_to_the_kubelet() {
+    let (cluster, requests, _, _dir) = start();
     assert_eq!(
         cluster.kubectl(&["logs", "two", "-c", "a", "--tail=5"]),
         "hello"
     );
-    let asked = heard.lock().last().unwrap().clone();
+    let last_request = requests.lock().last().unwrap().clone();
     assert!(
-        asked.starts_with("GET /containerLogs/default/two/a?tailLines=5 "),
-        "{asked}"
+        last_request.starts_with("GET /containerLogs/default/two/a?tailLines=5 "),
+        "{last_request}"
     );
     let admin = cluster.admin();
     for (path, code, message) in [
@@ -204,7 +204,7 @@ fn logs_are_those_of_the_kubelet() {
 
 #[test]
 fn streams_go_both_ways() {
-    let (cluster, heard, _, _folder) = start();
+    let (cluster, requests, _, _dir) = start();
     let admin = cluster.admin();
     let path = format!("{PODS}/one/exec?command=cat&stdin=true&stdout=true");
     let upgrade = [
@@ -229,10 +229,10 @@ fn streams_go_both_ways() {
             text.to_uppercase().as_bytes()
         );
     }
-    let asked = heard.lock().last().unwrap().clone();
+    let last_request = requests.lock().last().unwrap().clone();
     assert!(
-        asked.starts_with("POST /exec/default/one/a?command=cat&input=1&output=1 "),
-        "{asked}"
+        last_request.starts_with("POST /exec/default/one/a?command=cat&input=1&output=1 "),
+        "{last_request}"
     );
     let mut wire = admin.connect().unwrap();
     let path = format!("{PODS}/one/portforward");
@@ -240,7 +240,7 @@ fn streams_go_both_ways() {
         .unwrap();
     assert_eq!(wire.head().unwrap().code, 101);
     assert!(
-        heard
+        requests
             .lock()
             .last()
             .unwrap()
@@ -249,8 +249,8 @@ fn streams_go_both_ways() {
 }
 
 #[test]
-fn whoever_may_only_read_opens_no_streams() {
-    let (cluster, heard, _, _folder) = start();
+fn a_read_only_user_cannot_open_streams() {
+    let (cluster, requests, _, _dir) = start();
     let roles = "/apis/rbac.authorization.k8s.io/v1";
     let rule = json!({"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["get"]});
     let admin = cluster.admin();
@@ -270,7 +270,7 @@ fn whoever_may_only_read_opens_no_streams() {
         "Upgrade: websocket",
         "Impersonate-User: eve",
     ];
-    let before = heard.lock().len();
+    let before = requests.lock().len();
     let path = format!("{PODS}/one/exec?command=x&stdout=1");
     // Until the binding takes effect, `get` is denied too.
     let may_only_get = || {
@@ -279,12 +279,12 @@ fn whoever_may_only_read_opens_no_streams() {
         denied.text().contains("cannot create resource")
     };
     assert!(harness::eventually(crate::LIMIT, may_only_get));
-    assert_eq!(heard.lock().len(), before);
+    assert_eq!(requests.lock().len(), before);
 }
 
 #[test]
-fn pages_of_a_node() {
-    let (cluster, heard, address, _folder) = start();
+fn node_proxy() {
+    let (cluster, requests, address, _dir) = start();
     let admin = cluster.admin();
     let node = "/api/v1/nodes/n/proxy";
     let reply = admin.send(
@@ -294,14 +294,14 @@ fn pages_of_a_node() {
         b"",
     );
     assert_eq!(reply.code, 200);
-    let asked = heard.lock().last().unwrap().to_lowercase();
-    assert!(!asked.contains("authorization"), "{asked}");
+    let last_request = requests.lock().last().unwrap().to_lowercase();
+    assert!(!last_request.contains("authorization"), "{last_request}");
     let reply = admin.get(&format!("{node}/a/b/?x=y"));
     assert_eq!((reply.code, reply.text()), (200, "/a/b/?x=y".to_owned()));
-    let asked = heard.lock().last().unwrap().to_lowercase();
+    let last_request = requests.lock().last().unwrap().to_lowercase();
     assert!(
-        asked.contains(&format!("x-forwarded-uri: {node}/a/b/")),
-        "{asked}"
+        last_request.contains(&format!("x-forwarded-uri: {node}/a/b/")),
+        "{last_request}"
     );
     let named = format!("/api/v1/nodes/https:n:{}/proxy/x", address.port());
     assert_eq!(admin.get(&named).text(), "/x");
@@ -339,8 +339,8 @@ fn pages_of_a_node() {
 }
 
 #[test]
-fn services_lead_to_their_pods_alone() {
-    let (cluster, _, address, _folder) = start();
+fn the_service_proxy_reaches_only_the_services_pods() {
+    let (cluster, _, address, _dir) = start();
     let admin = cluster.admin();
     let services = "/api/v1/namespaces/default/services";
     let endpoints = "/api/v1/namespaces/default/endpoints";
@@ -349,7 +349,7 @@ fn services_lead_to_their_pods_alone() {
         services,
         &json!({"metadata": {"name": "s"}, "spec": {"ports": [port], "clusterIP": "None", "clusterIPs": ["None"]}}),
     );
-    let told = |path: &str| {
+    let response = |path: &str| {
         let reply = admin.get(&format!("{services}/{path}"));
         let status: Value = serde_json::from_slice(&reply.body).unwrap();
         (
@@ -357,7 +357,7 @@ fn services_lead_to_their_pods_alone() {
             status["message"].as_str().unwrap_or_default().to_owned(),
         )
     };
-    let (code, message) = told("s:81/proxy/");
+    let (code, message) = response("s:81/proxy/");
     assert_eq!(
         (code, &*message),
         (503, "no service port 81 found for service \"s\"")
@@ -367,7 +367,7 @@ fn services_lead_to_their_pods_alone() {
         endpoints,
         &json!({"metadata": {"name": "s"}, "subsets": [subset]}),
     );
-    let (code, message) = told("https:s:web/proxy/");
+    let (code, message) = response("https:s:web/proxy/");
     assert_eq!(
         (code, &*message),
         (503, "no endpoints available for service \"https:s:web\"")

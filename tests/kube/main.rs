@@ -1,7 +1,7 @@
 //! Real clients of Kubernetes against `pintle kube-apiserver` on `pintle etcd`.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
-#![allow(clippy::print_stdout, reason = "figures are for people to read")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+#![allow(clippy::print_stdout, reason = "measurements are printed")]
 
 mod aggregation;
 mod cluster;

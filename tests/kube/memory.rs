@@ -1,4 +1,4 @@
-//! How much memory a process holds, as the kernel tells.
+//! A process's RSS, from `/proc`.
 
 /// The resident bytes of a process.
 pub(crate) fn resident(process: u32) -> u64 {

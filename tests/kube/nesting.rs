@@ -203,15 +203,15 @@ fn the_deepest_schemas_are_served() {
     let cluster = Cluster::start();
     let admin = cluster.admin();
     // The schema begins six levels down in a CRD, and that of `spec` two further.
-    let room = MOST_NESTING - 8;
+    let allowed_depth = MOST_NESTING - 8;
     let leaf = || (json!({"type": "integer"}), json!(1));
-    let lists = (0..room).fold(leaf(), |(schema, value), _| {
+    let lists = (0..allowed_depth).fold(leaf(), |(schema, value), _| {
         (
             Value::from_iter([("type", "array".into()), ("items", schema)]),
             Value::Array(vec![value]),
         )
     });
-    let objects = (0..room / 2).fold(leaf(), |(schema, value), _| {
+    let objects = (0..allowed_depth / 2).fold(leaf(), |(schema, value), _| {
         let properties = Value::from_iter([("a", schema)]);
         (
             Value::from_iter([("type", "object".into()), ("properties", properties)]),

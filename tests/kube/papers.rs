@@ -1,4 +1,4 @@
-//! Certificates and tokens of every kind, good ones and bad ones.
+//! Valid and invalid certificates and tokens.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -13,11 +13,10 @@ use serde_json::{Value, json};
 
 use crate::wire::Identity;
 
-/// Somebody who signs certificates.
+/// A test CA.
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
-    /// A new one.
     pub(crate) fn new(name: &str) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -32,14 +31,14 @@ impl Authority {
         self.0.pem()
     }
 
-    /// A client's certificate that holds for an hour.
+    /// A client certificate that is valid for an hour.
     pub(crate) fn client(&self, name: &str, groups: &[&str]) -> Identity {
         let now = SystemTime::now();
         let hour = Duration::from_secs(3600);
         self.client_within(name, groups, now - hour, now + hour)
     }
 
-    /// The same, between two moments.
+    /// A client certificate with this validity period.
     pub(crate) fn client_within(
         &self,
         name: &str,
@@ -56,7 +55,7 @@ impl Authority {
         )
     }
 
-    /// A certificate that only servers may show.
+    /// A certificate for server authentication only.
     pub(crate) fn server(&self, name: &str, groups: &[&str]) -> Identity {
         let now = SystemTime::now();
         let hour = Duration::from_secs(3600);
@@ -69,7 +68,7 @@ impl Authority {
         )
     }
 
-    /// The certificate of a server by this name, for an hour.
+    /// A serving certificate for this host name, valid for an hour.
     pub(crate) fn host(&self, name: &str) -> Identity {
         let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
         params.not_after = (SystemTime::now() + Duration::from_secs(3600)).into();
@@ -108,7 +107,7 @@ impl Authority {
     }
 }
 
-/// The claims of a token, which nobody has checked.
+/// The unverified claims of a token.
 pub(crate) fn claims(token: &str) -> Value {
     part(token, 1)
 }
@@ -142,7 +141,7 @@ pub(crate) fn signed_by_secret(claims: &Value, secret: &[u8], id: &Value) -> Str
     jsonwebtoken::encode(&header, claims, &EncodingKey::from_secret(secret)).unwrap()
 }
 
-/// A token that nobody signed.
+/// An unsigned token.
 pub(crate) fn unsigned(claims: &Value, algorithm: &str, id: &Value) -> String {
     let header = json!({"alg": algorithm, "kid": id, "typ": "JWT"});
     let encoded = [&header, claims].map(|part| BASE64.encode(part.to_string()));
@@ -154,7 +153,7 @@ pub(crate) fn key() -> String {
     KeyPair::generate().unwrap().serialize_pem()
 }
 
-/// So many seconds from now, as claims have it.
+/// The Unix time `ahead` seconds from now.
 pub(crate) fn seconds(ahead: i64) -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     i64::try_from(since.as_secs()).unwrap() + ahead

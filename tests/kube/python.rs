@@ -8,37 +8,40 @@ use crate::cluster::Cluster;
 use crate::go::succeed;
 
 /// The longest that pip may take when everything has to be downloaded first.
-const BUILD_LIMIT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
 /// The longest that all scenarios may take.
-const RUN_LIMIT: Duration = Duration::from_secs(150);
+const RUN_TIMEOUT: Duration = Duration::from_secs(150);
 
 #[test]
-fn the_official_python_client_finds_what_it_expects() {
+fn python_client_scenarios_pass() {
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kube/python");
-    let folder = harness::target_dir().unwrap().join("kube/python");
+    let dir = harness::target_dir().unwrap().join("kube/python");
     let python = harness::tool(
         "python3",
         "install Python 3.9 or newer with its venv module",
     )
     .unwrap();
-    // What is there already stays; pip sees whether it is what is wanted.
+    // Reuse an existing environment; pip checks its versions.
     succeed(
-        Command::new(python).args(["-m", "venv"]).arg(&folder),
-        BUILD_LIMIT,
+        Command::new(python).args(["-m", "venv"]).arg(&dir),
+        BUILD_TIMEOUT,
     );
-    let mut install = Command::new(folder.join("bin/pip"));
+    let mut install = Command::new(dir.join("bin/pip"));
     install
         .args(["install", "--quiet", "--disable-pip-version-check", "-r"])
         .arg(sources.join("requirements.txt"));
-    succeed(&mut install, BUILD_LIMIT);
+    succeed(&mut install, BUILD_TIMEOUT);
     let cluster = Cluster::start();
-    let mut run = Command::new(folder.join("bin/python"));
+    let mut run = Command::new(dir.join("bin/python"));
     run.arg(sources.join("main.py"))
         .env("KUBECONFIG", cluster.kubeconfig());
-    let told = succeed(&mut run, RUN_LIMIT);
+    let printed = succeed(&mut run, RUN_TIMEOUT);
     assert_eq!(
-        told.lines().filter(|line| line.starts_with("ok ")).count(),
+        printed
+            .lines()
+            .filter(|line| line.starts_with("ok "))
+            .count(),
         5,
-        "{told}"
+        "{printed}"
     );
 }

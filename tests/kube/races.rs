@@ -1,4 +1,4 @@
-//! Requests of several steps, and others that get between them.
+//! Races between multi-step requests and concurrent ones.
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{Pod, ServiceAccount};
@@ -13,8 +13,8 @@ use crate::cluster::Cluster;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deletion_without_grace_succeeds_when_another_finishes_it() {
     let cluster = Cluster::start();
-    let told = Kubeconfig::read_from(cluster.kubeconfig()).unwrap();
-    let config = Config::from_custom_kubeconfig(told, &KubeConfigOptions::default()).await;
+    let kubeconfig = Kubeconfig::read_from(cluster.kubeconfig()).unwrap();
+    let config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await;
     let client = Client::try_from(config.unwrap()).unwrap();
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), "default");
     let account = from_value(json!({"metadata": {"name": "crew"}})).unwrap();
@@ -27,8 +27,8 @@ async fn a_deletion_without_grace_succeeds_when_another_finishes_it() {
     let pod = from_value(json!({"metadata": {"name": "web"}, "spec": spec})).unwrap();
     let at_once = DeleteParams::default().grace_period(0);
     for _ in 0..50 {
-        let made = pods.create(&PostParams::default(), &pod).await.unwrap();
-        let version: u64 = made.resource_version().unwrap().parse().unwrap();
+        let created = pods.create(&PostParams::default(), &pod).await.unwrap();
+        let version: u64 = created.resource_version().unwrap().parse().unwrap();
         let if_marked = at_once.clone().preconditions(Preconditions {
             resource_version: Some((version + 1).to_string()),
             uid: None,

@@ -1,4 +1,4 @@
-//! Who may not, is not let: over the wire, with authentication and roles on, in upstream's words.
+//! Authentication and authorization failures over the wire, with the same messages as Kubernetes.
 
 use serde_json::{Value, json};
 
@@ -13,20 +13,20 @@ mod nodes;
 mod proxies;
 mod tokens;
 
-/// A cluster with two more authorities: one of clients, one of proxies that authenticate for it.
-struct Scene {
+/// A cluster with two more CAs: one for clients and one for front proxies.
+struct Fixture {
     cluster: Cluster,
     admin: Client,
     clients: Authority,
     proxies: Authority,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
-impl Scene {
+impl Fixture {
     fn new() -> Self {
         let (clients, proxies) = (Authority::new("clients"), Authority::new("proxies"));
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("proxies.pem");
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("proxies.pem");
         std::fs::write(&file, proxies.pem()).unwrap();
         let cluster = Cluster::start_with(&Options {
             authorities: clients.pem(),
@@ -42,32 +42,32 @@ impl Scene {
             cluster,
             clients,
             proxies,
-            _folder: folder,
+            _dir: dir,
         }
     }
 
-    /// With the namespaces `work` and `other`, each with a service account `robot`, a secret and a
-    /// configuration map, both called `own`.
+    /// With the namespaces `work` and `other`, each with a ServiceAccount `robot`, and a Secret and a ConfigMap named
+    /// `own`.
     fn with_work() -> Self {
-        let scene = Self::new();
+        let fixture = Self::new();
         for namespace in ["work", "other"] {
-            scene.admin.make("/api/v1/namespaces", &named(namespace));
+            fixture.admin.make("/api/v1/namespaces", &named(namespace));
             let of = |resource: &str| format!("/api/v1/namespaces/{namespace}/{resource}");
-            scene.admin.make(&of("serviceaccounts"), &named("robot"));
-            scene.admin.make(&of("secrets"), &named("own"));
-            scene.admin.make(&of("configmaps"), &named("own"));
+            fixture.admin.make(&of("serviceaccounts"), &named("robot"));
+            fixture.admin.make(&of("secrets"), &named("own"));
+            fixture.admin.make(&of("configmaps"), &named("own"));
         }
-        scene
+        fixture
     }
 
-    /// A token of the service account `work/robot`, as a TokenRequest with this specification gives it.
+    /// A token of the ServiceAccount `work/robot`, from a TokenRequest with this spec.
     fn token(&self, spec: &Value) -> String {
         let path = "/api/v1/namespaces/work/serviceaccounts/robot/token";
-        let made = self.admin.make(path, &json!({"spec": spec}));
-        made["status"]["token"].as_str().unwrap().to_owned()
+        let created = self.admin.make(path, &json!({"spec": spec}));
+        created["status"]["token"].as_str().unwrap().to_owned()
     }
 
-    /// Somebody with the rights of these rules in the namespace `work`: its service account `robot`.
+    /// A client for the ServiceAccount `work/robot`, bound to a Role with these rules.
     fn robot(&self, rules: &Value) -> Client {
         let of = |resource: &str| {
             format!("/apis/rbac.authorization.k8s.io/v1/namespaces/work/{resource}")
@@ -81,7 +81,7 @@ impl Scene {
         });
         self.admin.make(&of("rolebindings"), &binding);
         let robot = self.cluster.client(None).bearing(&self.token(&json!({})));
-        // Roles count once those who decide have heard of them.
+        // Wait until the authorizer has seen the Role.
         let review = json!({"spec": {"resourceAttributes": {
             "namespace": "work",
             "verb": rules[0]["verbs"][0],
@@ -102,19 +102,19 @@ fn named(name: &str) -> Value {
     json!({"metadata": {"name": name}})
 }
 
-/// Sees that somebody who is known may not, and is told why in these words.
+/// Asserts 403 Forbidden with this message.
 fn forbidden(reply: &Reply, message: &str) {
-    let told = reply.value();
-    assert_eq!(told["message"], message, "{}", reply.text());
-    assert_eq!((reply.code, &told["code"]), (403, &json!(403)));
-    assert_eq!(told["kind"], "Status");
-    assert_eq!(told["status"], "Failure");
-    assert_eq!(told["reason"], "Forbidden");
+    let received = reply.value();
+    assert_eq!(received["message"], message, "{}", reply.text());
+    assert_eq!((reply.code, &received["code"]), (403, &json!(403)));
+    assert_eq!(received["kind"], "Status");
+    assert_eq!(received["status"], "Failure");
+    assert_eq!(received["reason"], "Forbidden");
 }
 
-/// Sees that somebody is told that nobody knows them, and nothing else.
-fn unknown(reply: &Reply) {
-    let told = json!({
+/// Asserts 401 Unauthorized, without details.
+fn unauthorized(reply: &Reply) {
+    let received = json!({
         "kind": "Status",
         "apiVersion": "v1",
         "metadata": {},
@@ -123,11 +123,11 @@ fn unknown(reply: &Reply) {
         "reason": "Unauthorized",
         "code": 401,
     });
-    assert_eq!((reply.code, reply.value()), (401, told));
+    assert_eq!((reply.code, reply.value()), (401, received));
 }
 
-/// Sees that somebody is let.
-fn let_in(reply: &Reply) {
+/// Asserts that the request was allowed.
+fn allowed(reply: &Reply) {
     assert!(
         (200..300).contains(&reply.code),
         "{} {}",

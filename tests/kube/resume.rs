@@ -52,8 +52,8 @@ fn the_cache_follows_a_restored_store() {
     let mut api = Api::start(&store.client_url(), &Options::default());
     api.await_ready();
     create(&api, "kept");
-    let folder = tempfile::tempdir().unwrap();
-    let backup = folder.path().join("backup");
+    let dir = tempfile::tempdir().unwrap();
+    let backup = dir.path().join("backup");
     let copy = |from: &std::path::Path, to: &std::path::Path| {
         run(Command::new("cp").arg("-a").arg(from).arg(to));
     };

@@ -1,5 +1,5 @@
-//! An operator on kube-rs: a definition of its own kind, a controller with a finalizer and an owned object,
-//! server-side apply with its conflict, and an initial list as a watch.
+//! An operator on kube-rs: a CRD, a controller with a finalizer and an owned object, server-side apply with a conflict,
+//! and WatchList.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,26 +19,26 @@ use serde_json::json;
 
 use crate::cluster::Cluster;
 
-/// How long anything may take; far longer than it does.
+/// A generous timeout.
 const LIMIT: Duration = Duration::from_secs(30);
 const HOLD: &str = "boats.example.com/hold";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_operator_on_kube_rs_finds_what_it_expects() {
+async fn a_kube_rs_operator_works() {
     let cluster = Cluster::start();
-    let told = Kubeconfig::read_from(cluster.kubeconfig()).unwrap();
+    let kubeconfig = Kubeconfig::read_from(cluster.kubeconfig()).unwrap();
     let options = KubeConfigOptions::default();
-    let config = Config::from_custom_kubeconfig(told, &options)
+    let config = Config::from_custom_kubeconfig(kubeconfig, &options)
         .await
         .unwrap();
     let client = Client::try_from(config).unwrap();
     applies(&client).await;
     lists_as_a_watch(&client).await;
-    let boats = define(&client).await;
+    let boats = create_crd(&client).await;
     operates(&client, boats).await;
 }
 
-/// Server-side apply: a field has one owner, unless somebody insists.
+/// Server-side apply: another manager's change conflicts unless it is forced.
 async fn applies(client: &Client) {
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), "default");
     let body = |value: &str| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "mast"}, "data": {"height": value}});
@@ -66,7 +66,7 @@ async fn applies(client: &Client) {
     assert_eq!(applied.data.unwrap()["height"], "4");
 }
 
-/// What is there comes first, by a watch (WatchList), then what changes.
+/// WatchList: the existing objects arrive first, then the changes.
 async fn lists_as_a_watch(client: &Client) {
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), "default");
     let config = watcher::Config::default().streaming_lists();
@@ -77,7 +77,7 @@ async fn lists_as_a_watch(client: &Client) {
             watcher::Event::Init => {}
             watcher::Event::InitApply(map) => initial.push(map.name_any()),
             watcher::Event::InitDone => break,
-            other => panic!("{other:?} before the end of what is there"),
+            other => panic!("{other:?} before the end of the initial events"),
         }
     }
     assert!(initial.contains(&"mast".to_owned()), "{initial:?}");
@@ -85,14 +85,14 @@ async fn lists_as_a_watch(client: &Client) {
     loop {
         match events.next().await.unwrap().unwrap() {
             watcher::Event::Delete(map) => break assert_eq!(map.name_any(), "mast"),
-            // kube-rs takes any state for the first, be it as old as the one before the last change.
+            // kube-rs accepts an initial state of any age, so the last change may arrive as an event.
             watcher::Event::Apply(map) if map.name_any() == "mast" => {}
             other => panic!("{other:?} instead of a deletion"),
         }
     }
 }
 
-async fn define(client: &Client) -> ApiResource {
+async fn create_crd(client: &Client) -> ApiResource {
     let schema = json!({"type": "object", "properties": {
         "spec": {"type": "object", "properties": {"sails": {"type": "integer", "minimum": 1}}},
         "status": {"type": "object", "properties": {"set": {"type": "integer"}}}
@@ -106,13 +106,12 @@ async fn define(client: &Client) -> ApiResource {
                                "schema": {"openAPIV3Schema": schema}}]}
     }))
     .unwrap();
-    let definitions: Api<CustomResourceDefinition> = Api::all(client.clone());
+    let crds: Api<CustomResourceDefinition> = Api::all(client.clone());
     let name = definition.name_any();
-    definitions
-        .create(&PostParams::default(), &definition)
+    crds.create(&PostParams::default(), &definition)
         .await
         .unwrap();
-    let established = await_condition(definitions, &name, conditions::is_crd_established());
+    let established = await_condition(crds, &name, conditions::is_crd_established());
     tokio::time::timeout(LIMIT, established)
         .await
         .unwrap()
@@ -121,45 +120,45 @@ async fn define(client: &Client) -> ApiResource {
     ApiResource::from_gvk_with_plural(&kind, "boats")
 }
 
-/// What the controller works with.
-struct Harbour {
+/// The controller's context.
+struct Context {
     boats: Api<DynamicObject>,
     maps: Api<ConfigMap>,
     kind: ApiResource,
 }
 
-/// Keeps a config map for each boat, and says in its status how many sails are set.
+/// Maintains a ConfigMap for each Boat, and reports the number of sails in its status.
 async fn reconcile(
     boat: Arc<DynamicObject>,
-    harbour: Arc<Harbour>,
+    context: Arc<Context>,
 ) -> Result<Action, kube::runtime::finalizer::Error<kube::Error>> {
     let work = |event: Event<DynamicObject>| async {
         let Event::Apply(boat) = event else {
             return Ok(Action::await_change());
         };
         let sails = boat.data["spec"]["sails"].clone();
-        let owner = boat.controller_owner_ref(&harbour.kind);
+        let owner = boat.controller_owner_ref(&context.kind);
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": boat.name_any(), "ownerReferences": [owner]},
             "data": {"sails": sails.to_string()}});
         let mine = PatchParams::apply("harbour").force();
         let name = boat.name_any();
-        harbour.maps.patch(&name, &mine, &Patch::Apply(map)).await?;
+        context.maps.patch(&name, &mine, &Patch::Apply(map)).await?;
         let status = json!({"status": {"set": sails}});
         let plain = PatchParams::default();
-        harbour
+        context
             .boats
             .patch_status(&name, &plain, &Patch::Merge(status))
             .await?;
         Ok(Action::await_change())
     };
-    finalizer(&harbour.boats, HOLD, boat, work).await
+    finalizer(&context.boats, HOLD, boat, work).await
 }
 
 async fn operates(client: &Client, kind: ApiResource) {
     let boats: Api<DynamicObject> = Api::namespaced_with(client.clone(), "default", &kind);
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), "default");
-    let harbour = Arc::new(Harbour {
+    let context = Arc::new(Context {
         boats: boats.clone(),
         maps: maps.clone(),
         kind: kind.clone(),
@@ -169,7 +168,7 @@ async fn operates(client: &Client, kind: ApiResource) {
         .run(
             reconcile,
             |_, _, _| Action::requeue(Duration::from_millis(50)),
-            harbour,
+            context,
         );
     let running = tokio::spawn(controller.for_each(|_| std::future::ready(())));
     let boat =
@@ -190,12 +189,18 @@ async fn operates(client: &Client, kind: ApiResource) {
         .await
         .unwrap();
     assert!(is_set(&boats, &maps, 5).await, "the change was not seen");
-    // The controller hears of what it owns, and makes it again.
+    // The controller watches the owned object and recreates it.
     maps.delete("ketch", &Default::default()).await.unwrap();
-    assert!(is_set(&boats, &maps, 5).await, "the map stays away");
+    assert!(
+        is_set(&boats, &maps, 5).await,
+        "the ConfigMap was not recreated"
+    );
     boats.delete("ketch", &Default::default()).await.unwrap();
     let is_gone = async || boats.get_opt("ketch").await.unwrap().is_none();
-    assert!(eventually_async(LIMIT, is_gone).await, "the boat stays");
+    assert!(
+        eventually_async(LIMIT, is_gone).await,
+        "the Boat was not deleted"
+    );
     running.abort();
 }
 
@@ -203,9 +208,11 @@ async fn is_set(boats: &Api<DynamicObject>, maps: &Api<ConfigMap>, sails: u32) -
     let is_so = async || {
         let boat = boats.get("ketch").await.unwrap();
         let map = maps.get_opt("ketch").await.unwrap();
-        let told = map.and_then(|map| map.data).unwrap_or_default();
+        let kubeconfig = map.and_then(|map| map.data).unwrap_or_default();
         boat.data["status"]["set"] == sails
-            && told.get("sails").is_some_and(|it| *it == sails.to_string())
+            && kubeconfig
+                .get("sails")
+                .is_some_and(|it| *it == sails.to_string())
     };
     eventually_async(LIMIT, is_so).await
 }

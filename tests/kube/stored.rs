@@ -186,7 +186,7 @@ fn objects_of_every_release_are_served_as_the_real_server_serves_them() {
             objects.iter().map(|it| (it.key.clone(), it.value.clone())),
         );
     };
-    // The newest release's objects are there at the start; the others arrive through the watch of the store.
+    // The newest release's objects exist at the start; the others arrive through the watch of the store.
     load(&releases[0]);
     let flags = vec![
         "--service-cluster-ip-range=10.96.0.0/16".to_owned(),

@@ -51,7 +51,7 @@ fn expect(line: &str, (path, config): (&str, &str), started: &str, subjects: &[&
     let is_done = eventually(LIMIT, || {
         child.try_wait().unwrap().is_some() || read().contains(started)
     });
-    // It may have ended already.
+    // It may have exited already.
     let _ = child.kill();
     child.wait().unwrap();
     let mut subjects = subjects.to_vec();
@@ -308,7 +308,7 @@ fn every_flag_is_read_or_declared_to_have_no_effect() {
 
 /// The messages are those of kube-apiserver 1.34.
 #[test]
-fn privileged_containers_are_rejected_only_if_the_flag_says_so() {
+fn privileged_containers_are_rejected_only_if_the_flag_disallows_them() {
     const PODS: &str = "/api/v1/namespaces/default/pods";
     const DENIED: &str = "securityContext.privileged: Forbidden: disallowed by cluster policy";
     let container = json!({"name": "c", "image": "i", "securityContext": {"privileged": true}});

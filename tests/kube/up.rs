@@ -8,13 +8,13 @@ use std::sync::mpsc;
 
 use crate::wire::{Client, Identity};
 
-/// How often a start is tried when another process took one of the ports meanwhile.
+/// Start attempts, in case another process takes one of the ports first.
 const TRIES: usize = 5;
 
 /// A running `pintle up --no-node`.
 pub(crate) struct Up {
     child: Option<Child>,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
     ports: [u16; 2],
 }
 
@@ -25,15 +25,15 @@ impl Drop for Up {
 }
 
 impl Up {
-    /// Starts it in an empty folder, and waits until it is ready.
+    /// Starts it in an empty directory and waits until it is ready.
     pub(crate) fn start() -> Self {
         let mut up = Self {
             child: None,
-            folder: tempfile::tempdir().unwrap(),
+            dir: tempfile::tempdir().unwrap(),
             ports: [0, 0],
         };
         for _ in 0..TRIES {
-            // The store's peers are spoken to on the port behind the store's.
+            // The store's peer port is its client port plus one.
             up.ports = [(); 2].map(|()| harness::free_port().unwrap());
             if up.launch() {
                 return up;
@@ -44,17 +44,17 @@ impl Up {
 
     /// Starts it again, and waits until it is ready.
     pub(crate) fn restart(&mut self) {
-        // Whoever dials the port of a killed server may be given that very port, and lets go of it at once.
+        // A client that dials the killed server can briefly get that port as its own ephemeral port.
         let is_up = (0..TRIES).any(|_| self.launch());
         assert!(is_up, "{}", self.log());
     }
 
-    /// Whether it came up.
+    /// Starts the process and returns whether it became ready.
     fn launch(&mut self) -> bool {
         let log = File::options()
             .create(true)
             .append(true)
-            .open(self.folder.path().join("log"))
+            .open(self.dir.path().join("log"))
             .unwrap();
         let mut child = Command::new(env!("CARGO_BIN_EXE_pintle"))
             .args(["up", "--no-node"])
@@ -68,14 +68,14 @@ impl Up {
             .unwrap();
         let stdout = BufReader::new(child.stdout.take().unwrap());
         self.child = Some(child);
-        let (told, ready) = mpsc::channel();
+        let (sender, ready) = mpsc::channel();
         std::thread::spawn(move || {
             for line in stdout.lines().map_while(Result::ok) {
-                // Nobody listens any more once it is ready.
-                let _ = told.send(line);
+                // The receiver is dropped once the server is ready.
+                let _ = sender.send(line);
             }
         });
-        // The sender goes when the process does.
+        // The channel closes when the process exits.
         let is_ready = ready
             .recv_timeout(crate::LIMIT)
             .is_ok_and(|line| line.starts_with("Kubernetes is ready"));
@@ -85,7 +85,7 @@ impl Up {
         is_ready
     }
 
-    /// SIGKILL; waits until the process is gone.
+    /// Sends SIGKILL and waits for the process to exit.
     pub(crate) fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             let _ = child.kill();
@@ -94,20 +94,20 @@ impl Up {
     }
 
     fn data(&self) -> PathBuf {
-        self.folder.path().join("data")
+        self.dir.path().join("data")
     }
 
     /// What it has logged so far.
     pub(crate) fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
+        std::fs::read_to_string(self.dir.path().join("log")).unwrap_or_default()
     }
 
-    /// The file by which clients find the server.
+    /// The path of the admin kubeconfig.
     pub(crate) fn kubeconfig(&self) -> PathBuf {
         self.data().join("admin.kubeconfig")
     }
 
-    /// Who may everything.
+    /// A cluster-admin client.
     pub(crate) fn admin(&self) -> Client {
         let read =
             |name: &str| std::fs::read_to_string(self.data().join("pki").join(name)).unwrap();

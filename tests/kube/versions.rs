@@ -1,4 +1,4 @@
-//! Kinds in two groups or versions: one object, whichever of them it is asked for by.
+//! Kinds that are served in two groups or versions share one stored object.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ const V1: &str = "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscale
 const V2: &str = "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers";
 const METRICS: &str = "autoscaling.alpha.kubernetes.io/metrics";
 
-fn tree(bytes: &[u8]) -> Value {
+fn parse_json(bytes: &[u8]) -> Value {
     serde_json::from_slice(bytes).unwrap()
 }
 
@@ -30,12 +30,12 @@ fn one_event_in_both_groups() {
                 "eventTime": "2026-01-02T03:04:05.000006Z", "reportingController": "x.io/c",
                 "reportingInstance": "i", "regarding": {"kind": "Pod", "name": "q", "namespace": "default"}}),
     );
-    let new = tree(&admin.get(&format!("{CORE}/new")).body);
+    let new = parse_json(&admin.get(&format!("{CORE}/new")).body);
     assert_eq!(new["apiVersion"], "v1");
     assert_eq!(new["message"], "n");
     assert_eq!(new["involvedObject"]["name"], "q");
     assert_eq!(new["reportingComponent"], "x.io/c");
-    let old = tree(&admin.get(&format!("{EVENTS}/old")).body);
+    let old = parse_json(&admin.get(&format!("{EVENTS}/old")).body);
     assert_eq!(old["apiVersion"], "events.k8s.io/v1");
     assert_eq!(old["note"], "m");
     assert_eq!(old["deprecatedSource"]["component"], "c");
@@ -47,7 +47,7 @@ fn one_event_in_both_groups() {
         (EVENTS, "type=Normal", "old"),
         (EVENTS, "reportingController=x.io/c", "new"),
     ] {
-        let found = tree(&admin.get(&format!("{path}?fieldSelector={field}")).body);
+        let found = parse_json(&admin.get(&format!("{path}?fieldSelector={field}")).body);
         let items = found["items"].as_array().unwrap();
         assert_eq!(items.len(), 1, "{path} {field}: {found}");
         assert_eq!(items[0]["metadata"]["name"], name);
@@ -68,23 +68,23 @@ fn one_event_in_both_groups() {
     let events = String::from_utf8(watch.body).unwrap();
     let notes: Vec<Value> = events
         .lines()
-        .map(|line| tree(line.as_bytes())["object"]["note"].take())
+        .map(|line| parse_json(line.as_bytes())["object"]["note"].take())
         .collect();
     assert_eq!(notes, ["n", "changed"]);
 }
 
 #[test]
-fn one_autoscaler_in_both_versions() {
+fn one_hpa_in_both_versions() {
     let cluster = Cluster::start();
     let admin = cluster.admin();
     let target = json!({"kind": "Deployment", "name": "d", "apiVersion": "apps/v1"});
-    let made = admin.make(
+    let created = admin.make(
         V1,
         &json!({"metadata": {"name": "it"}, "spec": {"maxReplicas": 3, "scaleTargetRef": target}}),
     );
-    assert_eq!(made["apiVersion"], "autoscaling/v1");
-    assert_eq!(made["spec"]["targetCPUUtilizationPercentage"], 80);
-    let found = tree(&admin.get(&format!("{V2}/it")).body);
+    assert_eq!(created["apiVersion"], "autoscaling/v1");
+    assert_eq!(created["spec"]["targetCPUUtilizationPercentage"], 80);
+    let found = parse_json(&admin.get(&format!("{V2}/it")).body);
     assert_eq!(found["spec"]["minReplicas"], 1);
     assert_eq!(
         found["spec"]["metrics"][0]["resource"]["target"]["averageUtilization"],
@@ -96,21 +96,21 @@ fn one_autoscaler_in_both_versions() {
         json!({"spec": {"metrics": [memory], "behavior": {"scaleDown": {"selectPolicy": "Min"}}}});
     let patched = admin.json("PATCH", &format!("{V2}/it"), &patch);
     assert_eq!(patched.code, 200, "{}", patched.text());
-    let first = tree(&admin.get(&format!("{V1}/it")).body);
+    let first = parse_json(&admin.get(&format!("{V1}/it")).body);
     let kept = first["metadata"]["annotations"][METRICS].as_str().unwrap();
     assert_eq!(
-        tree(kept.as_bytes())[0]["resource"]["targetAverageValue"],
+        parse_json(kept.as_bytes())[0]["resource"]["targetAverageValue"],
         "1Gi"
     );
     assert_eq!(first["spec"].get("targetCPUUtilizationPercentage"), None);
-    // What version 1 does not know stays through a write of version 1.
+    // Fields that v1 lacks survive a write through v1.
     let patched = admin.json(
         "PATCH",
         &format!("{V1}/it"),
         &json!({"spec": {"maxReplicas": 7}}),
     );
     assert_eq!(patched.code, 200, "{}", patched.text());
-    let found = tree(&admin.get(&format!("{V2}/it")).body);
+    let found = parse_json(&admin.get(&format!("{V2}/it")).body);
     assert_eq!(found["spec"]["maxReplicas"], 7);
     assert_eq!(found["spec"]["metrics"], json!([memory]));
     assert_eq!(
@@ -118,13 +118,13 @@ fn one_autoscaler_in_both_versions() {
         "Min"
     );
     assert_eq!(found["metadata"].get("annotations"), None);
-    let listed = tree(&admin.get(V1).body);
+    let listed = parse_json(&admin.get(V1).body);
     assert_eq!(listed["apiVersion"], "autoscaling/v1");
     assert_eq!(listed["items"][0]["spec"]["maxReplicas"], 7);
 }
 
 #[test]
-fn who_applies_in_one_version_owns_in_the_other() {
+fn field_ownership_carries_across_versions() {
     let cluster = Cluster::start();
     let admin = cluster.admin();
     let target = json!({"kind": "Deployment", "name": "d", "apiVersion": "apps/v1"});
@@ -137,8 +137,8 @@ fn who_applies_in_one_version_owns_in_the_other() {
     };
     let first =
         json!({"maxReplicas": 3, "targetCPUUtilizationPercentage": 50, "scaleTargetRef": target});
-    let made = apply(V1, "autoscaling/v1", &first, "one");
-    assert_eq!(made.code, 201, "{}", made.text());
+    let created = apply(V1, "autoscaling/v1", &first, "one");
+    assert_eq!(created.code, 201, "{}", created.text());
     let again = apply(V1, "autoscaling/v1", &first, "one");
     assert_eq!(again.code, 200, "{}", again.text());
     let other = json!({"maxReplicas": 4, "scaleTargetRef": target});
@@ -152,7 +152,7 @@ fn who_applies_in_one_version_owns_in_the_other() {
     let same = json!({"maxReplicas": 3, "scaleTargetRef": target});
     let shared = apply(V2, "autoscaling/v2", &same, "two");
     assert_eq!(shared.code, 200, "{}", shared.text());
-    let found = tree(&admin.get(&format!("{V2}/it")).body);
+    let found = parse_json(&admin.get(&format!("{V2}/it")).body);
     assert_eq!(
         found["spec"]["metrics"][0]["resource"]["target"]["averageUtilization"],
         50

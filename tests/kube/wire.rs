@@ -1,4 +1,4 @@
-//! The smallest client of HTTP/1.1 over TLS that says exactly what it is told to, well-formed or not.
+//! A minimal HTTP/1.1 client over TLS that sends exactly the given bytes, even malformed ones.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -10,61 +10,58 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use serde_json::Value;
 
-/// The longest that a client waits for bytes.
+/// The read timeout.
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// A certificate and its key, PEM.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
-    /// The certificate.
     pub(crate) cert: String,
-    /// The key.
     pub(crate) key: String,
 }
 
-/// Who connects where.
+/// A server address with credentials.
 #[derive(Clone)]
 pub(crate) struct Client {
     config: Arc<ClientConfig>,
     address: String,
-    /// What is sent with every request.
+    /// Headers for every request.
     headers: Vec<String>,
 }
 
 /// One connection.
 pub(crate) struct Wire {
     stream: StreamOwned<ClientConnection, TcpStream>,
-    /// What was read and belongs to no reply yet.
+    /// Buffered, unparsed bytes.
     rest: Vec<u8>,
 }
 
-/// What a server answered.
+/// An HTTP response.
 #[derive(Debug, Default)]
 pub(crate) struct Reply {
-    /// The status code.
     pub(crate) code: u16,
     /// Names in lower case, and values.
     pub(crate) headers: Vec<(String, String)>,
-    /// The body, put together if it came in chunks.
+    /// The body, with chunked encoding removed.
     pub(crate) body: Vec<u8>,
 }
 
 impl Client {
-    /// One who shows a certificate, or none.
-    pub(crate) fn new(address: &str, authority: &str, identity: Option<&Identity>) -> Self {
-        Self::with_protocol(address, authority, identity, b"http/1.1")
+    /// A client that trusts the CA `ca`, with an optional client certificate.
+    pub(crate) fn new(address: &str, ca: &str, identity: Option<&Identity>) -> Self {
+        Self::with_protocol(address, ca, identity, b"http/1.1")
     }
 
-    /// The same with another protocol than HTTP/1.1, `h2` for example.
+    /// A client that negotiates another ALPN protocol, such as `h2`.
     pub(crate) fn with_protocol(
         address: &str,
-        authority: &str,
+        ca: &str,
         identity: Option<&Identity>,
         protocol: &[u8],
     ) -> Self {
         let mut roots = RootCertStore::empty();
-        let authority = CertificateDer::from_pem_slice(authority.as_bytes()).unwrap();
-        roots.add(authority).unwrap();
+        let ca = CertificateDer::from_pem_slice(ca.as_bytes()).unwrap();
+        roots.add(ca).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
@@ -87,19 +84,18 @@ impl Client {
         }
     }
 
-    /// The same with one more header: `Name: value`.
+    /// A copy with one more header: `Name: value`.
     pub(crate) fn with(&self, header: impl Into<String>) -> Self {
         let mut client = self.clone();
         client.headers.push(header.into());
         client
     }
 
-    /// The same with a token.
+    /// A copy with a bearer token.
     pub(crate) fn bearing(&self, token: &str) -> Self {
         self.with(format!("Authorization: Bearer {token}"))
     }
 
-    /// Connects.
     pub(crate) fn connect(&self) -> io::Result<Wire> {
         let socket = TcpStream::connect(&self.address)?;
         socket.set_nodelay(true)?;
@@ -142,7 +138,6 @@ impl Client {
         wire.reply(method).unwrap()
     }
 
-    /// GET.
     pub(crate) fn get(&self, path: &str) -> Reply {
         self.send("GET", path, &[], b"")
     }
@@ -156,7 +151,7 @@ impl Client {
         self.send(method, path, &[media], body.to_string().as_bytes())
     }
 
-    /// Creates an object, which has to go well; what was made of it.
+    /// Creates an object and returns the result. Panics on failure.
     pub(crate) fn make(&self, path: &str, object: &Value) -> Value {
         let reply = self.json("POST", path, object);
         assert!(
@@ -175,21 +170,21 @@ impl Wire {
         self.stream.flush()
     }
 
-    /// How long to wait for bytes.
+    /// Sets the read timeout.
     pub(crate) fn wait_for(&self, limit: Duration) {
         self.stream.sock.set_read_timeout(Some(limit)).unwrap();
     }
 
-    /// Some more bytes; none at the end.
+    /// Reads into the buffer. Returns 0 at EOF.
     fn more(&mut self) -> io::Result<usize> {
-        let mut piece = [0; 16 * 1024];
-        let length = match harness::uninterrupted(|| self.stream.read(&mut piece)) {
+        let mut chunk = [0; 16 * 1024];
+        let length = match harness::uninterrupted(|| self.stream.read(&mut chunk)) {
             Ok(length) => length,
-            // Some servers end the connection without a word of farewell.
+            // Some servers close without a TLS close_notify.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,
             Err(error) => return Err(error),
         };
-        self.rest.extend_from_slice(&piece[..length]);
+        self.rest.extend_from_slice(&chunk[..length]);
         Ok(length)
     }
 
@@ -240,7 +235,7 @@ impl Wire {
         }
     }
 
-    /// One piece of a body that comes in chunks; none at its end.
+    /// The next chunk of a chunked body; empty at its end.
     pub(crate) fn chunk(&mut self) -> io::Result<Vec<u8>> {
         let line = self.line()?;
         let length = usize::from_str_radix(&line, 16).map_err(io::Error::other)?;
@@ -249,7 +244,7 @@ impl Wire {
         Ok(chunk)
     }
 
-    /// The next reply, whole.
+    /// Reads a complete response.
     pub(crate) fn reply(&mut self, method: &str) -> io::Result<Reply> {
         let mut reply = self.head()?;
         while matches!(reply.code, 100 | 102..200) {
@@ -296,7 +291,7 @@ impl Reply {
             .unwrap_or_else(|error| panic!("{error}: {}", self.text()))
     }
 
-    /// What a refusal says.
+    /// The message of a Status response.
     pub(crate) fn message(&self) -> String {
         self.value()["message"]
             .as_str()

@@ -1,20 +1,20 @@
-//! What people do with a cluster day by day, one after the other in the same one.
+//! Everyday tasks, run in sequence on one cluster.
 
 use harness::{Registry, netns};
 
 use crate::up::Up;
 
-/// The versions of kubectl that go through the script of streams, if they are at hand: the oldest that is supported
-/// somewhere, the last that begins with SPDY, and that of the API which is served.
+/// The kubectl versions that run the streaming script, if installed: the oldest still supported anywhere, the last that
+/// defaults to SPDY, and that of the served API.
 const KUBECTLS: [&str; 3] = ["kubectl.1.29", "kubectl.1.32", "kubectl"];
 
 #[test]
-fn images_places_and_streams() {
-    if !netns::alone("daily::images_places_and_streams").unwrap() {
+fn images_scheduling_and_streams() {
+    if !netns::alone("daily::images_scheduling_and_streams").unwrap() {
         return;
     }
     let up = Up::start(&[]);
-    let registry = Registry::start(up.folder()).unwrap();
+    let registry = Registry::start(up.dir()).unwrap();
     let (address, files) = (registry.address(), registry.files().to_str().unwrap());
     let more = [("REGISTRY", address.as_str()), ("FILES", files)];
     up.run_with(include_str!("images.txt"), &more, "");
@@ -27,10 +27,10 @@ fn images_places_and_streams() {
             continue;
         }
         // The script's `kubectl` is this one.
-        let folder = up.folder().join(format!("bin-{name}"));
-        std::fs::create_dir(&folder).unwrap();
-        std::os::unix::fs::symlink(&kubectl, folder.join("kubectl")).unwrap();
-        let path = format!("{}:{machines}", folder.display());
+        let dir = up.dir().join(format!("bin-{name}"));
+        std::fs::create_dir(&dir).unwrap();
+        std::os::unix::fs::symlink(&kubectl, dir.join("kubectl")).unwrap();
+        let path = format!("{}:{machines}", dir.display());
         let version = name.strip_prefix("kubectl.").unwrap_or_default();
         up.run_with(include_str!("streams.txt"), &[("PATH", &path)], version);
     }

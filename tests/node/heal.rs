@@ -1,25 +1,25 @@
-//! What is broken comes back: containers, the whole of pintle, a node.
+//! Recovery from the loss of containers, of the pintle process, and of a node.
 
 use harness::netns;
 
 use crate::up::Up;
 
 #[test]
-fn killed_containers_and_a_killed_pintle_come_back() {
-    if !netns::alone("heal::killed_containers_and_a_killed_pintle_come_back").unwrap() {
+fn killed_containers_and_a_killed_pintle_recover() {
+    if !netns::alone("heal::killed_containers_and_a_killed_pintle_recover").unwrap() {
         return;
     }
     let mut up = Up::start(&[]);
     up.run(include_str!("killed.txt"));
-    // In the middle of a rollout; what ran before runs on, and is taken over.
+    // During a rollout: running pods survive and are adopted.
     up.run(include_str!("rollout.txt"));
     up.restart();
     up.run(include_str!("restarted.txt"));
 }
 
 #[test]
-fn a_lost_node_s_pods_are_replaced() {
-    if !netns::alone("heal::a_lost_node_s_pods_are_replaced").unwrap() {
+fn pods_of_a_lost_node_are_replaced() {
+    if !netns::alone("heal::pods_of_a_lost_node_are_replaced").unwrap() {
         return;
     }
     // Leases are renewed every ten seconds.

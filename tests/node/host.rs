@@ -18,20 +18,20 @@ fn run(test: &str, text: &str) {
         return;
     }
     netns::machine().unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
-    harness::image::write(folder, IMAGE).unwrap();
-    let helper = folder.join("host");
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    harness::image::write(dir, IMAGE).unwrap();
+    let helper = dir.join("host");
     fs::write(&helper, include_str!("host/host.sh")).unwrap();
     fs::set_permissions(&helper, fs::Permissions::from_mode(0o755)).unwrap();
     let kubectl = harness::peers::kubectl().unwrap();
-    let (home, tools) = (folder.display(), kubectl.parent().unwrap().display());
+    let (home, tools) = (dir.display(), kubectl.parent().unwrap().display());
     let path = format!("{home}:{tools}:{}", std::env::var("PATH").unwrap());
     let pintle = harness::binary("pintle").unwrap();
     let released = std::env::var(RELEASED).unwrap_or_default();
     let environment = [
         ("PATH", path.as_str()),
-        ("HOME", folder.to_str().unwrap()),
+        ("HOME", dir.to_str().unwrap()),
         ("KUBECONFIG", "kubeconfig"),
         ("PINTLE", pintle.to_str().unwrap()),
         ("RELEASED", &released),
@@ -45,10 +45,10 @@ fn run(test: &str, text: &str) {
     let result = text.split_inclusive("\n\n").try_fold(0, |_, paragraph| {
         let padded = padding.clone() + paragraph;
         padding += &"\n".repeat(paragraph.lines().count());
-        script::run(&padded, folder, &environment, "")
+        script::run(&padded, dir, &environment, "")
     });
-    let log = fs::read_to_string(folder.join("log")).unwrap_or_default();
-    let cleaned = script::run("$ host clean", folder, &environment, "");
+    let log = fs::read_to_string(dir.join("log")).unwrap_or_default();
+    let cleaned = script::run("$ host clean", dir, &environment, "");
     if let Err(differences) = result.and(cleaned) {
         panic!("{differences}\nthe end of the log:\n{}", tail(&log));
     }

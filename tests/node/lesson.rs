@@ -1,4 +1,4 @@
-//! What a course on Kubernetes goes through, from the first pod to the last that is gone.
+//! The steps of a Kubernetes tutorial, from the first pod to the teardown.
 
 use std::fs;
 
@@ -17,8 +17,8 @@ fn pods_run_are_reached_by_name_and_leave_nothing() {
 }
 
 #[test]
-fn containerd_runs_them_as_well_and_may_die_meanwhile() {
-    if !netns::alone("lesson::containerd_runs_them_as_well_and_may_die_meanwhile").unwrap() {
+fn pods_run_on_containerd_and_survive_its_restart() {
+    if !netns::alone("lesson::pods_run_on_containerd_and_survive_its_restart").unwrap() {
         return;
     }
     let mut up = Up::start_on_containerd();
@@ -28,13 +28,13 @@ fn containerd_runs_them_as_well_and_may_die_meanwhile() {
     up.run(include_str!("alone.txt"));
     up.containerd().launch().unwrap();
     up.run(include_str!("resumed.txt"));
-    // The bridge and the rules are those of the plugins, which keep them for the next pod.
+    // The bridge and the rules belong to the CNI plugins, which keep them for the next pod.
     end(&up, "ip link delete cni0; nft delete table ip nat");
     let left = up.containerd().ctr(&["containers", "list", "--quiet"]);
     assert_eq!(left.unwrap(), "");
 }
 
-/// Ends the cluster, and looks for what is left of it; `others` removes what is not its own.
+/// Tears down the cluster and checks for leftovers. The script `others` removes what Pintle does not own.
 fn end(up: &Up, others: &str) {
     let (data, groups) = (up.data_dir(), up.groups());
     assert!(!groups.is_empty());

@@ -3,7 +3,7 @@
 //! Takes root, and the Debian packages iproute2, iptables, nftables, procps, curl, busybox-static, containerd, runc,
 //! runsc, containernetworking-plugins, slirp4netns, uidmap and e2fsprogs, and a loop device.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod allocator;
 mod aslr;

@@ -34,26 +34,26 @@ fn blocks(heading: &str) -> Vec<&'static str> {
 
 /// Two terminals in one directory: one for a server, one for everything else.
 struct Terminals {
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
     server: Option<Child>,
 }
 
 impl Terminals {
     fn new() -> Self {
         netns::machine().unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let bin = folder.path().join("bin");
+        let dir = tempfile::tempdir().unwrap();
+        let bin = dir.path().join("bin");
         fs::create_dir(&bin).unwrap();
         fs::write(bin.join("cargo"), CARGO).unwrap();
         fs::set_permissions(bin.join("cargo"), fs::Permissions::from_mode(0o755)).unwrap();
         let kubectl = harness::peers::kubectl().unwrap();
         std::os::unix::fs::symlink(kubectl, bin.join("kubectl")).unwrap();
         let server = None;
-        Self { folder, server }
+        Self { dir, server }
     }
 
     fn shell(&self, script: &str) -> Command {
-        let home = self.folder.path();
+        let home = self.dir.path();
         let path = format!("{}/bin:{}", home.display(), std::env::var("PATH").unwrap());
         let mut shell = Command::new("sh");
         shell.args(["-ec", script]).current_dir(home);
@@ -63,12 +63,12 @@ impl Terminals {
     }
 
     fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("log")).unwrap()
+        fs::read_to_string(self.dir.path().join("log")).unwrap()
     }
 
     /// Starts a server and waits until it has printed `ready`.
     fn serve(&mut self, command: &str, ready: &str) {
-        let log = File::create(self.folder.path().join("log")).unwrap();
+        let log = File::create(self.dir.path().join("log")).unwrap();
         let mut server = self.shell(&format!("exec {command}"));
         server.stdin(Stdio::null()).stdout(log.try_clone().unwrap());
         self.server = Some(server.stderr(log).spawn().unwrap());
@@ -113,12 +113,12 @@ fn the_quick_start_works() {
     terminals.serve(up, " is ready after ");
     let words = commands.split_whitespace();
     for image in words.filter_map(|word| word.strip_prefix("--image=")) {
-        harness::image::write_web_server(terminals.folder.path(), image, "Welcome").unwrap();
+        harness::image::write_web_server(terminals.dir.path(), image, "Welcome").unwrap();
         terminals.run(&format!("{PINTLE} image import image.tar"));
     }
     let printed = terminals.run(commands);
     assert!(printed.contains("Welcome"), "{printed}");
-    assert!(!terminals.folder.path().join("pintle-data").exists());
+    assert!(!terminals.dir.path().join("pintle-data").exists());
 }
 
 #[test]

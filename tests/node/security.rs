@@ -1,12 +1,12 @@
-//! Who is refused by a cluster as it comes, and what of it is hidden from pods and from other users of the machine.
+//! A default cluster's access control, and what it hides from pods and from other users of the host.
 
 use harness::netns;
 
 use crate::up::Up;
 
 #[test]
-fn strangers_pods_and_nodes_get_no_further_than_they_should() {
-    let test = "security::strangers_pods_and_nodes_get_no_further_than_they_should";
+fn anonymous_users_pods_and_nodes_are_confined() {
+    let test = "security::anonymous_users_pods_and_nodes_are_confined";
     if !netns::alone(test).unwrap() {
         return;
     }

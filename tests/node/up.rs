@@ -9,76 +9,71 @@ use harness::{Containerd, eventually, netns, output, script};
 
 /// How long anything may take on a busy machine.
 pub(crate) const LIMIT: Duration = Duration::from_secs(90);
-/// The image that pods are made of.
+/// The image of the test pods.
 pub(crate) const IMAGE: &str = "localhost/busybox:1";
 
 /// A running `pintle up`.
 pub(crate) struct Up {
     child: Child,
     flags: Vec<String>,
-    /// Who runs the containers, if that is not the embedded runtime.
+    /// The container runtime, unless it is the embedded one.
     containerd: Option<Containerd>,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 impl Drop for Up {
     fn drop(&mut self) {
-        // What is wrong with it is told by the test that looks for what is left.
+        // Teardown errors are reported by the test that checks for leftovers.
         let _ = self.down();
         self.kill();
     }
 }
 
 impl Up {
-    /// Gives this machine an address and a way out, starts the cluster, and waits until its node is ready and has
-    /// the image.
+    /// Sets up an address and a default route, starts the cluster, and waits until its node is ready and has the image.
     pub(crate) fn start(flags: &[&str]) -> Self {
-        let folder = machine();
+        let dir = machine();
         let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
-        let up = Self::launch(folder, flags, None);
-        let archive = harness::image::write(up.folder(), IMAGE).unwrap();
-        let told = up.pintle(&["image", "import", archive.to_str().unwrap()]);
-        assert_eq!(told.trim(), IMAGE);
+        let up = Self::launch(dir, flags, None);
+        let archive = harness::image::write(up.dir(), IMAGE).unwrap();
+        let printed = up.pintle(&["image", "import", archive.to_str().unwrap()]);
+        assert_eq!(printed.trim(), IMAGE);
         up
     }
 
-    /// The same with containerd in the place of the embedded runtime.
+    /// Starts a cluster on containerd instead of the embedded runtime.
     pub(crate) fn start_on_containerd() -> Self {
-        let folder = machine();
-        let containerd = Containerd::start(&folder.path().join("containerd")).unwrap();
-        let archive = harness::image::write(folder.path(), IMAGE).unwrap();
+        let dir = machine();
+        let containerd = Containerd::start(&dir.path().join("containerd")).unwrap();
+        let archive = harness::image::write(dir.path(), IMAGE).unwrap();
         containerd.import(&archive).unwrap();
         let endpoint = format!("--container-runtime-endpoint={}", containerd.endpoint());
-        Self::launch(folder, vec![endpoint], Some(containerd))
+        Self::launch(dir, vec![endpoint], Some(containerd))
     }
 
-    fn launch(
-        folder: tempfile::TempDir,
-        flags: Vec<String>,
-        containerd: Option<Containerd>,
-    ) -> Self {
-        let child = spawn(&folder.path().join("data"), &flags, &folder);
+    fn launch(dir: tempfile::TempDir, flags: Vec<String>, containerd: Option<Containerd>) -> Self {
+        let child = spawn(&dir.path().join("data"), &flags, &dir);
         let mut up = Self {
             child,
             flags,
             containerd,
-            folder,
+            dir,
         };
         up.await_ready();
         up
     }
 
-    /// Who runs the containers.
+    /// The external container runtime.
     pub(crate) fn containerd(&mut self) -> &mut Containerd {
         self.containerd.as_mut().unwrap()
     }
 
     fn await_ready(&mut self) {
-        let log = self.folder.path().join("log");
-        let told = || fs::read_to_string(&log).unwrap();
-        let is_ready = || told().contains(" is ready after ");
+        let log = self.dir.path().join("log");
+        let printed = || fs::read_to_string(&log).unwrap();
+        let is_ready = || printed().contains(" is ready after ");
         let is_over = || is_ready() || self.child.try_wait().unwrap().is_some();
-        assert!(eventually(LIMIT, is_over) && is_ready(), "{}", told());
+        assert!(eventually(LIMIT, is_over) && is_ready(), "{}", printed());
     }
 
     /// The server's PID.
@@ -86,14 +81,14 @@ impl Up {
         self.child.id()
     }
 
-    /// Kills the process at once; pods go on.
+    /// Kills the process. Pods keep running.
     pub(crate) fn kill(&mut self) {
-        // It may have ended.
+        // It may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
-    /// Sends SIGTERM and waits until the process has exited; pods go on.
+    /// Sends SIGTERM and waits until the process has exited; pods keep running.
     pub(crate) fn terminate(&mut self) {
         harness::signal(&mut self.child, harness::Signal::TERM).unwrap();
         assert!(eventually(LIMIT, || self
@@ -106,11 +101,11 @@ impl Up {
     /// Kills the process at once, and starts another.
     pub(crate) fn restart(&mut self) {
         self.kill();
-        self.child = spawn(&self.data_dir(), &self.flags, &self.folder);
+        self.child = spawn(&self.data_dir(), &self.flags, &self.dir);
         self.await_ready();
     }
 
-    /// Has another machine join, in a network of its own; it is lost when what is returned goes.
+    /// Joins a node in its own network namespace. Dropping the result kills it.
     pub(crate) fn join(&self, name: &str) -> Joined {
         netns::script(&format!(
             "ip netns add {name}
@@ -122,9 +117,9 @@ impl Up {
              ip -n {name} route add default via 10.99.0.254"
         ))
         .unwrap();
-        let data_dir = self.folder.path().join(name);
-        let log = File::create(self.folder.path().join(format!("{name}.log"))).unwrap();
-        // `ip netns exec` would hide the control groups.
+        let data_dir = self.dir.path().join(name);
+        let log = File::create(self.dir.path().join(format!("{name}.log"))).unwrap();
+        // `ip netns exec` would hide the cgroups.
         let enter = |arguments: &[&str]| {
             let mut command = Command::new("nsenter");
             command
@@ -153,38 +148,38 @@ impl Up {
         self.run(&format!(
             "$~ kubectl get node {name}\nNAME STATUS ROLES AGE VERSION\n{name} Ready *"
         ));
-        let archive = self.folder.path().join("image.tar");
+        let archive = self.dir.path().join("image.tar");
         let mut import = enter(&["image", "import", archive.to_str().unwrap()]);
         let done = output(&mut import, LIMIT).unwrap();
         assert!(done.status.success(), "{done:?}");
         joined
     }
 
-    /// Where scripts run; the image is there, too.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    /// The scripts' working directory, which also holds the image.
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
-    /// Where it keeps everything.
+    /// The cluster's data directory.
     pub(crate) fn data_dir(&self) -> PathBuf {
-        self.folder.path().join("data")
+        self.dir.path().join("data")
     }
 
-    /// The control groups that all pods of its node are in, one in each tree.
+    /// The parent cgroup of the node's pods, in each hierarchy.
     pub(crate) fn groups(&self) -> Vec<PathBuf> {
         let mut command = Command::new(harness::peers::kubectl().unwrap());
         command
             .args(["get", "--raw", "/api/v1/nodes/one/proxy/configz"])
             .env("KUBECONFIG", self.data_dir().join("admin.kubeconfig"));
-        let told = output(&mut command, LIMIT).unwrap().stdout;
-        let told: serde_json::Value = serde_json::from_slice(&told).unwrap();
-        let group = told["kubeletconfig"]["cgroupRoot"].as_str().unwrap();
-        let trees = fs::read_dir("/sys/fs/cgroup").unwrap();
+        let printed = output(&mut command, LIMIT).unwrap().stdout;
+        let printed: serde_json::Value = serde_json::from_slice(&printed).unwrap();
+        let group = printed["kubeletconfig"]["cgroupRoot"].as_str().unwrap();
+        let hierarchies = fs::read_dir("/sys/fs/cgroup").unwrap();
         // With cgroup v2, the directory itself is the only tree.
-        let trees = trees
+        let hierarchies = hierarchies
             .map(|tree| tree.unwrap().path())
             .chain(["/sys/fs/cgroup".into()]);
-        let groups = trees.map(|tree| tree.join(group.trim_start_matches('/')));
+        let groups = hierarchies.map(|tree| tree.join(group.trim_start_matches('/')));
         groups.filter(|group| group.exists()).collect()
     }
 
@@ -196,27 +191,27 @@ impl Up {
             .arg("--data-dir")
             .arg(self.data_dir());
         let done = output(&mut command, LIMIT).unwrap();
-        let told = String::from_utf8_lossy(&done.stderr);
-        assert!(done.status.success(), "{arguments:?}: {told}");
+        let printed = String::from_utf8_lossy(&done.stderr);
+        assert!(done.status.success(), "{arguments:?}: {printed}");
         String::from_utf8(done.stdout).unwrap()
     }
 
-    /// Runs a script of commands, whose `kubectl` and `etcdctl` are those that lie in the tests' target. etcd's client
-    /// knows the store of the cluster, in both of its APIs.
+    /// Runs a command script with the `kubectl` and `etcdctl` of the target directory. `etcdctl` is configured for the
+    /// cluster's store, for both v2 and v3.
     pub(crate) fn run(&self, text: &str) {
         self.run_with(text, &[], "");
     }
 
-    /// The same with other variables, and for a kubectl of that version.
+    /// Runs a script with extra environment variables, for that kubectl version.
     pub(crate) fn run_with(&self, text: &str, more: &[(&str, &str)], version: &str) {
-        let folder = self.folder();
+        let dir = self.dir();
         let peers = harness::peers::kubectl().unwrap();
         let path = std::env::var("PATH").unwrap();
         let path = format!("{}:{path}", peers.parent().unwrap().display());
         let data = self.data_dir().display().to_string();
         let file = |path: &str| format!("{data}/{path}");
         let kubeconfig = file("admin.kubeconfig");
-        let (authority, certificate, key) = (
+        let (ca, certificate, key) = (
             file("pki/etcd/ca.crt"),
             file("pki/apiserver-etcd-client.crt"),
             file("pki/apiserver-etcd-client.key"),
@@ -225,22 +220,22 @@ impl Up {
         let mut environment = vec![
             ("PATH", path.as_str()),
             ("KUBECONFIG", &kubeconfig),
-            ("HOME", folder.to_str().unwrap()),
+            ("HOME", dir.to_str().unwrap()),
             ("PINTLE", own.to_str().unwrap()),
             ("DATA", &data),
             ("ETCDCTL_ENDPOINTS", "https://127.0.0.1:2379"),
-            ("ETCDCTL_CACERT", &authority),
+            ("ETCDCTL_CACERT", &ca),
             ("ETCDCTL_CERT", &certificate),
             ("ETCDCTL_KEY", &key),
         ];
         environment.extend(more);
-        if let Err(wrong) = script::run(text, folder, &environment, version) {
-            let log = fs::read_to_string(folder.join("log")).unwrap();
-            panic!("{wrong}\nthe end of the log:\n{}", tail(&log));
+        if let Err(mismatches) = script::run(text, dir, &environment, version) {
+            let log = fs::read_to_string(dir.join("log")).unwrap();
+            panic!("{mismatches}\nthe end of the log:\n{}", tail(&log));
         }
     }
 
-    /// Ends everything and removes it; what was said.
+    /// Stops and removes the cluster, and returns the command's output.
     pub(crate) fn down(&self) -> Result<String, String> {
         if !self.data_dir().exists() {
             return Ok(String::new());
@@ -265,21 +260,21 @@ pub(crate) struct Joined {
 
 impl Drop for Joined {
     fn drop(&mut self) {
-        // Without a word, as a machine whose power has gone; then what it would have left in this kernel.
+        // Kill it as in a power failure, then remove what it left in the shared kernel.
         let _ = self.child.kill();
         let _ = self.child.wait();
         let _ = output(&mut self.down, LIMIT);
     }
 }
 
-/// A machine, and a folder for all else.
+/// Sets up the namespaces as a machine, and returns a temporary directory.
 fn machine() -> tempfile::TempDir {
     netns::machine().unwrap();
     tempfile::tempdir().unwrap()
 }
 
-fn spawn(data_dir: &Path, flags: &[String], folder: &tempfile::TempDir) -> Child {
-    let log = File::create(folder.path().join("log")).unwrap();
+fn spawn(data_dir: &Path, flags: &[String], dir: &tempfile::TempDir) -> Child {
+    let log = File::create(dir.path().join("log")).unwrap();
     Command::new(harness::binary("pintle").unwrap())
         .args(["up", "--node-name=one", "--data-dir"])
         .arg(data_dir)

@@ -2,7 +2,7 @@
 //! is killed, paused or cut off.
 //!
 //! The gate injects each kind of fault once and asserts no durations. With `PINTLE_HA_SECONDS`, which `cargo xtask test
-//! ha` sets, faults go on for that long, and the limits on durations apply. `PINTLE_HA_SEED` selects their order.
+//! ha` sets, faults continue for that long, and the limits on durations apply. `PINTLE_HA_SEED` selects their order.
 
 mod api;
 mod cluster;

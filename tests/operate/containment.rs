@@ -58,12 +58,12 @@ fn pods_and_outsiders_get_only_their_share_of_a_node() {
 
     let name = "kubernetes.default.svc.cluster.local.";
     let lookup = format!("exec idle -- nslookup -type=a {name}");
-    let is_answered = || {
+    let responds = || {
         machine
             .try_kubectl(&lookup)
             .is_ok_and(|it| it.contains("10.96.0.1\n"))
     };
-    assert!(eventually(LIMIT, is_answered));
+    assert!(eventually(LIMIT, responds));
     let port = "get endpointslices -n kube-system -l kubernetes.io/service-name=kube-dns \
                 -o jsonpath={.items[0].ports[?(@.protocol==\"UDP\")].port}";
     let port = machine.kubectl(&Vec::from_iter(port.split_whitespace()).join(" "));

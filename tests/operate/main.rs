@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 #![allow(
     clippy::print_stdout,
-    reason = "figures and the logs of failed tests are printed"
+    reason = "measurements and the logs of failed tests are printed"
 )]
 
 mod addons;

@@ -173,13 +173,13 @@ impl Machine {
         self.child.take().unwrap().wait().unwrap().success()
     }
 
-    /// Stops the process with SIGTERM; pods go on.
+    /// Stops the process with SIGTERM; pods keep running.
     pub(crate) fn stop(&mut self) {
         self.signal(Signal::TERM);
         assert!(self.wait(), "{} failed to stop", self.name);
     }
 
-    /// Kills the process; pods go on.
+    /// Kills the process; pods keep running.
     pub(crate) fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             // It may have exited.

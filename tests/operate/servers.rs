@@ -78,7 +78,7 @@ fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
         machine.kill();
     }
 
-    // Alone after a power cut, a server still shows how far its log goes.
+    // Alone after a power cut, a server still reports its last log index.
     a.respawn();
     let mut rows = Vec::new();
     assert!(eventually(LIMIT, || {
@@ -121,7 +121,7 @@ fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
 }
 
 #[test]
-fn a_purge_deletes_volumes_on_their_own_disk_only_when_asked() {
+fn a_purge_deletes_volumes_on_their_own_disk_only_on_request() {
     let Some(network) = Network::isolated() else {
         return;
     };

@@ -98,10 +98,10 @@ fn a_cluster_is_restored_on_a_new_machine_with_its_encrypted_secrets() {
     );
     new.stop();
 
-    let said = new.pintle(&["snapshot", "restore", "--force", FIXTURE]);
+    let printed = new.pintle(&["snapshot", "restore", "--force", FIXTURE]);
     assert!(
-        said.contains("the replaced data is in pintle-data/store/replaced/"),
-        "{said}"
+        printed.contains("the replaced data is in pintle-data/store/replaced/"),
+        "{printed}"
     );
     new.start(&UP);
     assert_eq!(

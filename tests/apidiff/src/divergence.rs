@@ -19,7 +19,7 @@ pub(crate) fn recognize(
     let (step, kind) = (&episode.steps[at], &*episode.target.kind);
     let earlier = || episode.steps[..at].iter().zip(real);
     let real = &real[at];
-    let says = |response: &Value, part: &str| response["body"].to_string().contains(part);
+    let body_contains = |response: &Value, part: &str| response["body"].to_string().contains(part);
     let differs_only_in = |fields: &[&str]| without(real, fields) == without(ours, fields);
     let is_update = matches!(step.method, "PUT" | "PATCH");
     let bookkeeping = ["resourceVersion", "generation", "managedFields"];
@@ -31,12 +31,12 @@ pub(crate) fn recognize(
     {
         Some("an update that changes nothing")
     } else if ((is_update && differs_only_in(&bookkeeping))
-        || says(real, "only one of `sharedCounters` or `devices`"))
+        || body_contains(real, "only one of `sharedCounters` or `devices`"))
         && is_lossy(episode, step)
     {
         Some("an empty optional field, or another notation")
     } else if kind == "Service"
-        && says(real, "\"type\":\"ExternalName\"")
+        && body_contains(real, "\"type\":\"ExternalName\"")
         && differs_only_in(&[
             "internalTrafficPolicy",
             "f:internalTrafficPolicy",
@@ -46,25 +46,25 @@ pub(crate) fn recognize(
         Some("internalTrafficPolicy of an ExternalName Service")
     } else if kind == "Service" && step.verb.ends_with("/status") && ours["code"] == 404 {
         Some("a write to the status of a missing Service")
-    } else if kind == "Service" && !step.writes() && says(ours, "not in the valid range") {
+    } else if kind == "Service" && !step.writes() && body_contains(ours, "not in the valid range") {
         Some("a dry run with a node port out of range")
     } else if episode.target.type_id.is_none()
-        && (says(real, "invalid group/version: autoscaling/v1")
-            || says(real, "registered for the type v1.Scale"))
+        && (body_contains(real, "invalid group/version: autoscaling/v1")
+            || body_contains(real, "registered for the type v1.Scale"))
     {
         Some("the scale of a custom resource")
-    } else if says(real, "EvictionByEvictionAPI")
-        && !says(ours, "EvictionByEvictionAPI")
+    } else if body_contains(real, "EvictionByEvictionAPI")
+        && !body_contains(ours, "EvictionByEvictionAPI")
         && earlier().any(|(step, real)| step.verb == "create/eviction" && !succeeded(real))
     {
         Some("a failed eviction")
     } else if kind == "CustomResourceDefinition"
-        && says(ours, "\"Terminating\"")
+        && body_contains(ours, "\"Terminating\"")
         && earlier()
             .any(|(step, real)| step.verb == "deletecollection" && step.writes() && succeeded(real))
     {
         Some("deletecollection of CRDs")
-    } else if real["code"] == 0 && says(ours, "runtime error: ") {
+    } else if real["code"] == 0 && body_contains(ours, "runtime error: ") {
         Some("a request that panics the handler")
     } else {
         None

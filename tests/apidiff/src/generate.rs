@@ -239,7 +239,7 @@ impl Builder {
         step.body(content_type, body)
     }
 
-    /// Asks for a random representation of one object, usually JSON.
+    /// Requests a random representation of one object, usually JSON.
     fn accept(&mut self, step: Step) -> Step {
         match self.below(24) {
             0 => step.header("accept", YAML),

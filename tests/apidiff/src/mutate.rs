@@ -78,38 +78,38 @@ pub(crate) fn word<'a>(rng: &mut StdRng, words: &[&'a str]) -> &'a str {
 /// A random edit of the object, below the top-level field `within` if one is given.
 pub(crate) fn mutation(rng: &mut StdRng, object: &Value, within: Option<&str>) -> Edit {
     let root = type_of(object).map(Shape::Object);
-    let mut place = Place {
+    let mut location = Location {
         path: Vec::new(),
         field: "",
         value: object,
         shape: root.as_ref(),
     };
     if let Some(field) = within {
-        place = place.child(field, &object[field]);
+        location = location.child(field, &object[field]);
     }
     loop {
         // Every node is equally likely, but for objects and lists, which offer more kinds of edits.
-        let mut ticket = rng.random_range(0..weight(place.value));
+        let mut ticket = rng.random_range(0..weight(location.value));
         let mut is_drawn = |value: &Value| {
             let rest = ticket.checked_sub(weight(value));
             ticket = rest.unwrap_or_default();
             rest.is_none()
         };
-        let child = match place.value {
+        let child = match location.value {
             Value::Object(map) => (map.iter().find(|(_, value)| is_drawn(value)))
-                .map(|(key, value)| place.child(key, value)),
-            Value::Array(items) => (items.iter().position(is_drawn)).map(|at| place.item(at)),
+                .map(|(key, value)| location.child(key, value)),
+            Value::Array(items) => (items.iter().position(is_drawn)).map(|at| location.item(at)),
             _ => None,
         };
         match child {
-            Some(child) => place = child,
-            None => return place.edit(rng),
+            Some(child) => location = child,
+            None => return location.edit(rng),
         }
     }
 }
 
 /// A value in an object.
-struct Place<'a> {
+struct Location<'a> {
     path: Vec<String>,
     /// The nearest field name on the path.
     field: &'a str,
@@ -117,7 +117,7 @@ struct Place<'a> {
     shape: Option<&'a Shape>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Location<'a> {
     fn child(&self, key: &'a str, value: &'a Value) -> Self {
         Self {
             path: self.path_to(key),

@@ -11,7 +11,7 @@ use crate::episode::{Body, Episode, Step, Timing};
 use crate::target::{items, text};
 
 /// How long to wait for a controller inside the server, or for a watch event.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One response for each step.
 pub(crate) async fn run(client: &Client, episode: &Episode) -> Vec<Value> {
@@ -104,7 +104,7 @@ impl Runner<'_> {
         };
         let mut bytes = Vec::new();
         loop {
-            let chunk = tokio::time::timeout(PATIENCE, watch.chunk()).await;
+            let chunk = tokio::time::timeout(TIMEOUT, watch.chunk()).await;
             let chunk = chunk.ok().and_then(Result::ok).flatten();
             bytes.extend(chunk.iter().flatten());
             if chunk.is_some() && !String::from_utf8_lossy(&bytes).contains(name) {
@@ -167,7 +167,7 @@ impl Runner<'_> {
     /// Waits until the controller of the object has nothing left to do.
     async fn settle(&self, path: &str) {
         let start = Instant::now();
-        while start.elapsed() < PATIENCE
+        while start.elapsed() < TIMEOUT
             && self
                 .get(path)
                 .await

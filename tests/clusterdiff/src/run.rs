@@ -39,7 +39,7 @@ pub(crate) struct Run<'a> {
     position: usize,
     /// The checks recorded so far; in a replay, those still to come.
     checks: Vec<Facts>,
-    /// What went wrong, with the step that first showed it.
+    /// Each problem, with the step that first showed it.
     problems: Vec<(usize, String)>,
 }
 

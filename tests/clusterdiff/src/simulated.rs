@@ -1,4 +1,4 @@
-//! The kubelet of simulated nodes: heartbeats, and pod statuses as the annotation `simulate` asks.
+//! The kubelet of simulated nodes: heartbeats, and pod statuses according to the annotation `simulate`.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -58,7 +58,7 @@ impl Disk {
 impl Drop for Disk {
     fn drop(&mut self) {
         for path in self.target.iter().chain([&self.path]) {
-            // Otherwise it goes with the test's mount namespace.
+            // Otherwise it is unmounted with the test's mount namespace.
             let _ = netns::script(&format!("umount --lazy {}", path.display()));
         }
     }

@@ -80,7 +80,7 @@ fn fit(layer: Layer, below: &[PathBuf]) -> Option<Layer> {
 }
 
 fn stage() -> StagedLayer {
-    StagedLayer::make(Path::new(LAYERS)).expect("the scratch directory has room")
+    StagedLayer::make(Path::new(LAYERS)).expect("the scratch directory has free space")
 }
 
 /// Removes all layers, and checks that nothing else is among them.

@@ -1,4 +1,4 @@
-//! An extension API server that serves things, each of which says who asked for it.
+//! A mock extension API server. It serves Things, which echo the requester's identity.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -14,16 +14,16 @@ use serde_json::{Value, json};
 
 use crate::wire::Identity;
 
-/// What its API is called.
+/// Its group and version.
 pub(crate) const VERSION: &str = "things.example/v1";
 
 type Stream = StreamOwned<ServerConnection, TcpStream>;
 
 /// A mock extension API server. It is gone when this is dropped.
 pub(crate) struct Extension {
-    /// Where it listens, on the loopback.
+    /// Its port on the loopback interface.
     pub(crate) port: u16,
-    /// Has a watch say more.
+    /// Triggers the next watch event.
     pub(crate) more: mpsc::Sender<()>,
     is_over: Arc<AtomicBool>,
     accepting: Option<JoinHandle<()>>,
@@ -48,17 +48,17 @@ impl Drop for Extension {
 }
 
 impl Extension {
-    /// One that shows this certificate, and lets in whom this authority (PEM) vouches for.
-    pub(crate) fn start(shown: &Identity, authority: &str) -> Self {
+    /// Starts a server with this certificate, which accepts clients signed by `ca` (PEM).
+    pub(crate) fn start(identity: &Identity, ca: &str) -> Self {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(authority.as_bytes()) {
+        for certificate in CertificateDer::pem_slice_iter(ca.as_bytes()) {
             roots.add(certificate.unwrap()).unwrap();
         }
         let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone());
-        let chain = CertificateDer::pem_slice_iter(shown.cert.as_bytes());
+        let chain = CertificateDer::pem_slice_iter(identity.cert.as_bytes());
         let chain = chain.map(Result::unwrap).collect();
-        let key = PrivateKeyDer::from_pem_slice(shown.key.as_bytes()).unwrap();
+        let key = PrivateKeyDer::from_pem_slice(identity.key.as_bytes()).unwrap();
         let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()
@@ -67,8 +67,8 @@ impl Extension {
             .unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
-        let (more, told) = mpsc::channel();
-        let (config, told) = (Arc::new(config), Arc::new(Mutex::new(told)));
+        let (more, trigger) = mpsc::channel();
+        let (config, trigger) = (Arc::new(config), Arc::new(Mutex::new(trigger)));
         let is_over = Arc::new(AtomicBool::new(false));
         let over = is_over.clone();
         let accepting = std::thread::spawn(move || {
@@ -77,10 +77,12 @@ impl Extension {
                     return;
                 }
                 let connection = ServerConnection::new(config.clone()).unwrap();
-                let (mut stream, told) =
-                    (StreamOwned::new(connection, socket.unwrap()), told.clone());
-                // Whoever is not let in, or hangs up, is none of the test's.
-                std::thread::spawn(move || serve(&mut stream, &told));
+                let (mut stream, trigger) = (
+                    StreamOwned::new(connection, socket.unwrap()),
+                    trigger.clone(),
+                );
+                // Rejected and closed connections are ignored.
+                std::thread::spawn(move || serve(&mut stream, &trigger));
             }
         });
         Self {
@@ -92,25 +94,25 @@ impl Extension {
     }
 }
 
-/// Answers one request.
-fn serve(stream: &mut Stream, told: &Mutex<mpsc::Receiver<()>>) -> Option<()> {
+/// Serves one request.
+fn serve(stream: &mut Stream, trigger: &Mutex<mpsc::Receiver<()>>) -> Option<()> {
     let request = read(stream)?;
     let (path, query) = request
         .target
         .split_once('?')
         .unwrap_or((&request.target, ""));
     let thing = |name: &str| {
-        let said = |wanted: &str| -> Vec<&str> {
+        let header_values = |wanted: &str| -> Vec<&str> {
             let all = request.headers.iter().filter(|(name, _)| name == wanted);
             all.map(|(_, value)| value.as_str()).collect()
         };
         json!({
             "kind": "Thing", "apiVersion": VERSION,
             "metadata": {"name": name, "namespace": "default"},
-            "user": said("x-remote-user"),
-            "groups": said("x-remote-group"),
-            "authorization": said("authorization"),
-            "impersonated": said("impersonate-user"),
+            "user": header_values("x-remote-user"),
+            "groups": header_values("x-remote-group"),
+            "authorization": header_values("authorization"),
+            "impersonated": header_values("impersonate-user"),
         })
     };
     let things = "/apis/things.example/v1/namespaces/default/things";
@@ -123,7 +125,7 @@ fn serve(stream: &mut Stream, told: &Mutex<mpsc::Receiver<()>>) -> Option<()> {
         }
         ("GET", "/openapi/v3/apis/things.example/v1") => (200, json!({"openapi": "3.0.0"})),
         ("GET", path) if path == things && query.contains("watch=") => {
-            return watch(stream, &thing, told);
+            return watch(stream, &thing, trigger);
         }
         ("GET", path) if path == things => {
             let items = json!([thing("one"), thing("two")]);
@@ -134,7 +136,7 @@ fn serve(stream: &mut Stream, told: &Mutex<mpsc::Receiver<()>>) -> Option<()> {
         }
         ("POST", path) if path == things => (201, serde_json::from_slice(&request.body).ok()?),
         ("GET", path) if path.ends_with("/one") => (200, thing("one")),
-        ("GET", path) if path.ends_with("/one/shout") => return shout(stream),
+        ("GET", path) if path.ends_with("/one/shout") => return echo_uppercase(stream),
         _ => (
             404,
             json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": 404,
@@ -157,11 +159,11 @@ fn resources() -> Value {
     ]})
 }
 
-/// An event at once, and another when the test says so.
+/// Sends one event at once, and another when the test triggers it.
 fn watch(
     stream: &mut Stream,
     thing: &dyn Fn(&str) -> Value,
-    told: &Mutex<mpsc::Receiver<()>>,
+    trigger: &Mutex<mpsc::Receiver<()>>,
 ) -> Option<()> {
     write(
         stream,
@@ -171,22 +173,22 @@ fn watch(
         let event = json!({"type": "ADDED", "object": thing(name)}).to_string() + "\n";
         write(stream, &format!("{:x}\r\n{event}\r\n", event.len()))?;
         if name == "one" {
-            told.lock().ok()?.recv().ok()?;
+            trigger.lock().ok()?.recv().ok()?;
         }
     }
     write(stream, "0\r\n\r\n")
 }
 
-/// Says everything again, in capitals.
-fn shout(stream: &mut Stream) -> Option<()> {
+/// Echoes its input in upper case.
+fn echo_uppercase(stream: &mut Stream) -> Option<()> {
     write(
         stream,
         "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: shout\r\n\r\n",
     )?;
-    let mut piece = [0; 64];
+    let mut chunk = [0; 64];
     loop {
-        let length = stream.read(&mut piece).ok().filter(|length| *length > 0)?;
-        let text = String::from_utf8_lossy(&piece[..length]).to_uppercase();
+        let length = stream.read(&mut chunk).ok().filter(|length| *length > 0)?;
+        let text = String::from_utf8_lossy(&chunk[..length]).to_uppercase();
         write(stream, &text)?;
     }
 }
@@ -215,10 +217,10 @@ fn read(stream: &mut Stream) -> Option<Request> {
     let length = headers.iter().find(|(name, _)| name == "content-length");
     let mut body = Vec::new();
     if is_chunked {
-        while let Some(length) = chunk(stream)?.filter(|length| *length > 0) {
-            let mut piece = vec![0; length];
-            stream.read_exact(&mut piece).ok()?;
-            body.append(&mut piece);
+        while let Some(length) = chunk_length(stream)?.filter(|length| *length > 0) {
+            let mut chunk = vec![0; length];
+            stream.read_exact(&mut chunk).ok()?;
+            body.append(&mut chunk);
             stream.read_exact(&mut [0; 2]).ok()?;
         }
     } else if let Some((_, length)) = length {
@@ -233,8 +235,8 @@ fn read(stream: &mut Stream) -> Option<Request> {
     })
 }
 
-/// The length of the next piece of a body.
-fn chunk(stream: &mut Stream) -> Option<Option<usize>> {
+/// The length of the next chunk of a body.
+fn chunk_length(stream: &mut Stream) -> Option<Option<usize>> {
     let mut line = Vec::new();
     let mut byte = [0];
     while !line.ends_with(b"\r\n") {

@@ -1,4 +1,4 @@
-//! Bodies that are nearly right.
+//! Mutated request bodies.
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
@@ -28,7 +28,7 @@ const PARTS: [&str; 7] = [
     r#"{"gracePeriodSeconds":0,"orphanDependents":true}"#,
 ];
 
-/// A body, and how it is said to be written.
+/// A body and its content type.
 pub(super) fn body(
     random: &mut StdRng,
     method: &str,
@@ -51,12 +51,12 @@ pub(super) fn body(
             (resource.samples[kind].clone(), CONTENT[kind])
         }
     };
-    // By chance a tree is changed as a tree, so that it stays one.
+    // Sometimes mutate the parsed value, so that the body stays valid JSON.
     if random.random_bool(0.5)
         && let Ok(mut tree) = serde_json::from_slice::<Value>(&bytes)
     {
         for _ in 0..random.random_range(0..4) {
-            graft(random, &mut tree);
+            replace_node(random, &mut tree);
         }
         bytes = tree.to_string().into_bytes();
     }
@@ -75,23 +75,23 @@ pub(super) fn body(
     (bytes, media)
 }
 
-/// Puts something else at some place of a tree.
-fn graft(random: &mut StdRng, tree: &mut Value) {
-    let goes_on = random.random_bool(0.8);
+/// Replaces a random node of a JSON value.
+fn replace_node(random: &mut StdRng, tree: &mut Value) {
+    let descends = random.random_bool(0.8);
     match tree {
-        Value::Object(fields) if goes_on && !fields.is_empty() => {
+        Value::Object(fields) if descends && !fields.is_empty() => {
             let at = random.random_range(0..fields.len());
             fields
                 .values_mut()
                 .skip(at)
                 .take(1)
-                .for_each(|next| graft(random, next));
+                .for_each(|next| replace_node(random, next));
         }
-        Value::Array(items) if goes_on && !items.is_empty() => {
+        Value::Array(items) if descends && !items.is_empty() => {
             let at = random.random_range(0..items.len());
-            graft(random, &mut items[at]);
+            replace_node(random, &mut items[at]);
         }
-        place => *place = other(random),
+        slot => *slot = other(random),
     }
 }
 

@@ -1,10 +1,10 @@
-//! Queries and headers that are nearly right.
+//! Mutated query strings and headers.
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 
-/// Numbers that make trouble.
+/// Edge-case numbers.
 const NUMBERS: [&str; 14] = [
     "0",
     "1",
@@ -69,7 +69,7 @@ const MEDIA: [&str; 16] = [
     "application/json;as=Table;as=Nothing;v=;g",
 ];
 
-/// How bodies may be said to be written; the four patches are among them.
+/// Content types, including the four patch types.
 pub(super) const CONTENT: [&str; 10] = [
     "application/json",
     "application/yaml",
@@ -83,7 +83,7 @@ pub(super) const CONTENT: [&str; 10] = [
     "nonsense",
 ];
 
-/// One of several.
+/// A random element.
 pub(super) fn of<'a>(random: &mut StdRng, all: &[&'a str]) -> &'a str {
     all.choose(random).copied().unwrap_or_default()
 }
@@ -120,11 +120,11 @@ pub(super) fn query(random: &mut StdRng, method: &str, tokens: &[String]) -> Str
 fn of_list(random: &mut StdRng, tokens: &[String]) -> (&'static str, String) {
     let value = |text: &str| text.to_owned();
     match random.random_range(0..11) {
-        0 => ("labelSelector", shaken(random, &LABELS)),
-        1 => ("fieldSelector", shaken(random, &FIELDS)),
+        0 => ("labelSelector", mutated(random, &LABELS)),
+        1 => ("fieldSelector", mutated(random, &FIELDS)),
         2 => ("limit", value(of(random, &NUMBERS))),
         3 => ("continue", token(random, tokens)),
-        // Those of the future are waited for: some seconds each.
+        // Rare, because each future resourceVersion blocks for some seconds.
         4 if random.random_bool(0.1) => ("resourceVersion", value(of(random, &NUMBERS))),
         4 => (
             "resourceVersion",
@@ -167,8 +167,8 @@ fn of_write(random: &mut StdRng) -> (&'static str, String) {
     }
 }
 
-/// One of several, sometimes with a byte changed.
-fn shaken(random: &mut StdRng, all: &[&str]) -> String {
+/// A random element, sometimes with one byte mutated.
+fn mutated(random: &mut StdRng, all: &[&str]) -> String {
     let mut bytes = of(random, all).as_bytes().to_vec();
     if random.random_bool(0.4) {
         let seeds: Vec<Vec<u8>> = all.iter().map(|text| text.as_bytes().to_vec()).collect();

@@ -1,4 +1,4 @@
-//! Requests that are nearly right.
+//! Mutated requests.
 
 use std::fmt;
 
@@ -17,12 +17,12 @@ pub(super) struct Request {
     pub(super) query: String,
     headers: Vec<String>,
     body: Vec<u8>,
-    /// Its bytes are changed where they stand, so that it may be no request at all.
+    /// The serialized bytes are mutated, so it may not be valid HTTP.
     pub(super) is_raw: bool,
-    /// What changes them.
+    /// The byte mutations: offset and value.
     raw: Vec<(usize, u8)>,
-    /// Whoever sends it may do nothing.
-    pub(super) is_of_nobody: bool,
+    /// It is sent without credentials.
+    pub(super) is_anonymous: bool,
 }
 
 const NAMES: [&str; 10] = [
@@ -39,7 +39,7 @@ const NAMES: [&str; 10] = [
 ];
 
 impl Request {
-    /// One without anything special.
+    /// An unmutated request.
     pub(super) fn plain(method: &str, path: &str) -> Self {
         Self {
             method: method.to_owned(),
@@ -49,11 +49,11 @@ impl Request {
             body: Vec::new(),
             is_raw: false,
             raw: Vec::new(),
-            is_of_nobody: false,
+            is_anonymous: false,
         }
     }
 
-    /// Any.
+    /// A random request.
     pub(super) fn any(
         random: &mut StdRng,
         resources: &Resources,
@@ -117,11 +117,11 @@ impl Request {
             request.body = body;
             request.headers.push(format!("Content-Type: {media}"));
         }
-        // Deleting everything of a kind that others need is no fault of the server's.
-        if method == "DELETE" && !is_one && !resource.is_made_here() {
+        // Do not delete collections that the cluster depends on.
+        if method == "DELETE" && !is_one && !resource.is_disposable() {
             "GET".clone_into(&mut request.method);
         }
-        request.is_of_nobody = random.random_bool(0.15);
+        request.is_anonymous = random.random_bool(0.15);
         if random.random_bool(0.003) {
             request.is_raw = true;
             let count = random.random_range(1..4);
@@ -132,20 +132,20 @@ impl Request {
         request
     }
 
-    /// Whether the answer does not end by itself.
+    /// Whether the response is an endless stream.
     pub(super) fn is_watch(&self) -> bool {
         let query = self.query.to_ascii_lowercase();
-        let asks = query.contains("watch=") || query.contains("sendinitialevents");
-        asks || self.path.contains("/watch/")
+        let has_watch_parameter = query.contains("watch=") || query.contains("sendinitialevents");
+        has_watch_parameter || self.path.contains("/watch/")
     }
 
-    /// Whether it brings a strategic merge patch.
+    /// Whether the body is a strategic merge patch.
     pub(super) fn is_strategic(&self) -> bool {
         let is_one = |header: &String| header.contains("strategic-merge-patch");
         self.headers.iter().any(is_one)
     }
 
-    /// As it is sent.
+    /// The bytes on the wire.
     pub(super) fn bytes(&self, client: &Client) -> Vec<u8> {
         let headers: Vec<&str> = self.headers.iter().map(String::as_str).collect();
         let path: String = self
@@ -159,8 +159,8 @@ impl Request {
         let target = format!("{path}{}", self.query);
         let mut bytes = client.request(&self.method, &target, &headers, &self.body);
         for (at, byte) in &self.raw {
-            if let Some(place) = bytes.get_mut(*at) {
-                *place = *byte;
+            if let Some(slot) = bytes.get_mut(*at) {
+                *slot = *byte;
             }
         }
         bytes
@@ -173,8 +173,8 @@ impl fmt::Display for Request {
         for header in &self.headers {
             write!(f, " [{header}]")?;
         }
-        if self.is_of_nobody {
-            write!(f, " by nobody")?;
+        if self.is_anonymous {
+            write!(f, " without credentials")?;
         }
         if self.is_raw {
             write!(f, " with {:?}", self.raw)?;

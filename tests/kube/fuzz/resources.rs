@@ -1,4 +1,4 @@
-//! What the server serves, and an object of each kind.
+//! The served resources, with a sample object of each kind.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 
 use crate::wire::Client;
 
-/// A definition of custom resources with something of all that a schema can say.
-pub(super) const DEFINITION: &str = r#"{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"things.example.com"},"spec":{"group":"example.com","names":{"plural":"things","singular":"thing","kind":"Thing","listKind":"ThingList"},"scope":"Namespaced","versions":[{"name":"v1","served":true,"storage":true,"subresources":{"status":{},"scale":{"specReplicasPath":".spec.n","statusReplicasPath":".status.n"}},"additionalPrinterColumns":[{"name":"N","type":"integer","jsonPath":".spec.l[?(@.a==\"b\")].n"}],"selectableFields":[{"jsonPath":".spec.s"}],"schema":{"openAPIV3Schema":{"type":"object","properties":{"spec":{"type":"object","properties":{"n":{"type":"integer","minimum":1,"default":3},"s":{"type":"string","pattern":"^[a-z]+$","maxLength":5},"l":{"type":"array","x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["a"],"items":{"type":"object","required":["a"],"properties":{"a":{"type":"string"},"n":{"type":"integer"}}}},"x":{"x-kubernetes-preserve-unknown-fields":true,"type":"object"},"i":{"x-kubernetes-int-or-string":true}}},"status":{"type":"object","properties":{"n":{"type":"integer"}}}}}}},{"name":"v2","served":true,"storage":false,"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}"#;
-/// An object of it.
+/// A CRD that uses every kind of schema feature.
+pub(super) const CRD: &str = r#"{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"things.example.com"},"spec":{"group":"example.com","names":{"plural":"things","singular":"thing","kind":"Thing","listKind":"ThingList"},"scope":"Namespaced","versions":[{"name":"v1","served":true,"storage":true,"subresources":{"status":{},"scale":{"specReplicasPath":".spec.n","statusReplicasPath":".status.n"}},"additionalPrinterColumns":[{"name":"N","type":"integer","jsonPath":".spec.l[?(@.a==\"b\")].n"}],"selectableFields":[{"jsonPath":".spec.s"}],"schema":{"openAPIV3Schema":{"type":"object","properties":{"spec":{"type":"object","properties":{"n":{"type":"integer","minimum":1,"default":3},"s":{"type":"string","pattern":"^[a-z]+$","maxLength":5},"l":{"type":"array","x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["a"],"items":{"type":"object","required":["a"],"properties":{"a":{"type":"string"},"n":{"type":"integer"}}}},"x":{"x-kubernetes-preserve-unknown-fields":true,"type":"object"},"i":{"x-kubernetes-int-or-string":true}}},"status":{"type":"object","properties":{"n":{"type":"integer"}}}}}}},{"name":"v2","served":true,"storage":false,"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}"#;
+/// A custom resource of that CRD.
 const THING: &str = r#"{"apiVersion":"example.com/v1","kind":"Thing","metadata":{"name":"thing"},"spec":{"n":2,"s":"abc","l":[{"a":"b","n":1},{"a":"c"}],"x":{"y":[null,{"z":1}]},"i":"25%"}}"#;
 
 /// All resources.
@@ -26,7 +26,7 @@ pub(super) struct Resource {
     pub(super) plural: String,
     pub(super) is_namespaced: bool,
     pub(super) parts: Vec<String>,
-    /// Upstream's object of the kind, as JSON, YAML and protobuf; empty where there is none.
+    /// Kubernetes' sample of the kind as JSON, YAML and protobuf; empty if there is none.
     pub(super) samples: [Vec<u8>; 3],
 }
 
@@ -43,8 +43,8 @@ impl Resource {
             .collect()
     }
 
-    /// Whether all there is of it was made by those who try the server, so that it may be deleted.
-    pub(super) fn is_made_here(&self) -> bool {
+    /// Whether all its objects come from the fuzzer, and so may be deleted.
+    pub(super) fn is_disposable(&self) -> bool {
         let is_of_cluster = self.base.contains("rbac.authorization.k8s.io") && !self.is_namespaced;
         let is_kept = matches!(
             &*self.plural,
@@ -55,7 +55,7 @@ impl Resource {
 }
 
 impl Resources {
-    /// Those that a server tells of.
+    /// Reads the resources from discovery.
     pub(super) fn of(client: &Client) -> Self {
         let samples = samples();
         let groups = client.get("/apis").value();
@@ -68,8 +68,8 @@ impl Resources {
         );
         let mut all: Vec<Resource> = Vec::new();
         for base in bases {
-            let told = client.get(&base).value();
-            for resource in told["resources"].as_array().unwrap() {
+            let received = client.get(&base).value();
+            for resource in received["resources"].as_array().unwrap() {
                 let name = resource["name"].as_str().unwrap();
                 if let Some((plural, part)) = name.split_once('/') {
                     let whole = all.iter_mut().rev().find(|one| one.plural == plural);
@@ -91,21 +91,19 @@ impl Resources {
     }
 }
 
-fn of_kind(folder: &Path, base: &str, kind: &str) -> [Vec<u8>; 3] {
+fn of_kind(dir: &Path, base: &str, kind: &str) -> [Vec<u8>; 3] {
     let group_version = match base.strip_prefix("/apis/") {
         None => "core.v1".to_owned(),
         Some(rest) => rest.replace('/', "."),
     };
-    let file = folder.join(format!("{group_version}.{kind}.json"));
+    let file = dir.join(format!("{group_version}.{kind}.json"));
     let version = base
         .trim_start_matches("/apis/")
         .trim_start_matches("/api/");
     let tree = match std::fs::read(file) {
         Ok(json) => usable(&json),
         Err(_) if kind == "CustomResourceDefinition" => {
-            let other = DEFINITION
-                .replace("thing", "other")
-                .replace("Thing", "Other");
+            let other = CRD.replace("thing", "other").replace("Thing", "Other");
             serde_json::from_str(&other).unwrap()
         }
         Err(_) if kind == "Thing" && version == "example.com/v1" => {
@@ -125,7 +123,7 @@ fn of_kind(folder: &Path, base: &str, kind: &str) -> [Vec<u8>; 3] {
     ]
 }
 
-/// An object that can be created: without what only the server says.
+/// Removes server-set fields, so that the object can be created.
 fn usable(json: &[u8]) -> Value {
     let mut object: Value = serde_json::from_slice(json).unwrap();
     if let Some(metadata) = object["metadata"].as_object_mut() {
@@ -138,7 +136,7 @@ fn usable(json: &[u8]) -> Value {
         ] {
             metadata.remove(field);
         }
-        // Those of the samples are no names.
+        // The samples' names are invalid.
         metadata.insert("name".to_owned(), "name-value".into());
         metadata.insert("generateName".to_owned(), "generate-name-".into());
     }
@@ -146,7 +144,7 @@ fn usable(json: &[u8]) -> Value {
     object
 }
 
-/// Upstream's texts say which field they stand in (`imageValue`); few fields take capitals.
+/// Lowercases strings: the samples' values are like `imageValue`, and few fields allow capitals.
 fn plain(value: &mut Value) {
     match value {
         Value::String(text) if text.ends_with("Value") => {
@@ -158,13 +156,13 @@ fn plain(value: &mut Value) {
     }
 }
 
-/// Upstream's own objects, one of each kind, that come with its Go module.
+/// The sample objects in Kubernetes' Go module, one per kind.
 fn samples() -> PathBuf {
     let mut command = Command::new(harness::tool("go", "install Go 1.26 or newer").unwrap());
     command
         .args(["mod", "download", "-json", "k8s.io/api@v0.37.2"])
         .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("xtask/kinds"));
     let output = harness::output(&mut command, crate::LIMIT).unwrap();
-    let told: Value = serde_json::from_slice(&output.stdout).unwrap();
-    Path::new(told["Dir"].as_str().unwrap()).join("testdata/HEAD")
+    let received: Value = serde_json::from_slice(&output.stdout).unwrap();
+    Path::new(received["Dir"].as_str().unwrap()).join("testdata/HEAD")
 }

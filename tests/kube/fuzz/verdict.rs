@@ -1,4 +1,4 @@
-//! Whether an answer can be.
+//! Decides whether a response to a fuzzed request is acceptable.
 
 use std::io;
 use std::time::Duration;
@@ -8,37 +8,42 @@ use serde_json::Value;
 use super::request::Request;
 use crate::wire::Reply;
 
-/// No answer may take longer, on a machine that does much else: reads of the future wait for three seconds.
-const LONGEST: Duration = Duration::from_secs(20);
+/// The response time limit. It allows for a busy machine, and for reads at a future resourceVersion, which wait three
+/// seconds.
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(20);
 
-/// What everybody may see.
-const OPEN: [&str; 2] = ["/version", "/healthz"];
+/// Paths that anonymous clients may read.
+const PUBLIC_PATHS: [&str; 2] = ["/version", "/healthz"];
 
 /// Whether a response is acceptable.
 pub(super) enum Verdict {
-    Right,
+    Valid,
     /// With the reason.
-    Wrong(String),
+    Invalid(String),
 }
 
 impl Verdict {
     pub(super) fn of(request: &Request, outcome: &io::Result<Reply>, took: Duration) -> Self {
         let reply = match outcome {
-            // What is no request may be hung up on, or waited for.
-            Err(_) if request.is_raw => return Self::Right,
-            Err(error) => return Self::Wrong(format!("no answer: {error}")),
+            // Malformed HTTP may get a closed connection or no response.
+            Err(_) if request.is_raw => return Self::Valid,
+            Err(error) => return Self::Invalid(format!("no response: {error}")),
             Ok(reply) => reply,
         };
-        let is_open = OPEN
+        let is_open = PUBLIC_PATHS
             .iter()
             .any(|open| request.path.trim_end_matches('/') == *open);
-        if request.is_of_nobody && (200..400).contains(&reply.code) && !is_open && !request.is_raw {
-            return Self::Wrong(format!("nobody was let: {}: {}", reply.code, reply.text()));
+        if request.is_anonymous && (200..400).contains(&reply.code) && !is_open && !request.is_raw {
+            return Self::Invalid(format!(
+                "an anonymous request was allowed: {}: {}",
+                reply.code,
+                reply.text()
+            ));
         }
-        if took > LONGEST {
-            return Self::Wrong(format!("it took {took:?}"));
+        if took > RESPONSE_TIME_MAX {
+            return Self::Invalid(format!("it took {took:?}"));
         }
-        // Of what may be a watch only the head is read.
+        // Only the head of a possible watch is read.
         let is_known = match request.is_watch() || request.method == "HEAD" {
             true => {
                 reply.code == 504
@@ -47,29 +52,29 @@ impl Verdict {
                         && (request.query.contains("resourceVersion")
                             || names_no_resource(request)))
             }
-            false => is_told(request, reply),
+            false => is_expected_error(request, reply),
         };
         if reply.code >= 500 && !is_known {
-            return Self::Wrong(format!("{}: {}", reply.code, reply.text()));
+            return Self::Invalid(format!("{}: {}", reply.code, reply.text()));
         }
-        // A refusal says what it is.
+        // A JSON error body must repeat the status code.
         let is_json = reply.header("content-type").starts_with("application/json");
         if reply.code >= 400 && is_json && !request.is_watch() && request.method != "HEAD" {
-            let told: Option<Value> = serde_json::from_slice(&reply.body).ok();
-            let code = told.as_ref().map(|told| &told["code"]);
+            let received: Option<Value> = serde_json::from_slice(&reply.body).ok();
+            let code = received.as_ref().map(|received| &received["code"]);
             if code != Some(&reply.code.into()) {
-                return Self::Wrong(format!("{}: {}", reply.code, reply.text()));
+                return Self::Invalid(format!("{}: {}", reply.code, reply.text()));
             }
         }
-        Self::Right
+        Self::Valid
     }
 }
 
-/// Those that upstream answers likewise.
-fn is_told(request: &Request, reply: &Reply) -> bool {
+/// Whether kube-apiserver returns this server error too.
+fn is_expected_error(request: &Request, reply: &Reply) -> bool {
     let text = reply.text();
     match reply.code {
-        // Neither is an error that upstream has a reason for.
+        // Kubernetes returns neither of these errors with a reason.
         500 if text.contains("InternalError") => false,
         500 if request.is_strategic() || names_no_resource(request) => true,
         500 if text.contains("strconv.ParseUint") || text.contains("content is not a list") => true,
@@ -83,7 +88,7 @@ fn is_told(request: &Request, reply: &Reply) -> bool {
     }
 }
 
-/// Whether the request goes on to a Service, pod or kubelet. None of them has a backend here.
+/// Whether the request is proxied to a Service, pod or kubelet. None of them has a backend here.
 fn is_proxied(request: &Request) -> bool {
     let mut segments = request.path.split('/');
     segments.any(|segment| matches!(segment, "proxy" | "log" | "exec" | "attach" | "portforward"))

@@ -1,13 +1,13 @@
-//! Bodies that are small to send and large to read.
+//! Small bodies that expand when they are decoded.
 
 use super::*;
 
 #[test]
-fn bombs_do_not_go_off() {
-    let scene = Scene::new();
+fn expanding_bodies_are_bounded() {
+    let fixture = Fixture::new();
     let post = |media: &str, body: &[u8]| {
         let media = format!("Content-Type: {media}");
-        scene.admin.send("POST", MAPS, &[&media], body)
+        fixture.admin.send("POST", MAPS, &[&media], body)
     };
     let json = "application/json";
     let refused = |media: &str, body: &[u8], codes: &[u16]| {
@@ -22,7 +22,7 @@ fn bombs_do_not_go_off() {
         assert_eq!(reply.value()["code"], reply.code);
         assert!(began.elapsed() < LIMIT, "{:?}", began.elapsed());
     };
-    // More than a body may hold, whether it says so before or not.
+    // Over the body size limit, with and without Content-Length.
     let long = vec![b' '; 3 * 1024 * 1024 + 1];
     let reply = post(json, &long);
     assert_eq!(reply.code, 413, "{}", reply.text());
@@ -31,8 +31,7 @@ fn bombs_do_not_go_off() {
         "Request entity too large: limit is 3145728"
     );
     assert_eq!(reply.value()["reason"], "RequestEntityTooLarge");
-    // As much as it may hold, of nothing but depth.
-    // Nested lists are also too many items.
+    // Maximum nesting within the size limit. Nested lists also exceed the item limit.
     for (open, close, code) in [("[", "]", 413), ("{\"a\":", "}", 400)] {
         let depth = 1_000_000 / open.len();
         let deep = open.repeat(depth) + "1" + &close.repeat(depth);
@@ -58,23 +57,23 @@ fn bombs_do_not_go_off() {
         .replace("x]\n", "x]}\n")
         + "<<: *a11\n";
     refused("application/yaml", merged.as_bytes(), &[400, 413]);
-    // Nothing is unpacked that was packed.
+    // Compressed bodies are not decompressed.
     let mut packed = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3];
     packed.extend([0; 1000]);
-    let reply = scene.admin.send(
+    let reply = fixture.admin.send(
         "POST",
         MAPS,
         &["Content-Type: application/json", "Content-Encoding: gzip"],
         &packed,
     );
     assert_eq!(reply.code, 400, "{}", reply.text());
-    // Many fields of no meaning, and the same one many times.
+    // Many unknown fields, and many duplicates of one field.
     let many: Vec<String> = (0..200_000)
         .map(|number| format!("\"f{number}\":1"))
         .collect();
     let strict = format!("{MAPS}?fieldValidation=Strict");
     let body = format!("{{{}}}", many.join(","));
-    let reply = scene.admin.send(
+    let reply = fixture.admin.send(
         "POST",
         &strict,
         &["Content-Type: application/json"],
@@ -82,7 +81,7 @@ fn bombs_do_not_go_off() {
     );
     assert_eq!(reply.code, 400);
     assert!(reply.body.len() < 100_000, "{}", reply.body.len());
-    let reply = scene.admin.send(
+    let reply = fixture.admin.send(
         "POST",
         MAPS,
         &["Content-Type: application/json"],
@@ -91,23 +90,23 @@ fn bombs_do_not_go_off() {
     assert!(reply.headers.len() < 200, "{}", reply.headers.len());
     let twice = format!("{{{}}}", vec!["\"data\":{\"a\":\"b\"}"; 150_000].join(","));
     refused(json, twice.as_bytes(), &[400, 422]);
-    // A message of protobuf that says to be larger than it is, and one that is nested in itself.
+    // A protobuf message with an overstated length, and a deeply nested one.
     let mut nested = b"k8s\0\x0a\x0f\x0a\x02v1\x12\x09ConfigMap\x12".to_vec();
     nested.extend([0xff, 0xff, 0xff, 0xff, 0x0f]);
     refused("application/vnd.kubernetes.protobuf", &nested, &[400]);
     nested.extend(vec![0x0a; 1_000_000]);
     refused("application/vnd.kubernetes.protobuf", &nested, &[400]);
-    scene.ends("bombs");
+    fixture.finish("bombs");
 }
 
 #[test]
 fn list_items_and_warnings_are_limited() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let send = |method: &str, path: &str, media: &str, metadata: Value| {
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
         let media = format!("Content-Type: application/{media}");
         let body = object.to_string();
-        scene.admin.send(method, path, &[&media], body.as_bytes())
+        fixture.admin.send(method, path, &[&media], body.as_bytes())
     };
     let one = format!("{MAPS}/before?fieldManager=me");
     for (method, path, media) in [
@@ -132,25 +131,25 @@ fn list_items_and_warnings_are_limited() {
         assert!((count.min(80)..100).contains(&reply.headers.len()));
         assert!(format!("{:?}", reply.headers).len() < 10_000);
     }
-    scene.ends("items");
+    fixture.finish("items");
 }
 
 #[test]
-fn patches_do_not_grow_what_they_change() {
-    let scene = Scene::new();
+fn patches_cannot_grow_an_object_without_bound() {
+    let fixture = Fixture::new();
     let value = "x".repeat(100_000);
-    scene.admin.make(
+    fixture.admin.make(
         MAPS,
         &json!({"metadata": {"name": "seed"}, "data": {"a": value}}),
     );
     let one = format!("{MAPS}/seed");
     let patch = |media: &str, body: &Value| {
         let media = format!("Content-Type: {media}");
-        scene
+        fixture
             .admin
             .send("PATCH", &one, &[&media], body.to_string().as_bytes())
     };
-    // Each copies all there is.
+    // Each operation doubles the data.
     let copies: Vec<Value> = (0..64)
         .map(|number| json!({"op": "copy", "from": "", "path": format!("/c{number}")}))
         .collect();
@@ -180,7 +179,7 @@ fn patches_do_not_grow_what_they_change() {
     ] {
         let header = format!("Content-Type: {media}");
         let path = format!("{one}?fieldManager=me");
-        let reply = scene
+        let reply = fixture
             .admin
             .send("PATCH", &path, &[&header], deep.as_bytes());
         assert!(
@@ -190,16 +189,16 @@ fn patches_do_not_grow_what_they_change() {
             reply.text()
         );
     }
-    scene.ends("patches");
+    fixture.finish("patches");
 }
 
-/// What is long costs as much as it is long, not as its square.
+/// Merging must take linear time, not quadratic.
 #[test]
 fn long_lists_are_merged_in_time() {
-    let scene = Scene::within("60s");
-    // Variables of pods cannot be changed, those of a template can.
+    let fixture = Fixture::within("60s");
+    // A pod's `env` is immutable, but a PodTemplate's is not.
     let path = "/api/v1/namespaces/work/podtemplates";
-    let made = |letter: &str, count: usize| {
+    let created = |letter: &str, count: usize| {
         let env: Vec<Value> = (0..count)
             .map(|number| json!({"name": format!("{letter}{number}"), "value": "v"}))
             .collect();
@@ -213,7 +212,7 @@ fn long_lists_are_merged_in_time() {
     let count = 3000;
     let done = |what: &str, method: &str, path: &str, media: &str, body: &Value| {
         let media = format!("Content-Type: {media}");
-        let reply = scene
+        let reply = fixture
             .admin
             .send(method, path, &[&media], body.to_string().as_bytes());
         assert!(
@@ -229,10 +228,16 @@ fn long_lists_are_merged_in_time() {
         "POST",
         path,
         "application/json",
-        &made("a", count),
+        &created("a", count),
     );
-    done("update", "PUT", &one, "application/json", &made("b", count));
-    let patch = |letter: &str| json!({"template": made(letter, count)["template"]});
+    done(
+        "update",
+        "PUT",
+        &one,
+        "application/json",
+        &created("b", count),
+    );
+    let patch = |letter: &str| json!({"template": created(letter, count)["template"]});
     done(
         "strategic",
         "PATCH",
@@ -253,14 +258,14 @@ fn long_lists_are_merged_in_time() {
         "PATCH",
         &apply,
         "application/apply-patch+yaml",
-        &made("e", count),
+        &created("e", count),
     );
     done(
         "apply again",
         "PATCH",
         &apply,
         "application/apply-patch+yaml",
-        &made("f", count),
+        &created("f", count),
     );
     let front: Vec<Value> = (0..9999)
         .map(|number| json!({"op": "add", "path": "/template/spec/containers/0/env/0", "value": {"name": format!("g{number}")}}))
@@ -272,5 +277,5 @@ fn long_lists_are_merged_in_time() {
         "application/json-patch+json",
         &json!(front),
     );
-    scene.ends("long lists");
+    fixture.finish("long lists");
 }

@@ -1,8 +1,8 @@
-//! HTTP/2 that is misused.
+//! HTTP/2 abuse.
 
 use super::*;
 
-/// How HTTP/2 connections begin, with empty settings.
+/// The HTTP/2 connection preface, with empty settings.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 const HEADERS: u8 = 1;
 const RESET: u8 = 3;
@@ -43,60 +43,60 @@ fn list() -> Vec<u8> {
     ])
 }
 
-/// Sends pieces for as long as the server takes them; how many it took.
-fn send(wire: &mut Wire, pieces: impl Iterator<Item = Vec<u8>>) -> usize {
+/// Sends chunks until a write fails, and returns how many were sent.
+fn send(wire: &mut Wire, chunks: impl Iterator<Item = Vec<u8>>) -> usize {
     wire.write(PREFACE).unwrap();
-    pieces.take_while(|piece| wire.write(piece).is_ok()).count()
+    chunks.take_while(|chunk| wire.write(chunk).is_ok()).count()
 }
 
-fn connect(scene: &Scene) -> Wire {
-    let authority = &scene.cluster.certificates().ca.cert_pem;
-    let identity = scene.cluster.admin_identity();
-    let client = Client::with_protocol(&scene.cluster.address, authority, Some(&identity), b"h2");
+fn connect(fixture: &Fixture) -> Wire {
+    let ca = &fixture.cluster.certificates().ca.cert_pem;
+    let identity = fixture.cluster.admin_identity();
+    let client = Client::with_protocol(&fixture.cluster.address, ca, Some(&identity), b"h2");
     client.connect().unwrap()
 }
 
 #[test]
-fn streams_that_are_reset_at_once_end_the_connection() {
-    let scene = Scene::new();
+fn rapid_reset_closes_the_connection() {
+    let fixture = Fixture::new();
     let request = list();
     let mut held = Vec::new();
     for _ in 0..8 {
-        let mut wire = connect(&scene);
-        let pieces = (0..50_000_u32).map(|number| {
+        let mut wire = connect(&fixture);
+        let chunks = (0..50_000_u32).map(|number| {
             let stream = 2 * number + 1;
-            let mut piece = frame(HEADERS, END_HEADERS | END_STREAM, stream, &request);
-            piece.extend(frame(RESET, 0, stream, &8_u32.to_be_bytes()));
-            piece
+            let mut chunk = frame(HEADERS, END_HEADERS | END_STREAM, stream, &request);
+            chunk.extend(frame(RESET, 0, stream, &8_u32.to_be_bytes()));
+            chunk
         });
-        let taken = send(&mut wire, pieces);
-        assert!(taken < 50_000, "all of them were taken");
+        let taken = send(&mut wire, chunks);
+        assert!(taken < 50_000, "all streams were accepted");
         held.push(wire);
-        scene.serves(&format!("meanwhile-{}", held.len()));
+        fixture.serves(&format!("meanwhile-{}", held.len()));
     }
     drop(held);
-    scene.ends("rapid reset");
+    fixture.finish("rapid reset");
 }
 
 #[test]
-fn floods_of_frames_are_ended() {
-    let scene = Scene::new();
+fn frame_floods_close_the_connection() {
+    let fixture = Fixture::new();
     let part = vec![0x40; 16_000];
     let mut endless = vec![frame(HEADERS, 0, 1, &part)];
     endless.extend((0..2000).map(|_| frame(CONTINUATION, 0, 1, &part)));
-    let mut wire = connect(&scene);
+    let mut wire = connect(&fixture);
     let taken = send(&mut wire, endless.into_iter());
-    assert!(taken < 2000, "{taken} frames of one header were taken");
-    // Answers to these pile up for whoever does not read them.
+    assert!(taken < 2000, "{taken} frames of one header were accepted");
+    // The acknowledgements queue up if the client does not read them.
     for kind in [PING, SETTINGS] {
         let payload = if kind == PING { vec![0; 8] } else { Vec::new() };
-        let mut wire = connect(&scene);
-        let pieces = (0..200_000).map(|_| frame(kind, 0, 0, &payload));
-        let _ = send(&mut wire, pieces);
-        scene.serves(&format!("meanwhile-{kind}"));
+        let mut wire = connect(&fixture);
+        let chunks = (0..200_000).map(|_| frame(kind, 0, 0, &payload));
+        let _ = send(&mut wire, chunks);
+        fixture.serves(&format!("meanwhile-{kind}"));
     }
-    // More streams than one connection may have, each with a body that does not come.
-    let mut wire = connect(&scene);
+    // More streams than a connection may have, each with a body that never arrives.
+    let mut wire = connect(&fixture);
     let post = block(&[
         (":method", "POST"),
         (":scheme", "https"),
@@ -104,9 +104,10 @@ fn floods_of_frames_are_ended() {
         (":path", MAPS),
         ("content-type", "application/json"),
     ]);
-    let pieces = (0..5000_u32).map(|number| frame(HEADERS, END_HEADERS, 2 * number + 1, &post));
-    let _ = send(&mut wire, pieces);
-    scene.serves("streams");
-    assert!(eventually(LIMIT, || scene.cluster.memory() < scene.before + GROWTH_MAX));
-    scene.ends("floods");
+    let chunks = (0..5000_u32).map(|number| frame(HEADERS, END_HEADERS, 2 * number + 1, &post));
+    let _ = send(&mut wire, chunks);
+    fixture.serves("streams");
+    assert!(eventually(LIMIT, || fixture.cluster.memory()
+        < fixture.before + GROWTH_MAX));
+    fixture.finish("floods");
 }

@@ -1,4 +1,4 @@
-//! Clients that take their time.
+//! Slow clients.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -10,20 +10,20 @@ use super::*;
 const MANY: usize = 100;
 
 #[test]
-fn slow_clients_keep_nobody_waiting() {
-    let scene = Scene::new();
-    let nobody = scene.cluster.client(None);
+fn slow_clients_do_not_block_others() {
+    let fixture = Fixture::new();
+    let anonymous = fixture.cluster.client(None);
     let mut held = Vec::new();
     let mut silent = Vec::new();
     for number in 0..MANY {
         // No handshake, or the beginning of one.
-        let mut socket = TcpStream::connect(&scene.cluster.address).unwrap();
+        let mut socket = TcpStream::connect(&fixture.cluster.address).unwrap();
         if number % 2 == 0 {
             socket.write_all(&[22, 3, 1, 2]).unwrap();
         }
         silent.push(socket);
         for begin in ["", "G", "GET /healthz HTTP/1.1\r\nHost: x\r\nX: "] {
-            let mut wire = nobody.connect().unwrap();
+            let mut wire = anonymous.connect().unwrap();
             // Nothing is sent before the handshake is over.
             wire.write(begin.as_bytes()).unwrap();
             held.push(wire);
@@ -32,14 +32,14 @@ fn slow_clients_keep_nobody_waiting() {
     let long = "Content-Length: 1000000\r\nContent-Type: application/json\r\n";
     let mut bodies: Vec<Wire> = (0..MANY)
         .map(|_| {
-            let mut wire = scene.admin.connect().unwrap();
+            let mut wire = fixture.admin.connect().unwrap();
             let head = format!("POST {MAPS} HTTP/1.1\r\nHost: x\r\n{long}\r\n{{");
             wire.write(head.as_bytes()).unwrap();
             wire
         })
         .collect();
-    scene.serves("meanwhile");
-    // A byte now and then does not help: the time is up when it is up.
+    fixture.serves("meanwhile");
+    // Trickling bytes does not extend the timeout.
     let began = Instant::now();
     for wire in &mut bodies {
         let _ = wire.write(b" ");
@@ -55,49 +55,49 @@ fn slow_clients_keep_nobody_waiting() {
     }
     assert!(began.elapsed() < LIMIT, "{:?}", began.elapsed());
     for wire in &mut bodies {
-        assert!(hangs_up(wire, LIMIT));
+        assert!(is_closed(wire, LIMIT));
     }
-    // Whoever does not begin to speak TLS is hung up on after ten seconds.
+    // The TLS handshake times out after ten seconds.
     for socket in &mut silent {
         socket.set_read_timeout(Some(LIMIT)).unwrap();
         let mut rest = Vec::new();
         let ended = socket.read_to_end(&mut rest);
         assert!(
             !ended.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock),
-            "it is still waited for"
+            "the connection is still open"
         );
     }
     drop(held);
-    scene.ends("slow clients");
+    fixture.finish("slow clients");
 }
 
 #[test]
-fn bodies_and_headers_without_end_are_ended() {
-    let scene = Scene::new();
-    let piece = format!("10000\r\n{}\r\n", " ".repeat(0x10000));
-    let mut wire = scene.admin.connect().unwrap();
+fn endless_bodies_and_headers_are_cut_off() {
+    let fixture = Fixture::new();
+    let chunk = format!("10000\r\n{}\r\n", " ".repeat(0x10000));
+    let mut wire = fixture.admin.connect().unwrap();
     let head = format!(
         "POST {MAPS} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nContent-Type: application/json\r\n\r\n"
     );
     wire.write(head.as_bytes()).unwrap();
     let mut sent = 0;
-    // After what a body may hold the server has heard enough.
-    while sent < 1000 && wire.write(piece.as_bytes()).is_ok() {
+    // The server stops reading at the body size limit.
+    while sent < 1000 && wire.write(chunk.as_bytes()).is_ok() {
         sent += 1;
     }
-    assert!(sent < 1000, "{sent} pieces were taken");
+    assert!(sent < 1000, "{sent} chunks were accepted");
     if let Ok(reply) = wire.reply("POST") {
         assert_eq!(reply.code, 413, "{}", reply.text());
     }
-    let mut wire = scene.admin.connect().unwrap();
+    let mut wire = fixture.admin.connect().unwrap();
     wire.write(b"GET /healthz HTTP/1.1\r\nHost: x\r\n").unwrap();
     let header = format!("X-{}: {}\r\n", "a".repeat(1000), "b".repeat(7000));
     let mut sent = 0;
     while sent < 2000 && wire.write(header.as_bytes()).is_ok() {
         sent += 1;
     }
-    assert!(sent < 2000, "{sent} headers were taken");
-    let mut wire = scene.admin.connect().unwrap();
+    assert!(sent < 2000, "{sent} headers were accepted");
+    let mut wire = fixture.admin.connect().unwrap();
     let many: String = (0..5000)
         .map(|number| format!("X-{number}: y\r\n"))
         .collect();
@@ -107,22 +107,22 @@ fn bodies_and_headers_without_end_are_ended() {
     {
         assert_eq!(reply.code, 431, "{}", reply.text());
     }
-    let mut wire = scene.admin.connect().unwrap();
+    let mut wire = fixture.admin.connect().unwrap();
     let path = format!("/api/v1/pods?labelSelector={}", "a,".repeat(500_000));
     if wire
-        .write(&scene.admin.request("GET", &path, &[], b""))
+        .write(&fixture.admin.request("GET", &path, &[], b""))
         .is_ok()
         && let Ok(reply) = wire.reply("GET")
     {
         assert!(matches!(reply.code, 400 | 414 | 431), "{}", reply.code);
     }
-    scene.ends("without end");
+    fixture.finish("endless requests");
 }
 
 #[test]
-fn large_bodies_that_come_slowly_are_not_all_waited_for() {
+fn slow_large_bodies_are_not_all_buffered() {
     // The first bodies must not time out before the others have arrived.
-    let scene = Scene::within("10s");
+    let fixture = Fixture::within("10s");
     let most = vec![b' '; 3 * 1024 * 1024 - 1];
     let head = format!(
         "POST {MAPS} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
@@ -130,23 +130,23 @@ fn large_bodies_that_come_slowly_are_not_all_waited_for() {
     );
     let mut held: Vec<Wire> = (0..100)
         .map(|_| {
-            let mut wire = scene.admin.connect().unwrap();
+            let mut wire = fixture.admin.connect().unwrap();
             wire.write(head.as_bytes()).unwrap();
-            // Some are refused on the way.
+            // Some are rejected during the upload.
             let _ = wire.write(&most);
             wire
         })
         .collect();
-    scene.serves("meanwhile");
-    let with = scene.cluster.memory();
+    fixture.serves("meanwhile");
+    let with = fixture.cluster.memory();
     assert!(
-        with < scene.before + GROWTH_MAX,
+        with < fixture.before + GROWTH_MAX,
         "{} MiB",
         with / 1024 / 1024
     );
     let mut codes = std::collections::BTreeMap::new();
     for wire in &mut held {
-        // Whoever was refused and still sent was hung up on.
+        // A rejected client that kept sending was disconnected.
         let code = wire.reply("POST").map_or(0, |reply| reply.code);
         *codes.entry(code).or_insert(0) += 1;
     }
@@ -157,5 +157,5 @@ fn large_bodies_that_come_slowly_are_not_all_waited_for() {
     );
     assert!(codes.contains_key(&504) && codes.len() > 1, "{codes:?}");
     drop(held);
-    scene.ends("large bodies");
+    fixture.finish("large bodies");
 }

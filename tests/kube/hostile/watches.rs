@@ -1,4 +1,4 @@
-//! Watches: a thousand of them, and those that nobody reads.
+//! Many watches, and unread watches.
 
 use super::*;
 
@@ -12,29 +12,29 @@ fn begin(client: &Client, path: &str) -> Wire {
 }
 
 #[test]
-fn a_thousand_watches_hear_of_everything() {
-    let scene = Scene::new();
-    let list = scene.admin.get(MAPS).value();
+fn a_thousand_watches_get_every_event() {
+    let fixture = Fixture::new();
+    let list = fixture.admin.get(MAPS).value();
     let revision = list["metadata"]["resourceVersion"].as_str().unwrap();
     let path = format!("{MAPS}?watch=1&resourceVersion={revision}");
-    let mut watches: Vec<Wire> = (0..MANY).map(|_| begin(&scene.admin, &path)).collect();
+    let mut watches: Vec<Wire> = (0..MANY).map(|_| begin(&fixture.admin, &path)).collect();
     for wire in &mut watches {
         assert_eq!(wire.head().unwrap().code, 200);
     }
-    let with = scene.cluster.memory();
+    let with = fixture.cluster.memory();
     println!(
         "a watch takes {} KiB",
-        (with - scene.before) / 1024 / MANY as u64
+        (with - fixture.before) / 1024 / MANY as u64
     );
     for number in 0..20 {
-        scene.serves(&format!("n{number}"));
+        fixture.serves(&format!("n{number}"));
     }
     for wire in &mut watches {
-        let mut told = Vec::new();
-        while told.iter().filter(|byte| **byte == b'\n').count() < 20 {
-            told.extend(wire.chunk().unwrap());
+        let mut received = Vec::new();
+        while received.iter().filter(|byte| **byte == b'\n').count() < 20 {
+            received.extend(wire.chunk().unwrap());
         }
-        let names: Vec<Value> = String::from_utf8_lossy(&told)
+        let names: Vec<Value> = String::from_utf8_lossy(&received)
             .lines()
             .map(|line| {
                 serde_json::from_str::<Value>(line).unwrap()["object"]["metadata"]["name"].clone()
@@ -44,23 +44,23 @@ fn a_thousand_watches_hear_of_everything() {
         assert_eq!(names, expected);
     }
     drop(watches);
-    scene.ends("a thousand watches");
+    fixture.finish("a thousand watches");
 }
 
 #[test]
-fn watches_that_nobody_reads_cost_next_to_nothing() {
-    let scene = Scene::new();
+fn unread_watches_use_little_memory() {
+    let fixture = Fixture::new();
     let value = "x".repeat(50_000);
     let object = |number: usize| json!({"metadata": {"name": "large"}, "data": {"v": value, "n": number.to_string()}});
-    scene.admin.make(MAPS, &object(0));
+    fixture.admin.make(MAPS, &object(0));
     let path = format!("{MAPS}?watch=1");
-    let watches: Vec<Wire> = (0..50).map(|_| begin(&scene.admin, &path)).collect();
-    let mut reading = begin(&scene.admin, &path);
+    let watches: Vec<Wire> = (0..50).map(|_| begin(&fixture.admin, &path)).collect();
+    let mut reading = begin(&fixture.admin, &path);
     assert_eq!(reading.head().unwrap().code, 200);
-    // So much that the ring of events does not hold it.
+    // More than the watch cache's event buffer holds.
     let one = format!("{MAPS}/large");
     let writer = {
-        let (admin, one) = (scene.admin.clone(), one.clone());
+        let (admin, one) = (fixture.admin.clone(), one.clone());
         let objects: Vec<Value> = (1..=2500).map(object).collect();
         std::thread::spawn(move || {
             let mut wire = admin.connect().unwrap();
@@ -72,7 +72,7 @@ fn watches_that_nobody_reads_cost_next_to_nothing() {
             }
         })
     };
-    // Whoever reads hears of the last of them.
+    // The reading watcher gets the last event.
     let mut line = Vec::new();
     let mut last = Value::Null;
     while last != "2500" {
@@ -86,25 +86,25 @@ fn watches_that_nobody_reads_cost_next_to_nothing() {
         }
     }
     writer.join().unwrap();
-    scene.serves("meanwhile");
-    let with = scene.cluster.memory();
+    fixture.serves("meanwhile");
+    let with = fixture.cluster.memory();
     assert!(
-        with < scene.before + GROWTH_MAX,
+        with < fixture.before + GROWTH_MAX,
         "{} MiB",
         with / 1024 / 1024
     );
-    // Whoever begins to read is told that it was left behind, or all there was.
+    // A late reader gets either an expiry error or all events.
     let mut slow = watches.into_iter().next().unwrap();
     assert_eq!(slow.head().unwrap().code, 200);
-    let mut told = Vec::new();
-    let is_told = |told: &[u8]| {
-        let text = String::from_utf8_lossy(told);
+    let mut received = Vec::new();
+    let is_complete = |received: &[u8]| {
+        let text = String::from_utf8_lossy(received);
         text.contains("too old resource version") || text.contains("\"n\":\"2500\"")
     };
-    while !is_told(&told[told.len().saturating_sub(120_000)..]) {
+    while !is_complete(&received[received.len().saturating_sub(120_000)..]) {
         let chunk = slow.chunk().unwrap();
-        assert!(!chunk.is_empty(), "the watch has ended without a word");
-        told.extend(chunk);
+        assert!(!chunk.is_empty(), "the watch ended without an error");
+        received.extend(chunk);
     }
-    scene.ends("watches that nobody reads");
+    fixture.finish("unread watches");
 }

@@ -1,13 +1,13 @@
-//! Who shows nothing sees how the server is, and nothing of what it holds.
+//! Anonymous clients can read health and version, but no objects.
 
 use super::*;
 
 #[test]
-fn nobody_sees_health_and_version_only() {
-    let scene = Scene::with_work();
-    let nobody = scene.cluster.client(None);
+fn anonymous_clients_see_only_health_and_version() {
+    let fixture = Fixture::with_work();
+    let anonymous = fixture.cluster.client(None);
     for path in ["/healthz", "/livez", "/readyz", "/version", "/version/"] {
-        let_in(&nobody.get(path));
+        allowed(&anonymous.get(path));
     }
     for path in [
         "/",
@@ -24,46 +24,46 @@ fn nobody_sees_health_and_version_only() {
         "/openid/v1/jwks",
     ] {
         let why = format!("forbidden: User \"system:anonymous\" cannot get path \"{path}\"");
-        let reply = nobody.get(path);
+        let reply = anonymous.get(path);
         forbidden(&reply, &why);
         assert_eq!(reply.value()["details"], json!({}));
     }
     let user = "User \"system:anonymous\" cannot";
-    let reply = nobody.get("/api/v1/namespaces");
-    let told: Value = serde_json::from_str(
+    let reply = anonymous.get("/api/v1/namespaces");
+    let received: Value = serde_json::from_str(
         r#"{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":"namespaces is forbidden: User \"system:anonymous\" cannot list resource \"namespaces\" in API group \"\" at the cluster scope","reason":"Forbidden","details":{"kind":"namespaces"},"code":403}"#,
     )
     .unwrap();
-    assert_eq!(reply.value(), told);
+    assert_eq!(reply.value(), received);
     assert_eq!(reply.header("content-type"), "application/json");
     forbidden(
-        &nobody.get("/api/v1/namespaces/work/secrets/own"),
+        &anonymous.get("/api/v1/namespaces/work/secrets/own"),
         &format!(
             "secrets \"own\" is forbidden: {user} get resource \"secrets\" in API group \"\" in the namespace \"work\""
         ),
     );
-    // What is not there is not told apart from what is.
+    // Missing and existing objects are indistinguishable.
     forbidden(
-        &nobody.get("/api/v1/namespaces/work/secrets/none"),
+        &anonymous.get("/api/v1/namespaces/work/secrets/none"),
         &format!(
             "secrets \"none\" is forbidden: {user} get resource \"secrets\" in API group \"\" in the namespace \"work\""
         ),
     );
     forbidden(
-        &nobody.get("/apis/none.example/v1/things"),
+        &anonymous.get("/apis/none.example/v1/things"),
         &format!(
             "things.none.example is forbidden: {user} list resource \"things\" in API group \"none.example\" at the cluster scope"
         ),
     );
     forbidden(
-        &nobody.get("/api/v1/pods?watch=true"),
+        &anonymous.get("/api/v1/pods?watch=true"),
         &format!(
             "pods is forbidden: {user} watch resource \"pods\" in API group \"\" at the cluster scope"
         ),
     );
     let review = json!({"spec": {"nonResourceAttributes": {"path": "/", "verb": "get"}}});
     forbidden(
-        &nobody.json(
+        &anonymous.json(
             "POST",
             "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
             &review,
@@ -79,15 +79,15 @@ fn nobody_sees_health_and_version_only() {
         ("PATCH", "patch"),
     ] {
         forbidden(
-            &nobody.json(method, "/api/v1/namespaces/work/configmaps", &named("x")),
+            &anonymous.json(method, "/api/v1/namespaces/work/configmaps", &named("x")),
             &format!(
                 "configmaps is forbidden: {user} {verb} resource \"configmaps\" in API group \"\" in the namespace \"work\""
             ),
         );
     }
-    // The paths of old, and paths that are written in another way, are judged like any other.
+    // Legacy and non-canonical paths are authorized like any other.
     forbidden(
-        &nobody.get("/api/v1/watch/namespaces/work/secrets"),
+        &anonymous.get("/api/v1/watch/namespaces/work/secrets"),
         &format!(
             "secrets is forbidden: {user} watch resource \"secrets\" in API group \"\" in the namespace \"work\""
         ),
@@ -102,7 +102,7 @@ fn nobody_sees_health_and_version_only() {
         "/api/v1/./secrets",
         "/healthz/%2e%2e/api/v1/secrets",
     ] {
-        let reply = nobody.get(path);
+        let reply = anonymous.get(path);
         assert!(
             matches!(reply.code, 301 | 403),
             "{path}: {} {}",

@@ -1,46 +1,46 @@
-//! Certificates that do not count.
+//! Invalid client certificates.
 
 use std::time::{Duration, SystemTime};
 
 use super::*;
 
 #[test]
-fn certificates_are_of_an_authority_for_clients_and_in_their_time() {
-    let scene = Scene::new();
+fn certificates_need_a_trusted_ca_client_usage_and_validity() {
+    let fixture = Fixture::new();
     let path = "/api/v1/namespaces";
     let admins = ["system:masters"];
-    let show = |identity| scene.cluster.client(Some(&identity)).get(path);
-    let_in(&show(scene.clients.client("jane", &admins)));
+    let send_with = |identity| fixture.cluster.client(Some(&identity)).get(path);
+    allowed(&send_with(fixture.clients.client("jane", &admins)));
     let other = Authority::new("clients");
-    unknown(&show(other.client("jane", &admins)));
+    unauthorized(&send_with(other.client("jane", &admins)));
     let ago = |hours: u64| SystemTime::now() - Duration::from_secs(3600 * hours);
     let ahead = |hours: u64| SystemTime::now() + Duration::from_secs(3600 * hours);
-    unknown(&show(scene.clients.client_within(
+    unauthorized(&send_with(fixture.clients.client_within(
         "jane",
         &admins,
         ago(2),
         ago(1),
     )));
-    unknown(&show(scene.clients.client_within(
+    unauthorized(&send_with(fixture.clients.client_within(
         "jane",
         &admins,
         ahead(1),
         ahead(2),
     )));
-    unknown(&show(scene.clients.server("jane", &admins)));
-    // One of the proxies' authority says who proxies are, not who clients are.
-    unknown(&show(scene.proxies.client("jane", &admins)));
-    // One who is known may not everything.
+    unauthorized(&send_with(fixture.clients.server("jane", &admins)));
+    // The front-proxy CA authenticates proxies, not clients.
+    unauthorized(&send_with(fixture.proxies.client("jane", &admins)));
+    // An authenticated user still needs authorization.
     forbidden(
-        &show(scene.clients.client("jane", &["system:nobody"])),
+        &send_with(fixture.clients.client("jane", &["system:nobody"])),
         "namespaces is forbidden: User \"jane\" cannot list resource \"namespaces\" in API group \"\" at the cluster scope",
     );
-    // A certificate that does not count is outvoted by a token that does, as upstream's.
-    scene.admin.make(path, &named("work"));
-    scene
+    // As in Kubernetes, a valid token overrides an invalid certificate.
+    fixture.admin.make(path, &named("work"));
+    fixture
         .admin
         .make("/api/v1/namespaces/work/serviceaccounts", &named("robot"));
-    let client = scene.cluster.client(Some(&other.client("jane", &admins)));
-    let reply = client.bearing(&scene.token(&json!({}))).get("/api");
-    let_in(&reply);
+    let client = fixture.cluster.client(Some(&other.client("jane", &admins)));
+    let reply = client.bearing(&fixture.token(&json!({}))).get("/api");
+    allowed(&reply);
 }

@@ -1,25 +1,25 @@
-//! Nobody gets at more than they have, nor gives it away.
+//! Privilege escalation: users can neither exceed their permissions nor grant more.
 
 use super::*;
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/work";
-const WHO: &str = r#"user "system:serviceaccount:work:robot" (groups=["system:serviceaccounts" "system:serviceaccounts:work" "system:authenticated"]) is attempting to grant RBAC permissions not currently held:"#;
+const DENIAL_PREFIX: &str = r#"user "system:serviceaccount:work:robot" (groups=["system:serviceaccounts" "system:serviceaccounts:work" "system:authenticated"]) is attempting to grant RBAC permissions not currently held:"#;
 
 #[test]
 fn a_service_account_stays_within_its_role() {
-    let scene = Scene::with_work();
-    let robot = scene.robot(&json!([
+    let fixture = Fixture::with_work();
+    let robot = fixture.robot(&json!([
         {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "list"]},
         {"apiGroups": [""], "resources": ["secrets"], "resourceNames": ["mine"], "verbs": ["get", "update"]},
     ]));
     let user = "User \"system:serviceaccount:work:robot\" cannot";
-    let_in(&robot.get("/api/v1/namespaces/work/configmaps"));
-    let_in(&robot.get("/api/v1/namespaces/work/configmaps/own"));
-    let_in(&robot.get("/api/v1"));
+    allowed(&robot.get("/api/v1/namespaces/work/configmaps"));
+    allowed(&robot.get("/api/v1/namespaces/work/configmaps/own"));
+    allowed(&robot.get("/api/v1"));
     assert_eq!(robot.get("/api/v1/namespaces/work/secrets/mine").code, 404);
-    let core = |what: &str, verb: &str, resource: &str, place: &str| {
+    let core = |what: &str, verb: &str, resource: &str, scope: &str| {
         format!(
-            "{what} is forbidden: {user} {verb} resource \"{resource}\" in API group \"\" {place}"
+            "{what} is forbidden: {user} {verb} resource \"{resource}\" in API group \"\" {scope}"
         )
     };
     let work = "in the namespace \"work\"";
@@ -112,7 +112,7 @@ fn a_service_account_stays_within_its_role() {
         };
         forbidden(&reply, message);
     }
-    // A put of an object that is not there would be a create.
+    // A PUT of a missing object would be a create.
     let mut mine = named("mine");
     mine["metadata"]["namespace"] = "work".into();
     let reply = robot.json("PUT", "/api/v1/namespaces/work/secrets/mine", &mine);
@@ -121,7 +121,7 @@ fn a_service_account_stays_within_its_role() {
         &robot.get("/metrics"),
         &format!("forbidden: {user} get path \"/metrics\""),
     );
-    // As somebody else is as one may be somebody else.
+    // Impersonation needs its own permission.
     for (header, verb) in [
         ("Impersonate-User: jane", "impersonate-on:user-info:list"),
         (
@@ -139,27 +139,27 @@ fn a_service_account_stays_within_its_role() {
 }
 
 #[test]
-fn one_who_may_be_somebody_is_not_everybody() {
-    let scene = Scene::with_work();
+fn impersonation_is_limited_to_the_granted_identities() {
+    let fixture = Fixture::with_work();
     let path = "/apis/rbac.authorization.k8s.io/v1";
     let role = json!({
         "metadata": {"name": "jane"},
         "rules": [{"apiGroups": [""], "resources": ["users"], "resourceNames": ["jane"], "verbs": ["impersonate"]}],
     });
-    scene.admin.make(&format!("{path}/clusterroles"), &role);
+    fixture.admin.make(&format!("{path}/clusterroles"), &role);
     let binding = json!({
         "metadata": {"name": "jane"},
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "jane"},
         "subjects": [{"kind": "User", "apiGroup": "rbac.authorization.k8s.io", "name": "joe"}],
     });
-    scene
+    fixture
         .admin
         .make(&format!("{path}/clusterrolebindings"), &binding);
-    let joe = scene
+    let joe = fixture
         .cluster
-        .client(Some(&scene.clients.client("joe", &[])));
-    let ask = |headers: &[&str]| joe.send("GET", "/api", headers, b"");
-    let may = || ask(&["Impersonate-User: jane"]).code == 200;
+        .client(Some(&fixture.clients.client("joe", &[])));
+    let send_request = |headers: &[&str]| joe.send("GET", "/api", headers, b"");
+    let may = || send_request(&["Impersonate-User: jane"]).code == 200;
     assert!(harness::eventually(crate::LIMIT, may));
     let refused = |what: &str, group: &str, resource: &str| {
         format!(
@@ -167,11 +167,11 @@ fn one_who_may_be_somebody_is_not_everybody() {
         )
     };
     forbidden(
-        &ask(&["Impersonate-User: jack"]),
+        &send_request(&["Impersonate-User: jack"]),
         &refused("users \"jack\"", "", "users"),
     );
     forbidden(
-        &ask(&[
+        &send_request(&[
             "Impersonate-User: jane",
             "Impersonate-Group: system:masters",
         ]),
@@ -179,11 +179,11 @@ fn one_who_may_be_somebody_is_not_everybody() {
     );
     let group = "authentication.k8s.io";
     forbidden(
-        &ask(&["Impersonate-User: jane", "Impersonate-Uid: 1"]),
+        &send_request(&["Impersonate-User: jane", "Impersonate-Uid: 1"]),
         &refused("uids.authentication.k8s.io \"1\"", group, "uids"),
     );
     forbidden(
-        &ask(&["Impersonate-User: jane", "Impersonate-Extra-Scopes: all"]),
+        &send_request(&["Impersonate-User: jane", "Impersonate-Extra-Scopes: all"]),
         &refused(
             "userextras.authentication.k8s.io \"all\"",
             group,
@@ -193,9 +193,9 @@ fn one_who_may_be_somebody_is_not_everybody() {
 }
 
 #[test]
-fn nobody_gives_away_what_they_do_not_have() {
-    let scene = Scene::with_work();
-    let robot = scene.robot(&json!([
+fn users_cannot_grant_permissions_that_they_lack() {
+    let fixture = Fixture::with_work();
+    let robot = fixture.robot(&json!([
         {"apiGroups": ["rbac.authorization.k8s.io"], "resources": ["roles", "rolebindings"], "verbs": ["get", "list", "create", "update", "patch", "delete"]},
         {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]},
     ]));
@@ -210,7 +210,9 @@ fn nobody_gives_away_what_they_do_not_have() {
         })
     };
     let refused = |kind: &str, name: &str| {
-        format!("{kind}.rbac.authorization.k8s.io \"{name}\" is forbidden: {WHO}\n{shown}")
+        format!(
+            "{kind}.rbac.authorization.k8s.io \"{name}\" is forbidden: {DENIAL_PREFIX}\n{shown}"
+        )
     };
     let roles = format!("{RBAC}/roles");
     let held = json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}]);
@@ -218,7 +220,7 @@ fn nobody_gives_away_what_they_do_not_have() {
         &robot.json("POST", &roles, &role("grab", &rules)),
         &refused("roles", "grab"),
     );
-    let_in(&robot.json("POST", &roles, &role("held", &held)));
+    allowed(&robot.json("POST", &roles, &role("held", &held)));
     let one = format!("{roles}/held");
     forbidden(
         &robot.json("PUT", &one, &role("held", &rules)),
@@ -255,7 +257,7 @@ fn nobody_gives_away_what_they_do_not_have() {
             &refused("roles", name),
         );
     }
-    // The robot's own role is no other than any.
+    // That also applies to the account's own Role.
     forbidden(
         &robot.json("PATCH", &format!("{roles}/robot"), &json!({"rules": rules})),
         &refused("roles", "robot"),
@@ -273,7 +275,7 @@ fn nobody_gives_away_what_they_do_not_have() {
     forbidden(
         &robot.json("POST", &bindings, &binding("ClusterRole", "cluster-admin")),
         &format!(
-            "rolebindings.rbac.authorization.k8s.io \"grab\" is forbidden: {WHO}\n{{APIGroups:[\"*\"], Resources:[\"*\"], Verbs:[\"*\"]}}\n{{NonResourceURLs:[\"*\"], Verbs:[\"*\"]}}"
+            "rolebindings.rbac.authorization.k8s.io \"grab\" is forbidden: {DENIAL_PREFIX}\n{{APIGroups:[\"*\"], Resources:[\"*\"], Verbs:[\"*\"]}}\n{{NonResourceURLs:[\"*\"], Verbs:[\"*\"]}}"
         ),
     );
     let reply = send(
@@ -282,7 +284,7 @@ fn nobody_gives_away_what_they_do_not_have() {
         &binding("ClusterRole", "cluster-admin"),
     );
     assert_eq!(reply.code, 403, "{}", reply.text());
-    let_in(&robot.json("POST", &bindings, &binding("Role", "held")));
+    allowed(&robot.json("POST", &bindings, &binding("Role", "held")));
     forbidden(
         &robot.json(
             "POST",
@@ -291,7 +293,7 @@ fn nobody_gives_away_what_they_do_not_have() {
         ),
         "clusterroles.rbac.authorization.k8s.io is forbidden: User \"system:serviceaccount:work:robot\" cannot create resource \"clusterroles\" in API group \"rbac.authorization.k8s.io\" at the cluster scope",
     );
-    // What is refused when it is meant is refused when it is tried.
+    // A dry run is rejected too.
     let reply = robot.json(
         "POST",
         &format!("{roles}?dryRun=All"),

@@ -1,8 +1,8 @@
-//! A node sees and touches what is of itself, and of no other node.
+//! The Node authorizer and NodeRestriction: a node can access only its own objects.
 
 use super::*;
 
-const WHO: &str = "User \"system:node:n1\" cannot";
+const DENIAL_PREFIX: &str = "User \"system:node:n1\" cannot";
 const PODS: &str = "/api/v1/namespaces/work/pods";
 
 /// A pod with a node, a secret and a service account of its own.
@@ -23,9 +23,9 @@ fn pod(name: &str, node: &str) -> Value {
 }
 
 /// Two nodes, `n1` and `n2`, each with a pod, called `first` and `second`; and the first node.
-fn two_nodes() -> (Scene, Client, [Value; 2]) {
-    let scene = Scene::with_work();
-    let admin = &scene.admin;
+fn two_nodes() -> (Fixture, Client, [Value; 2]) {
+    let fixture = Fixture::with_work();
+    let admin = &fixture.admin;
     for node in ["n1", "n2"] {
         admin.make("/api/v1/nodes", &named(node));
         let lease = json!({"metadata": {"name": node}, "spec": {"holderIdentity": node}});
@@ -37,28 +37,28 @@ fn two_nodes() -> (Scene, Client, [Value; 2]) {
         admin.make("/api/v1/namespaces/work/secrets", &named(name));
         admin.make(PODS, &pod(name, node))
     });
-    let own = scene.clients.client("system:node:n1", &["system:nodes"]);
-    let own = scene.cluster.client(Some(&own));
-    // What is on a node counts once those who decide have heard of it.
+    let own = fixture.clients.client("system:node:n1", &["system:nodes"]);
+    let own = fixture.cluster.client(Some(&own));
+    // Wait until the Node authorizer has seen the pods.
     let is_known = || own.get("/api/v1/namespaces/work/secrets/first").code == 200;
     assert!(harness::eventually(crate::LIMIT, is_known));
-    (scene, own, pods)
+    (fixture, own, pods)
 }
 
-fn core(what: &str, verb: &str, resource: &str, place: &str, why: &str) -> String {
+fn core(what: &str, verb: &str, resource: &str, scope: &str, why: &str) -> String {
     let why = if why.is_empty() {
         String::new()
     } else {
         format!(": node: {why}")
     };
     format!(
-        "{what} is forbidden: {WHO} {verb} resource \"{resource}\" in API group \"\" {place}{why}"
+        "{what} is forbidden: {DENIAL_PREFIX} {verb} resource \"{resource}\" in API group \"\" {scope}{why}"
     )
 }
 
 #[test]
-fn a_node_reads_what_is_on_it() {
-    let (_scene, own, _) = two_nodes();
+fn a_node_reads_only_its_own_objects() {
+    let (_fixture, own, _) = two_nodes();
     let work = "in the namespace \"work\"";
     let alone = "no relationship found between node 'n1' and this object";
     for path in [
@@ -73,7 +73,7 @@ fn a_node_reads_what_is_on_it() {
         "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n1",
         "/api/v1/services",
     ] {
-        let_in(&own.get(path));
+        allowed(&own.get(path));
     }
     let list = own
         .get("/api/v1/pods?fieldSelector=spec.nodeName%3Dn1")
@@ -197,18 +197,18 @@ fn a_node_reads_what_is_on_it() {
     forbidden(
         &own.get("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n2"),
         &format!(
-            "leases.coordination.k8s.io \"n2\" is forbidden: {WHO} get resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"kube-node-lease\": node: can only access node lease with the same name as the requesting node"
+            "leases.coordination.k8s.io \"n2\" is forbidden: {DENIAL_PREFIX} get resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"kube-node-lease\": node: can only access node lease with the same name as the requesting node"
         ),
     );
 }
 
-/// Who may read one object does not get at others by a selector that only looks as if it named it.
+/// Permission for one object must not extend to others through a selector that only appears to name it.
 #[test]
-fn a_selector_names_what_it_selects() {
-    let (_scene, own, _) = two_nodes();
+fn a_field_selector_authorizes_only_the_named_object() {
+    let (_fixture, own, _) = two_nodes();
     let secrets = "/api/v1/namespaces/work/secrets";
     let list = |selector: &str| own.get(&format!("{secrets}?fieldSelector={selector}"));
-    let_in(&list("metadata.name%3Dfirst"));
+    allowed(&list("metadata.name%3Dfirst"));
     let nameless = core(
         "secrets",
         "list",
@@ -246,16 +246,16 @@ fn a_selector_names_what_it_selects() {
 }
 
 #[test]
-fn a_node_changes_what_is_on_it() {
-    let (_scene, own, _) = two_nodes();
+fn a_node_modifies_only_its_own_objects() {
+    let (_fixture, own, _) = two_nodes();
     let phase = json!({"status": {"phase": "Running"}});
-    let_in(&own.json("PATCH", &format!("{PODS}/first/status"), &phase));
+    allowed(&own.json("PATCH", &format!("{PODS}/first/status"), &phase));
     let ready = json!({"status": {"nodeInfo": {"kernelVersion": "1"}}});
-    let_in(&own.json("PATCH", "/api/v1/nodes/n1/status", &ready));
+    allowed(&own.json("PATCH", "/api/v1/nodes/n1/status", &ready));
     let nodes = "/api/v1/nodes";
     let leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
     let lease = |name: &str| json!({"spec": {"holderIdentity": name}});
-    let_in(&own.json("PATCH", &format!("{leases}/n1"), &lease("n1")));
+    allowed(&own.json("PATCH", &format!("{leases}/n1"), &lease("n1")));
     let eviction = |name: &str| json!({"metadata": {"name": name, "namespace": "work"}});
     let third = |node: &str| {
         let mut pod = pod("third", node);
@@ -291,22 +291,22 @@ fn a_node_changes_what_is_on_it() {
         ("DELETE", format!("{nodes}/n2"), json!({}), core("nodes \"n2\"", "delete", "nodes", "at the cluster scope", "")),
         ("PATCH", "/api/v1/namespaces/work/secrets/first".to_owned(), json!({"data": {}}), core("secrets \"first\"", "patch", "secrets", "in the namespace \"work\"", "can only read resources of this type")),
         ("POST", leases.to_owned(), named("n9"), "leases.coordination.k8s.io \"n9\" is forbidden: can only access node lease with the same name as the requesting node".to_owned()),
-        ("PATCH", format!("{leases}/n2"), lease("n1"), format!("leases.coordination.k8s.io \"n2\" is forbidden: {WHO} patch resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"kube-node-lease\": node: can only access node lease with the same name as the requesting node")),
-        ("DELETE", format!("{leases}/n2"), json!({}), format!("leases.coordination.k8s.io \"n2\" is forbidden: {WHO} delete resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"kube-node-lease\": node: can only access node lease with the same name as the requesting node")),
-        ("POST", "/apis/coordination.k8s.io/v1/namespaces/work/leases".to_owned(), named("n1"), format!("leases.coordination.k8s.io is forbidden: {WHO} create resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"work\": node: can only access leases in the \"kube-node-lease\" system namespace")),
+        ("PATCH", format!("{leases}/n2"), lease("n1"), format!("leases.coordination.k8s.io \"n2\" is forbidden: {DENIAL_PREFIX} patch resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"kube-node-lease\": node: can only access node lease with the same name as the requesting node")),
+        ("DELETE", format!("{leases}/n2"), json!({}), format!("leases.coordination.k8s.io \"n2\" is forbidden: {DENIAL_PREFIX} delete resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"kube-node-lease\": node: can only access node lease with the same name as the requesting node")),
+        ("POST", "/apis/coordination.k8s.io/v1/namespaces/work/leases".to_owned(), named("n1"), format!("leases.coordination.k8s.io is forbidden: {DENIAL_PREFIX} create resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"work\": node: can only access leases in the \"kube-node-lease\" system namespace")),
     ];
     for (method, path, body, message) in &cases {
         let reply = own.json(method, path, body);
         assert_eq!(reply.message(), *message, "{method} {path}");
         forbidden(&reply, message);
     }
-    // Nothing of it has happened, not even by the way that asks first and writes later.
+    // A dry run is denied too.
     assert_eq!(
         own.json("DELETE", &format!("{PODS}/second?dryRun=All"), &json!({}))
             .code,
         403
     );
-    let_in(&own.json(
+    allowed(&own.json(
         "POST",
         &format!("{PODS}/first/eviction"),
         &eviction("first"),
@@ -314,9 +314,9 @@ fn a_node_changes_what_is_on_it() {
 }
 
 #[test]
-fn a_node_gets_tokens_of_pods_on_it() {
-    let (_scene, own, [first, second]) = two_nodes();
-    let ask = |account: &str, reference: Value| {
+fn a_node_gets_tokens_only_for_its_own_pods() {
+    let (_fixture, own, [first, second]) = two_nodes();
+    let send_request = |account: &str, reference: Value| {
         let path = format!("/api/v1/namespaces/work/serviceaccounts/{account}/token");
         own.json(
             "POST",
@@ -328,24 +328,24 @@ fn a_node_gets_tokens_of_pods_on_it() {
         let metadata = &pod["metadata"];
         json!({"apiVersion": "v1", "kind": "Pod", "name": metadata["name"], "uid": metadata["uid"]})
     };
-    let_in(&ask("first", of(&first)));
+    allowed(&send_request("first", of(&first)));
     let refused = |why: &str| format!("serviceaccounts \"first\" is forbidden: {why}");
     forbidden(
-        &ask("first", Value::Null),
+        &send_request("first", Value::Null),
         &refused("node requested token not bound to a pod"),
     );
     let mut unnamed = of(&first);
     unnamed["uid"] = Value::Null;
     forbidden(
-        &ask("first", unnamed),
+        &send_request("first", unnamed),
         &refused("node requested token with a pod binding without a uid"),
     );
     forbidden(
-        &ask("first", of(&second)),
+        &send_request("first", of(&second)),
         &refused("node requested token bound to a pod scheduled on a different node"),
     );
     forbidden(
-        &ask("second", of(&second)),
+        &send_request("second", of(&second)),
         &core(
             "serviceaccounts \"second\"",
             "create",
@@ -363,8 +363,8 @@ fn a_node_gets_tokens_of_pods_on_it() {
 }
 
 #[test]
-fn a_node_asks_for_certificates_of_itself() {
-    let (_scene, own, _) = two_nodes();
+fn a_node_creates_csrs_only_for_itself() {
+    let (_fixture, own, _) = two_nodes();
     let requests = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
     let of = |node: &str| {
         let mut params = rcgen::CertificateParams::new(Vec::new()).unwrap();
@@ -381,7 +381,7 @@ fn a_node_asks_for_certificates_of_itself() {
             "usages": ["digital signature", "client auth"],
         }})
     };
-    let_in(&own.json("POST", requests, &of("n1")));
+    allowed(&own.json("POST", requests, &of("n1")));
     let reply = own.json("POST", requests, &of("n2"));
     assert_eq!(reply.code, 403, "{}", reply.text());
     let certificates = "certificatesigningrequests";
@@ -389,9 +389,9 @@ fn a_node_asks_for_certificates_of_itself() {
     forbidden(
         &own.json("PATCH", &approval, &json!({"status": {"conditions": []}})),
         &format!(
-            "{certificates}.certificates.k8s.io \"n1\" is forbidden: {WHO} patch resource \"{certificates}/approval\" in API group \"certificates.k8s.io\" at the cluster scope"
+            "{certificates}.certificates.k8s.io \"n1\" is forbidden: {DENIAL_PREFIX} patch resource \"{certificates}/approval\" in API group \"certificates.k8s.io\" at the cluster scope"
         ),
     );
-    let made = own.get(&format!("{requests}/n1")).value();
-    assert_eq!(made["spec"]["username"], "system:node:n1");
+    let created = own.get(&format!("{requests}/n1")).value();
+    assert_eq!(created["spec"]["username"], "system:node:n1");
 }

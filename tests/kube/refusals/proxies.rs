@@ -1,10 +1,10 @@
-//! Headers of proxies count of those only who show a certificate for it.
+//! Front-proxy headers are trusted only with a front-proxy certificate.
 
 use super::*;
 
 #[test]
-fn headers_say_who_it_is_only_from_a_proxy() {
-    let scene = Scene::new();
+fn identity_headers_are_trusted_only_from_a_front_proxy() {
+    let fixture = Fixture::new();
     let path = "/api/v1/namespaces";
     let as_admin = |client: Client| {
         client
@@ -12,27 +12,33 @@ fn headers_say_who_it_is_only_from_a_proxy() {
             .with("X-Remote-Group: system:masters")
             .get(path)
     };
-    let show = |identity| as_admin(scene.cluster.client(Some(&identity)));
-    let_in(&show(scene.proxies.client("front", &[])));
+    let send_with = |identity| as_admin(fixture.cluster.client(Some(&identity)));
+    allowed(&send_with(fixture.proxies.client("front", &[])));
     let refused = |user: &str| {
         format!(
             "namespaces is forbidden: User \"{user}\" cannot list resource \"namespaces\" in API group \"\" at the cluster scope"
         )
     };
     forbidden(
-        &as_admin(scene.cluster.client(None)),
+        &as_admin(fixture.cluster.client(None)),
         &refused("system:anonymous"),
     );
-    // A client's certificate says who the client is; what its headers say does not count.
-    forbidden(&show(scene.clients.client("front", &[])), &refused("front"));
-    forbidden(&show(scene.clients.client("joe", &[])), &refused("joe"));
-    unknown(&show(scene.proxies.client("back", &[])));
-    unknown(&show(Authority::new("proxies").client("front", &[])));
-    // A proxy that names nobody is nobody itself.
-    let front = scene.proxies.client("front", &["system:masters"]);
-    unknown(&scene.cluster.client(Some(&front)).get(path));
-    // Whom it names may what they may, and no more.
-    let joe = scene
+    // With an ordinary client certificate the headers are ignored.
+    forbidden(
+        &send_with(fixture.clients.client("front", &[])),
+        &refused("front"),
+    );
+    forbidden(
+        &send_with(fixture.clients.client("joe", &[])),
+        &refused("joe"),
+    );
+    unauthorized(&send_with(fixture.proxies.client("back", &[])));
+    unauthorized(&send_with(Authority::new("proxies").client("front", &[])));
+    // A proxy that sends no user has no identity of its own.
+    let front = fixture.proxies.client("front", &["system:masters"]);
+    unauthorized(&fixture.cluster.client(Some(&front)).get(path));
+    // The named user has only their own permissions.
+    let joe = fixture
         .cluster
         .client(Some(&front))
         .with("X-Remote-User: joe");

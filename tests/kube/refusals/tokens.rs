@@ -1,30 +1,30 @@
-//! Tokens that do not count.
+//! Invalid tokens.
 
 use super::*;
 use crate::papers::{claims, header, key, seconds, signed, signed_by_secret, unsigned};
 
 const OWN: &str = "/api/v1/namespaces/work/configmaps/own";
 
-fn reader(scene: &Scene) -> Client {
-    scene.robot(&json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}]))
+fn reader(fixture: &Fixture) -> Client {
+    fixture.robot(&json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}]))
 }
 
 #[test]
-fn tokens_are_of_the_server_for_the_server_and_in_their_time() {
-    let scene = Scene::with_work();
-    let_in(&reader(&scene).get(OWN));
-    let good = scene.token(&json!({}));
+fn tokens_need_the_right_signature_issuer_audience_and_validity() {
+    let fixture = Fixture::with_work();
+    allowed(&reader(&fixture).get(OWN));
+    let good = fixture.token(&json!({}));
     let (claims, id) = (claims(&good), header(&good)["kid"].clone());
-    let account = &scene.cluster.certificates().service_account;
+    let account = &fixture.cluster.certificates().service_account;
     let own = |claims: &Value| signed(claims, &account.private_pem, &id);
     let with = |key: &str, value: Value| {
         let mut changed = claims.clone();
         changed[key] = value;
         changed
     };
-    // What is made here by the server's own key counts, so what follows fails for the reason it should.
-    let nobody = scene.cluster.client(None);
-    let_in(&nobody.bearing(&own(&claims)).get(OWN));
+    // Control: a token signed here with the server's key is valid, so the cases below fail for the intended reason.
+    let anonymous = fixture.cluster.client(None);
+    allowed(&anonymous.bearing(&own(&claims)).get(OWN));
     let mut broken = good.clone().into_bytes();
     let last = broken.len() - 10;
     broken[last] = if broken[last] == b'A' { b'B' } else { b'A' };
@@ -40,37 +40,40 @@ fn tokens_are_of_the_server_for_the_server_and_in_their_time() {
     account_other["kubernetes.io"]["namespace"] = "kube-system".into();
     let tokens = [
         ("expired", own(&with("exp", seconds(-61).into()))),
-        ("of the future", own(&with("nbf", seconds(120).into()))),
+        ("not yet valid", own(&with("nbf", seconds(120).into()))),
         (
-            "for elsewhere",
-            scene.token(&json!({"audiences": ["elsewhere"]})),
+            "for another audience",
+            fixture.token(&json!({"audiences": ["elsewhere"]})),
         ),
         (
             "of another issuer",
             own(&with("iss", "https://example.com".into())),
         ),
-        ("of an account that was", own(&account_gone)),
-        ("of an account that never was", own(&account_other)),
+        ("of a deleted account", own(&account_gone)),
+        ("of an unknown account", own(&account_other)),
         ("by another key", signed(&claims, &key(), &id)),
         (
-            "by another key without a name",
+            "by another key without a key ID",
             signed(&claims, &key(), &Value::Null),
         ),
-        ("by nobody", unsigned(&claims, "none", &id)),
+        ("unsigned", unsigned(&claims, "none", &id)),
         (
-            "by nobody, in capitals",
+            "unsigned, in capitals",
             unsigned(&claims, "None", &Value::Null),
         ),
-        ("by nobody, as if signed", unsigned(&claims, "ES256", &id)),
+        (
+            "unsigned, with a signing algorithm",
+            unsigned(&claims, "ES256", &id),
+        ),
         (
             "by the public key as a secret",
             signed_by_secret(&claims, account.public_pem.as_bytes(), &id),
         ),
         (
-            "by the public key as a secret without a name",
+            "by the public key as a secret without a key ID",
             signed_by_secret(&claims, account.public_pem.as_bytes(), &Value::Null),
         ),
-        ("with a bit turned", String::from_utf8(broken).unwrap()),
+        ("with a flipped bit", String::from_utf8(broken).unwrap()),
         (
             "with other claims",
             format!("{head}.{other_claims}.{signature}"),
@@ -82,29 +85,29 @@ fn tokens_are_of_the_server_for_the_server_and_in_their_time() {
         ("long", "x".repeat(60_000)),
     ];
     for (what, token) in tokens {
-        let reply = nobody.bearing(&token).get(OWN);
+        let reply = anonymous.bearing(&token).get(OWN);
         assert_eq!(reply.code, 401, "{what}: {}", reply.text());
-        unknown(&reply);
-        // What anybody may see is not shown to somebody who claims to be another, either.
-        unknown(&nobody.bearing(&token).get("/healthz"));
+        unauthorized(&reply);
+        // An invalid token is rejected even on public paths.
+        unauthorized(&anonymous.bearing(&token).get("/healthz"));
     }
-    unknown(&nobody.with("Authorization: Bearer \u{fc}").get(OWN));
-    // Whoever shows nothing of the kind is nobody, and not somebody who lies.
+    unauthorized(&anonymous.with("Authorization: Bearer \u{fc}").get(OWN));
+    // Without a bearer token the request is anonymous, not unauthorized.
     for header in [
         "Authorization: Basic YTpi",
         "Authorization: Bearer",
         "Authorization: Bearer  ",
     ] {
-        assert_eq!(nobody.with(header).get(OWN).code, 403, "{header}");
+        assert_eq!(anonymous.with(header).get(OWN).code, 403, "{header}");
     }
 }
 
 #[test]
-fn tokens_end_with_what_they_are_bound_to() {
-    let scene = Scene::with_work();
-    let _ = reader(&scene);
-    let nobody = scene.cluster.client(None);
-    let admin = &scene.admin;
+fn bound_tokens_expire_with_their_object() {
+    let fixture = Fixture::with_work();
+    let _ = reader(&fixture);
+    let anonymous = fixture.cluster.client(None);
+    let admin = &fixture.admin;
     let pod = json!({
         "metadata": {"name": "one"},
         "spec": {
@@ -117,33 +120,32 @@ fn tokens_end_with_what_they_are_bound_to() {
     let secret = admin.make("/api/v1/namespaces/work/secrets", &named("one"));
     let bound = |kind: &str, object: &Value| {
         let metadata = &object["metadata"];
-        nobody.bearing(&scene.token(&json!({"boundObjectRef": {
+        anonymous.bearing(&fixture.token(&json!({"boundObjectRef": {
             "apiVersion": "v1", "kind": kind, "name": metadata["name"], "uid": metadata["uid"],
         }})))
     };
     let (of_pod, of_secret) = (bound("Pod", &pod), bound("Secret", &secret));
-    let_in(&of_pod.get(OWN));
-    let_in(&of_secret.get(OWN));
+    allowed(&of_pod.get(OWN));
+    allowed(&of_secret.get(OWN));
     let now = json!({"gracePeriodSeconds": 0});
-    // Who asks is judged by what the server's watch has told it: it follows the store a moment later, as upstream's
-    // does.
-    let ends = |who: &Client| {
-        assert!(harness::eventually(crate::LIMIT, || who.get(OWN).code == 401));
-        unknown(&who.get(OWN));
+    // As in Kubernetes, authentication reads from a cache that lags the store briefly.
+    let ends = |client: &Client| {
+        assert!(harness::eventually(crate::LIMIT, || client.get(OWN).code == 401));
+        unauthorized(&client.get(OWN));
     };
-    let_in(&admin.json("DELETE", "/api/v1/namespaces/work/pods/one", &now));
+    allowed(&admin.json("DELETE", "/api/v1/namespaces/work/pods/one", &now));
     ends(&of_pod);
-    let_in(&admin.json("DELETE", "/api/v1/namespaces/work/secrets/one", &now));
+    allowed(&admin.json("DELETE", "/api/v1/namespaces/work/secrets/one", &now));
     ends(&of_secret);
-    // Another of the same name is not the same.
+    // A recreated object has another UID.
     admin.make("/api/v1/namespaces/work/secrets", &named("one"));
-    unknown(&of_secret.get(OWN));
-    let free = nobody.bearing(&scene.token(&json!({})));
-    let_in(&free.get(OWN));
+    unauthorized(&of_secret.get(OWN));
+    let free = anonymous.bearing(&fixture.token(&json!({})));
+    allowed(&free.get(OWN));
     let path = "/api/v1/namespaces/work/serviceaccounts";
-    let_in(&admin.json("DELETE", &format!("{path}/robot"), &now));
+    allowed(&admin.json("DELETE", &format!("{path}/robot"), &now));
     ends(&free);
     admin.make(path, &named("robot"));
-    unknown(&free.get(OWN));
-    let_in(&nobody.bearing(&scene.token(&json!({}))).get(OWN));
+    unauthorized(&free.get(OWN));
+    allowed(&anonymous.bearing(&fixture.token(&json!({}))).get(OWN));
 }

@@ -57,7 +57,7 @@ fn every_write_of_an_unenforced_kind_warns() {
 fn an_ingress_that_the_gateway_refuses_warns_and_one_of_another_class_does_not() {
     let cluster = Cluster::start_quiet();
     let kubectl = |line: &str| cluster.kubectl(&line.split(' ').collect::<Vec<_>>());
-    let classes = cluster.folder().join("classes.json");
+    let classes = cluster.dir().join("classes.json");
     let class = |name: &str, controller: &str| {
         serde_json::json!({
             "apiVersion": "networking.k8s.io/v1", "kind": "IngressClass",

@@ -29,7 +29,7 @@ const KUBERNETES: (Ipv4Addr, u16) = (Ipv4Addr::new(10, 96, 0, 1), 443);
 /// The pause between rounds, and the shorter one while the test waits for a streak.
 const INTERVAL: Duration = Duration::from_millis(250);
 const FAST_INTERVAL: Duration = Duration::from_millis(20);
-/// So many flawless rounds in a row show that no connection goes to a failed server. If a third of them did, the
+/// This many flawless rounds in a row show that no connection goes to a failed server. If a third of them did, the
 /// chance would be 1 in 3,000.
 const STREAK: u32 = 20;
 /// The timeout of a request that may have gone to a failed server.

@@ -16,7 +16,7 @@ use super::api::Api;
 use crate::rig::LIMIT;
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
-/// The time between two writes. A write does not wait for earlier ones, which a failed server may never answer.
+/// The time between two writes. A write does not wait for earlier ones, to which a failed server may never respond.
 const INTERVAL: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// The most writes that wait for one server.

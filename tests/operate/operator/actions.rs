@@ -140,7 +140,7 @@ impl Cluster {
         let history = &self.hosts[index].history;
         assert!(
             printed.is_some() || history.has_left || history.may_be_alone,
-            "the other servers would go on as a second cluster, which is not said: {output}"
+            "the output does not warn that the other servers would continue as a second cluster: {output}"
         );
         for other in (0..SERVERS).filter(|other| *other != index) {
             let host = &mut self.hosts[other];

@@ -26,7 +26,7 @@ echo end
 const SERVE: &str =
     r#"[ -s /data/rows ] || touch "/host/$(hostname).empty"; exec httpd -f -p 8080 -h /host"#;
 
-/// What came of a request.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Response {
     None,

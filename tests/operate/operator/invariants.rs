@@ -65,9 +65,9 @@ impl Cluster {
         }
     }
 
-    /// A pod takes a while to start, and a silent node to be noticed. So one of the two must come about: `status` on a
-    /// machine fails, or the applications answer at its address. The machines take turns, and the worker's status
-    /// vouches for its own application only.
+    /// Starting a pod and noticing a silent node take time. So eventually either `status` on a machine fails, or the
+    /// applications respond at its address. The machines take turns, and the worker's status covers only its own
+    /// application.
     fn check_status(&mut self, step: usize) {
         let mut machines = self.running_servers();
         machines.extend((!self.is_foreign(SERVERS)).then_some(SERVERS));
@@ -86,7 +86,7 @@ impl Cluster {
         let silent = Vec::from_iter(silent.iter().map(|app| app.name));
         assert!(
             holds,
-            "status on {} exits with 0, but the applications on {silent:?} do not answer\n{}",
+            "status on {} exits with 0, but the applications on {silent:?} do not respond\n{}",
             NAMES[index],
             self.describe(machines[0])
         );

@@ -319,7 +319,7 @@ fn own_fields(kind: &str) -> &'static [&'static str] {
     }
 }
 
-/// Asks for a random encoding and view. `list` is the suffix of the metadata kind.
+/// Requests a random encoding and view. `list` is the suffix of the metadata kind.
 fn representation(b: &mut Builder, step: Step, list: &str) -> Step {
     let version = b.word(&["v1", "v1", "v1", "v1beta1"]);
     let metadata = format!(";as=PartialObjectMetadata{list};v={version};g=meta.k8s.io");

@@ -25,7 +25,7 @@ impl Run<'_> {
         while let Some(unmet) = self.first_unmet(conditions)? {
             if Instant::now() > deadline {
                 let problem = format!("timed out waiting for {unmet}");
-                // A replay goes on, since its next check shows what happened instead.
+                // A replay continues, since its next check shows what happened instead.
                 ensure!(!self.options.record, "{problem}\n{}", self.dump().await?);
                 self.report(problem);
                 break;
