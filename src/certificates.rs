@@ -25,10 +25,10 @@ pub(crate) struct Expiry {
 pub(crate) fn list(data_dir: &Path) -> anyhow::Result<Vec<Expiry>> {
     let mut all = Vec::new();
     for prefix in ["", "etcd/"] {
-        let folder = data_dir.join("pki").join(prefix);
-        let entries = match fs::read_dir(&folder) {
+        let dir = data_dir.join("pki").join(prefix);
+        let entries = match fs::read_dir(&dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            entries => entries.with_context(|| format!("failed to read {}", folder.display()))?,
+            entries => entries.with_context(|| format!("failed to read {}", dir.display()))?,
         };
         for entry in entries {
             let entry = entry?;

@@ -39,13 +39,13 @@ pub(crate) fn run(
     addons: Arc<Controllers>,
     stop: &CancellationToken,
 ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
-    let authority = &pki.ca;
+    let ca = &pki.ca;
     for name in ["controller-manager", "scheduler"] {
         let stop = stop.clone();
         let components = &server.shared().components;
         components.register(name, move || !stop.is_cancelled());
     }
-    let tokens = ServiceAccountTokens::new(&pki.service_account.private, &authority.cert_pem);
+    let tokens = ServiceAccountTokens::new(&pki.service_account.private, &ca.cert_pem);
     let tokens: Arc<dyn Controller> = Arc::new(tokens.map_err(anyhow::Error::msg)?);
     let (settings, enabled) = flags.roles.controllers(vec![
         "--allocate-node-cidrs=true".to_owned(),
@@ -59,9 +59,9 @@ pub(crate) fn run(
             "--cluster-signing-duration={}ms",
             flags.certificate_lifetime.as_millis()
         ),
-        path_flag("root-ca-file", &authority.cert),
-        path_flag("cluster-signing-cert-file", &authority.cert),
-        path_flag("cluster-signing-key-file", &authority.key),
+        path_flag("root-ca-file", &ca.cert),
+        path_flag("cluster-signing-cert-file", &ca.cert),
+        path_flag("cluster-signing-key-file", &ca.key),
     ])?;
     let scheduler: Arc<dyn Controller> = Arc::new(flags.roles.scheduler()?);
     // The data directory's lock makes the name unique, and a restarted server takes its Leases back at once.
@@ -107,7 +107,7 @@ fn start_controllers(
     enabled: &Flags,
     stop: &CancellationToken,
 ) -> JoinSet<()> {
-    // Upstream's controllers read as their manager, who may list and watch everything there is.
+    // As in Kubernetes, controllers read as the controller manager's user, which may list and watch everything.
     let manager = Shared::own_user();
     let mut tasks = JoinSet::new();
     for (account, one) in controllers::all(settings) {

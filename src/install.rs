@@ -28,7 +28,7 @@ impl Install {
                     std::fs::remove_file(&link)
                         .with_context(|| format!("failed to replace {}", link.display()))?;
                 }
-                // What is there is not ours: a real etcd, perhaps.
+                // The existing file is not ours: a real etcd, perhaps.
                 Ok(_) => bail!("{} exists and is not a link", link.display()),
                 Err(_) => {}
             }

@@ -87,7 +87,7 @@ pub(crate) fn data_dir(matches: &ArgMatches) -> Result<Option<PathBuf>, Error> {
         _ => running(),
     };
     if found.is_empty() {
-        // This includes a node whose process has stopped, and whose pods go on.
+        // This includes a node whose process has stopped, and whose pods keep running.
         found.extend(claim::holders().into_iter().map(|(_, it)| it.data_dir));
     }
     let is_root = rustix::process::geteuid().is_root();

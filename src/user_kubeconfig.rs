@@ -108,7 +108,7 @@ impl UserKubeconfig {
         })
     }
 
-    /// Removes the context that [`Self::merge`] added, if it is there.
+    /// Removes the context that [`Self::merge`] added, if it exists.
     pub(crate) fn remove(&self, name: &str) -> Result<(), Error> {
         if !self.as_invoker(|| self.read())?.has_own(name) {
             return Ok(());

@@ -1,7 +1,7 @@
 //! `pintle cluster clone`. The copy has the same node names, so that pods and local volumes stay where they are.
 //!
 //! ```text
-//! the source's store ─▶ snapshot ─▶ the first server's store, with new keys ─▶ the other nodes join anew
+//! the source's store ─▶ snapshot ─▶ the first server's store, with new keys ─▶ the other nodes rejoin
 //! each node's images and volumes ─────── copied while the source is frozen ──▶ the node of that name
 //! ```
 

@@ -59,7 +59,7 @@ pub(super) struct Create {
     arguments: Vec<String>,
 }
 
-/// The flags for a new cluster's place on the host.
+/// The flags for a new cluster's placement on the host.
 #[derive(clap::Args)]
 pub(super) struct Placement {
     /// Forward a TCP port on 127.0.0.1 to a port of the nodes, such as 8080:80 for Ingress; repeatable

@@ -183,7 +183,7 @@ fn is_path(arg: &Arg) -> bool {
     )
 }
 
-/// The number of the line on which a key stands, after `earlier` others with it.
+/// The number of the line that has a key, skipping `earlier` occurrences.
 fn line_of(text: &str, key: &str, earlier: usize) -> Option<usize> {
     let has_key = |line: &str| {
         let (name, _) = line.split_once(':').unwrap_or_default();

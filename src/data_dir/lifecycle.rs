@@ -145,7 +145,8 @@ impl Lifecycle {
                 join,
                 command("down --purge", &self.path)
             ),
-            // It asks its peers again: the one that rejected it may have been a minority that was recovered by mistake.
+            // It checks with its peers again: the one that rejected it may have been a minority that was recovered by
+            // mistake.
             State::Removed if self.has_store && self.peer.is_some() => self.check_keys(),
             _ => self.check_intact(),
         }

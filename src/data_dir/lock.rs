@@ -22,7 +22,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The lock on a data directory; released on drop.
 #[derive(Debug)]
-pub(crate) struct Lock(#[expect(dead_code, reason = "the lock goes with the file")] File);
+pub(crate) struct Lock(
+    #[expect(dead_code, reason = "the lock is released when the file is closed")] File,
+);
 
 /// Why the lock of a data directory cannot be taken over.
 #[derive(Debug)]

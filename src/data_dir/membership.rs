@@ -1,4 +1,4 @@
-//! A server's place in its cluster, recorded in the data directory: where its store listens, and its Raft peer address.
+//! A server's cluster membership, recorded in the data directory: where its store listens, and its Raft peer address.
 //!
 //! A cluster starts with one server, whose store is reachable on loopback only. The server gets a peer address when a
 //! second one joins. Removing the record from a directory with a single-member store makes the server stand alone again.

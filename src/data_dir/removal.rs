@@ -60,7 +60,8 @@ pub(crate) fn reset(path: &Path) -> anyhow::Result<Option<PathBuf>> {
 /// returns the entries that stay.
 ///
 /// # Errors
-/// If something is mounted in what is to be removed. What pods use goes first, so the cluster is then still intact.
+/// If something is mounted below a path to be removed. The pods' files are removed first, so the cluster is then still
+/// intact.
 pub(crate) fn purge(
     path: &Path,
     deletion: Deletion,

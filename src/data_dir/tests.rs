@@ -247,7 +247,7 @@ fn a_purge_keeps_the_files_of_the_user() {
 }
 
 #[test]
-fn a_cluster_with_the_user_s_ca_is_purged_and_starts_anew() {
+fn a_cluster_with_the_users_ca_is_purged_and_starts_again() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     touch(directory, &["pki/ca.crt", "pki/ca.key"]);
@@ -259,7 +259,7 @@ fn a_cluster_with_the_user_s_ca_is_purged_and_starts_anew() {
 }
 
 #[test]
-fn kept_volumes_outlive_later_clusters_until_their_deletion_is_asked_for() {
+fn kept_volumes_outlive_later_clusters_until_their_deletion_is_requested() {
     let parent = tempfile::tempdir().unwrap();
     let directory = &parent.path().join("data");
     start(directory);
@@ -267,20 +267,20 @@ fn kept_volumes_outlive_later_clusters_until_their_deletion_is_asked_for() {
     volume(directory, "pvc-1", "Delete");
     touch(directory, &["volumes/pvc-2/disk.img"]);
     write(directory, "pintle.server", FIRST_OF_TWO);
-    let (kept, said) = purge(directory, Deletion::Reclaimable);
+    let (kept, printed) = purge(directory, Deletion::Reclaimable);
     assert_eq!(kept, ["volumes"]);
     let expected = "kept volume photos (shop/photos): its reclaim policy is Retain
 kept volume pvc-1 (shop/pvc-1): its cluster has a server on another machine
 kept volume pvc-2: its reclaim policy is unknown
 `pintle down --purge --delete-volumes --data-dir ";
-    assert!(said.starts_with(expected), "{said}");
+    assert!(printed.starts_with(expected), "{printed}");
 
     read(directory).check_server_join(Some("key")).unwrap();
     start(directory);
     volume(directory, "pvc-3", "Delete");
-    let (_, said) = purge(directory, Deletion::Reclaimable);
-    assert_eq!(said.matches("kept volume ").count(), 3, "{said}");
-    assert!(said.contains("deleted volume pvc-3"), "{said}");
+    let (_, printed) = purge(directory, Deletion::Reclaimable);
+    assert_eq!(printed.matches("kept volume ").count(), 3, "{printed}");
+    assert!(printed.contains("deleted volume pvc-3"), "{printed}");
 
     assert!(!exists(directory) && removal::has_kept_volumes(directory));
     let again = |deletion| removal::purge_kept_volumes(directory, deletion, &mut Vec::new());
@@ -314,8 +314,8 @@ fn a_purge_keeps_the_volumes_of_a_node_of_a_lost_store_and_of_another_disk() {
         start(directory);
         volume(directory, "pvc-1", "Delete");
         change(directory);
-        let (_, said) = purge(directory, Deletion::Reclaimable);
-        assert!(said.contains(reason), "{said}");
+        let (_, printed) = purge(directory, Deletion::Reclaimable);
+        assert!(printed.contains(reason), "{printed}");
         assert!(directory.join("volumes/pvc-1/volume.json").exists());
     }
 }

@@ -16,7 +16,7 @@ const CGROUPS: &str = "/sys/fs/cgroup";
 const CONTROLLERS: [&str; 3] = ["cpu", "memory", "pids"];
 /// Below this the kubelet evicts pods by default.
 const NODE_MIN_FREE: u64 = 1 << 30;
-/// Room for a few WAL segments.
+/// Space for a few WAL segments.
 const STORE_MIN_FREE: u64 = 256 << 20;
 /// The start of 2025: a clock before that has not been set.
 const EARLIEST: i64 = 1_735_689_600;

@@ -1,4 +1,4 @@
-//! Checks of the host's network: who owns it, the node's name and address, clashing ranges and firewalls.
+//! Checks of the host's network: its owner, the node's name and address, overlapping CIDRs and firewalls.
 
 use super::{Check, Subject};
 use crate::up::machine::{self, Route};

@@ -22,7 +22,7 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// Asks the member behind `route`, which needs no quorum to respond.
+    /// Queries the member behind `route`, which needs no quorum to respond.
     pub(crate) async fn read(route: Route) -> tonic::Result<Self> {
         let status =
             within(MaintenanceClient::new(route.clone()).status(pb::StatusRequest {})).await?;

@@ -30,7 +30,7 @@ fn a_file_is_used_in_place_and_a_pipe_is_copied_until_dropped() {
 }
 
 #[test]
-fn what_looks_like_a_path_is_no_image_name() {
+fn a_path_like_argument_is_not_an_image_name() {
     for path in ["app.tar", "out/app.tar.gz", "./app", "/app", "my app"] {
         assert_eq!(image_name(Path::new(path)), None, "{path}");
     }

@@ -66,7 +66,7 @@ pub(super) struct State {
 pub(super) struct Plans(Route);
 
 impl Plan {
-    /// The rotation's phase, with nobody's turn.
+    /// The rotation's phase, with no server selected to act.
     pub(super) fn of(rotation: &Rotation) -> Self {
         Self {
             id: rotation.id.clone(),

@@ -48,7 +48,8 @@ impl<'a> Joining<'a> {
         before.check_server_join(files.get("ca.key"))?;
         let peer = up.new_peer(is_loopback(api_url))?;
         check_ports(up, &peer)?;
-        // A server that has lost its store stays one until the cluster accepts it anew: the store may come back.
+        // A server that has lost its store keeps that state until the cluster readmits it, since the store may
+        // reappear.
         if !before.has_lost_store() {
             lifecycle::record(&up.data_dir, State::JoiningServer)?;
         }

@@ -1,7 +1,7 @@
 //! Keeps a server's entry in the store's member list correct: its peer URL, and its promotion from learner to voter.
 //!
 //! Neither can always go through the server's own member: a learner refuses the requests, and a member whose address
-//! has changed hears from no leader. They then go to the other servers, whose URLs the data directory records.
+//! has changed is cut off from the leader. They then go to the other servers, whose URLs the data directory records.
 //!
 //! No two members may have the same URL. A server that has got the address of another one first gives that one a
 //! placeholder, which it replaces itself as soon as it runs.

@@ -33,7 +33,7 @@ pub(crate) fn ready() {
     send("READY=1\n");
 }
 
-/// Asks for this much time to stop, whatever the unit's `TimeoutStopSec` is.
+/// Requests this much time to stop, whatever the unit's `TimeoutStopSec` is.
 pub(super) fn stopping(within: Duration) {
     send(&format!(
         "STOPPING=1\nEXTEND_TIMEOUT_USEC={}\n",

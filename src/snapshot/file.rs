@@ -197,7 +197,7 @@ fn first_entry(entries: &mut tar::Entries<'_, impl Read>) -> anyhow::Result<Mani
     serde_json::from_value(value).map_err(invalid)
 }
 
-/// Tells errors of the content from those of the operating system, such as a full disk.
+/// Distinguishes errors of the content from those of the operating system, such as a full disk.
 fn damaged(error: io::Error) -> anyhow::Error {
     match error.raw_os_error() {
         Some(_) => error.into(),

@@ -28,7 +28,7 @@ use super::directory::{Local, entries, file_name};
 use super::install::REPLACED;
 use super::name::store_id;
 
-/// The archive's place in a data directory: inside `store`, so that it goes wherever that store goes.
+/// The archive's path in a data directory: inside `store`, so that it moves with the store.
 pub(super) const ARCHIVE: &str = "store/archive";
 
 /// The archive directory of one store.
@@ -63,7 +63,7 @@ struct Run {
 struct Scan {
     cluster_id: String,
     runs: Vec<Run>,
-    /// The times of the entries that were asked for.
+    /// The times of the requested entries.
     times: BTreeMap<u64, i64>,
 }
 

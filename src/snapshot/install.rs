@@ -30,7 +30,8 @@ const REVISIONS_PER_MILLISECOND: i64 = 100;
 /// The bump of a revision that is ahead of the clock.
 const FALLBACK_BUMP: u64 = 1_000_000_000;
 
-/// A locked data directory with room to build a new store. Dropping it before [`Installer::install`] removes all traces.
+/// A locked data directory with a staging directory for a new store. Dropping it before [`Installer::install`] removes
+/// all traces.
 pub(crate) struct Installer {
     data_dir: PathBuf,
     /// What did not exist before, innermost first.
@@ -129,11 +130,11 @@ impl Drop for Installer {
 /// Checks that a server can start with the CAs and keys, by issuing certificates with a copy of them.
 fn check_keys(files: &ClusterFiles, scratch: &Path) -> anyhow::Result<()> {
     files.write(scratch)?;
-    let (folder, names) = (scratch.join("pki"), pki::Names::default());
-    pki::ensure(&folder, &names, SystemTime::now()).map_err(|error| {
+    let (dir, names) = (scratch.join("pki"), pki::Names::default());
+    pki::ensure(&dir, &names, SystemTime::now()).map_err(|error| {
         let cause = error
             .to_string()
-            .replace(&format!("{}/", folder.display()), "");
+            .replace(&format!("{}/", dir.display()), "");
         anyhow!("the cluster's CAs and keys cannot be used: {cause}")
     })?;
     Ok(())

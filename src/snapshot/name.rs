@@ -1,4 +1,5 @@
-//! Names of snapshot files and S3 objects. A name says whose the snapshot is, so that retention needs only a listing.
+//! Names of snapshot files and S3 objects. A name identifies its cluster and member, so that retention needs only a
+//! listing.
 //!
 //! ```text
 //! pintle-20260102T150405.000Z-scheduled-<cluster ID>-<store member ID>.snapshot

@@ -17,7 +17,7 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Asks the local store, or else another server's. If none responds, the member list reports that.
+    /// Queries the local store, or else another server's. If none responds, the member list reports that.
     pub(super) async fn read(admin: &Admin) -> Self {
         let data_dir = &admin.data_dir;
         let peer = Membership::read(data_dir).ok().and_then(|it| it.peer);

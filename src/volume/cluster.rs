@@ -146,10 +146,14 @@ impl Cluster {
     }
 
     /// Checks that [`adopt`](Self::adopt) may replace the PV of a volume that is on another node.
-    pub(super) async fn check_move(&self, volume: &Volume, is_asked: bool) -> anyhow::Result<()> {
+    pub(super) async fn check_move(
+        &self,
+        volume: &Volume,
+        is_requested: bool,
+    ) -> anyhow::Result<()> {
         let (name, node) = (&volume.record.persistent_volume, &volume.node);
         ensure!(
-            is_asked,
+            is_requested,
             "the PersistentVolume {name} is on node {node}: pass --move to replace it with one on this node"
         );
         self.check_admin()?;

@@ -1,4 +1,4 @@
-//! `pintle volume import`. The archive is unpacked into a new volume, which takes the old one's place when it is complete.
+//! `pintle volume import`. The archive is unpacked into a new volume, which replaces the old one when it is complete.
 
 use std::fs::File;
 use std::io::{IsTerminal as _, Read, Write};

@@ -139,7 +139,7 @@ impl Inventory {
         Ok(Some(disk))
     }
 
-    /// Puts a volume in the place of the one that [`lock_for_replacement`](Self::lock_for_replacement) has returned.
+    /// Replaces the volume that [`lock_for_replacement`](Self::lock_for_replacement) has returned.
     pub(super) fn replace(
         &self,
         name: &str,

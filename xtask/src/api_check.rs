@@ -1,6 +1,6 @@
 //! `cargo xtask test api`: compares the crates' public API with that of every release, with cargo-semver-checks.
 //!
-//! The tool is given rustdoc's JSON. By itself it would build each crate's dependencies anew, and without the lock file.
+//! The tool is given rustdoc's JSON. By itself it would rebuild each crate's dependencies, and without the lock file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -99,7 +99,7 @@ fn libraries(tree: &Path) -> anyhow::Result<Vec<String>> {
         serde_json::from_str(&run_quietly(cargo().args(list).current_dir(tree))?)?;
     let is_product = |target: &Value| {
         let path = Path::new(target["src_path"].as_str().unwrap_or_default());
-        let is_below = |folder| path.starts_with(tree.join(folder));
+        let is_below = |dir| path.starts_with(tree.join(dir));
         target["kind"][0] == "lib" && !is_below("tests") && !is_below("benches")
     };
     let has_library = |package: &&Value| {

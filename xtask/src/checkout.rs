@@ -5,11 +5,11 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-/// Checks `commit` out in `folder` of the workspace, and returns its path. Unchanged files keep their times, so that
+/// Checks `commit` out in `dir` of the workspace, and returns its path. Unchanged files keep their times, so that
 /// cargo builds nothing twice. It needs a target directory of its own: cargo would take the two trees for one.
-pub(crate) fn check_out(workspace: &Path, commit: &str, folder: &str) -> anyhow::Result<PathBuf> {
-    let tree = workspace.join(folder);
-    git(workspace, &["init", "--quiet", folder])?;
+pub(crate) fn check_out(workspace: &Path, commit: &str, dir: &str) -> anyhow::Result<PathBuf> {
+    let tree = workspace.join(dir);
+    git(workspace, &["init", "--quiet", dir])?;
     let source = workspace.display().to_string();
     git(&tree, &["fetch", "--quiet", "--depth=1", &source, commit])?;
     git(&tree, &["checkout", "--quiet", "--force", commit])?;

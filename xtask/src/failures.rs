@@ -3,20 +3,20 @@
 #[cfg(test)]
 mod tests;
 
-/// Lines that are kept of one test.
+/// The most lines kept per test.
 const LINES_MAX: usize = 60;
 
-/// Reads along with what `cargo test` prints.
+/// Collects the output of failed tests from `cargo test`.
 #[derive(Debug, Default)]
 pub(crate) struct Failures {
-    /// What has been kept so far.
+    /// The output collected so far.
     pub(crate) report: String,
     /// How many more lines are kept of the test whose output is being read.
     remaining: usize,
 }
 
 impl Failures {
-    /// Takes the next line, without its end.
+    /// Processes one line, without its newline.
     pub(crate) fn read(&mut self, line: &str) {
         if line.starts_with("---- ") && line.ends_with(" stdout ----") {
             self.remaining = LINES_MAX;

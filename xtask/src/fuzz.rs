@@ -135,7 +135,7 @@ fn fuzzer(program: &Path, target: Target) -> Command {
     command
 }
 
-/// The figures of a run that came to its end.
+/// The statistics of a completed run.
 fn summary(log: &str) -> Option<String> {
     let word_after = |marker| log.rsplit_once(marker)?.1.split_whitespace().next();
     let (runs, seconds) = (word_after("\nDone ")?, word_after(" runs in ")?);

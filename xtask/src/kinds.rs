@@ -13,7 +13,7 @@ use serde::Deserialize;
 /// Its published OpenAPI and discovery documents are read; the Go types come by `xtask/kinds/go.mod`.
 const KUBERNETES: &str = "k8s.io/kubernetes@v1.37.2";
 
-const MADE: [(&str, &str); 3] = [
+const GENERATED: [(&str, &str); 3] = [
     ("types", "libs/api/src/schema/v1_37.txt"),
     ("names", "libs/api/src/wire/names.txt"),
     ("resources", "libs/api/src/schema/resources.txt"),
@@ -27,7 +27,7 @@ struct Module {
     dir: String,
 }
 
-/// Writes them.
+/// Generates the files.
 pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     let peer = workspace.join("tests/peers/gateway");
     let downloaded = go(
@@ -42,7 +42,7 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     let program = workspace.join("xtask/kinds");
     let downloaded = go(&program, &["mod", "download", "-json", KUBERNETES])?;
     let module: Module = serde_json::from_slice(&downloaded).context("read what go downloaded")?;
-    for (what, file) in MADE {
+    for (what, file) in GENERATED {
         let table = go(&program, &["run", ".", &module.dir, what])?;
         let path = workspace.join(file);
         fs::write(&path, table).with_context(|| format!("write {}", path.display()))?;
@@ -50,10 +50,10 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn go(folder: &Path, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
+fn go(dir: &Path, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
     let output = Command::new("go")
         .args(arguments)
-        .current_dir(folder)
+        .current_dir(dir)
         .output()
         .context("start go")?;
     let error = String::from_utf8_lossy(&output.stderr);

@@ -16,14 +16,14 @@ use anyhow::{Context, bail, ensure};
 
 use crate::say;
 
-/// What Go builds, and the name that the tests look for.
+/// The Go packages, and the binary names that the tests expect.
 const BINARIES: [(&str, &str); 3] = [
     ("go.etcd.io/etcd/server/v3", "etcd"),
     ("go.etcd.io/etcd/etcdctl/v3", "etcdctl"),
     ("go.etcd.io/etcd/etcdutl/v3", "etcdutl"),
 ];
 
-/// The same of Kubernetes' programs: kubectl's module leaves it to others to be a program, so ours is one.
+/// Likewise for Kubernetes. kubectl's module has no main package, so `tests/peers` supplies one.
 const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 
 /// The real API server, which only `cargo xtask test apidiff` needs.
@@ -48,8 +48,8 @@ const E2E_GCFLAGS: &str = "-gcflags=all=-N -l -dwarf=false";
 const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitVersion=v1.37.2 \
     -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37";
 
-/// Flags of `go build` for programs that are asked, never measured: without inlining and without tables for
-/// debuggers Kubernetes' packages are built in two thirds of the time.
+/// `go build` flags for programs that are never benchmarked. Without inlining and DWARF, Kubernetes' packages build in
+/// two thirds of the time.
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
@@ -84,7 +84,7 @@ const PACKAGES: [(&str, &str); 27] = [
     ("/usr/lib/cni/bridge", "containernetworking-plugins"),
 ];
 
-/// What is said where Go is missing.
+/// The error for a missing Go toolchain.
 const NO_GO: &str = "failed to start `go`: install Go 1.26 or newer";
 
 /// Builds the real API server, which takes several minutes.
@@ -202,7 +202,7 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
     build_programs(workspace)
 }
 
-/// Builds those of the peers that come as Go modules.
+/// Builds the peers that are Go modules.
 pub(crate) fn build_programs(workspace: &Path) -> anyhow::Result<()> {
     let (modules, out) = (
         workspace.join("tests/peers"),
@@ -226,10 +226,14 @@ pub(crate) fn test_environment(workspace: &Path) -> anyhow::Result<Vec<(&'static
 /// `GOFLAGS` for tests that build Go programs: the user's own plus those that kubectl is built with, so that its
 /// compiled packages are reused.
 fn flags_for_tests() -> anyhow::Result<String> {
-    let told = Command::new("go").args(["env", "GOFLAGS"]).output();
-    let told = told.context(NO_GO)?;
-    ensure!(told.status.success(), "go env failed ({})", told.status);
-    let own = String::from_utf8(told.stdout).context("read GOFLAGS")?;
+    let printed = Command::new("go").args(["env", "GOFLAGS"]).output();
+    let printed = printed.context(NO_GO)?;
+    ensure!(
+        printed.status.success(),
+        "go env failed ({})",
+        printed.status
+    );
+    let own = String::from_utf8(printed.stdout).context("read GOFLAGS")?;
     Ok(format!("{} '{}'", own.trim(), UNMEASURED.join("' '")))
 }
 
@@ -318,21 +322,22 @@ pub(crate) fn is_root() -> anyhow::Result<bool> {
 }
 
 #[test]
-fn go_takes_the_flags_for_tests_as_they_are_meant() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("go.mod"), "module k8s.io/probe\n").unwrap();
+fn go_applies_the_flags_for_test_programs() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("go.mod"), "module k8s.io/probe\n").unwrap();
     let program = "package main\n\nfunc main() {}\n";
-    fs::write(folder.path().join("main.go"), program).unwrap();
-    // With `-n` Go tells what it would run.
+    fs::write(dir.path().join("main.go"), program).unwrap();
+    // With `-n` Go prints the commands that it would run.
     let mut go = Command::new("go");
     go.args(["build", "-n", "-buildvcs=false"])
         .env("GOFLAGS", flags_for_tests().unwrap())
-        .current_dir(folder.path());
-    let told = String::from_utf8(go.output().unwrap().stderr).unwrap();
+        .current_dir(dir.path());
+    let printed = String::from_utf8(go.output().unwrap().stderr).unwrap();
     let is_run = |tool: &str, flags: &str| {
-        told.lines()
+        printed
+            .lines()
             .any(|line| line.contains(tool) && line.contains(flags))
     };
-    assert!(is_run("/compile ", " -l -dwarf=false "), "{told}");
-    assert!(is_run("/link ", " -w "), "{told}");
+    assert!(is_run("/compile ", " -l -dwarf=false "), "{printed}");
+    assert!(is_run("/link ", " -w "), "{printed}");
 }

@@ -33,8 +33,8 @@ pub(crate) fn run(workspace: &Path) -> anyhow::Result<()> {
 }
 
 fn build_release(workspace: &Path, commit: &str) -> anyhow::Result<PathBuf> {
-    let folder = format!("target/released-{commit:.7}");
-    let tree = crate::checkout::check_out(workspace, commit, &folder)?;
+    let dir = format!("target/released-{commit:.7}");
+    let tree = crate::checkout::check_out(workspace, commit, &dir)?;
     crate::bench::cargo(&tree, &["build", "-p", "pintle", "--target-dir=target"])?;
     Ok(tree.join("target/debug/pintle"))
 }

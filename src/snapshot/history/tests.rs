@@ -55,8 +55,8 @@ fn snapshot(index: u64, second: i64, cluster: u64) -> Local {
 
 #[test]
 fn a_span_reaches_from_a_snapshot_of_the_same_history_to_the_next_gap() {
-    let folder = tempfile::tempdir().unwrap();
-    let data_dir = folder.path();
+    let dir = tempfile::tempdir().unwrap();
+    let data_dir = dir.path();
     write(data_dir, &[10..=19]);
     write(data_dir, &[20..=29, 40..=49]);
     write(data_dir, &[60..=69]);

@@ -24,8 +24,8 @@ fn new_cluster(data_dir: &Path) -> ClusterFiles {
     ClusterFiles::read(data_dir).unwrap()
 }
 
-fn empty_database(folder: &Path) -> Import {
-    let path = folder.join("empty.db");
+fn empty_database(dir: &Path) -> Import {
+    let path = dir.join("empty.db");
     let file = File::create(&path).unwrap();
     store::snapshot::export(&Description::default(), file, |_| anyhow::Ok(())).unwrap();
     Import::open(&path, Digest::Ignored).unwrap()
@@ -36,8 +36,8 @@ fn a_committed_restore_is_finished_wherever_it_was_interrupted() {
     let source = tempfile::tempdir().unwrap();
     let (files, database) = (new_cluster(source.path()), empty_database(source.path()));
     for obstacle in ["", "pki/ca.crt.new", "store", "pki/etcd/ca.key.new"] {
-        let folder = tempfile::tempdir().unwrap();
-        let data_dir = folder.path();
+        let dir = tempfile::tempdir().unwrap();
+        let data_dir = dir.path();
         let old = new_cluster(data_dir);
         let mut installer = Installer::begin(data_dir).unwrap();
         let replaced = installer
@@ -80,8 +80,8 @@ fn a_committed_restore_is_finished_wherever_it_was_interrupted() {
 
 #[test]
 fn an_uncommitted_restore_changes_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let data_dir = folder.path();
+    let dir = tempfile::tempdir().unwrap();
+    let data_dir = dir.path();
     let old = new_cluster(data_dir);
     fs::create_dir_all(data_dir.join(PARTIAL).join(MEMBER)).unwrap();
     resume(data_dir).unwrap();

@@ -1,4 +1,4 @@
-//! S3 credentials, from a file or the environment. No metadata service is asked, and no error quotes a file.
+//! S3 credentials, from a file or the environment. No metadata service is queried, and no error quotes a file.
 
 use std::path::{Path, PathBuf};
 

@@ -27,11 +27,11 @@ pub(crate) struct State {
     pub(crate) parts: BTreeMap<u16, Vec<u8>>,
     /// The key of the unfinished upload.
     pub(crate) upload: Option<String>,
-    /// Requests whose method or target has each of these words fail, as many as the number says.
+    /// This many requests fail, of those whose method or target has each of these words.
     pub(crate) failing: (&'static str, usize),
     /// Their status and error code; 503 by default.
     pub(crate) failure: Option<(u16, &'static str)>,
-    /// So many responses end before their last byte.
+    /// This many responses end before their last byte.
     pub(crate) truncated: usize,
     /// Whether the host name selects the bucket, instead of the path.
     pub(crate) is_virtual_host: bool,

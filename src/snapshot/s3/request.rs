@@ -10,7 +10,7 @@ use reqwest::{Client, Method, Response, StatusCode};
 use rusty_s3::S3Action;
 
 const SIGNATURE_VALIDITY: Duration = Duration::from_secs(15 * 60);
-/// Error codes that ask for a retry, whatever the status of their response.
+/// Error codes that are retried, whatever the status of their response.
 const TRANSIENT_CODES: [&str; 5] = [
     "BadDigest",
     "InternalError",

@@ -6,22 +6,19 @@ use super::flags::Lookup;
 use super::{S3, S3Flags, credentials, mock};
 use crate::progress::Progress;
 
-fn flags(endpoint: &str, folder: &Path, credentials: &str) -> S3Flags {
-    fs::write(folder.join("credentials"), credentials).unwrap();
+fn flags(endpoint: &str, dir: &Path, credentials: &str) -> S3Flags {
+    fs::write(dir.join("credentials"), credentials).unwrap();
     S3Flags {
         bucket: Some("backups".into()),
         endpoint: Some(endpoint.into()),
         prefix: Some("/site/a/".into()),
-        credentials_file: Some(folder.join("credentials")),
+        credentials_file: Some(dir.join("credentials")),
         ..S3Flags::default()
     }
 }
 
-fn client(endpoint: &str, folder: &Path, credentials: &str) -> S3 {
-    let s3 = flags(endpoint, folder, credentials)
-        .client()
-        .unwrap()
-        .unwrap();
+fn client(endpoint: &str, dir: &Path, credentials: &str) -> S3 {
+    let s3 = flags(endpoint, dir, credentials).client().unwrap().unwrap();
     S3 {
         part_bytes: 1000,
         backoff: s3.backoff.with_min_delay(Duration::ZERO),
@@ -31,9 +28,9 @@ fn client(endpoint: &str, folder: &Path, credentials: &str) -> S3 {
 
 #[tokio::test]
 async fn files_are_uploaded_in_parts_listed_in_pages_and_downloaded() {
-    let ((endpoint, state), folder) = (mock::start(), tempfile::tempdir().unwrap());
-    let s3 = client(&endpoint, folder.path(), mock::CREDENTIALS);
-    let (file, progress) = (folder.path().join("file"), Progress::hidden());
+    let ((endpoint, state), dir) = (mock::start(), tempfile::tempdir().unwrap());
+    let s3 = client(&endpoint, dir.path(), mock::CREDENTIALS);
+    let (file, progress) = (dir.path().join("file"), Progress::hidden());
     let name = |size: usize| format!("pintle-20260102T150405.000Z-manual-c-{size}.snapshot");
     state.lock().failing = ("partNumber=2", 1);
     state
@@ -62,9 +59,9 @@ async fn files_are_uploaded_in_parts_listed_in_pages_and_downloaded() {
 
 #[tokio::test]
 async fn errors_name_the_cause_and_hold_no_credentials() {
-    let ((endpoint, _state), folder) = (mock::start(), tempfile::tempdir().unwrap());
+    let ((endpoint, _state), dir) = (mock::start(), tempfile::tempdir().unwrap());
     let wrong = "AWS_ACCESS_KEY_ID=unknown\nAWS_SECRET_ACCESS_KEY=x\nAWS_SESSION_TOKEN=y";
-    let error = client(&endpoint, folder.path(), wrong)
+    let error = client(&endpoint, dir.path(), wrong)
         .list()
         .await
         .unwrap_err();
@@ -73,18 +70,15 @@ async fn errors_name_the_cause_and_hold_no_credentials() {
     );
     assert_eq!(format!("{error:#}"), expected);
     let closed = format!("http://127.0.0.1:{}", harness::free_port().unwrap());
-    let error = client(&closed, folder.path(), wrong)
-        .list()
-        .await
-        .unwrap_err();
+    let error = client(&closed, dir.path(), wrong).list().await.unwrap_err();
     assert!(!format!("{error:?}").contains("X-Amz"), "{error:?}");
 }
 
 #[tokio::test]
 async fn transient_failures_are_retried_and_others_are_not() {
-    let ((endpoint, state), folder) = (mock::start(), tempfile::tempdir().unwrap());
-    let s3 = client(&endpoint, folder.path(), mock::CREDENTIALS);
-    let (file, progress) = (folder.path().join("file"), Progress::hidden());
+    let ((endpoint, state), dir) = (mock::start(), tempfile::tempdir().unwrap());
+    let s3 = client(&endpoint, dir.path(), mock::CREDENTIALS);
+    let (file, progress) = (dir.path().join("file"), Progress::hidden());
     fs::write(&file, [7; 1500]).unwrap();
     for (request, failure, is_retried) in [
         ("PUT", (429, "TooManyRequests"), true),
@@ -106,10 +100,10 @@ async fn transient_failures_are_retried_and_others_are_not() {
 
 #[tokio::test]
 async fn uploads_that_are_dropped_or_abandoned_are_aborted() {
-    let ((endpoint, state), folder) = (mock::start(), tempfile::tempdir().unwrap());
-    let mut s3 = client(&endpoint, folder.path(), mock::CREDENTIALS);
+    let ((endpoint, state), dir) = (mock::start(), tempfile::tempdir().unwrap());
+    let mut s3 = client(&endpoint, dir.path(), mock::CREDENTIALS);
     s3.backoff = s3.backoff.with_min_delay(Duration::from_secs(60));
-    let (file, progress) = (folder.path().join("file"), Progress::hidden());
+    let (file, progress) = (dir.path().join("file"), Progress::hidden());
     fs::write(&file, [7; 1500]).unwrap();
     state.lock().failing = ("partNumber=2", 1);
     // The mock serves one connection at a time, so the upload is dropped while it backs off, not within a request.
@@ -133,17 +127,17 @@ async fn uploads_that_are_dropped_or_abandoned_are_aborted() {
 #[tokio::test]
 async fn an_endpoint_that_is_named_like_the_bucket_is_probed() {
     for is_virtual_host in [true, false] {
-        let ((endpoint, state), folder) = (mock::start(), tempfile::tempdir().unwrap());
+        let ((endpoint, state), dir) = (mock::start(), tempfile::tempdir().unwrap());
         state.lock().is_virtual_host = is_virtual_host;
         let address = endpoint.trim_start_matches("http://").parse().unwrap();
         let endpoint = endpoint.replace("127.0.0.1", "backups.localhost");
-        let mut s3 = client(&endpoint, folder.path(), mock::CREDENTIALS);
+        let mut s3 = client(&endpoint, dir.path(), mock::CREDENTIALS);
         let tls = tls::HttpsOptions::default().client_config().unwrap();
         let http = reqwest::Client::builder()
             .tls_backend_preconfigured(tls)
             .no_proxy();
         s3.http = http.resolve("backups.localhost", address).build().unwrap();
-        let file = folder.path().join("credentials");
+        let file = dir.path().join("credentials");
         s3.upload(&file, "name", &Progress::hidden()).await.unwrap();
         assert_eq!(Vec::from_iter(state.lock().objects.keys()), ["site/a/name"]);
     }
@@ -151,7 +145,7 @@ async fn an_endpoint_that_is_named_like_the_bucket_is_probed() {
 
 #[test]
 fn the_address_follows_the_region_and_the_lookup_type() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     for (endpoint, region, bucket_lookup_type, expected) in [
         (
             None,
@@ -195,7 +189,7 @@ fn the_address_follows_the_region_and_the_lookup_type() {
             endpoint: endpoint.map(str::to_owned),
             region: Some(region.to_owned()),
             bucket_lookup_type,
-            ..flags("", folder.path(), mock::CREDENTIALS)
+            ..flags("", dir.path(), mock::CREDENTIALS)
         };
         let found = match flags.client() {
             Ok(s3) => s3.unwrap().configured.base_url().to_string(),
@@ -207,8 +201,8 @@ fn the_address_follows_the_region_and_the_lookup_type() {
 
 #[test]
 fn invalid_flags_are_rejected() {
-    let folder = tempfile::tempdir().unwrap();
-    let valid = || flags("127.0.0.1:9000", folder.path(), mock::CREDENTIALS);
+    let dir = tempfile::tempdir().unwrap();
+    let valid = || flags("127.0.0.1:9000", dir.path(), mock::CREDENTIALS);
     let text = |it: &str| Some(it.to_owned());
     assert!(valid().client().is_ok());
     for (flags, expected) in [
@@ -249,7 +243,7 @@ fn invalid_flags_are_rejected() {
         ),
         (
             S3Flags {
-                ca_file: Some(folder.path().join("none")),
+                ca_file: Some(dir.path().join("none")),
                 ..valid()
             },
             "failed to load the CAs",

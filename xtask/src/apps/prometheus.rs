@@ -30,7 +30,7 @@ fn check(namespace: &Namespace<'_>, round: u16) -> anyhow::Result<()> {
             &format!("dd if=/dev/zero of=/dev/shm/used bs=1M count={MEMORY}"),
         )?;
     }
-    // Nothing else creates these, and the counter starts anew with the process.
+    // Nothing else creates these, and the counter resets with the process.
     for number in 0..round {
         namespace.kubectl(&format!("create poddisruptionbudget counted-{round}-{number} --selector=app=none --min-available=1"))?;
     }

@@ -127,9 +127,9 @@ impl Ginkgo<'_> {
                 ginkgo.status()
             });
             // After the first signal ginkgo deletes the tests' objects, after the second it only writes its report.
-            for patience in [Duration::from_secs(1), GRACE_PERIOD] {
+            for timeout in [Duration::from_secs(1), GRACE_PERIOD] {
                 ginkgo.signal(Signal::INT);
-                ginkgo.finish(patience);
+                ginkgo.finish(timeout);
             }
             let json = fs::read(self.directory.join(format!("{}.json", phase.name)));
             let added = json.map_err(Into::into).and_then(|json| report.add(&json));

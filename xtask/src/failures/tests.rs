@@ -7,14 +7,14 @@ fn report(printed: &str) -> String {
 }
 
 #[test]
-fn only_the_words_of_failed_tests_are_kept() {
+fn only_the_output_of_failed_tests_is_kept() {
     let printed = "test a ... ok\n---- b stdout ----\n\n  left: 1\n   0: unwind\n      at ./b.rs:1\n\
                    test result: FAILED.\ntest c ... ok\n";
     assert_eq!(report(printed), "---- b stdout ----\n  left: 1\n");
 }
 
 #[test]
-fn a_test_that_says_much_leaves_room_for_the_next() {
+fn long_output_does_not_displace_the_next_test() {
     let much = "word\n".repeat(1000);
     let report = report(&format!(
         "---- a stdout ----\n{much}---- b stdout ----\nlast"

@@ -10,11 +10,11 @@ use crate::run_quietly;
 /// Writes the tarball into `staging`, and returns its name.
 pub(super) fn tarball(contents: &Contents, staging: &Path) -> anyhow::Result<String> {
     let architecture = contents.binary.architecture.name();
-    let folder = format!("pintle-{VERSION}-linux-{architecture}");
-    let root = staging.join(&folder);
+    let dir = format!("pintle-{VERSION}-linux-{architecture}");
+    let root = staging.join(&dir);
     contents.install(&root, &root)?;
-    let name = format!("{folder}.tar.gz");
-    run_quietly(tar(staging).args(["-czf", &name, &folder]))?;
+    let name = format!("{dir}.tar.gz");
+    run_quietly(tar(staging).args(["-czf", &name, &dir]))?;
     Ok(name)
 }
 

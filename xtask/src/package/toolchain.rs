@@ -87,7 +87,7 @@ fn c_tools(workspace: &Path, architecture: Architecture) -> anyhow::Result<(Stri
 fn rustc(workspace: &Path, target: &str) -> anyhow::Result<PathBuf> {
     let installed = std::env::var_os("RUSTC").map_or("rustc".into(), PathBuf::from);
     let print = ["--print=target-libdir", "--target", target];
-    if ask(workspace, &installed, &print)?.is_dir() {
+    if query(workspace, &installed, &print)?.is_dir() {
         return Ok(installed);
     }
     let prefix = workspace.join(format!("target/toolchains/rust-{CONDA_RUST}-{target}"));
@@ -104,11 +104,11 @@ fn rustc(workspace: &Path, target: &str) -> anyhow::Result<PathBuf> {
 
 /// The directory that has Rust's `ld.lld`.
 fn lld_directory(workspace: &Path, rustc: &Path) -> anyhow::Result<PathBuf> {
-    Ok(ask(workspace, rustc, &["--print=target-libdir"])?.with_file_name("bin/gcc-ld"))
+    Ok(query(workspace, rustc, &["--print=target-libdir"])?.with_file_name("bin/gcc-ld"))
 }
 
 /// The path that the compiler prints.
-fn ask(workspace: &Path, rustc: &Path, arguments: &[&str]) -> anyhow::Result<PathBuf> {
+fn query(workspace: &Path, rustc: &Path, arguments: &[&str]) -> anyhow::Result<PathBuf> {
     let printed = run_quietly(Command::new(rustc).args(arguments).current_dir(workspace))?;
     Ok(printed.trim_end().into())
 }
