@@ -19,9 +19,9 @@ use anyhow::{Context, ensure};
 use apiserver::storage::{Route, route};
 use store::snapshot::{self, DIGEST_BYTES, Digest};
 
+use crate::backup::install::Installer;
+use crate::backup::save::download;
 use crate::progress::{Progress, warn};
-use crate::snapshot::install::Installer;
-use crate::snapshot::save::download;
 use contents::Contents;
 use settings::{Overrides, Settings};
 

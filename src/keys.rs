@@ -5,13 +5,11 @@
 //!                  command ─▶ annotation of a Node ─▶ the node takes the CAs, renews, restarts, annotates
 //! ```
 //! A phase begins only when all machines have completed the one before. The command keeps no state of its own, so any
-//! server can continue it. The new keys reach the servers [encrypted](parcel) and are never readable in the store.
+//! server can continue it. The new keys reach the servers [encrypted](crate::key_rotation::parcel) and are never
+//! readable in the store.
 
-pub(crate) mod follow;
 mod nodes;
 mod objects;
-mod parcel;
-mod plan;
 mod servers;
 
 use std::io::Write;
@@ -22,7 +20,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::admin::{self, Admin};
 use crate::data_dir::rotation::{Phase, Rotation, Scope};
-use plan::{Plan, Plans};
+pub(crate) use crate::key_rotation::follow;
+use crate::key_rotation::plan::{Plan, Plans};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A server that restarts may leave a request without a response.

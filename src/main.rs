@@ -5,6 +5,7 @@
 
 mod admin;
 mod admin_kubeconfig;
+mod backup;
 mod certificates;
 mod cluster;
 mod completion;
@@ -21,9 +22,12 @@ mod image_source;
 mod import;
 mod install;
 mod join;
+mod join_token;
+mod key_rotation;
 mod keys;
 mod kubeconfig;
 mod locate;
+mod members;
 mod node_images;
 mod own_image;
 mod probe;

@@ -9,10 +9,7 @@
 //! ```
 
 mod join;
-mod last_index;
-pub(crate) mod members;
 mod recover;
-pub(crate) mod register;
 mod remove;
 mod reset;
 pub(crate) mod store_url;
@@ -23,6 +20,8 @@ use std::net::{SocketAddr, TcpListener};
 use anyhow::Context;
 
 use crate::admin::{self, Admin};
+use crate::members;
+pub(crate) use crate::members::register;
 use crate::table::{self, Format};
 pub(crate) use join::Joining;
 

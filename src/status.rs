@@ -21,9 +21,9 @@ use crate::data_dir::lock::Lock;
 use crate::data_dir::rotation::Rotation;
 use crate::health::disk;
 use crate::join::own_node::{self, OwnNode};
-use crate::server::members::{self, ServerState};
+use crate::members::{self, ServerState};
 use crate::table::{self, Format};
-use crate::{data_dir, snapshot};
+use crate::{backup, data_dir};
 use nodes::NodeState;
 use servers::Findings;
 
@@ -104,7 +104,7 @@ impl Status {
         }
         let mut findings = Findings::default();
         if report.is_server {
-            let latest = snapshot::latest(data_dir).unwrap_or_else(|error| {
+            let latest = backup::latest(data_dir).unwrap_or_else(|error| {
                 report.problems.push(format!("{error:#}"));
                 None
             });

@@ -1,11 +1,6 @@
 //! `pintle token`: creates, lists and revokes the tokens with which machines join a cluster.
-//!
-//! A join token ([`mod@format`]) wraps a Kubernetes bootstrap token with the servers' URLs and a pin of the CA.
 
-pub(crate) mod format;
 mod list;
-pub(crate) mod objects;
-pub(crate) mod sealed;
 
 use std::io::Write;
 use std::time::Duration;
@@ -21,8 +16,9 @@ use crate::admin::{self, Admin};
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::rotation::Rotation;
 use crate::join::{network, servers};
+use crate::join_token::format::{Pin, Role, Token};
+pub(crate) use crate::join_token::{format, objects, sealed};
 use crate::table::{self, Format};
-use format::{Pin, Role, Token};
 
 /// How long the check of an advertised address may take. A slow server is not an unreachable one.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);

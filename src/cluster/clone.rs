@@ -17,10 +17,10 @@ use super::cgroup::Cgroup;
 use super::create::Placement;
 use super::state::{Cluster, Name, Node, Spec, StateDir};
 use super::{api, copy, join, note, rekey, relay};
+use crate::backup::install::Installer;
+use crate::backup::save::download;
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::progress::Progress;
-use crate::snapshot::install::Installer;
-use crate::snapshot::save::download;
 use crate::up::store::{Store, tls_flags};
 use crate::{admin, data_dir};
 

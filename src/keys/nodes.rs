@@ -8,7 +8,7 @@ use reconcile::call::{self, text};
 use super::{Progress, Rotate, TimedOut};
 use crate::data_dir::rotation::Rotation;
 use crate::join::trust::{DONE, ORDER, Order};
-use crate::token::objects::annotation;
+use crate::join_token::objects::annotation;
 
 const NODES: &str = "/api/v1/nodes";
 

@@ -8,8 +8,8 @@ use kube::Client;
 use reconcile::call::{self, text};
 use serde_json::Value;
 
-use crate::token::format::Role;
-use crate::token::objects::{self as tokens, SECRETS};
+use crate::join_token::format::Role;
+use crate::join_token::objects::{self as tokens, SECRETS};
 
 const TOKEN_SECRETS: &str =
     "/api/v1/secrets?fieldSelector=type%3Dkubernetes.io%2Fservice-account-token";

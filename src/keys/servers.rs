@@ -7,13 +7,13 @@ use anyhow::Context;
 use proto::etcdserverpb::Member;
 use tokio::net::TcpStream;
 
-use super::parcel::Parcel;
-use super::plan::{Plan, Plans};
 use super::{Progress, Rotate};
 use crate::admin;
 use crate::data_dir::rotation::{Phase, Rotation};
 use crate::join::connection::{host_and_port, pem};
-use crate::server::members::label;
+use crate::key_rotation::parcel::Parcel;
+use crate::key_rotation::plan::{Plan, Plans};
+use crate::members::label;
 
 enum Step {
     /// This server has entered the phase.

@@ -13,12 +13,12 @@ use proto::etcdserverpb::{self as pb};
 use tokio::time::{Instant, sleep};
 
 use super::store_url::{self, Response};
-use super::{members, register};
 use crate::admin;
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::lifecycle::{self, Lifecycle, State};
 use crate::data_dir::membership::{self, Membership, Peer};
 use crate::data_dir::rollback::Rollback;
+use crate::members::{self, register};
 use crate::up::service_cidr::ServiceCidr;
 use crate::up::shared_flags::SharedFlags;
 use crate::up::{Up, node_name};

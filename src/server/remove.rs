@@ -8,8 +8,8 @@ use reconcile::call;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{members, register};
 use crate::admin::Admin;
+use crate::members::{self, register};
 
 /// The store refuses a removal until the members that stay have been connected for five seconds.
 const TIMEOUT: Duration = Duration::from_secs(15);

@@ -8,11 +8,11 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::json;
 
-use super::directory::{self, Local};
-use super::history::{self, Times};
-use super::name::{Kind, Name};
-use super::target::Target;
 use crate::admin::Admin;
+use crate::backup::directory::{self, Local};
+use crate::backup::history::{self, Times};
+use crate::backup::name::{Kind, Name};
+use crate::backup::target::Target;
 use crate::progress::warn;
 use crate::table::{self, Format};
 

@@ -8,11 +8,11 @@ use anyhow::{Context, bail, ensure};
 use jiff::Timestamp;
 use store::snapshot::{Digest, Import};
 
-use super::file::{self, Manifest};
-use super::install::Installer;
-use super::target::Target;
-use super::{directory, encryption, history, name};
 use crate::admin::{self, Admin};
+use crate::backup::file::{self, Manifest};
+use crate::backup::install::Installer;
+use crate::backup::target::Target;
+use crate::backup::{directory, encryption, history, name};
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::membership::Membership;
 use crate::progress::Progress;

@@ -5,7 +5,7 @@ use crate::data_dir::membership::Membership;
 use crate::health::Reason;
 use crate::health::membership::View;
 use crate::health::record::{self, Records};
-use crate::server::members::{Role, ServerState};
+use crate::members::{Role, ServerState};
 
 /// What is known about the servers besides their roles.
 #[derive(Default)]

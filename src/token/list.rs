@@ -10,8 +10,8 @@ use kube::Client;
 use reconcile::call;
 use serde::Serialize;
 
-use super::format::Role;
-use super::objects::{self, ONE_TIME, SECRETS, USED_BY, annotation};
+use crate::join_token::format::Role;
+use crate::join_token::objects::{self, ONE_TIME, SECRETS, USED_BY, annotation};
 use crate::table;
 
 /// What may be shown of a token.

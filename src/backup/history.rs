@@ -32,13 +32,13 @@ use super::name::store_id;
 pub(super) const ARCHIVE: &str = "store/archive";
 
 /// The archive directory of one store.
-pub(super) struct Archive(PathBuf);
+pub(crate) struct Archive(PathBuf);
 
 /// The times that one snapshot and one archive can rebuild.
-pub(super) struct Span {
-    pub(super) times: Times,
+pub(crate) struct Span {
+    pub(crate) times: Times,
     /// The snapshot's file.
-    pub(super) base: PathBuf,
+    pub(crate) base: PathBuf,
     archive: Archive,
     /// The Raft indexes of the snapshot and of the run's last entry.
     indexes: (u64, u64),
@@ -46,9 +46,9 @@ pub(super) struct Span {
 
 /// A range of time, with both ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Times {
-    pub(super) from: Timestamp,
-    pub(super) to: Timestamp,
+pub(crate) struct Times {
+    pub(crate) from: Timestamp,
+    pub(crate) to: Timestamp,
 }
 
 /// Consecutive entries.
@@ -69,7 +69,7 @@ struct Scan {
 
 impl Archive {
     /// The archive of a data directory's current store.
-    pub(super) fn of(data_dir: &Path) -> Self {
+    pub(crate) fn of(data_dir: &Path) -> Self {
         Self(data_dir.join(ARCHIVE))
     }
 
@@ -209,7 +209,7 @@ impl Archive {
 
 impl Span {
     /// Writes the store's snapshot of `time` to `target`, given the store's snapshot from this span's base.
-    pub(super) fn rebuild(
+    pub(crate) fn rebuild(
         &self,
         base: &Path,
         time: Timestamp,
@@ -225,7 +225,7 @@ impl Span {
 
 /// The spans of a server, in the order of `snapshots`' times. Those of replaced stores count too, so that a restore to
 /// the wrong time can be repeated with another.
-pub(super) fn spans(data_dir: &Path, snapshots: &[Local]) -> anyhow::Result<Vec<Span>> {
+pub(crate) fn spans(data_dir: &Path, snapshots: &[Local]) -> anyhow::Result<Vec<Span>> {
     let mut spans = Vec::new();
     for dir in entries(&data_dir.join(REPLACED))?
         .into_iter()
@@ -240,7 +240,7 @@ pub(super) fn spans(data_dir: &Path, snapshots: &[Local]) -> anyhow::Result<Vec<
 }
 
 /// Joins the times of spans that overlap.
-pub(super) fn merge(spans: &[Span]) -> Vec<Times> {
+pub(crate) fn merge(spans: &[Span]) -> Vec<Times> {
     let mut merged: Vec<Times> = Vec::new();
     for Span { times, .. } in spans {
         match merged.last_mut() {
@@ -252,7 +252,7 @@ pub(super) fn merge(spans: &[Span]) -> Vec<Times> {
 }
 
 /// Describes ranges of time, in a form that `--to` takes.
-pub(super) fn describe(times: &[Times]) -> String {
+pub(crate) fn describe(times: &[Times]) -> String {
     let one = |it: &Times| format!("from {:.3} to {:.3}", it.from, it.to);
     times.iter().map(one).collect::<Vec<_>>().join(", and ")
 }

@@ -5,12 +5,12 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 
 use super::{FORMAT, Manifest, Position, read, write};
+use crate::backup::name::Kind;
 use crate::data_dir::cluster_files::ClusterFiles;
-use crate::snapshot::name::Kind;
 
 const DATABASE: &[u8] = b"the database";
 
-pub(in crate::snapshot) fn manifest() -> Manifest {
+pub(in crate::backup) fn manifest() -> Manifest {
     Manifest {
         format: FORMAT,
         created: "2026-01-02T15:04:05Z".parse().unwrap(),

@@ -12,8 +12,8 @@ use std::{fs, io};
 
 use anyhow::Context;
 
-use crate::snapshot::directory::Local;
-use crate::snapshot::name::Name;
+use crate::backup::directory::Local;
+use crate::backup::name::Name;
 
 const DIRECTORY: &str = "store/member";
 /// One name on each line, the oldest first.

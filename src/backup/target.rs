@@ -15,7 +15,7 @@ use crate::data_dir::SNAPSHOT_TARGET;
 /// The flags that say where snapshots are kept.
 #[derive(clap::Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(super) struct Target {
+pub(crate) struct Target {
     /// Directory for snapshots [default: `snapshots` in the data directory]
     #[arg(long)]
     snapshot_dir: Option<PathBuf>,
@@ -24,7 +24,7 @@ pub(super) struct Target {
     /// The age public keys that the server encrypts to.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) recipients: Vec<String>,
+    pub(crate) recipients: Vec<String>,
 }
 
 impl Target {
@@ -57,7 +57,7 @@ impl Target {
     }
 
     /// Completes a command's flags with those of the server.
-    pub(super) fn or_recorded(&self, data_dir: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn or_recorded(&self, data_dir: &Path) -> anyhow::Result<Self> {
         let recorded = Self::recorded(data_dir)?;
         Ok(Self {
             snapshot_dir: self.snapshot_dir.clone().or(recorded.snapshot_dir),
@@ -67,13 +67,13 @@ impl Target {
     }
 
     /// The local directory.
-    pub(super) fn dir(&self, data_dir: &Path) -> PathBuf {
+    pub(crate) fn dir(&self, data_dir: &Path) -> PathBuf {
         let default = || data_dir.join("snapshots");
         self.snapshot_dir.clone().unwrap_or_else(default)
     }
 
     /// A client of the bucket, if there is one. It reads the credentials, and sends no request.
-    pub(super) fn s3(&self) -> anyhow::Result<Option<S3>> {
+    pub(crate) fn s3(&self) -> anyhow::Result<Option<S3>> {
         self.s3.client()
     }
 }

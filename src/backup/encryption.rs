@@ -23,7 +23,7 @@ const HEADER_BYTES_MAX: u64 = 1 << 20;
 
 /// Why a snapshot cannot be encrypted or decrypted.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Error {
+pub(crate) enum Error {
     #[error("expected an age public key, age1..., as `age-keygen` prints it")]
     Recipient,
     #[error("it is encrypted: pass the file with its private key as --identity")]
@@ -42,16 +42,16 @@ pub(super) enum Error {
 
 /// The flag that turns encryption on.
 #[derive(clap::Args, Clone, Debug, Default)]
-pub(super) struct Recipients {
+pub(crate) struct Recipients {
     /// Encrypt snapshots to this age public key; repeat it for several, each of which can decrypt
     #[arg(long = "snapshot-recipient", value_name = "KEY", value_parser = parse_recipient)]
-    pub(super) keys: Vec<String>,
+    pub(crate) keys: Vec<String>,
 }
 
 /// What an encrypted snapshot shows without a key. It is not authenticated until the snapshot is decrypted.
-pub(super) struct Header {
-    pub(super) recipients: Vec<String>,
-    pub(super) manifest: Manifest,
+pub(crate) struct Header {
+    pub(crate) recipients: Vec<String>,
+    pub(crate) manifest: Manifest,
 }
 
 fn parse_recipient(text: &str) -> Result<String, Error> {
@@ -63,7 +63,7 @@ fn recipient(text: &str) -> Result<x25519::Recipient, Error> {
 }
 
 /// Encrypts what `content` writes. Without recipients it is written as it is.
-pub(super) fn write(
+pub(crate) fn write(
     mut out: impl Write,
     header: &Header,
     content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
@@ -94,7 +94,7 @@ pub(super) fn header(mut input: impl Read + Seek) -> Result<Option<Header>, Erro
 }
 
 /// Decrypts a snapshot as it is read, if it is encrypted.
-pub(super) fn read<'a>(
+pub(crate) fn read<'a>(
     mut input: impl Read + Seek + 'a,
     identity: Option<&Path>,
 ) -> Result<Box<dyn Read + 'a>, Error> {

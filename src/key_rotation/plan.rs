@@ -27,47 +27,47 @@ const REPORTS: &str = "/pintle/rotation/v1/reports/";
 
 /// What the servers are to do.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Plan {
-    pub(super) id: String,
-    pub(super) phase: Phase,
+pub(crate) struct Plan {
+    pub(crate) id: String,
+    pub(crate) phase: Phase,
     /// The member that may enter the phase.
-    pub(super) turn: Option<u64>,
+    pub(crate) turn: Option<u64>,
     /// The keys, if that member lacks them.
-    pub(super) parcel: Option<Parcel>,
+    pub(crate) parcel: Option<Parcel>,
 }
 
 /// A server's response to a plan.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Report {
+pub(crate) struct Report {
     /// The revision of the plan.
-    pub(super) revision: i64,
+    pub(crate) revision: i64,
     /// The phase that it runs in; `None` if it lacks the plan's keys.
-    pub(super) phase: Option<Phase>,
+    pub(crate) phase: Option<Phase>,
     /// The name of its own node.
-    pub(super) node: Option<String>,
+    pub(crate) node: Option<String>,
     /// How to send it the keys.
-    pub(super) offer: Option<String>,
+    pub(crate) offer: Option<String>,
     /// Why it has not entered the phase.
-    pub(super) error: Option<String>,
+    pub(crate) error: Option<String>,
 }
 
 /// The keys at one revision.
 #[derive(Default)]
-pub(super) struct State {
-    pub(super) plan: Option<Plan>,
+pub(crate) struct State {
+    pub(crate) plan: Option<Plan>,
     /// The revision of the plan; 0 without one.
-    pub(super) revision: i64,
-    pub(super) reports: HashMap<u64, Report>,
+    pub(crate) revision: i64,
+    pub(crate) reports: HashMap<u64, Report>,
     /// The member that was read, and its revision.
     pub(super) header: pb::ResponseHeader,
 }
 
 /// A client of the store for these keys.
-pub(super) struct Plans(Route);
+pub(crate) struct Plans(Route);
 
 impl Plan {
     /// The rotation's phase, with no server selected to act.
-    pub(super) fn of(rotation: &Rotation) -> Self {
+    pub(crate) fn of(rotation: &Rotation) -> Self {
         Self {
             id: rotation.id.clone(),
             phase: rotation.phase,
@@ -78,11 +78,11 @@ impl Plan {
 }
 
 impl Plans {
-    pub(super) fn new(route: Route) -> Self {
+    pub(crate) fn new(route: Route) -> Self {
         Self(route)
     }
 
-    pub(super) async fn read(&mut self) -> anyhow::Result<State> {
+    pub(crate) async fn read(&mut self) -> anyhow::Result<State> {
         let request = pb::RangeRequest {
             key: PREFIX.into(),
             range_end: PREFIX_END.into(),
@@ -114,7 +114,7 @@ impl Plans {
         Ok(state)
     }
 
-    pub(super) async fn members(&mut self) -> anyhow::Result<Vec<pb::Member>> {
+    pub(crate) async fn members(&mut self) -> anyhow::Result<Vec<pb::Member>> {
         let request = pb::MemberListRequest { linearizable: true };
         let response = ClusterClient::new(self.0.clone())
             .member_list(request)
@@ -126,12 +126,12 @@ impl Plans {
     }
 
     /// Replaces the plan of `state`.
-    pub(super) async fn replace(&mut self, state: &State, plan: &Plan) -> anyhow::Result<()> {
+    pub(crate) async fn replace(&mut self, state: &State, plan: &Plan) -> anyhow::Result<()> {
         self.change(state, put(PLAN.to_owned(), plan)?).await
     }
 
     /// Responds to the plan of `state`, for the member that was read.
-    pub(super) async fn report(&mut self, state: &State, report: &Report) -> anyhow::Result<()> {
+    pub(crate) async fn report(&mut self, state: &State, report: &Report) -> anyhow::Result<()> {
         self.change(
             state,
             put(format!("{REPORTS}{}", state.header.member_id), report)?,
@@ -140,7 +140,7 @@ impl Plans {
     }
 
     /// Deletes the plan and the reports, if they are those of the rotation `id`.
-    pub(super) async fn clear(&mut self, id: &str) -> anyhow::Result<()> {
+    pub(crate) async fn clear(&mut self, id: &str) -> anyhow::Result<()> {
         let state = self.read().await?;
         if state.plan.as_ref().is_none_or(|it| it.id != id) {
             return Ok(());

@@ -4,7 +4,7 @@ use age::secrecy::ExposeSecret as _;
 use tempfile::NamedTempFile;
 
 use super::*;
-use crate::snapshot::file::tests::manifest;
+use crate::backup::file::tests::manifest;
 
 const CONTENT: &[u8] = b"the keys of the cluster";
 

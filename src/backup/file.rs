@@ -9,7 +9,7 @@
 //! The manifest itself is covered by the gzip checksum.
 
 #[cfg(test)]
-pub(super) mod tests;
+pub(crate) mod tests;
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Seek, Write};
@@ -40,24 +40,24 @@ const DAMAGED: &str = "it is damaged or truncated";
 /// The description of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Manifest {
-    pub(super) format: u64,
-    pub(super) created: Timestamp,
-    pub(super) kind: Kind,
+pub(crate) struct Manifest {
+    pub(crate) format: u64,
+    pub(crate) created: Timestamp,
+    pub(crate) kind: Kind,
     /// See [`super::name::cluster_id`].
-    pub(super) cluster: String,
+    pub(crate) cluster: String,
     /// The host name of the server.
-    pub(super) server: String,
+    pub(crate) server: String,
     /// The version of Pintle.
     pub(super) version: String,
-    pub(super) store: Position,
-    pub(super) files: BTreeMap<String, Checksum>,
+    pub(crate) store: Position,
+    pub(crate) files: BTreeMap<String, Checksum>,
 }
 
 /// Where in the history of which store a snapshot was taken.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Position {
+pub(crate) struct Position {
     pub(super) cluster_id: String,
     pub(super) member_id: String,
     pub(super) raft_index: u64,
@@ -65,14 +65,14 @@ pub(super) struct Position {
 
 /// The size and digest of an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Checksum {
+pub(crate) struct Checksum {
     size: u64,
     sha256: String,
 }
 
 impl Manifest {
     /// The standard name of the snapshot.
-    pub(super) fn name(&self) -> Name {
+    pub(crate) fn name(&self) -> Name {
         Name {
             created: self.created,
             kind: self.kind,
@@ -83,7 +83,7 @@ impl Manifest {
 }
 
 /// Writes a snapshot, and fills in the checksums of its manifest.
-pub(super) fn write(
+pub(crate) fn write(
     out: impl Write,
     manifest: &mut Manifest,
     files: &ClusterFiles,
@@ -118,12 +118,12 @@ pub(super) fn write(
 }
 
 /// Reads only the manifest.
-pub(super) fn manifest(input: impl Read) -> anyhow::Result<Manifest> {
+pub(crate) fn manifest(input: impl Read) -> anyhow::Result<Manifest> {
     first_entry(&mut open(input)?.entries()?)
 }
 
 /// Reads and verifies a whole snapshot. The store's snapshot is copied to `store`, and is valid only on success.
-pub(super) fn read(
+pub(crate) fn read(
     input: impl Read,
     store: &mut dyn Write,
 ) -> anyhow::Result<(Manifest, ClusterFiles)> {

@@ -18,27 +18,27 @@ const PARTIAL: &str = ".pintle-partial-";
 const ABANDONED: Duration = Duration::from_secs(60 * 60);
 
 /// A snapshot in a local file.
-pub(super) struct Local {
-    pub(super) path: PathBuf,
-    pub(super) manifest: Manifest,
+pub(crate) struct Local {
+    pub(crate) path: PathBuf,
+    pub(crate) manifest: Manifest,
 }
 
 /// The files that are named like snapshots. A missing directory has none.
-pub(super) fn paths(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
+pub(crate) fn paths(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let mut paths = entries(dir)?;
     paths.retain(|path| file_name(path).ends_with(SUFFIX));
     Ok(paths)
 }
 
 /// The keys that a snapshot is encrypted to.
-pub(super) fn recipients(path: &Path) -> anyhow::Result<Vec<String>> {
+pub(crate) fn recipients(path: &Path) -> anyhow::Result<Vec<String>> {
     let read = || encryption::header(File::open(path)?);
     let header = read().with_context(|| format!("failed to read {}", path.display()))?;
     Ok(header.map(|it| it.recipients).unwrap_or_default())
 }
 
 /// Reads the manifest of one file.
-pub(super) fn open(path: PathBuf) -> anyhow::Result<Local> {
+pub(crate) fn open(path: PathBuf) -> anyhow::Result<Local> {
     let read = || {
         let input = File::open(&path)?;
         match encryption::header(&input)? {
@@ -51,7 +51,7 @@ pub(super) fn open(path: PathBuf) -> anyhow::Result<Local> {
 }
 
 /// The snapshots whose manifest can be read, oldest first.
-pub(super) fn list(dir: &Path) -> anyhow::Result<Vec<Local>> {
+pub(crate) fn list(dir: &Path) -> anyhow::Result<Vec<Local>> {
     let mut found: Vec<Local> = paths(dir)?.into_iter().flat_map(open).collect();
     found.sort_by_key(|it| it.manifest.created);
     Ok(found)
@@ -85,7 +85,7 @@ pub(super) fn entries(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 /// The last component of a path.
-pub(super) fn file_name(path: &Path) -> String {
+pub(crate) fn file_name(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default();
     name.to_string_lossy().into_owned()
 }

@@ -8,9 +8,9 @@ use store::apply::Identity;
 use store::archive::{Entry, Head};
 
 use super::{ARCHIVE, Archive, merge, spans};
-use crate::snapshot::directory::Local;
-use crate::snapshot::file::tests::manifest;
-use crate::snapshot::name::store_id;
+use crate::backup::directory::Local;
+use crate::backup::file::tests::manifest;
+use crate::backup::name::store_id;
 
 const CLUSTER: u64 = 7;
 

@@ -27,7 +27,7 @@ const DOMAINS: [(&str, &str); 2] = [("cn-", "amazonaws.com.cn"), ("eusc-", "amaz
 /// The credentials or CAs cannot be loaded. Unlike a mistake in the flags, this may pass.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
-pub(in crate::snapshot) struct Unavailable(anyhow::Error);
+pub(in crate::backup) struct Unavailable(anyhow::Error);
 
 /// Where requests name the bucket.
 #[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub(super) enum Lookup {
 /// The flags that select an S3 bucket.
 #[derive(clap::Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(in crate::snapshot) struct S3Flags {
+pub(in crate::backup) struct S3Flags {
     /// S3 bucket that also holds the snapshots
     #[arg(long = "s3-bucket", id = "s3_bucket", value_name = "BUCKET")]
     pub(super) bucket: Option<String>,
@@ -76,7 +76,7 @@ pub(in crate::snapshot) struct S3Flags {
 
 impl S3Flags {
     /// Takes what is not set from `other`. Credentials that were meant for one endpoint are not sent to another.
-    pub(in crate::snapshot) fn or(self, other: Self) -> Self {
+    pub(in crate::backup) fn or(self, other: Self) -> Self {
         if self.endpoint.is_some() && self.endpoint != other.endpoint {
             return self;
         }
@@ -92,12 +92,12 @@ impl S3Flags {
     }
 
     /// The flags that are paths.
-    pub(in crate::snapshot) fn paths(&mut self) -> [&mut Option<PathBuf>; 2] {
+    pub(in crate::backup) fn paths(&mut self) -> [&mut Option<PathBuf>; 2] {
         [&mut self.ca_file, &mut self.credentials_file]
     }
 
     /// Builds a client if a bucket is set.
-    pub(in crate::snapshot) fn client(&self) -> anyhow::Result<Option<S3>> {
+    pub(in crate::backup) fn client(&self) -> anyhow::Result<Option<S3>> {
         let Some(name) = &self.bucket else {
             ensure!(
                 *self == Self::default(),

@@ -28,24 +28,24 @@ const TIME: &str = "%Y%m%dT%H%M%S%.3fZ";
 /// What caused a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Manual,
     Scheduled,
 }
 
 /// The parts of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Name {
-    pub(super) created: Timestamp,
-    pub(super) kind: Kind,
-    pub(super) cluster: String,
+pub(crate) struct Name {
+    pub(crate) created: Timestamp,
+    pub(crate) kind: Kind,
+    pub(crate) cluster: String,
     /// A restored server has a new one, so that it never deletes the snapshots of the original.
     pub(super) member: String,
 }
 
 impl Name {
     /// Parses a name. Any other spelling, such as that of a renamed copy, is not one.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let parts = text.strip_prefix(PREFIX)?.strip_suffix(SUFFIX)?;
         let [time, kind, cluster, member] = parts.split('-').collect::<Vec<_>>()[..] else {
             return None;
@@ -85,7 +85,7 @@ impl fmt::Display for Name {
 }
 
 impl Kind {
-    pub(super) fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Manual => "manual",
             Self::Scheduled => "scheduled",
@@ -94,7 +94,7 @@ impl Kind {
 }
 
 /// The ID of the cluster in a data directory, if that has an intact CA certificate.
-pub(super) fn cluster_of(data_dir: &Path) -> anyhow::Result<Option<String>> {
+pub(crate) fn cluster_of(data_dir: &Path) -> anyhow::Result<Option<String>> {
     let path = data_dir.join("pki/ca.crt");
     match fs::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -31,7 +31,7 @@ const PARTS_MAX: u64 = 10_000;
 const LISTING: &str = "<ListBucketResult";
 
 /// A client of one prefix in a bucket.
-pub(super) struct S3 {
+pub(crate) struct S3 {
     http: reqwest::Client,
     /// Has no connections, which would belong to the caller's runtime.
     abort_http: reqwest::Client,
@@ -51,12 +51,12 @@ pub(super) struct S3 {
 
 impl S3 {
     /// The `s3://` URL of an object.
-    pub(super) fn url(&self, name: &str) -> String {
+    pub(crate) fn url(&self, name: &str) -> String {
         format!("s3://{}/{}", self.configured.name(), self.key(name))
     }
 
     /// The objects that are named like snapshots, with their sizes.
-    pub(super) async fn list(&self) -> anyhow::Result<Vec<(Name, u64)>> {
+    pub(crate) async fn list(&self) -> anyhow::Result<Vec<(Name, u64)>> {
         let (mut found, mut token) = (Vec::new(), None::<String>);
         let failed = || self.failed("list", "");
         let bucket = self.bucket().await.with_context(failed)?;
@@ -90,7 +90,7 @@ impl S3 {
     }
 
     /// Uploads a file. The object appears only when it is complete.
-    pub(super) async fn upload(
+    pub(crate) async fn upload(
         &self,
         path: &Path,
         name: &str,
@@ -101,7 +101,7 @@ impl S3 {
     }
 
     /// Downloads an object to a file.
-    pub(super) async fn download(
+    pub(crate) async fn download(
         &self,
         name: &str,
         path: &Path,

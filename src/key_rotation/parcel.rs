@@ -25,20 +25,20 @@ const CLAIM: &str = "pintle.io/rotation-key";
 
 /// An encrypted [`Rotation`]. The fields are in base64.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Parcel {
+pub(crate) struct Parcel {
     recipient: String,
     sender: String,
     sealed: String,
 }
 
 /// A key for one parcel. It exists only in memory.
-pub(super) struct OneTimeKey {
+pub(crate) struct OneTimeKey {
     private: EphemeralPrivateKey,
     public: String,
 }
 
 impl OneTimeKey {
-    pub(super) fn generate() -> anyhow::Result<Self> {
+    pub(crate) fn generate() -> anyhow::Result<Self> {
         let generate = || {
             let private = EphemeralPrivateKey::generate(&X25519, &SystemRandom::new())?;
             let public = STANDARD.encode(private.compute_public_key()?);
@@ -48,7 +48,7 @@ impl OneTimeKey {
     }
 
     /// The public key in a JWT that the server in `data_dir` has signed.
-    pub(super) fn offer(&self, data_dir: &Path) -> anyhow::Result<String> {
+    pub(crate) fn offer(&self, data_dir: &Path) -> anyhow::Result<String> {
         let path = data_dir.join("pki/etcd/server.key");
         let pem = std::fs::read_to_string(&path)
             .with_context(|| format!("failed to read {}", path.display()))?;
@@ -82,7 +82,7 @@ impl OneTimeKey {
 
 impl Parcel {
     /// Encrypts the keys for the server that has made `offer` and serves `certificate`.
-    pub(super) fn seal(
+    pub(crate) fn seal(
         rotation: &Rotation,
         offer: &str,
         certificate: &str,
@@ -111,7 +111,7 @@ impl Parcel {
     }
 
     /// Whether it was sealed for the key of this offer.
-    pub(super) fn is_for(&self, offer: &str) -> bool {
+    pub(crate) fn is_for(&self, offer: &str) -> bool {
         Jwt::parse(offer).is_some_and(|it| it.claims[CLAIM] == self.recipient)
     }
 }

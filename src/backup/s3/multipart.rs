@@ -13,7 +13,7 @@ use tokio::fs::File;
 use super::request::{self, element};
 use super::{S3, read};
 use crate::admin::block_on;
-use crate::snapshot::name::{self, Name};
+use crate::backup::name::{self, Name};
 
 /// How long a process that is stopping waits for the abort.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -69,7 +69,7 @@ impl S3 {
     }
 
     /// Aborts the unfinished uploads of those snapshots that are `selected`.
-    pub(in crate::snapshot) async fn abort_uploads(
+    pub(in crate::backup) async fn abort_uploads(
         &self,
         selected: impl Fn(&Name) -> bool,
     ) -> anyhow::Result<()> {

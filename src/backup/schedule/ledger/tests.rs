@@ -1,7 +1,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::*;
-use crate::snapshot::file::tests::manifest;
+use crate::backup::file::tests::manifest;
 
 #[test]
 fn a_store_without_a_ledger_adopts_once_what_fits_its_history() {

@@ -16,9 +16,9 @@ use proto::etcdserverpb::cluster_client::ClusterClient;
 use proto::etcdserverpb::{self as pb};
 use tokio::time::{Instant, sleep};
 
-use super::members;
 use crate::admin;
 use crate::data_dir::membership::{Membership, Peer};
+use crate::members;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a start may wait for a leader before the other servers are contacted, and the interval after that.
@@ -104,7 +104,7 @@ pub(crate) async fn record_members(data_dir: &Path, local: Route) -> Infallible 
 }
 
 /// The store URLs of all members but one.
-pub(super) fn others(members: &[pb::Member], own: u64) -> Vec<String> {
+pub(crate) fn others(members: &[pb::Member], own: u64) -> Vec<String> {
     let others = members.iter().filter(|member| member.id != own);
     others
         .flat_map(|member| member.client_ur_ls.clone())
@@ -174,7 +174,7 @@ async fn at(route: Route, peer: &Peer, id: Option<u64>, promote: Promote) -> any
 }
 
 /// The ID of the member that sent a response.
-pub(super) fn responder(list: &pb::MemberListResponse) -> anyhow::Result<u64> {
+pub(crate) fn responder(list: &pb::MemberListResponse) -> anyhow::Result<u64> {
     let header = list.header.as_ref();
     Ok(header
         .context("the store's response has no header")?

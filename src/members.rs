@@ -1,5 +1,8 @@
 //! The store's members as the cluster's servers: requests with timeouts, and each server's state.
 
+mod last_index;
+pub(crate) mod register;
+
 use std::future::Future;
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -16,7 +19,6 @@ use store::config::Url;
 use store::peer::Dialer;
 use tonic::{Response, Status};
 
-use super::last_index;
 use crate::admin::{self, Admin, READ_TIMEOUT};
 use crate::data_dir::lock::Lock;
 use crate::data_dir::membership::{Membership, Peer};
@@ -55,20 +57,20 @@ pub(crate) struct ServerState {
 }
 
 /// The members, as the member behind `route` knows them.
-pub(super) async fn read(route: Route) -> Result<pb::MemberListResponse, Status> {
+pub(crate) async fn read(route: Route) -> Result<pb::MemberListResponse, Status> {
     let request = pb::MemberListRequest::default();
     within(READ_TIMEOUT, ClusterClient::new(route).member_list(request)).await
 }
 
 /// Waits for the response to a membership change.
-pub(super) async fn change<T>(
+pub(crate) async fn change<T>(
     request: impl Future<Output = Result<Response<T>, Status>>,
 ) -> Result<T, Status> {
     within(CHANGE_TIMEOUT, request).await
 }
 
 /// Removes a member.
-pub(super) async fn remove(route: Route, id: u64) -> Result<(), Status> {
+pub(crate) async fn remove(route: Route, id: u64) -> Result<(), Status> {
     let request = pb::MemberRemoveRequest { id };
     change(ClusterClient::new(route).member_remove(request)).await?;
     Ok(())

@@ -67,7 +67,7 @@ pub(crate) async fn publish_ca(client: &Client) -> anyhow::Result<()> {
 }
 
 /// Stores a token, with the encrypted `files` of a server token, and waits until it can be used.
-pub(super) async fn create(
+pub(crate) async fn create(
     client: &Client,
     token: &Token,
     description: &str,
