@@ -31,7 +31,7 @@ pub struct User {
     pub(crate) extra: BTreeMap<String, Vec<String>>,
 }
 
-/// What a request accesses.
+/// The resource or path that a request accesses.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Target {

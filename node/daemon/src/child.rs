@@ -23,7 +23,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(300);
 /// The delay after a failed accept, which is usually a lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
-/// What a daemon does. Its methods are called within an async runtime, and an error ends the process.
+/// A daemon's service. Its methods are called within an async runtime, and an error ends the process.
 pub trait Service {
     /// A change of its state. Each server's first one is the whole state.
     type Update: DeserializeOwned;
@@ -40,7 +40,7 @@ pub trait Service {
     /// Called once, after all sockets were closed. The future completes when the last client has been served.
     fn drain(&mut self) -> LocalBoxFuture<'static, ()>;
 
-    /// What it has counted since the last call, in pieces of at most 16 KiB for [`crate::Daemon::on_statistics`].
+    /// The counters since the last call, in chunks of at most 16 KiB for [`crate::Daemon::on_statistics`].
     fn take_statistics(&mut self) -> Vec<String> {
         Vec::new()
     }

@@ -26,7 +26,7 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_REPORT_BYTES: usize = 32 << 10;
 const MAX_SOCKETS: usize = 4096;
 
-/// Dropping it disconnects, and the process goes on.
+/// A connection to a daemon. Dropping it disconnects, and the process keeps running.
 pub(crate) struct Link {
     shared: Arc<Shared>,
     /// The sockets that the process has.
@@ -52,7 +52,7 @@ impl Link {
         Self::greet(Channel::new(stream), pid, on_statistics).await
     }
 
-    /// Receives what a process says first. One that does not say it is killed.
+    /// Receives a process's greeting. A process that sends none is killed.
     pub(crate) async fn greet(
         channel: Channel,
         pid: Option<Pid>,

@@ -34,7 +34,7 @@ pub(crate) enum Report {
     Done,
     Pong,
     Log(String),
-    /// What the service has counted since the last ping.
+    /// The service's counters since the last ping.
     Statistics(String),
 }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// Sockets by the address that they are bound to.
 pub type Sockets = BTreeMap<Address, Socket>;
 
-/// What a socket is bound to.
+/// The address that a socket is bound to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Address {
     /// That of a listener.

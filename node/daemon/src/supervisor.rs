@@ -47,7 +47,7 @@ pub struct Daemon {
 
 /// Keeps a daemon running. Dropping it leaves the process as it is.
 pub struct Supervisor {
-    /// What the daemon serves after the next [`Self::update`]. At first, what it was found serving.
+    /// The sockets that the daemon serves after the next [`Self::update`]. Initially, those of the adopted process.
     pub sockets: Sockets,
     daemon: Daemon,
     current: Option<Link>,
@@ -60,7 +60,7 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Finds the processes that earlier servers have left. One of the same executable and arguments goes on.
+    /// Finds the daemons of earlier servers. One with the same executable and arguments keeps running.
     pub async fn adopt(daemon: Daemon) -> Self {
         let (mut current, mut predecessors, mut sockets) = (None, Vec::new(), Sockets::new());
         let own = build(&daemon.arguments).ok();
@@ -189,7 +189,7 @@ impl Supervisor {
     fn report(&self, error: &io::Error) {
         let (name, mut stderr) = (self.daemon.name, Vec::new());
         let file = File::open(self.daemon.directory.stderr(name));
-        // Without it, the error says what there is to say.
+        // Best effort: without stderr, the I/O error is reported.
         let _ = file.and_then(|it| it.take(MAX_STDERR_BYTES).read_to_end(&mut stderr));
         let cause = match (&stderr[..], error.kind()) {
             ([], io::ErrorKind::UnexpectedEof) => "its process has exited".to_owned(),

@@ -29,7 +29,7 @@ use crate::source::Snapshot;
 use crate::table::Table;
 pub(crate) use tls_policies::TlsPolicyOutcome;
 
-/// What the status of the objects should say, apart from addresses.
+/// The desired status of the objects, apart from addresses.
 #[derive(Default)]
 pub(crate) struct Outcome {
     pub(crate) classes: Vec<(Key, Arc<Object<GatewayClass>>, Option<Problem>)>,

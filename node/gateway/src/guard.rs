@@ -109,7 +109,7 @@ fn rank(rule: &Rule, path: &PathMatch) -> PathRank {
     (!rule.is_fallback, is_exact, path.text().len())
 }
 
-/// What every match of a regular expression begins with; `None` if the path is not one.
+/// The literal prefix of every match of a regular expression; `None` if the path is not one.
 fn literal_prefix(path: &str) -> Option<&str> {
     let (literal, rest) = path.split_at(path.find(PATTERN_CHARACTERS)?);
     let mut depth = 0_isize;

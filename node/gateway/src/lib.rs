@@ -76,7 +76,7 @@ pub struct Apis {
 
 /// The gateway of one server.
 pub struct Gateway {
-    /// What it serves.
+    /// The APIs to serve.
     pub apis: Apis,
     /// Receives the report of this server's node. Without a node there is no proxy.
     pub annotations: Option<NodeAnnotations>,
@@ -94,8 +94,8 @@ struct InDaemon {
 }
 
 impl Gateway {
-    /// This gateway, with its proxy in a daemon that runs [`run_daemon`] and goes on when the controller stops. It opens
-    /// only the ports that `owners` gives it.
+    /// This gateway, with its proxy in a daemon that runs [`run_daemon`] and outlives the controller. It opens only the
+    /// ports that `owners` assigns to it.
     #[must_use]
     pub fn in_daemon(self, daemon: Supervisor, owners: HostPorts) -> impl Controller {
         InDaemon {

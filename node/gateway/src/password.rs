@@ -145,7 +145,7 @@ impl<'a> Hash<'a> {
 }
 
 fn verify(hash: &str, password: &[u8]) -> bool {
-    // The time to compare digests says nothing about what they were made of.
+    // Comparing digests keeps the timing from leaking the inputs.
     let is_same = |a: &[u8], b: &[u8]| Sha256::digest(a) == Sha256::digest(b);
     Hash::parse(hash).is_some_and(|parsed| match parsed {
         Hash::Bcrypt => bcrypt::verify(password, hash).unwrap_or(false),

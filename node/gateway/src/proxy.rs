@@ -71,7 +71,7 @@ pub(crate) struct Proxy {
     stop: CancellationToken,
 }
 
-/// What all ports and workers share.
+/// The state that all ports and workers share.
 struct Shared {
     /// Another process has taken over the ports.
     is_draining: AtomicBool,

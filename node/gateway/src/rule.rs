@@ -114,7 +114,7 @@ impl PathMatch {
         Self::Prefix(path.trim_end_matches('/').into())
     }
 
-    /// What the table is sorted and searched by: the kinds in the order of their precedence.
+    /// The table's sort and search key: the match types in order of precedence.
     pub(crate) fn key(&self) -> (u8, &str) {
         match self {
             Self::Exact(path) => (0, path),

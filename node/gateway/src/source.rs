@@ -32,7 +32,7 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 /// Objects by key.
 pub(crate) type Objects<T> = BTreeMap<Key, Arc<T>>;
 
-/// What a table is built from.
+/// The objects that a routing table is built from.
 #[derive(Default)]
 pub(crate) struct Snapshot {
     /// Those of Pintle's classes, as are the next two.

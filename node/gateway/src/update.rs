@@ -67,7 +67,7 @@ struct PortLayout {
     listeners: HostMap<HostMap<Vec<(usize, usize)>>>,
 }
 
-/// What a daemon has been sent.
+/// Encodes incremental updates, and tracks what a daemon has been sent.
 #[derive(Default)]
 pub(crate) struct Encoder {
     table: Option<Arc<Table>>,
@@ -105,7 +105,7 @@ pub(crate) enum Error {
 }
 
 impl Encoder {
-    /// What a daemon lacks to have `table` with its current endpoints.
+    /// The update that brings a daemon to `table` with its current endpoints.
     pub(crate) fn encode(&mut self, table: &Arc<Table>, is_first: bool) -> Update {
         if is_first {
             *self = Self::default();

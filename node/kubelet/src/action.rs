@@ -21,7 +21,7 @@ pub(crate) use http::{hook as http_hook, probe as http_probe};
 /// The result of a probe or hook: success or failure, with its output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// Whether it went well.
+    /// Whether the action succeeded.
     pub good: bool,
     /// The handler's output or error message.
     pub text: String,
@@ -95,7 +95,7 @@ pub async fn tcp(host: &str, port: u16, limit: Duration) -> Outcome {
     }
 }
 
-/// A port by number, or by the name that the container gives it.
+/// Resolves a port number, or the name of one of the container's ports.
 #[must_use]
 pub fn port(port: &IntOrString, member: &Member<'_>) -> Option<u16> {
     let number = match port {
@@ -118,7 +118,7 @@ pub fn host<'a>(action: &'a HTTPGetAction, ip: &'a str) -> &'a str {
     own.unwrap_or(ip)
 }
 
-/// Host and port as URLs have them.
+/// Joins host and port, with brackets around an IPv6 address.
 fn address(host: &str, port: u16) -> String {
     if host.contains(':') {
         format!("[{host}]:{port}")
@@ -127,7 +127,7 @@ fn address(host: &str, port: u16) -> String {
     }
 }
 
-/// An error of the system in Go's words.
+/// Formats an OS error as Go does.
 fn cause(error: &std::io::Error) -> String {
     match error.kind() {
         std::io::ErrorKind::ConnectionRefused => "connection refused".to_owned(),

@@ -18,11 +18,11 @@ use crate::static_pods::is_static;
 use crate::sysctls::Allowlist;
 use crate::worker_state::Failure;
 
-/// Lets a pod in beside others.
+/// Decides whether to admit a pod, given the node's other pods.
 ///
 /// # Errors
 ///
-/// The first reason against it.
+/// The first reason to reject it.
 pub fn admit(
     pod: &Pod,
     others: &[&Pod],

@@ -57,7 +57,7 @@ impl BackOffs {
         self.waits(key, since, now)
     }
 
-    /// Counts one more try of `key` after what happened at `event`.
+    /// Records another attempt for `key`, after the failure at time `event`.
     pub fn count(&mut self, key: &str, event: Timestamp, now: Timestamp) {
         let pause = match self.entries.get(key) {
             Some(entry) if !self.is_over(entry, event) => (entry.pause * 2).min(self.longest),

@@ -30,12 +30,12 @@ pub(crate) use qos::QosWeights;
 
 /// Where cgroups are mounted.
 const MOUNT: &str = "/sys/fs/cgroup";
-/// The file that only the second version has.
+/// A file that exists only with cgroup v2.
 const UNIFIED: &str = "/sys/fs/cgroup/cgroup.controllers";
 /// The v2 controllers without which no pod starts.
 const REQUIRED: [&str; 2] = ["cpu", "memory"];
 
-/// The cgroup of a pod, as the runtime takes it; empty if pods have none.
+/// A pod's CRI `cgroup_parent`; empty if pod cgroups are disabled.
 #[must_use]
 pub(crate) fn parent(settings: &Settings, pod: &Pod) -> String {
     if !settings.cgroups_per_qos {
@@ -74,12 +74,11 @@ fn class_path(settings: &Settings, class: Class) -> String {
     format!("{root}/kubepods{class}")
 }
 
-/// Makes the cgroup of a pod and sets its limits. What the kernel does not let the kubelet set is left as it
-/// is: containers have limits of their own.
+/// Creates a pod's cgroup and sets its limits. Limits that the kernel rejects are skipped: containers have their own.
 ///
 /// # Errors
 ///
-/// If it cannot be made.
+/// If the cgroup cannot be created.
 pub(crate) fn prepare(settings: &Settings, limits: &NodeLimits, pod: &Pod) -> io::Result<()> {
     if !settings.cgroups_per_qos {
         return Ok(());
@@ -122,7 +121,7 @@ fn create(path: &str, pod: &Pod) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes the cgroups of a pod, of whatever class it was. Those in use stay.
+/// Removes a pod's cgroups under every QoS class, except those in use.
 pub(crate) fn remove(settings: &Settings, uid: &str) {
     let started = Instant::now();
     let trees = if Path::new(UNIFIED).exists() {
@@ -163,7 +162,7 @@ fn weight(shares: i64) -> i64 {
     1 + (shares - 2) * 9999 / 262_142
 }
 
-/// Cgroups are removed from the innermost outwards; their files vanish with them.
+/// Removes a cgroup and its descendants, depth first. Their control files need no unlinking.
 fn remove_tree(place: &Path) {
     let Ok(entries) = fs::read_dir(place) else {
         return;
@@ -178,12 +177,12 @@ fn remove_tree(place: &Path) {
     }
 }
 
-/// The trees of the first version, and that of the second beside them, which controls nothing of ours.
+/// The cgroup v1 hierarchies, and a hybrid host's v2 hierarchy, which has none of the controllers used here.
 fn trees() -> io::Result<Vec<PathBuf>> {
     let mut trees = Vec::new();
     for entry in fs::read_dir(MOUNT)? {
         let path = entry?.path();
-        // Links name the same tree twice.
+        // Symlinks are aliases of other hierarchies.
         if !path.is_symlink() && path.join("cgroup.procs").exists() {
             trees.push(path);
         }
@@ -209,7 +208,7 @@ fn inherit(tree: &Path, path: &Path) {
     }
 }
 
-/// In the second version, what is above passes its controllers on.
+/// Enables the cgroup v2 controllers in the ancestors' `cgroup.subtree_control`.
 fn delegate(root: &Path, path: &Path) -> io::Result<()> {
     let mut place = root.to_owned();
     for part in path {

@@ -17,8 +17,7 @@ use crate::{cgroup, container, csi, volume};
 /// The default termination grace period, in seconds.
 const GRACE: i64 = 30;
 
-/// Removes all that belongs to no known pod; pods that come meanwhile are known before anything is made for
-/// them.
+/// Removes the remains of orphaned pods. A new pod is safe: it is known before anything is created for it.
 pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
     let (settings, mut backoff) = (&shared.settings, Backoff::default());
     // Their volumes stay for as long as they may be running.
@@ -87,11 +86,11 @@ async fn containers(cri: &Cri, is_known: &impl Fn(&str) -> bool) -> Result<(), S
     Ok(())
 }
 
-/// Ends and removes all pods that kubelets have made at a runtime, at once and without asking them.
+/// Stops and removes all sandboxes that kubelets have created in a runtime, without a grace period.
 ///
 /// # Errors
 ///
-/// The runtime's; it can be tried again.
+/// If a CRI call fails. The call can be retried.
 pub async fn clear(cri: &Cri) -> Result<(), Status> {
     remove_sandboxes(cri, |_| true).await
 }

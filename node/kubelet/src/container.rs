@@ -13,33 +13,33 @@ use crate::pod::{Member, PodExt};
 use crate::security::{self, ImageUser};
 use crate::{resources, sandbox};
 
-/// The label that names a container at the runtime.
+/// The CRI label with the container's name.
 pub const NAME: &str = "io.kubernetes.container.name";
-/// The annotation with the place of the last message.
+/// The annotation with the path of the termination message.
 pub const MESSAGE_PATH: &str = "io.kubernetes.container.terminationMessagePath";
 /// The annotation that holds the container's `terminationMessagePolicy`.
 pub const MESSAGE_POLICY: &str = "io.kubernetes.container.terminationMessagePolicy";
-/// The annotation with the number of earlier runs.
+/// The annotation with the restart count.
 const RESTART_COUNT: &str = "io.kubernetes.container.restartCount";
-/// The annotation with the time that its pod has to end.
+/// The annotation with the pod's termination grace period.
 pub const GRACE: &str = "io.kubernetes.pod.terminationGracePeriod";
 
-/// What a container is made from, besides the pod.
+/// The inputs of a container's CRI config, besides the pod.
 #[derive(Clone, Debug)]
 pub struct Parts<'a> {
-    /// How many there were before.
+    /// The restart count.
     pub attempt: u32,
-    /// The image, as the runtime names it.
+    /// The runtime's reference to the image.
     pub image: String,
-    /// Whom the image runs as.
+    /// The image's default user.
     pub user: &'a ImageUser,
     /// The resolved environment variables.
     pub variables: &'a Variables,
     /// The container's mounts.
     pub mounts: Vec<cri::Mount>,
-    /// The id of the container whose processes it sees.
+    /// The ID of the container whose PID namespace it joins.
     pub target: Option<&'a str>,
-    /// The memory of the node in bytes.
+    /// The node's memory capacity in bytes.
     pub memory: i64,
     /// Whether the `RuntimeDefault` seccomp profile applies if none is specified.
     pub filtered: bool,

@@ -14,12 +14,12 @@ use crate::metrics;
 
 /// The maximum size of a CRI response, in bytes, as in Kubernetes.
 const LARGEST: usize = 16 << 20;
-/// How long a call may take that does not wait for a container.
+/// The timeout of calls that do not wait for a container.
 const LIMIT: Duration = Duration::from_secs(120);
-/// What stopping a container may take beyond its grace.
+/// Added to the grace period for the timeout of `StopContainer`.
 const SLACK: Duration = Duration::from_secs(120);
 
-/// A runtime. Clones share its connection.
+/// A CRI client. Clones share the connection.
 #[derive(Clone, Debug)]
 pub struct Cri {
     channel: Channel,
@@ -28,11 +28,11 @@ pub struct Cri {
 }
 
 impl Cri {
-    /// Prepares the connection to `unix:///path`, which is made when it is needed, again if it breaks.
+    /// Creates a client for `unix:///path`, which connects lazily and reconnects after a failure.
     ///
     /// # Errors
     ///
-    /// If the address is none.
+    /// If the endpoint is invalid.
     pub fn new(endpoint: &str) -> Result<Self, tonic::transport::Error> {
         let address = if endpoint.starts_with('/') {
             format!("unix://{endpoint}")
@@ -53,13 +53,13 @@ impl Cri {
         self.channel.clone()
     }
 
-    /// The service for pods and containers, for calls that have no short form here.
+    /// The raw `RuntimeService` client, for calls without a wrapper here.
     #[must_use]
     pub fn runtime(&self) -> RuntimeServiceClient<Channel> {
         self.runtime.clone()
     }
 
-    /// The service for images.
+    /// The raw `ImageService` client.
     #[must_use]
     pub fn images(&self) -> ImageServiceClient<Channel> {
         self.images.clone()
@@ -69,14 +69,14 @@ impl Cri {
     ///
     /// # Errors
     ///
-    /// The runtime's, as of all that follow.
+    /// The runtime's gRPC status, as for all calls below.
     pub async fn version(&self) -> Result<cri::VersionResponse, Status> {
         let request = cri::VersionRequest::default();
         let answer = within("version", LIMIT, self.runtime().version(request)).await?;
         Ok(answer)
     }
 
-    /// Whether it and its network are ready.
+    /// The `RuntimeReady` and `NetworkReady` conditions.
     pub async fn status(&self) -> Result<cri::RuntimeStatus, Status> {
         let response = self.status_with_features().await?;
         Ok(response.status.unwrap_or_default())
@@ -92,7 +92,7 @@ impl Cri {
         .await
     }
 
-    /// Starts a pod without containers; its id.
+    /// Starts a pod sandbox and returns its ID.
     pub async fn run_sandbox(
         &self,
         config: cri::PodSandboxConfig,
@@ -102,7 +102,7 @@ impl Cri {
             config: Some(config),
             runtime_handler: handler,
         };
-        // Twice as long as others, as upstream has it: the network is made here.
+        // Twice the usual timeout, as in Kubernetes: this call sets up the network.
         let answer = within(
             "run_podsandbox",
             LIMIT * 2,
@@ -127,7 +127,7 @@ impl Cri {
         )
     }
 
-    /// Removes a pod and all of its containers.
+    /// Removes a sandbox and its containers.
     pub async fn remove_sandbox(&self, id: &str) -> Result<(), Status> {
         let request = cri::RemovePodSandboxRequest {
             pod_sandbox_id: id.to_owned(),
@@ -142,7 +142,7 @@ impl Cri {
         )
     }
 
-    /// Makes a container, which does not run yet; its id.
+    /// Creates a container without starting it, and returns its ID.
     pub async fn create_container(
         &self,
         sandbox: &str,
@@ -163,7 +163,7 @@ impl Cri {
         Ok(answer.container_id)
     }
 
-    /// Lets a container run.
+    /// Starts a created container.
     pub async fn start_container(&self, id: &str) -> Result<(), Status> {
         let request = cri::StartContainerRequest {
             container_id: id.to_owned(),
@@ -194,7 +194,7 @@ impl Cri {
         )
     }
 
-    /// Removes a container that does not run.
+    /// Removes a stopped container.
     pub async fn remove_container(&self, id: &str) -> Result<(), Status> {
         let request = cri::RemoveContainerRequest {
             container_id: id.to_owned(),
@@ -209,7 +209,7 @@ impl Cri {
         )
     }
 
-    /// Gives a running container other resources.
+    /// Updates a running container's resources.
     pub async fn update_container(
         &self,
         id: &str,
@@ -229,7 +229,7 @@ impl Cri {
         Ok(())
     }
 
-    /// Runs a command in a container to its end, for at most `timeout` (zero: for ever).
+    /// Runs a command in a container and waits for it, for at most `timeout` (zero: no timeout).
     pub async fn exec_sync(
         &self,
         id: &str,
@@ -249,7 +249,7 @@ impl Cri {
         within("exec_sync", timeout + SLACK, call).await
     }
 
-    /// What is there of an image, if anything.
+    /// The status of an image, or `None` if it is not present.
     pub async fn image(&self, name: &str) -> Result<Option<cri::Image>, Status> {
         let request = cri::ImageStatusRequest {
             image: Some(image(name)),
@@ -260,7 +260,7 @@ impl Cri {
     }
 }
 
-/// An image by its name.
+/// The `ImageSpec` for an image name.
 #[must_use]
 pub fn image(name: &str) -> cri::ImageSpec {
     cri::ImageSpec {

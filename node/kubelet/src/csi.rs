@@ -53,7 +53,7 @@ pub(crate) struct Csi {
     node_info: tokio::sync::Mutex<()>,
     /// By staging path.
     volumes: Mutex<HashMap<PathBuf, Volume>>,
-    /// What `status.volumesInUse` should be.
+    /// The desired `status.volumesInUse`.
     in_use: watch::Sender<BTreeSet<String>>,
     /// The UIDs of pods that no longer exist but still hold volumes.
     orphans: watch::Sender<BTreeSet<String>>,

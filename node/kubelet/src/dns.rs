@@ -40,7 +40,7 @@ pub(crate) fn host(settings: &Settings, pod: &Pod) -> DnsConfig {
     reachable(own, upstream.chain([settings.cluster_dns.clone()]))
 }
 
-/// What the node itself has.
+/// Parses the node's `resolv.conf`.
 #[must_use]
 pub fn read(text: &str) -> DnsConfig {
     let mut config = DnsConfig::default();
@@ -51,7 +51,7 @@ pub fn read(text: &str) -> DnsConfig {
         let words = words.map(str::to_owned);
         match kind {
             Some("nameserver") => config.servers.extend(words.take(1)),
-            // The last line counts.
+            // The last `search` line wins.
             Some("search") => {
                 // systemd-resolved writes `search .` for an empty list. With it, musl resolves no outside name.
                 let domains = words.map(|domain| domain.trim_end_matches('.').to_owned());
@@ -65,7 +65,7 @@ pub fn read(text: &str) -> DnsConfig {
     config
 }
 
-/// What a pod gets, by its policy and its own additions.
+/// A pod's DNS config, from its `dnsPolicy` and `dnsConfig`.
 #[must_use]
 pub fn config(pod: &Pod, servers: &[String], domain: &str, host: &DnsConfig) -> DnsConfig {
     limited(unlimited(pod, servers, domain, host))
@@ -173,7 +173,7 @@ fn keep_last(options: &mut Vec<String>) {
     options.reverse();
 }
 
-/// Adds what is not there yet.
+/// Appends the entries that the list lacks.
 fn append<'a>(list: &mut Vec<String>, more: impl Iterator<Item = &'a String>) {
     for one in more {
         if !list.contains(one) {

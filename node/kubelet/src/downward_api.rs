@@ -15,8 +15,8 @@ use k8s_openapi::api::core::v1::{Container, Pod, ResourceFieldSelector};
 use crate::pod::PodExt;
 use crate::resources::{self, List};
 
-/// A field of a pod; `None` if there is no such one. Addresses come from `ips` and `host_ips`, which are
-/// newer than the pod's status.
+/// Resolves a `fieldRef` path; `None` if it is unsupported. Addresses come from `ips` and `host_ips`, which are newer
+/// than the pod's status.
 #[must_use]
 pub fn field(pod: &Pod, path: &str, ips: &[String], host_ips: &[String]) -> Option<String> {
     if let Some((list, key)) = path
@@ -48,7 +48,7 @@ pub fn field(pod: &Pod, path: &str, ips: &[String], host_ips: &[String]) -> Opti
     })
 }
 
-/// One `key="value"` in each line, by key.
+/// Formats one `key="value"` per line, sorted by key.
 fn map(map: Option<&BTreeMap<String, String>>) -> String {
     let mut text = String::new();
     for (key, value) in map.into_iter().flatten() {
@@ -61,12 +61,12 @@ fn map(map: Option<&BTreeMap<String, String>>) -> String {
     text
 }
 
-/// A resource of a container, in units of the selector's divisor, rounded up. A limit that is not set is what
-/// the node has to give.
+/// Resolves a `resourceFieldRef`, in units of its divisor, rounded up. An unset limit defaults to the node's
+/// allocatable.
 ///
 /// # Errors
 ///
-/// If the selector is wrong, in upstream's words.
+/// If the selector is invalid, with Kubernetes' message.
 pub fn resource(
     selector: &ResourceFieldSelector,
     container: &Container,
@@ -96,7 +96,7 @@ pub fn resource(
     let divisor = selector.divisor.as_ref();
     let divisor = divisor.and_then(|divisor| Quantity::parse(&divisor.0).ok());
     let divisor = divisor.filter(|divisor| !divisor.is_zero());
-    // Processors are counted in thousandths, all else in whole units.
+    // CPU is counted in millicores, other resources in whole units.
     let (value, divisor) = if name == "cpu" {
         let divisor = divisor.map_or(1000, |divisor| divisor.milli_value());
         (resources::milli(Some(&one), name), divisor)

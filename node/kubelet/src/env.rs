@@ -24,28 +24,28 @@ use crate::volume::VolumeLocations;
 use crate::worker_state::Failure;
 use files::EnvFiles;
 
-/// What a variable takes beside its name and value: a pointer, `=` and a null byte.
+/// The bytes that a variable takes beside its name and value: a pointer, `=` and a null byte.
 const OVERHEAD: usize = 10;
 
-/// What variables are made from, besides the pod.
+/// The inputs of a container's environment, besides the pod.
 #[derive(Clone, Copy, Debug)]
 pub struct Sources<'a> {
-    /// Config maps and secrets that the pod names.
+    /// The ConfigMaps and Secrets that the pod references.
     pub values: &'a Values,
-    /// Services of its namespace, and `default/kubernetes`.
+    /// The Services of the pod's namespace, and `default/kubernetes`.
     pub services: &'a [Service],
     /// Addresses of the pod.
     pub ips: &'a [String],
     /// Addresses of the node.
     pub host_ips: &'a [String],
-    /// What the node has to give.
+    /// The node's allocatable resources.
     pub allocatable: &'a List,
 }
 
-/// Variables by name.
+/// Environment variables by name.
 pub type Variables = BTreeMap<String, String>;
 
-/// All variables of a container.
+/// Builds a container's environment.
 ///
 /// # Errors
 ///
@@ -113,7 +113,7 @@ fn fail(message: String) -> Failure {
     Failure::new("CreateContainerConfigError", message)
 }
 
-/// The value that a variable names; none if it may be missing and is.
+/// Resolves a `valueFrom`; `None` if its source is optional and missing.
 fn one(
     pod: &Pod,
     member: &Member<'_>,

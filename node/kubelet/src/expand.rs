@@ -48,7 +48,7 @@ pub(crate) fn expand<'a>(
     Ok(result)
 }
 
-/// The name between parentheses at the beginning, and what follows.
+/// Splits a leading `(NAME)` into the name and the remaining text.
 fn name(text: &str) -> Option<(&str, &str)> {
     text.strip_prefix('(')?.split_once(')')
 }

@@ -1,4 +1,4 @@
-//! The options that the CIS benchmark asks of a kubelet: TLS versions and suites, idle streams and kernel parameters.
+//! The kubelet options that the CIS benchmark requires: TLS versions and suites, idle streams and kernel parameters.
 
 use std::path::Path;
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub(crate) struct Flags {
     protect_kernel_defaults: Option<bool>,
 }
 
-/// What the HTTPS server enforces.
+/// The restrictions that the HTTPS server enforces.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Hardening {
     pub(crate) tls_min_version: Option<tls::Version>,
@@ -60,7 +60,7 @@ pub(crate) enum Error {
 }
 
 impl Flags {
-    /// Merges the flags over the config file, and checks the kernel if they ask for that.
+    /// Merges the flags over the config file, and checks the kernel parameters if `protectKernelDefaults` is set.
     pub(crate) fn resolve(&self, file: &File, warnings: &mut Warnings) -> Result<Hardening, Error> {
         if self
             .protect_kernel_defaults

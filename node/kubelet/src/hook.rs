@@ -8,7 +8,7 @@ use crate::action::{self, Outcome};
 use crate::cri::Cri;
 use crate::pod::Member;
 
-/// Runs a hook of a container to its end, or until `limit` is over.
+/// Runs a container's lifecycle hook, for at most `limit`.
 pub(crate) async fn run(
     cri: &Cri,
     id: &str,

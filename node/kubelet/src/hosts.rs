@@ -11,10 +11,10 @@ use k8s_openapi::api::core::v1::Pod;
 
 use crate::pod::PodExt;
 
-/// The longest name that the kernel takes.
+/// The maximum length of a hostname.
 const LONGEST: usize = 63;
 
-/// The name of a pod, and its domain within the cluster if it has a subdomain.
+/// A pod's hostname, and its cluster domain if it has a subdomain.
 #[must_use]
 pub fn name(pod: &Pod, domain: &str) -> (String, String) {
     let spec = pod.spec();
@@ -34,7 +34,7 @@ pub fn name(pod: &Pod, domain: &str) -> (String, String) {
     }
 }
 
-/// The file. `host` is that of the node, which pods of its network see.
+/// Renders a pod's `/etc/hosts`. `host` is the node's file, which `hostNetwork` pods get.
 #[must_use]
 pub fn file(pod: &Pod, ips: &[String], domain: &str, host: &str) -> String {
     let mut text = if pod.is_host_network() {

@@ -36,7 +36,7 @@ use provider::config::Provider;
 /// The maximum image pull backoff.
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
 
-/// Images of this node.
+/// The image manager: looks up and pulls the node's images.
 #[derive(Debug)]
 pub(crate) struct Images {
     cri: Cri,
@@ -54,12 +54,12 @@ struct PullBackoffs {
     causes: HashMap<String, String>,
 }
 
-/// An image that a container can be made of.
+/// An image that is present on the node.
 #[derive(Clone, Debug)]
 pub(crate) struct PulledImage {
-    /// What the runtime calls it.
+    /// The runtime's reference to it.
     pub(crate) id: String,
-    /// Whom it runs as.
+    /// Its default user.
     pub(crate) user: ImageUser,
 }
 
@@ -77,15 +77,15 @@ pub(crate) struct ImageError {
 pub(crate) struct ImageRequest<'a> {
     /// The pod that needs the image.
     pub(crate) pod: &'a Pod,
-    /// The container, if it is for one.
+    /// The container; `None` for an image volume.
     pub(crate) member: Option<&'a Member<'a>>,
-    /// As the pod names it.
+    /// The image name in the pod's spec.
     pub(crate) image: &'a str,
     /// `Always`, `IfNotPresent` or `Never`.
     pub(crate) policy: Option<&'a str>,
-    /// Secrets with names and passwords.
+    /// The pod's `imagePullSecrets`.
     pub(crate) secrets: &'a [&'a Secret],
-    /// The pod that it will run in.
+    /// The config of the pod's sandbox.
     pub(crate) sandbox: &'a cri::PodSandboxConfig,
 }
 
@@ -117,7 +117,7 @@ impl Images {
     ///
     /// # Errors
     ///
-    /// Why there is none.
+    /// If the image is absent and cannot be pulled.
     pub(crate) async fn ensure(&self, need: &ImageRequest<'_>) -> Result<PulledImage, ImageError> {
         let full = name::with_tag(need.image).map_err(|error| {
             let message = format!(
@@ -228,7 +228,7 @@ impl Images {
         }
     }
 
-    /// Tries the pod's pull secrets, and then the node's logins. Records who may use the image.
+    /// Tries the pod's pull secrets, and then the node's logins. Records which credentials give access to the image.
     async fn try_all(&self, need: &ImageRequest<'_>, full: &str) -> Result<cri::Image, Status> {
         let mut last = None;
         for auth in keyring::find(full, need.secrets) {
@@ -395,14 +395,14 @@ fn present(image: &cri::Image) -> PulledImage {
     PulledImage {
         id: image.id.clone(),
         user: ImageUser {
-            // An image that says nothing runs as root.
+            // An image without a user runs as root.
             uid: uid.or_else(|| image.username.is_empty().then_some(0)),
             name: image.username.clone(),
         },
     }
 }
 
-/// An error of the runtime as Go's gRPC prints it.
+/// Formats a CRI error as grpc-go does.
 fn text(error: &Status) -> String {
     let code = format!("{:?}", error.code());
     format!("rpc error: code = {code} desc = {}", error.message())

@@ -59,7 +59,7 @@ impl Machine {
     }
 }
 
-/// What is left of the capacity for pods, after the reservations and the hard eviction thresholds.
+/// The capacity minus the reservations and the hard eviction thresholds.
 fn allocatable(capacity: &List, settings: &Settings) -> List {
     let (reserved, thresholds) = (&settings.reserved, settings.eviction_hard);
     let left = |(name, all): (&String, &Quantity)| {
@@ -133,7 +133,7 @@ fn huge_pages() -> List {
     sizes.collect()
 }
 
-/// The address that leads out of this machine; nothing is sent.
+/// The source address of the default route. No packet is sent.
 fn address() -> IpAddr {
     let found = UdpSocket::bind("0.0.0.0:0").and_then(|socket| {
         socket.connect("192.0.2.1:9")?;
@@ -174,7 +174,7 @@ fn info(runtime: &str) -> NodeSystemInfo {
             .to_string_lossy()
             .into_owned(),
         kubelet_version: VERSION.to_owned(),
-        // Upstream does not tell this any more; the field is still there.
+        // Deprecated: Kubernetes leaves it empty too.
         kube_proxy_version: String::new(),
         operating_system: "linux".to_owned(),
         os_image: name.unwrap_or("Linux").trim_matches('"').to_owned(),
@@ -182,7 +182,7 @@ fn info(runtime: &str) -> NodeSystemInfo {
     }
 }
 
-/// The release of Kubernetes whose kubelet this one behaves as.
+/// The Kubernetes version that this kubelet implements.
 pub const VERSION: &str = serving::VERSION;
 
 fn read(path: impl AsRef<Path>) -> String {

@@ -27,7 +27,7 @@ pub(crate) use lease::renew;
 pub(crate) use registration::register;
 use runtime_health::RuntimeHealth;
 
-/// Images that the status names; upstream has as many.
+/// The maximum length of `status.images`, as in Kubernetes.
 const IMAGES: usize = 50;
 /// The maximum number of names reported per image.
 const NAMES: usize = 5;
@@ -37,7 +37,7 @@ const NOT_READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(4);
 /// Changes of devices within this time go into one status update.
 const DEVICE_BATCH_DELAY: Duration = Duration::from_millis(200);
-/// What the API server and the scheduler allow only on nodes that declare it; sorted.
+/// Features that the API server and the scheduler allow only on nodes that declare them; sorted.
 const DECLARED_FEATURES: [&str; 3] = [
     "InPlacePodLevelResourcesVerticalScaling",
     "InPlacePodVerticalScalingInitContainers",
@@ -47,7 +47,7 @@ const DECLARED_FEATURES: [&str; 3] = [
 /// The last successful status update.
 struct Report {
     sent: NodeStatus,
-    /// What the API server has made of it, with the fields of other writers and canonical quantities.
+    /// The status as the API server stored it, with the fields of other writers and canonical quantities.
     stored: NodeStatus,
     time: Instant,
 }
@@ -152,14 +152,14 @@ async fn sync_rest(shared: &Shared, api: &Api<Lenient<Node>>) -> Result<(), kube
     Ok(())
 }
 
-/// Whether two statuses differ only in the time of their last look.
+/// Whether two statuses are equal apart from their heartbeat times.
 fn is_same(one: &NodeStatus, other: &NodeStatus) -> bool {
     let plain = |status: &NodeStatus| {
         let mut plain = status.clone();
         for condition in plain.conditions.iter_mut().flatten() {
             condition.last_heartbeat_time = None;
         }
-        // These are others' to tell.
+        // Other writers own these fields.
         plain.volumes_attached = None;
         plain.volumes_in_use = None;
         plain
@@ -217,7 +217,7 @@ async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth
     status
 }
 
-/// The biggest images, as they help the scheduler most.
+/// The largest images, which matter most for the scheduler's image locality score.
 async fn images(shared: &Shared) -> Option<Vec<ContainerImage>> {
     let mut request = tonic::Request::new(cri::ListImagesRequest::default());
     request.set_timeout(runtime_health::TIMEOUT);

@@ -19,13 +19,13 @@ use tokio::task::JoinHandle;
 /// How long a pod waits for an object's watch to sync.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// All objects of one kind that are followed.
+/// The watch-based cache of the referenced objects of one kind.
 pub struct Objects<K> {
     client: Client,
     followed: Mutex<HashMap<Key, Weak<Followed<K>>>>,
 }
 
-/// An object that is followed; no longer when the last of these is dropped.
+/// A watched object. The watch ends when the last handle is dropped.
 #[derive(Debug)]
 pub struct Followed<K> {
     key: Key,
@@ -46,7 +46,7 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
-    /// Nothing is followed yet.
+    /// Creates a cache without watches.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self {
@@ -55,7 +55,7 @@ where
         }
     }
 
-    /// Follows an object, and wakes `listener` when it changes.
+    /// Watches an object, and wakes `listener` when it changes.
     pub fn follow(&self, namespace: &str, name: &str, listener: &Arc<Notify>) -> Arc<Followed<K>> {
         let key = Key {
             namespace: namespace.to_owned(),
@@ -137,11 +137,11 @@ where
 }
 
 impl<K> Followed<K> {
-    /// The object as it is now; `None` if there is none.
+    /// The current object; `None` if it does not exist.
     ///
     /// # Errors
     ///
-    /// If the server does not say in time.
+    /// If the initial sync times out.
     pub async fn get(&self) -> Result<Option<Arc<K>>, Late> {
         Ok(self.synced().await?.get(&self.key))
     }

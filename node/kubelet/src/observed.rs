@@ -11,7 +11,7 @@ pub use crate::deprecated::in_observed::*;
 /// A pod's sandboxes and containers, as reported by the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RuntimePodStatus {
-    /// The pod as the runtime has it; more than one after the first has died.
+    /// The pod's sandboxes; several if one has died.
     pub sandboxes: Vec<PodSandboxStatus>,
     /// The pod's containers, including exited instances.
     pub containers: Vec<RuntimeContainer>,
@@ -20,14 +20,14 @@ pub struct RuntimePodStatus {
 /// One container instance in the runtime.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RuntimeContainer {
-    /// The id of the sandbox that it is in.
+    /// The ID of its sandbox.
     pub sandbox: String,
     /// The CRI status, with the termination message filled in.
     pub status: ContainerStatus,
 }
 
 impl RuntimePodStatus {
-    /// Brings all in their order.
+    /// Sorts sandboxes and containers, newest first.
     pub fn sort(&mut self) {
         self.sandboxes
             .sort_by_key(|sandbox| std::cmp::Reverse(sandbox.created_at));
@@ -35,13 +35,13 @@ impl RuntimePodStatus {
             .sort_by_key(|found| std::cmp::Reverse(found.status.created_at));
     }
 
-    /// The newest container of a name.
+    /// The newest instance of the named container.
     #[must_use]
     pub fn latest(&self, name: &str) -> Option<&RuntimeContainer> {
         self.containers.iter().find(|found| found.name() == name)
     }
 
-    /// All containers of a name.
+    /// All instances of the named container.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a RuntimeContainer> {
         self.containers
             .iter()
@@ -82,7 +82,7 @@ impl RuntimeContainer {
         metadata.map_or("", |metadata| metadata.name.as_str())
     }
 
-    /// How many there were before it.
+    /// Its restart count.
     #[must_use]
     pub fn attempt(&self) -> u32 {
         let metadata = self.status.metadata.as_ref();
@@ -95,13 +95,13 @@ impl RuntimeContainer {
         self.status.state() == ContainerState::ContainerRunning
     }
 
-    /// Whether it has run and ended.
+    /// Whether it has exited.
     #[must_use]
     pub fn has_exited(&self) -> bool {
         self.status.state() == ContainerState::ContainerExited
     }
 
-    /// Whether it has ended well.
+    /// Whether it has exited with code 0.
     #[must_use]
     pub fn has_succeeded(&self) -> bool {
         self.has_exited() && self.status.exit_code == 0 && !self.must_restart()
@@ -114,13 +114,13 @@ impl RuntimeContainer {
     }
 }
 
-/// Whether a sandbox is alive.
+/// Whether a sandbox is ready.
 #[must_use]
 pub fn is_ready(sandbox: &PodSandboxStatus) -> bool {
     sandbox.state() == PodSandboxState::SandboxReady
 }
 
-/// How many there were before it.
+/// A sandbox's attempt number.
 #[must_use]
 pub fn attempt(sandbox: &PodSandboxStatus) -> u32 {
     let metadata = sandbox.metadata.as_ref();
@@ -149,7 +149,7 @@ pub fn addresses(sandbox: &PodSandboxStatus) -> Vec<String> {
         .collect()
 }
 
-/// A time of the runtime, which counts nanoseconds; none for zero.
+/// Converts a CRI timestamp in nanoseconds; `None` for zero.
 #[must_use]
 pub fn time(nanoseconds: i64) -> Option<Timestamp> {
     if nanoseconds <= 0 {

@@ -25,23 +25,23 @@ use crate::pod::{Kind, Member, PodExt};
 use crate::worker_state::PodWorkerState;
 use crate::{resources, restart};
 
-/// What is to be done.
+/// The actions that one sync of a pod takes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The actions to execute, in order.
     pub steps: Vec<Step>,
-    /// When to look again though nothing has happened.
+    /// When to sync again, even without an event.
     pub wake: Option<Timestamp>,
-    /// Nothing of the pod will ever run again; what still does is to be stopped.
+    /// No container will be started again, and those still running are to be stopped.
     pub finished: bool,
 }
 
-/// One thing to be done.
+/// One action of a [`Plan`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Stops what is left of the sandboxes and makes a new one.
+    /// Stops the old sandboxes and creates a new one.
     Renew {
-        /// How many there were before.
+        /// The new sandbox's attempt number.
         attempt: u32,
     },
     /// Stops a container.
@@ -52,19 +52,19 @@ pub enum Step {
         name: String,
         /// The reason, as the event message.
         message: String,
-        /// What it may take to end, by the reason.
+        /// The reason, which selects the grace period.
         cause: Cause,
     },
-    /// Makes a container and starts it.
+    /// Creates and starts a container.
     Start {
         /// The container name.
         name: String,
-        /// How many there were before.
+        /// The new instance's restart count.
         attempt: u32,
-        /// When the last one ended, if there was one.
+        /// When the previous instance exited, if there was one.
         after: Option<Timestamp>,
     },
-    /// Gives a running container other resources.
+    /// Resizes a running container in place.
     Resize {
         /// The container ID.
         id: String,
@@ -91,7 +91,7 @@ pub enum Cause {
     Other,
 }
 
-/// Decides. The pod is neither deleted nor ended.
+/// Computes the actions for a pod that is neither being deleted nor terminal.
 #[must_use]
 pub fn plan(
     pod: &Pod,
@@ -113,7 +113,7 @@ pub fn plan(
     draft.plan
 }
 
-/// Whether a new sandbox is needed, and how many there were before it.
+/// The attempt number of the new sandbox, if the pod needs one.
 #[must_use]
 pub fn needs_sandbox(pod: &Pod, observed: &RuntimePodStatus) -> Option<u32> {
     let Some(latest) = observed.sandboxes.first() else {
@@ -132,7 +132,7 @@ pub fn needs_sandbox(pod: &Pod, observed: &RuntimePodStatus) -> Option<u32> {
     (!fits).then(|| attempt(latest) + 1)
 }
 
-/// A plan in the making.
+/// A [`Plan`] under construction.
 struct Draft<'a> {
     pod: &'a Pod,
     observed: &'a RuntimePodStatus,
@@ -142,7 +142,7 @@ struct Draft<'a> {
 }
 
 impl Draft<'_> {
-    /// Everything starts from the beginning, unless it has been done already.
+    /// Restarts the pod in a new sandbox, unless it has run to completion.
     fn anew(&mut self, attempt: u32) {
         let policy = restart::policy(self.pod);
         let any_restarts = policy != "Never"
@@ -166,7 +166,7 @@ impl Draft<'_> {
             return;
         }
         self.plan.steps.push(Step::Renew { attempt });
-        // Their earlier runs do not count any more: they begin with the first.
+        // Init containers run again in a new sandbox, starting with the first.
         let first = self.pod.inits().next();
         match first {
             Some(first) => self.start(&first),
@@ -219,8 +219,8 @@ impl Draft<'_> {
         }
     }
 
-    /// Ends a running container that should not run as it does. None if it may go on, else whether it is
-    /// started again.
+    /// Plans to kill a running container that is outdated or has failed a probe. Returns `None` if it keeps running,
+    /// else whether it restarts.
     fn verdict(&mut self, member: &Member<'_>, found: &RuntimeContainer) -> Option<bool> {
         let name = &member.container.name;
         let what = match member.kind {
@@ -259,7 +259,7 @@ impl Draft<'_> {
         } else {
             message
         };
-        // What follows is decided when it has ended: at once, or after its pause.
+        // The sync after its exit decides whether it restarts at once or after a backoff.
         self.plan.steps.push(Step::Kill {
             id: found.status.id.clone(),
             name: name.clone(),
@@ -269,8 +269,7 @@ impl Draft<'_> {
         Some(again)
     }
 
-    /// Whether a container has to start again to get the resources that it should have now; none if it has
-    /// them.
+    /// Whether resizing a container requires a restart; `None` if it needs no resize.
     fn resized(&self, member: &Member<'_>, found: &RuntimeContainer) -> Option<bool> {
         let id = &found.status.id;
         let made = found.status.annotations.get(RESOURCES);
@@ -341,7 +340,7 @@ impl Draft<'_> {
         });
     }
 
-    /// How often a container has started that the runtime knows nothing of.
+    /// How often a container has started according to the pod's status, for when the runtime has no instance of it.
     fn recorded(&self, name: &str) -> u32 {
         let status = self.pod.status();
         let lists = [
@@ -367,7 +366,7 @@ pub fn back_off_key(member: &Member<'_>) -> String {
 /// The annotation that holds the hash of the spec that a container was created from.
 pub const HASH: &str = "io.kubernetes.container.hash";
 
-/// What of a container cannot be changed while it runs, as a number in hexadecimal (FNV-1a).
+/// The hash of the container fields whose change requires a restart (FNV-1a, hexadecimal).
 #[must_use]
 pub fn hash(member: &Member<'_>) -> String {
     let container = &member.container;
@@ -382,7 +381,7 @@ pub fn hash(member: &Member<'_>) -> String {
 /// The annotation that holds the resources that a container was created with.
 pub const RESOURCES: &str = "io.kubernetes.container.resources";
 
-/// What of a container's resources can be changed while it runs.
+/// A fingerprint of the container resources that can be resized in place.
 #[must_use]
 pub fn amounts(member: &Member<'_>) -> String {
     let resources = member.container.resources.clone().unwrap_or_default();
@@ -439,7 +438,7 @@ fn is_unknown(found: &RuntimeContainer) -> bool {
     found.status.state() == proto::cri::ContainerState::ContainerUnknown
 }
 
-/// Whether the pod has come so far that containers beyond the init containers were made.
+/// Whether any regular container of the pod has been created.
 fn has_regulars(pod: &Pod, observed: &RuntimePodStatus) -> bool {
     (pod.regulars()).any(|member| observed.latest(&member.container.name).is_some())
 }

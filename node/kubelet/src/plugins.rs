@@ -1,4 +1,4 @@
-//! Plugin registration: each Unix socket below `<root>/plugins_registry` is a plugin that asks to be registered.
+//! Plugin registration: each Unix socket below `<root>/plugins_registry` is a plugin to register.
 //!
 //! ```text
 //! socket appears ─▶ GetInfo ─▶ csi::register ─▶ NotifyRegistrationStatus      (retried with backoff)

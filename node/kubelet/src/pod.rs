@@ -4,27 +4,27 @@ use std::borrow::Cow;
 
 use k8s_openapi::api::core::v1::{Container, EphemeralContainer, Pod, PodSpec, PodStatus};
 
-/// What part a container has in its pod.
+/// The type of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Runs to its end before the next one starts.
+    /// An init container: it runs to completion before the next one starts.
     Init,
     /// A sidecar: an init container with `restartPolicy: Always`, which keeps running beside the regular ones.
     Sidecar,
-    /// What the pod is for.
+    /// A container of `spec.containers`.
     Regular,
-    /// Added to a running pod to look into it; never started again.
+    /// An ephemeral container, added for debugging and never restarted.
     Ephemeral,
 }
 
-/// A container of a pod.
+/// A container of a pod, of any type.
 #[derive(Clone, Debug)]
 pub struct Member<'a> {
     /// The container's role in the pod.
     pub kind: Kind,
-    /// As the pod has it.
+    /// Its spec.
     pub container: Cow<'a, Container>,
-    /// The container whose processes an ephemeral one sees.
+    /// An ephemeral container's `targetContainerName`.
     pub target: Option<&'a str>,
 }
 
@@ -49,25 +49,25 @@ pub trait PodExt {
     fn namespace(&self) -> &str;
     /// The pod's name.
     fn name(&self) -> &str;
-    /// Its specification; every pod that the server gives has one.
+    /// Its spec; every pod from the API server has one.
     fn spec(&self) -> &PodSpec;
     /// The pod's status.
     fn status(&self) -> &PodStatus;
     /// `name_namespace(uid)`, as Kubernetes names pods in messages.
     fn full_name(&self) -> String;
-    /// How often its specification has changed.
+    /// Its `metadata.generation`.
     fn generation(&self) -> Option<i64>;
-    /// Whether it is to go.
+    /// Whether it has a deletion timestamp.
     fn is_deleting(&self) -> bool;
-    /// Whether it has ended for good: `Succeeded` or `Failed`.
+    /// Whether its phase is `Succeeded` or `Failed`.
     fn is_terminal(&self) -> bool;
-    /// Whether it uses the network of the node.
+    /// Whether it has `hostNetwork`.
     fn is_host_network(&self) -> bool;
-    /// Its init containers and sidecars, in their order.
+    /// Its init containers and sidecars, in order.
     fn inits(&self) -> impl DoubleEndedIterator<Item = Member<'_>> + ExactSizeIterator;
-    /// What it is for.
+    /// Its regular containers.
     fn regulars(&self) -> impl DoubleEndedIterator<Item = Member<'_>>;
-    /// Containers to look into it.
+    /// Its ephemeral containers.
     fn ephemerals(&self) -> impl DoubleEndedIterator<Item = Member<'_>>;
     /// All init, regular and ephemeral containers.
     fn members(&self) -> impl Iterator<Item = Member<'_>> {
@@ -156,13 +156,13 @@ impl PodExt for Pod {
     }
 }
 
-/// Whether a phase is the last one.
+/// Whether a phase is `Succeeded` or `Failed`.
 #[must_use]
 pub fn is_terminal_phase(phase: Option<&str>) -> bool {
     matches!(phase, Some("Succeeded" | "Failed"))
 }
 
-/// An ephemeral container has the fields of any other.
+/// Converts an ephemeral container to a `Container`, whose fields it shares.
 fn plain(container: &EphemeralContainer) -> Container {
     let EphemeralContainer {
         args,

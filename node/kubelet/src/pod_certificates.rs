@@ -32,7 +32,7 @@ const MAX_POLL: SignedDuration = SignedDuration::from_secs(10);
 const REQUEST_TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
 /// The wait after a request was denied, or has failed.
 const DENIAL_BACKOFF: SignedDuration = SignedDuration::from_mins(5);
-/// The least time between refreshes, whatever the signer or the clock says.
+/// The minimum time between refreshes, regardless of the signer and the clock.
 const MIN_REFRESH: SignedDuration = SignedDuration::from_mins(1);
 /// The largest file that is read back from a volume.
 const FILE_BYTES_MAX: u64 = 1 << 20;

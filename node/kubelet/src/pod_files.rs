@@ -16,7 +16,7 @@ use crate::{blocking, sandbox, volume};
 /// Where a pod's directory has its emptyDirs.
 pub(crate) const EMPTY_DIRS: &str = "volumes/kubernetes.io~empty-dir";
 
-/// What files take of their file system.
+/// Disk usage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Size {
     pub(crate) bytes: i64,

@@ -30,14 +30,14 @@ pub struct MountedClaim {
 /// The measured usage of a volume, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct VolumeUsage {
-    /// What its files take.
+    /// The bytes in use.
     pub used: u64,
     /// Its size.
     pub capacity: u64,
 }
 
-/// The pods that this node runs, with the status that the kubelet knows, which is at least as new as what
-/// the API server has. Containers are found by the ids in it.
+/// The node's pods with the kubelet's own status, which is at least as new as the API server's. Containers are looked
+/// up by the IDs in it.
 pub trait Pods: Send + Sync + 'static {
     /// Returns all pods of this node.
     fn all(&self) -> Vec<Arc<Pod>>;

@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use crate::thresholds::policy::Policy;
 use crate::thresholds::{ThresholdValue, Thresholds};
 
-/// Something that there may be too little of.
+/// A resource that the node can be under pressure for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     /// `memory.available`.
@@ -27,16 +27,16 @@ pub enum Kind {
     Processes,
 }
 
-/// What is free and what there is.
+/// The node's available resources and their capacities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Free {
-    /// In bytes.
+    /// Available memory in bytes.
     pub memory: i64,
-    /// In bytes, with all there are.
+    /// Available and total bytes.
     pub disk: (i64, i64),
-    /// Files that can be made, with all there can be.
+    /// Free and total inodes.
     pub files: (i64, i64),
-    /// Processes that can be started, with all there can be.
+    /// Available and total PIDs.
     pub processes: (i64, i64),
 }
 
@@ -53,10 +53,10 @@ impl Free {
         }
     }
 
-    /// What there is too little of.
+    /// The resources that are below their thresholds.
     #[must_use]
     pub fn short(&self, least: &Thresholds) -> Vec<Kind> {
-        // Some file systems do not count files.
+        // Some file systems report no inode count.
         let below =
             |(free, all): (i64, i64), least: ThresholdValue| all > 0 && free < least.of(all);
         let mut short = Vec::new();
@@ -73,7 +73,7 @@ impl Free {
     }
 }
 
-/// The shortages of the last minutes.
+/// The node's pressure conditions, which persist for the transition period.
 #[derive(Debug)]
 pub struct Pressures {
     seen: Mutex<Vec<(Kind, Timestamp)>>,
@@ -98,7 +98,7 @@ impl Pressures {
         }
     }
 
-    /// Notes what is short now.
+    /// Records the resources that are below their thresholds now.
     pub fn note(&self, short: &[Kind], now: Timestamp) {
         let before = self.conditions();
         let is_recent = |at| now.duration_since(at).unsigned_abs() < self.transition_period;
@@ -123,7 +123,7 @@ impl Pressures {
             .collect()
     }
 
-    /// Whether the node is short of something, or was a moment ago.
+    /// Whether the node is under pressure for a resource, or was within the transition period.
     #[must_use]
     pub fn has(&self, kind: Kind) -> bool {
         self.seen.lock().iter().any(|(seen, _)| *seen == kind)

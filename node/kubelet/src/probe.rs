@@ -60,7 +60,7 @@ pub(crate) struct Probes {
     terminating: CancellationToken,
     series: Arc<metrics::Series>,
     tasks: HashMap<String, AbortHandle>,
-    /// Woken by every verdict that changes.
+    /// Notified when a probe result changes.
     wake: Arc<Notify>,
 }
 
@@ -85,7 +85,7 @@ impl Probes {
         }
     }
 
-    /// What they have found.
+    /// The current probe results.
     #[must_use]
     pub(crate) fn verdicts(&self) -> Results {
         self.verdicts.borrow().clone()
@@ -101,7 +101,7 @@ impl Probes {
         self.terminating.cancel();
     }
 
-    /// Starts the probes of containers that run, and ends those of others.
+    /// Starts the probes of running containers, and stops the others.
     pub(crate) fn follow(&mut self, pod: &Arc<Pod>, observed: &RuntimePodStatus, ip: &str) {
         let running = observed.containers.iter().filter(|one| one.is_running());
         let ids: BTreeSet<&str> = running.clone().map(|one| one.status.id.as_str()).collect();
@@ -154,7 +154,7 @@ fn started(found: &RuntimeContainer) -> Timestamp {
     time(found.status.started_at).unwrap_or_else(Timestamp::now)
 }
 
-/// What was found before the kubelet started again: nothing that was ready becomes unready by that.
+/// The results implied by the pod's stored status, so that a kubelet restart makes no container unready.
 fn earlier(pod: &Pod, id: &str) -> Verdicts {
     let status = pod.status();
     let lists = [&status.container_statuses, &status.init_container_statuses];
@@ -173,7 +173,7 @@ fn earlier(pod: &Pod, id: &str) -> Verdicts {
     }
 }
 
-/// The probes of one run of a container.
+/// The probes of one container instance.
 struct Round {
     cri: Cri,
     events: Recorder,

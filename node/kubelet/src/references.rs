@@ -7,16 +7,16 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret, VolumeProjection};
 
 use crate::pod::PodExt;
 
-/// What stands behind the names; `None` for what is not there.
+/// The objects that a pod references, by name; `None` for those that do not exist.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
-    /// Config maps of the pod's namespace.
+    /// ConfigMaps of the pod's namespace.
     pub config_maps: BTreeMap<String, Option<Arc<ConfigMap>>>,
     /// Secrets of the pod's namespace.
     pub secrets: BTreeMap<String, Option<Arc<Secret>>>,
 }
 
-/// The names of the config maps that a pod uses, in variables and volumes.
+/// The names of the ConfigMaps that a pod references in environment variables and volumes.
 #[must_use]
 pub fn config_maps(pod: &Pod) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
@@ -40,7 +40,7 @@ pub fn config_maps(pod: &Pod) -> BTreeSet<String> {
     names
 }
 
-/// The names of the secrets that a pod uses, in variables, volumes, and to pull its images.
+/// The names of the Secrets that a pod references in environment variables, volumes and `imagePullSecrets`.
 #[must_use]
 pub fn secrets(pod: &Pod) -> BTreeSet<String> {
     let mut names = BTreeSet::new();

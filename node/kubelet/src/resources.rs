@@ -16,24 +16,24 @@ use reconcile::pod_resources::TypedPod;
 
 use crate::pod::{Kind, PodExt};
 
-/// The period of which processor time is a part, in microseconds.
+/// The CFS period, in microseconds.
 const PERIOD: i64 = 100_000;
-/// The smallest part of it, in microseconds.
+/// The minimum CFS quota, in microseconds.
 const LEAST_QUOTA: i64 = 1000;
-/// The smallest weight.
+/// The minimum CPU shares.
 const LEAST_SHARES: i64 = 2;
 
 /// Resources by name.
 pub type List = BTreeMap<String, Quantity>;
 
-/// A class of service.
+/// A QoS class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// Gets what it may use.
+    /// CPU and memory requests equal the limits.
     Guaranteed,
-    /// Asks for something.
+    /// Has a CPU or memory request or limit.
     Burstable,
-    /// Asks for nothing.
+    /// Has no CPU or memory requests or limits.
     BestEffort,
 }
 
@@ -49,7 +49,7 @@ impl Class {
     }
 }
 
-/// The class of a pod, which never changes.
+/// A pod's QoS class, which never changes.
 #[must_use]
 pub fn class(pod: &Pod) -> Class {
     match pod.status().qos_class.as_deref() {
@@ -84,13 +84,13 @@ pub fn class(pod: &Pod) -> Class {
     }
 }
 
-/// Thousandths of a resource; none if it is not there or zero.
+/// A quantity in milli-units; `None` if it is unset or zero.
 #[must_use]
 pub fn milli(list: Option<&List>, name: &str) -> Option<i64> {
     amount(list, name).map(|amount| amount.milli_value())
 }
 
-/// A resource in whole units; none if it is not there or zero.
+/// A quantity in whole units; `None` if it is unset or zero.
 #[must_use]
 pub fn whole(list: Option<&List>, name: &str) -> Option<i64> {
     amount(list, name).map(|amount| amount.value())
@@ -102,19 +102,19 @@ fn amount(list: Option<&List>, name: &str) -> Option<Amount> {
     (!amount.is_zero()).then_some(amount)
 }
 
-/// The weight of thousandths of a processor.
+/// Converts millicores to CPU shares.
 #[must_use]
 pub fn shares(milli: i64) -> i64 {
     (milli.saturating_mul(1024) / 1000).clamp(LEAST_SHARES, 262_144)
 }
 
-/// The part of [`PERIOD`] that thousandths of a processor are.
+/// Converts millicores to a CFS quota per [`PERIOD`].
 #[must_use]
 pub fn quota(milli: i64) -> i64 {
     (milli.saturating_mul(PERIOD) / 1000).max(LEAST_QUOTA)
 }
 
-/// What a container may use, as the runtime takes it. `capacity` is the node's memory in bytes.
+/// A container's CRI resources. `capacity` is the node's memory in bytes.
 #[must_use]
 pub fn of_container(pod: &Pod, container: &Container, capacity: i64) -> LinuxContainerResources {
     let resources = container.resources.clone().unwrap_or_default();
@@ -140,7 +140,7 @@ pub fn of_container(pod: &Pod, container: &Container, capacity: i64) -> LinuxCon
     }
 }
 
-/// How readily the kernel ends a container when memory is short.
+/// A container's OOM score adjustment.
 fn oom_score_adj(pod: &Pod, container: &Container, capacity: i64) -> i64 {
     let is_critical = pod
         .spec()
@@ -189,7 +189,7 @@ fn protected_memory(pod: &Pod, container: &Container) -> i64 {
     own.saturating_add(unassigned.max(0) / count.max(1))
 }
 
-/// What a pod asks for: processors in thousandths, all else in whole units.
+/// A pod's effective requests: CPU in millicores, other resources in whole units.
 #[must_use]
 pub fn requests(pod: &Pod) -> BTreeMap<String, i64> {
     total(pod, Field::Requests)
@@ -204,7 +204,7 @@ pub(crate) fn allocated(pod: &Pod) -> Option<List> {
     Some(List::from_iter(list)).filter(|it| !it.is_empty())
 }
 
-/// What a pod may use, of those resources that all of its containers have a limit for.
+/// A pod's effective limits, for the resources that all its containers limit.
 #[must_use]
 pub fn limits(pod: &Pod) -> BTreeMap<String, i64> {
     let mut total = total(pod, Field::Limits);

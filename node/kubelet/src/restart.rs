@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{Container, Pod};
 use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::pod::{Kind, Member, PodExt};
 
-/// Whether a container starts again that ended with `code`.
+/// Whether a container restarts after exiting with `code`.
 #[must_use]
 pub fn after_exit(container: &Container, pod_policy: &str, code: i32) -> bool {
     let own = container.restart_policy.as_deref();
@@ -23,13 +23,13 @@ pub fn after_exit(container: &Container, pod_policy: &str, code: i32) -> bool {
     }
 }
 
-/// Whether a container starts again that a probe has given up, or that has no exit code.
+/// Whether a container restarts after a failed probe, or without an exit code.
 #[must_use]
 pub fn after_failure(container: &Container, pod_policy: &str) -> bool {
     container.restart_policy.as_deref().unwrap_or(pod_policy) != "Never"
 }
 
-/// Whether a container of a pod is to be started, given what there is of it.
+/// Whether a container should be started, given its runtime status.
 #[must_use]
 pub fn is_due(pod: &Pod, member: &Member<'_>, observed: &RuntimePodStatus) -> bool {
     if pod.is_deleting() {
@@ -41,7 +41,7 @@ pub fn is_due(pod: &Pod, member: &Member<'_>, observed: &RuntimePodStatus) -> bo
         Some(_) if member.kind == Kind::Ephemeral => false,
         Some(found) if found.is_running() => false,
         Some(found) if found.has_exited() => exited(pod, member, found),
-        // Created and never started, or not known: it is tried again.
+        // Created but never started, or in an unknown state: retry.
         Some(_) => true,
     }
 }
@@ -55,7 +55,7 @@ fn exited(pod: &Pod, member: &Member<'_>, found: &RuntimeContainer) -> bool {
     }
 }
 
-/// The policy of a pod.
+/// A pod's `restartPolicy`.
 #[must_use]
 pub fn policy(pod: &Pod) -> &str {
     pod.spec().restart_policy.as_deref().unwrap_or("Always")

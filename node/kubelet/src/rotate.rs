@@ -19,7 +19,7 @@ use crate::pods::Pods as _;
 use crate::sandbox;
 use crate::shared::Shared;
 
-/// Looks after the logs for as long as it is polled.
+/// Rotates container logs for as long as it is polled.
 pub(crate) async fn follow(shared: &Shared) {
     let policy = &shared.tuning.log_rotation;
     let max_size = u64::try_from(policy.max_size).unwrap_or(u64::MAX).max(1);
@@ -44,7 +44,7 @@ pub(crate) async fn follow(shared: &Shared) {
     }
 }
 
-/// The containers that write, with their files.
+/// The IDs and log files of the running containers.
 fn running(pod: &Pod, folder: &Path) -> Vec<(String, PathBuf)> {
     let status = pod.status();
     let lists = [
@@ -73,14 +73,14 @@ async fn rotate(shared: &Shared, id: String, file: &Path) -> io::Result<()> {
     let request = ReopenContainerLogRequest { container_id: id };
     let opened = shared.cri.runtime().reopen_container_log(request).await;
     if let Err(error) = opened {
-        // The runtime still writes into the old one, which keeps its name then.
+        // The runtime still writes to the old file, so undo the rename.
         fs::rename(old, file)?;
         return Err(io::Error::other(error.message().to_owned()));
     }
     Ok(())
 }
 
-/// Gives a file the name of its time, and removes the oldest ones.
+/// Renames a log with a timestamp suffix, and removes the oldest rotated files.
 fn set_aside(file: &Path, max_files: usize, now: Timestamp) -> io::Result<PathBuf> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let folder = file.parent().unwrap_or(file);
@@ -93,7 +93,7 @@ fn set_aside(file: &Path, max_files: usize, now: Timestamp) -> io::Result<PathBu
         })
         .map(|entry| entry.path())
         .collect();
-    // Their names end with their times.
+    // The timestamp suffixes sort chronologically.
     old.sort();
     let excess = (old.len() + 2).saturating_sub(max_files);
     for file in old.iter().take(excess) {

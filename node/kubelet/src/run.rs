@@ -25,13 +25,13 @@ const THREAD_STACK: usize = 16 << 20;
 const OOM_SCORE_ADJ: i32 = -999;
 const PIDS_LIMIT: &str = "--pod-max-pids (podPidsLimit)";
 
-/// Runs until a signal comes. Containers go on afterwards.
+/// Runs the kubelet until it gets a signal. Containers keep running afterwards.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let (options, warnings) = match unenforced::parse::<Options>(arguments, &ignored::flags()) {
         Ok(parsed) => parsed,
         Err(error) => {
-            // Without a stderr there is nobody to tell.
+            // A failure to write to stderr cannot be reported.
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(1));
         }
@@ -170,7 +170,7 @@ fn start(options: &Options, mut warnings: Warnings) -> Result<(), String> {
         .build()
         .map_err(|error| error.to_string())?;
     let ended = runtime.block_on(wait_for_signal(config, sources));
-    // Whoever still looks up a name or writes a file has nobody to tell.
+    // Do not wait for blocking tasks such as DNS lookups: their results are no longer needed.
     runtime.shutdown_background();
     ended
 }
@@ -201,7 +201,7 @@ async fn wait_for_signal(config: Config, sources: Sources) -> Result<(), String>
 ///
 /// # Errors
 ///
-/// A sentence about the first thing.
+/// A message about the first problem.
 pub fn check(settings: &Settings) -> Result<(), String> {
     if !rustix::process::geteuid().is_root() {
         return Err("must run as root to manage containers, mounts and cgroups".to_owned());

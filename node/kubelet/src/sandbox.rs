@@ -12,7 +12,7 @@ use crate::pod::PodExt;
 use crate::settings::Settings;
 use crate::{cgroup, dns, hosts, security};
 
-/// The labels by which pods are found at the runtime.
+/// The CRI label with the pod's name.
 pub const NAME: &str = "io.kubernetes.pod.name";
 /// The CRI label that holds the pod's namespace.
 pub const NAMESPACE: &str = "io.kubernetes.pod.namespace";
@@ -31,13 +31,13 @@ pub fn labels(pod: &Pod) -> HashMap<String, String> {
     .into()
 }
 
-/// Where the logs of a pod are.
+/// A pod's log directory.
 #[must_use]
 pub fn log_directory(logs: &Path, pod: &Pod) -> PathBuf {
     logs.join(format!("{}_{}_{}", pod.namespace(), pod.name(), pod.uid()))
 }
 
-/// The sandbox of a pod; `attempt` counts those before it. `host` is the node's own resolver.
+/// A pod's sandbox config. `attempt` counts earlier sandboxes, and `host` is the node's DNS config.
 #[must_use]
 pub fn config(
     settings: &Settings,
@@ -114,7 +114,7 @@ fn sysctls(pod: &Pod) -> HashMap<String, String> {
         .collect()
 }
 
-/// Names may have slashes between their parts; the runtime wants points.
+/// Converts a sysctl name with slashes to the dotted form that CRI requires.
 pub(crate) fn dotted(name: &str) -> String {
     match name.find(['.', '/']) {
         Some(at) if name[at..].starts_with('/') => name

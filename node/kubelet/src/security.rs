@@ -21,7 +21,7 @@ use proto::cri::security_profile::ProfileType;
 use crate::pod::{Member, PodExt};
 use crate::worker_state::Failure;
 
-/// What of the kernel's files a container does not see.
+/// The default masked paths.
 const MASKED: [&str; 12] = [
     "/proc/asound",
     "/proc/acpi",
@@ -39,7 +39,7 @@ const MASKED: [&str; 12] = [
 /// Masked too: these counters reveal the load of other containers.
 static THERMAL: LazyLock<Vec<String>> =
     LazyLock::new(|| thermal_counters(Path::new("/sys/devices/system/cpu")));
-/// What of them it cannot change.
+/// The default read-only paths.
 const READ_ONLY: [&str; 5] = [
     "/proc/bus",
     "/proc/fs",
@@ -48,8 +48,7 @@ const READ_ONLY: [&str; 5] = [
     "/proc/sysrq-trigger",
 ];
 
-/// The namespaces of a pod, or those that a container joins. `target` is the container whose processes it
-/// sees.
+/// The namespace options of a sandbox or container. `target` is the container whose PID namespace it joins.
 #[must_use]
 pub fn namespaces(pod: &Pod, target: Option<&str>) -> cri::NamespaceOption {
     let spec = pod.spec();
@@ -72,7 +71,7 @@ pub fn namespaces(pod: &Pod, target: Option<&str>) -> cri::NamespaceOption {
     }
 }
 
-/// The context of a pod's sandbox.
+/// The security context of a pod's sandbox.
 #[must_use]
 pub fn of_sandbox(pod: &Pod) -> cri::LinuxSandboxSecurityContext {
     let context = pod.spec().security_context.clone().unwrap_or_default();
@@ -88,16 +87,16 @@ pub fn of_sandbox(pod: &Pod) -> cri::LinuxSandboxSecurityContext {
         supplemental_groups: groups(&context),
         supplemental_groups_policy: policy(&context).into(),
         privileged: is_privileged,
-        // The sandbox runs nothing of the user's.
+        // The sandbox runs no user code.
         seccomp: Some(profile(ProfileType::RuntimeDefault)),
         ..cri::LinuxSandboxSecurityContext::default()
     }
 }
 
-/// Whom an image runs as: a number, or a name.
+/// An image's default user: a UID or a name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImageUser {
-    /// The number, if it is one.
+    /// The UID, if the user is numeric.
     pub uid: Option<i64>,
     /// The name otherwise; empty for root.
     pub name: String,
@@ -170,11 +169,11 @@ pub fn of_container(
     }
 }
 
-/// Refuses a container that would run as root and must not.
+/// Enforces `runAsNonRoot`.
 ///
 /// # Errors
 ///
-/// The reason and its text, as upstream has them.
+/// With Kubernetes' reason and message, if the container may run as root.
 pub fn check_user(pod: &Pod, member: &Member<'_>, image: &ImageUser) -> Result<(), Failure> {
     let context = pod.spec().security_context.clone().unwrap_or_default();
     let own = member
@@ -242,7 +241,7 @@ fn profile(kind: ProfileType) -> cri::SecurityProfile {
     }
 }
 
-/// Where profiles lie that pods name.
+/// The directory of `Localhost` seccomp profiles.
 const PROFILES: &str = "/var/lib/kubelet/seccomp";
 
 fn secured(own: &SeccompProfile) -> cri::SecurityProfile {
@@ -284,7 +283,7 @@ fn confined(own: &AppArmorProfile) -> cri::SecurityProfile {
     }
 }
 
-/// The context of a container that has none, for those who only ask for its user.
+/// The effective `runAsUser` of a container with the security context `own`.
 #[must_use]
 pub fn user_of(pod: &Pod, own: Option<&SecurityContext>) -> Option<i64> {
     let context = pod.spec().security_context.as_ref();

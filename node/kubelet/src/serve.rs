@@ -41,26 +41,26 @@ const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// One in this many failed attempts is logged.
 const WARN_EVERY: u32 = 50;
 
-/// What keeps a kubelet from running.
+/// Why the kubelet failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The address of the runtime is none.
+    /// The runtime endpoint is invalid.
     #[error("invalid container runtime endpoint {endpoint:?}: {source}")]
     Endpoint {
-        /// As it was given.
+        /// The configured endpoint.
         endpoint: String,
-        /// What is wrong with it.
+        /// The cause.
         source: tonic::transport::Error,
     },
-    /// A port cannot be had.
+    /// Binding a port failed.
     #[error("failed to listen on {place}: {source}")]
     Listen {
-        /// Address and port.
+        /// The listen address.
         place: std::net::SocketAddr,
         /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// A folder cannot be made.
+    /// Creating a directory failed.
     #[error("failed to create directory {path}: {source}")]
     Folder {
         /// The directory's path.
@@ -70,11 +70,11 @@ pub enum Error {
     },
 }
 
-/// Runs the pods of a node until `stop`. Containers go on afterwards, and the next kubelet takes them over.
+/// Runs the kubelet until `stop`. Containers keep running afterwards, and the next kubelet adopts them.
 ///
 /// # Errors
 ///
-/// If it cannot start. A runtime or a server that does not answer is waited for.
+/// If it cannot start. It waits for an unreachable runtime or API server.
 pub async fn serve(
     settings: Settings,
     client: Client,
@@ -178,7 +178,7 @@ async fn run(
     let pods: Store<Pod> = Store::default();
     let mirrors = Notify::new();
     let workers = Workers::new(shared.clone());
-    // Static pods wait for nobody: the API server may be one of them.
+    // Static pods do not wait for the registration: the API server may be one of them.
     let registered = async {
         node::register(&shared).await;
         let (name, events) = (&shared.settings.node_name, &shared.events);
@@ -219,7 +219,7 @@ async fn run(
     Ok(())
 }
 
-/// Waits for the runtime; its name and version.
+/// Waits for the runtime, and returns its name and version.
 async fn version(cri: &Cri, endpoint: &str) -> (String, String) {
     let mut tries = 0;
     loop {
@@ -385,7 +385,7 @@ async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>,
             mirrors.notify_one();
             let (shared, known) = (shared.clone(), known.clone());
             tokio::spawn(async move {
-                // Static pods are in the table, though the server has only their copies.
+                // Static pods are in the table, though the API server has only their mirror pods.
                 let is_known = |uid: &str| {
                     shared.table.newest(uid).is_some()
                         || known.all().iter().any(|(_, pod)| pod.uid() == uid)

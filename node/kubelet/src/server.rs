@@ -48,11 +48,11 @@ use crate::pods::Pods;
 use reply::{Reply, Response};
 use route::Route;
 
-/// What the server has to know.
+/// The settings of the kubelet's HTTPS server.
 pub struct Settings {
     /// The name of this node.
     pub node: String,
-    /// Where it listens; port 10250 as a rule.
+    /// The listening socket; usually port 10250.
     pub listener: TcpListener,
     /// The listener for unauthenticated `/healthz` over plain HTTP; usually `127.0.0.1:10248`.
     pub health: Option<TcpListener>,
@@ -64,15 +64,15 @@ pub struct Settings {
     pub anonymous: bool,
     /// The pod log directory, for containers whose runtime reports no log path; usually `/var/log/pods`.
     pub pod_logs: PathBuf,
-    /// What `/logs/` shows; `/var/log` as a rule.
+    /// The directory served at `/logs/`; usually `/var/log`.
     pub system_logs: PathBuf,
-    /// The folder whose file system counts as that of the node; `/var/lib/kubelet` as a rule.
+    /// A directory on the node's file system (`nodefs`); usually `/var/lib/kubelet`.
     pub root: PathBuf,
-    /// What `/configz` shows: a `KubeletConfiguration`.
+    /// The `KubeletConfiguration` served at `/configz`.
     pub config: serde_json::Value,
 }
 
-/// What [`Settings`] has no field for.
+/// Options beyond the public [`Settings`].
 #[derive(Default)]
 pub(crate) struct Options {
     /// Streams that are idle for this long are closed.
@@ -100,7 +100,7 @@ struct Server {
 /// Serves until `stop`. `runtime` is the CRI channel, and `client` calls the API server as this node.
 ///
 /// # Errors
-/// The certificate, its key or the authorities cannot be read.
+/// If the certificate, its key or the client CA cannot be read.
 pub async fn serve(
     settings: Settings,
     pods: Arc<dyn Pods>,

@@ -12,39 +12,39 @@ use crate::thresholds::Thresholds;
 /// The kubelet's configuration. [`Settings::new`] returns the Kubernetes defaults.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The name of the node's object.
+    /// The name of the Node object.
     pub node_name: String,
-    /// The addresses of the node, the preferred one first; found out if there is none.
+    /// The node's IPs, the primary one first; detected if empty.
     pub node_ips: Vec<IpAddr>,
     /// The container runtime: `unix:///path`.
     pub runtime_endpoint: String,
-    /// Where volumes and the like of pods are kept.
+    /// The directory for pod volumes and other kubelet state.
     pub root_dir: PathBuf,
-    /// Where logs of containers are written.
+    /// The directory for container logs.
     pub pod_logs_dir: PathBuf,
-    /// Names and addresses that pods of the host's network see.
+    /// The hosts file for `hostNetwork` pods.
     pub hosts_file: PathBuf,
-    /// Where the node's own name servers stand; empty for none.
+    /// The node's `resolv.conf`; empty for none.
     pub resolv_conf: PathBuf,
-    /// Name servers of the cluster.
+    /// The cluster's DNS servers.
     pub cluster_dns: Vec<String>,
     /// The domain of the cluster.
     pub cluster_domain: String,
-    /// A folder with manifests of static pods.
+    /// The directory of static pod manifests.
     pub pod_manifest_path: Option<PathBuf>,
-    /// Whether the node makes its own object.
+    /// Whether the kubelet creates its Node object.
     pub register_node: bool,
     /// Taints that it registers with.
     pub taints: Vec<Taint>,
     /// Labels that it registers with, besides those that every node has.
     pub labels: BTreeMap<String, String>,
-    /// Pods that may run at the same time.
+    /// The maximum number of pods.
     pub max_pods: u32,
     /// The pod CIDR to use if the Node has none.
     pub pod_cidr: String,
-    /// Whether pods have cgroups of their own, by their class of service.
+    /// Whether to create QoS class and pod cgroups.
     pub cgroups_per_qos: bool,
-    /// The cgroup below which those are.
+    /// The parent of those cgroups.
     pub cgroup_root: String,
     /// The address that the kubelet's own server listens on.
     pub address: IpAddr,
@@ -52,9 +52,9 @@ pub struct Settings {
     pub port: u16,
     /// The loopback port for `/healthz`; 0 disables it.
     pub healthz_port: u16,
-    /// Its certificate and key; one is made if there is none.
+    /// The serving certificate and key; self-signed if `None`.
     pub certificate: Option<(PathBuf, PathBuf)>,
-    /// The authorities of clients that show a certificate.
+    /// The CA bundle for client certificates.
     pub client_ca_file: Option<PathBuf>,
     /// Whether requests without credentials are treated as user `system:anonymous`.
     pub anonymous: bool,
@@ -62,20 +62,20 @@ pub struct Settings {
     pub node_status_update_frequency: Duration,
     /// How often the node status is reported if it has not changed.
     pub node_status_report_frequency: Duration,
-    /// How long the node's lease holds; it is renewed four times in that.
+    /// The duration of the node's Lease, which is renewed four times in that period.
     pub node_lease_duration: Duration,
-    /// Resources that pods do not get, by name.
+    /// The reserved resources, which are subtracted from allocatable.
     pub reserved: BTreeMap<String, String>,
     /// Whether the `RuntimeDefault` seccomp profile applies to containers that specify none.
     pub seccomp_default: bool,
-    /// What has to stay free.
+    /// The hard eviction thresholds.
     pub eviction_hard: Thresholds,
     /// The maximum container restart backoff.
     pub longest_back_off: Duration,
 }
 
 impl Settings {
-    /// All defaults of upstream, for a node of this name and a runtime at this socket.
+    /// Kubernetes' defaults, with this node name and runtime endpoint.
     #[must_use]
     pub fn new(node_name: impl Into<String>, runtime_endpoint: impl Into<String>) -> Self {
         Self {

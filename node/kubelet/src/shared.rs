@@ -37,11 +37,11 @@ pub(crate) struct Shared {
     pub(crate) client: Client,
     /// The container runtime.
     pub(crate) cri: Cri,
-    /// Its name, which stands before ids.
+    /// The runtime's name, which prefixes container IDs.
     pub(crate) runtime: String,
-    /// What there is of the machine.
+    /// The node's capacity, addresses and system info.
     pub(crate) machine: Machine,
-    /// What it is short of.
+    /// The node's pressure conditions.
     pub(crate) pressures: Pressures,
     /// CSI drivers and volumes.
     pub(crate) csi: Csi,
@@ -59,9 +59,9 @@ pub(crate) struct Shared {
     pub(crate) events: Recorder,
     /// Finds and pulls images.
     pub(crate) images: Images,
-    /// Config maps that pods name.
+    /// The ConfigMaps that pods reference.
     pub(crate) config_maps: Objects<ConfigMap>,
-    /// Secrets that pods name.
+    /// The Secrets that pods reference.
     pub(crate) secrets: Objects<Secret>,
     /// ClusterTrustBundles, while a pod projects any.
     pub(crate) trust_bundles: Collection<ClusterTrustBundle>,
@@ -71,7 +71,7 @@ pub(crate) struct Shared {
     pub(crate) services: Store<Service>,
     /// The pods of this node.
     pub(crate) table: Arc<Table>,
-    /// Those whose status has changed.
+    /// The UIDs of the pods whose status must be written.
     pub(crate) reports: Queue<String>,
     /// Rate-limits the warnings of loops that retry.
     pub(crate) failures: FailureLog,

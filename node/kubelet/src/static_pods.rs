@@ -113,7 +113,7 @@ fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
     pods
 }
 
-/// Makes the server's copies as the pods are.
+/// Reconciles the mirror pods with the static pods.
 async fn mirror(
     shared: &Shared,
     nodes: &Store<Node>,
@@ -139,7 +139,7 @@ async fn mirror(
         };
         if let Some(copy) = known.get(&key) {
             if copy.is_deleting() {
-                // Deleting a copy ends nothing: there is another one when this is gone.
+                // Deleting a mirror pod stops no container; it is recreated afterwards.
                 remove(shared, &key, &copy).await;
             }
             continue;
@@ -213,7 +213,7 @@ async fn wait_for_inotify(watch: Option<&AsyncFd<OwnedFd>>) {
         return std::future::pending().await;
     };
     if let Ok(mut ready) = watch.readable().await {
-        // What has changed is seen by reading the folder.
+        // Discard the events: the directory is read again anyway.
         let mut buffer = [0; 4096];
         while rustix::io::read(watch, &mut buffer).is_ok_and(|read| read > 0) {}
         ready.clear_ready();

@@ -22,10 +22,10 @@ use crate::worker_state::{Failure, PodWorkerState};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_status::*;
 
-/// All that a status depends on.
+/// The inputs of a pod's status.
 #[derive(Clone, Copy, Debug)]
 pub struct StatusInputs<'a> {
-    /// The pod, with the status that the server has.
+    /// The pod, with its status from the API server.
     pub pod: &'a Pod,
     /// The previously reported status.
     pub previous: &'a PodStatus,
@@ -33,13 +33,13 @@ pub struct StatusInputs<'a> {
     pub observed: &'a RuntimePodStatus,
     /// The pod worker's state.
     pub memory: &'a PodWorkerState,
-    /// The name of the runtime, which stands before ids.
+    /// The runtime's name, which prefixes container IDs.
     pub runtime: &'a str,
     /// The addresses of the node.
     pub host_ips: &'a [String],
-    /// Why the kubelet has ended the pod, if it has.
+    /// Why the kubelet has terminated the pod, if it has.
     pub ended: Option<&'a Failure>,
-    /// Nothing of it will start again.
+    /// No container will be started again.
     pub is_over: bool,
     /// The current time.
     pub now: Timestamp,
@@ -90,7 +90,7 @@ pub fn status(facts: &StatusInputs<'_>) -> PodStatus {
     status
 }
 
-/// The status of a pod that is not let in.
+/// The status of a pod that admission has rejected.
 #[must_use]
 pub fn rejected(pod: &Pod, why: &Failure, now: Timestamp) -> PodStatus {
     PodStatus {
@@ -104,13 +104,13 @@ pub fn rejected(pod: &Pod, why: &Failure, now: Timestamp) -> PodStatus {
     }
 }
 
-/// A time without fractions, as the API has them.
+/// Truncates a time to seconds, the API's precision.
 #[must_use]
 pub fn seconds(time: Timestamp) -> Timestamp {
     Timestamp::from_second(time.as_second()).unwrap_or(time)
 }
 
-/// No pod comes back from its last phase.
+/// Returns `phase`, unless the pod already has a terminal phase, which never changes.
 fn settled(facts: &StatusInputs<'_>, phase: &'static str) -> &'static str {
     if facts.ended.is_some() {
         return "Failed";
@@ -135,7 +135,7 @@ fn settled(facts: &StatusInputs<'_>, phase: &'static str) -> &'static str {
     }
 }
 
-/// The addresses of the pod; those of a dead one stay known.
+/// The pod's IPs, which are kept after its sandbox has stopped.
 fn addresses(facts: &StatusInputs<'_>) -> Vec<String> {
     if facts.pod.is_host_network() {
         return facts.host_ips.to_vec();
@@ -162,7 +162,7 @@ fn has_started(facts: &StatusInputs<'_>) -> bool {
     })
 }
 
-/// Whether a member is an init container that ends.
+/// Whether this is an init container that runs to completion, not a sidecar.
 fn is_once(kind: Kind) -> bool {
     kind == Kind::Init
 }

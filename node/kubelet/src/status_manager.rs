@@ -44,7 +44,7 @@ const OTHERS: [&str; 5] = [
     "resize",
 ];
 
-/// Writes the statuses of those pods that are put into the queue, for as long as it is polled.
+/// Writes the statuses of the queued pods, for as long as it is polled.
 pub(crate) async fn run(client: Client, table: &Table, queue: &Queue<String>) {
     let failures = &FailureLog::default();
     let handle = |uid: String| {
@@ -91,7 +91,7 @@ async fn write(client: &Client, table: &Table, pod: &Arc<Pod>) -> Result<(), kub
         }
     }
     if !is_static(pod) {
-        // The server knows static pods by copies with ids of their own.
+        // No UID precondition for a static pod, since its mirror pod has another UID.
         body["metadata"] = json!({ "uid": pod.uid() });
     }
     let patch = Patch::Strategic(body);
@@ -108,7 +108,7 @@ async fn write(client: &Client, table: &Table, pod: &Arc<Pod>) -> Result<(), kub
             tracing::warn!(pod, error, "failed to update the status of a pod");
             Ok(())
         }
-        // It is gone, or another one has its name: nobody wants to know any more.
+        // The pod was deleted or recreated, so the status is obsolete.
         Err(kube::Error::Api(status)) if [404, 409, 422].contains(&status.code) => {
             tracing::debug!(
                 pod = pod.full_name(),
@@ -133,7 +133,7 @@ fn patch(status: &PodStatus) -> Value {
     for field in CLEARED {
         patch.entry(field).or_insert(Value::Null);
     }
-    // Lists that are merged by a key would keep what is no more.
+    // A strategic merge would keep the stale entries of these lists.
     for field in ["podIPs", "hostIPs"] {
         if let Some(Value::Array(list)) = patch.get_mut(field) {
             list.insert(0, json!({ "$patch": "replace" }));

@@ -6,7 +6,7 @@ use crate::pod::PodExt;
 use crate::sandbox::dotted;
 use crate::worker_state::Failure;
 
-/// Those of the kernel's settings that a pod may change without harm to others.
+/// The safe sysctls, which cannot affect other pods.
 const SAFE: [&str; 12] = [
     "kernel.shm_rmid_forced",
     "net.ipv4.ip_local_port_range",

@@ -25,11 +25,11 @@ pub(crate) struct Table {
 #[derive(Debug)]
 struct Entry {
     pod: Arc<Pod>,
-    /// The status that the server had.
+    /// The status last seen on the API server.
     server: Option<PodStatus>,
     /// Incremented with each new status.
     version: u64,
-    /// The last version that the server has.
+    /// The last status version written to the API server.
     written: watch::Sender<u64>,
     claims: Vec<MountedClaim>,
 }
@@ -85,12 +85,12 @@ impl Table {
         }
     }
 
-    /// Takes a pod out.
+    /// Removes a pod.
     pub(crate) fn remove(&self, uid: &str) {
         self.entries.write().remove(uid);
     }
 
-    /// Notes a status. Whether it is another than before.
+    /// Records a status, and returns whether it has changed.
     pub(crate) fn set(&self, uid: &str, status: PodStatus) -> bool {
         let mut entries = self.entries.write();
         let Some(entry) = entries.get_mut(uid) else {
@@ -115,7 +115,7 @@ impl Table {
         Some((entry.pod.clone(), entry.version))
     }
 
-    /// Whether the server has the newest status from an earlier kubelet.
+    /// Whether the API server already has the newest status, written before a kubelet restart.
     #[must_use]
     pub(crate) fn is_known(&self, uid: &str) -> bool {
         let entries = self.entries.read();
@@ -136,14 +136,14 @@ impl Table {
         outdated.map(|(uid, _)| uid.clone()).collect()
     }
 
-    /// Notes that the server has a version.
+    /// Records that a status version was written to the API server.
     pub(crate) fn written(&self, uid: &str, version: u64) {
         if let Some(entry) = self.entries.read().get(uid) {
             entry.written.send_replace(version);
         }
     }
 
-    /// Waits until the server has the newest status.
+    /// Waits until the newest status is written to the API server.
     pub(crate) async fn flushed(&self, uid: &str) {
         let waiting = {
             let entries = self.entries.read();
@@ -151,7 +151,7 @@ impl Table {
             entry.map(|entry| (entry.written.subscribe(), entry.version))
         };
         if let Some((mut written, version)) = waiting {
-            // It ends, too, when the pod is taken out.
+            // Also returns when the pod is removed.
             let _ = written.wait_for(|written| *written >= version).await;
         }
     }

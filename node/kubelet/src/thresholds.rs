@@ -36,9 +36,9 @@ pub struct Thresholds {
     pub memory: ThresholdValue,
     /// `nodefs.available`, in bytes.
     pub disk: ThresholdValue,
-    /// `nodefs.inodesFree`: files that can be made.
+    /// `nodefs.inodesFree`.
     pub files: ThresholdValue,
-    /// `pid.available`: processes that can be started.
+    /// `pid.available`.
     pub processes: ThresholdValue,
 }
 
@@ -59,7 +59,7 @@ impl Thresholds {
     ///
     /// # Errors
     ///
-    /// A signal is none, or its bound.
+    /// If a signal or its threshold is invalid.
     pub fn read(signals: &BTreeMap<String, String>) -> Result<Self, String> {
         let mut policy = Policy::default();
         for (signal, threshold) in signals {
@@ -72,11 +72,11 @@ impl Thresholds {
         Ok(policy.thresholds())
     }
 
-    /// Of a flag: `memory.available<100Mi,nodefs.available<10%`.
+    /// Parses a flag's value: `memory.available<100Mi,nodefs.available<10%`.
     ///
     /// # Errors
     ///
-    /// As [`Thresholds::read`], or it is not written so.
+    /// As [`Thresholds::read`], or if the syntax is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         let parts = text.split(',').filter(|part| !part.is_empty());
         let split = |part: &str| match part.split_once('<') {

@@ -19,7 +19,7 @@ use crate::retry::Backoff;
 
 /// The default token lifetime, in seconds.
 const SECONDS: i64 = 3600;
-/// No token is kept longer.
+/// The maximum age at which a token is refreshed.
 const LONGEST: SignedDuration = SignedDuration::from_hours(24);
 /// A running pod waits no longer for an API server that does not respond.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,7 +27,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
 /// The cache key of a token: its audience and its lifetime in seconds.
 type Key = (String, i64);
 
-/// The tokens of one pod.
+/// The service account tokens of one pod.
 #[derive(Clone, Debug, Default)]
 pub struct Tokens {
     known: BTreeMap<Key, Token>,
@@ -50,7 +50,7 @@ impl Tokens {
         token.map(|it| it.text.as_str()).ok_or(&self.failure)
     }
 
-    /// When the first one has to be renewed.
+    /// When the next token must be refreshed.
     #[must_use]
     pub(crate) fn renew(&self) -> Option<Timestamp> {
         self.known.values().map(|token| token.renew).min()
@@ -157,7 +157,7 @@ async fn request_token(
         .ok();
     let asked = SignedDuration::from_secs(*seconds);
     let life = end.map_or(asked, |end| end.duration_since(now));
-    // Renewed when four fifths are over, as upstream does.
+    // Refresh at 80% of the lifetime, as Kubernetes does.
     let renew = reconcile::time::add(now, (life / 5 * 4).min(LONGEST));
     Ok(Token {
         text: call::text(&answer, "/status/token").to_owned(),

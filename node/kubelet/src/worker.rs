@@ -50,14 +50,14 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// The seconds after which an active pod is synced without an event.
 const RESYNC_SECONDS: std::ops::Range<u64> = 60..90;
 
-/// How a pod should be.
+/// A pod's desired state.
 #[derive(Clone, Debug)]
 pub(crate) struct Desired {
-    /// As the server has it, or had it.
+    /// The latest version from the API server.
     pub(crate) pod: Arc<Pod>,
-    /// The server does not have it any more.
+    /// The pod was removed from the API server.
     pub(crate) is_gone: bool,
-    /// Why the node cannot keep it.
+    /// Why the kubelet must terminate it, such as an eviction.
     pub(crate) ended: Option<Failure>,
     /// The limit that an eviction puts on its grace period, in seconds.
     pub(crate) max_grace: Option<i64>,
@@ -87,29 +87,29 @@ pub(crate) struct Worker {
     killed: BTreeSet<String>,
     /// No container of the pod will start again.
     is_terminating: bool,
-    /// Containers that have exited, which do not change any more.
+    /// The cached statuses of exited containers, which no longer change.
     exits: HashMap<String, ContainerStatus>,
-    /// Why the kubelet has ended the pod.
+    /// Why the kubelet has terminated the pod.
     ended: Option<Failure>,
     /// Why the last attempt to resize a container failed.
     resize_error: Option<Failure>,
-    /// Nothing of the pod runs, and its volumes are gone.
+    /// All containers have stopped, and the volumes are torn down.
     is_closed: bool,
     /// The last sync has stopped a container for another reason than a failed probe, such as a new image.
     is_replacing: bool,
-    /// Held while the runtime makes something.
+    /// Held while the runtime creates a sandbox or container.
     making: Arc<Mutex<()>>,
     first_seen: Instant,
 }
 
-/// What comes after a round.
+/// The worker's next step after a sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Next {
     /// Sync again at once.
     Again,
-    /// Another one when something happens, at the latest at this time.
+    /// Sync again at the next event, or at this time at the latest.
     Wait(Option<Timestamp>),
-    /// None: the pod is no more.
+    /// Exit: the pod is cleaned up.
     Gone,
 }
 
@@ -149,7 +149,7 @@ impl Worker {
         }
     }
 
-    /// Works until the pod is no more.
+    /// Syncs the pod until it is deleted and cleaned up.
     pub(crate) async fn run(mut self) {
         let mut is_first = true;
         loop {
@@ -235,7 +235,7 @@ impl Worker {
         if pod.is_terminal() || self.ended.is_some() || self.is_terminating {
             return self.finish(&pod).await;
         }
-        // The end of a pod does not wait for a pull.
+        // Termination does not wait for an image pull.
         let mut desired = self.desired.clone();
         let deleted = desired.wait_for(|desired| {
             desired.is_gone || desired.pod.is_deleting() || desired.ended.is_some()
@@ -319,7 +319,7 @@ impl Worker {
         Next::Wait(times.into_iter().flatten().min())
     }
 
-    /// Does the steps of a plan. The error is the time to try again what has failed.
+    /// Executes a plan's steps. The error is the time at which to retry.
     async fn execute(
         &mut self,
         pod: &Arc<Pod>,
@@ -374,7 +374,7 @@ impl Worker {
         let Some(retry) = retry else {
             return Ok(());
         };
-        // What has failed is told at once.
+        // Report failures immediately.
         if let Ok(observed) = self.observe(pod).await {
             self.update_status(pod, &observed, false);
         }
@@ -397,7 +397,7 @@ impl Worker {
         made.unwrap_or_else(|error| Err(Status::internal(error.to_string())))
     }
 
-    /// When the pod has to end by itself.
+    /// When the pod's `activeDeadlineSeconds` expires.
     fn deadline(&self, pod: &Pod) -> Option<Timestamp> {
         let seconds = pod.spec().active_deadline_seconds?;
         let known = self.shared.table.newest(pod.uid());
@@ -472,7 +472,7 @@ fn after(pause: Duration) -> Timestamp {
         .unwrap_or(Timestamp::MAX)
 }
 
-/// How long it is until a time.
+/// The duration until `time`.
 fn from_now(time: Timestamp) -> Duration {
     Duration::try_from(time.duration_since(Timestamp::now())).unwrap_or_default()
 }

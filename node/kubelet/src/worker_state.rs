@@ -15,9 +15,9 @@ pub struct PodWorkerState {
     pub back_offs: BackOffs,
     /// Why containers could not be started, by name.
     pub failures: BTreeMap<String, Failure>,
-    /// What probes have found, by the id of the container.
+    /// Probe results, by container ID.
     pub verdicts: BTreeMap<String, Verdicts>,
-    /// The resources of containers that got others while they ran, by the id of the container.
+    /// The resources of the containers that were resized in place, by container ID.
     pub resized: BTreeMap<String, String>,
 }
 
@@ -40,10 +40,10 @@ impl PodWorkerState {
     }
 }
 
-/// Why a container waits.
+/// The reason and message of a waiting container or a failed pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// A word, as in `ErrImagePull`.
+    /// Such as `ErrImagePull`.
     pub reason: String,
     /// The human-readable details.
     pub message: String,
@@ -60,14 +60,14 @@ impl Failure {
     }
 }
 
-/// What the probes of a container have found; nothing until the thresholds are reached.
+/// A container's probe results; each is `None` until a threshold is reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Verdicts {
-    /// Whether it has come up.
+    /// The startup probe's result.
     pub startup: Option<bool>,
-    /// Whether it is alive.
+    /// The liveness probe's result.
     pub liveness: Option<bool>,
-    /// Whether it can serve.
+    /// The readiness probe's result.
     pub readiness: Option<bool>,
 }
 

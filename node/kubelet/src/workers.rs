@@ -24,8 +24,7 @@ use crate::{resize, status};
 /// The workers of all pods on this node.
 pub(crate) struct Workers {
     shared: Arc<Shared>,
-    /// By the ids of pods. They stay until the server has removed the pod, though the worker may be done
-    /// before.
+    /// By pod UID. An entry is kept until the API server has removed the pod, even if its worker has exited.
     all: Mutex<HashMap<String, Handle>>,
     /// Whether the machine is shutting down.
     is_shut_down: AtomicBool,
@@ -41,7 +40,7 @@ struct Handle {
 }
 
 impl Drop for Workers {
-    /// Containers go on without their kubelet.
+    /// Stops the workers. Containers keep running.
     fn drop(&mut self) {
         self.all
             .lock()
@@ -61,7 +60,7 @@ impl Workers {
         }
     }
 
-    /// The pod is there, or is other than before.
+    /// Handles an added or updated pod.
     pub(crate) fn apply(&self, pod: &Arc<Pod>) {
         if self.is_shut_down.load(Ordering::Relaxed) {
             return;
@@ -73,7 +72,7 @@ impl Workers {
                 self.retry_resizes(&mut all);
                 return;
             }
-            // It has cleaned up, and the server keeps the pod for somebody else.
+            // The worker has cleaned up, and a finalizer keeps the pod on the API server.
             if pod.is_deleting() {
                 return;
             }
@@ -123,12 +122,12 @@ impl Workers {
         all.insert(pod.uid().to_owned(), handle);
     }
 
-    /// The server has removed the pod.
+    /// Handles a pod's removal from the API server.
     pub(crate) fn remove(&self, pod: &Arc<Pod>) {
         self.shared.devices.expect_release(pod.uid());
         let mut all = self.all.lock();
         if let Some(handle) = all.remove(pod.uid()) {
-            // The worker ends by itself when it has cleaned up.
+            // The worker exits after cleaning up.
             handle.desired.send_modify(|it| {
                 (it.pod, it.is_gone, it.pending_resize) = (pod.clone(), true, None);
             });
@@ -150,14 +149,14 @@ impl Workers {
         }
     }
 
-    /// Something has happened to the containers of a pod.
+    /// Triggers a sync after a container event.
     pub(crate) fn wake(&self, uid: &str) {
         if let Some(handle) = self.all.lock().get(uid) {
             handle.wake.notify_one();
         }
     }
 
-    /// Whether there are any.
+    /// Whether there are no workers.
     #[must_use]
     pub(crate) fn is_empty(&self) -> bool {
         self.all.lock().is_empty()
@@ -225,19 +224,19 @@ impl Workers {
         }
     }
 
-    /// The other pods that take room on the node.
+    /// The other pods that hold resources on the node.
     fn others(&self, pod: &Pod, all: &HashMap<String, Handle>) -> Vec<Arc<Pod>> {
         let mut others = self.shared.table.all();
-        // One that the server has removed takes no room any more, though its worker may not be done.
+        // A pod that the API server has removed no longer counts, even if its worker still runs.
         others.retain(|other| {
             !other.is_terminal() && other.uid() != pod.uid() && all.contains_key(other.uid())
         });
         others
     }
 
-    /// Why a new pod cannot run here, beside all these.
+    /// Runs admission for a new pod, and returns the reason to reject it.
     fn check(&self, pod: &Pod, all: &HashMap<String, Handle>) -> Option<Failure> {
-        // Whoever was let in before stays in.
+        // A pod that was admitted before stays admitted.
         if pod.is_deleting() || pod.is_terminal() || pod.status().start_time.is_some() {
             return None;
         }

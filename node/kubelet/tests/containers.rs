@@ -1,4 +1,4 @@
-//! Real containers: the command `kubelet` with containerd, in a network of their own.
+//! Runs real containers with the `kubelet` binary and containerd, in private network and mount namespaces.
 //!
 //! Needs root, the binary (`cargo build -p pintle`) and the Debian packages `containerd`, `runc`,
 //! `containernetworking-plugins`, `busybox-static` and `iptables`.
@@ -43,12 +43,12 @@ fn a_pod_runs_says_something_and_goes() {
     }
 }
 
-/// The control group that its pods are in.
+/// The kubelet's `cgroupRoot`.
 fn groups(folder: &Path) -> String {
     format!("/kubelet-test{}", folder.file_name().unwrap().display())
 }
 
-/// Starts it as somebody would who has its flags from upstream's documentation.
+/// Starts the kubelet with standard Kubernetes flags.
 fn kubelet(folder: &Path, kubeconfig: &Path, endpoint: &str) -> std::process::Child {
     let flag = |name: &str, path: &Path| format!("--{name}={}", path.display());
     let config = folder.join("kubelet.yaml");

@@ -1,4 +1,4 @@
-//! The kubelet against our own API server and a runtime that only pretends.
+//! Tests the kubelet against Pintle's API server and a fake CRI runtime.
 //!
 //! Needs the binary: `cargo build -p pintle`.
 
@@ -108,7 +108,7 @@ async fn a_pod_runs_restarts_and_goes() {
         (&json!(3), &json!("Error"))
     );
 
-    // A second failure waits.
+    // The second failure is followed by a backoff.
     cluster.runtime.exit("a", 4);
     let waits = |pod: &serde_json::Value| {
         let state = &pod["status"]["containerStatuses"][0]["state"];
@@ -118,7 +118,7 @@ async fn a_pod_runs_restarts_and_goes() {
 
     cluster.delete(&json!({})).await;
     cluster.until_gone().await;
-    // As upstream's, the kubelet lets a pod go when nothing of it runs, and removes the remains afterwards.
+    // As in Kubernetes, the pod is deleted once its containers have stopped, and they are removed afterwards.
     assert!(cluster.runtime.is_stopped());
     let is_removed = harness::eventually(cluster::LIMIT, || cluster.runtime.is_empty());
     assert!(is_removed);
@@ -163,7 +163,7 @@ async fn a_pod_that_is_removed_makes_room_at_once() {
     let cluster = Cluster::start().await;
     let ports = json!([{ "containerPort": 80, "hostPort": 80 }]);
     let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1", "ports": ports }] });
-    // The runtime is busy with the first one until the second has come.
+    // The runtime blocks on the first pod until the second is created.
     let held = cluster.runtime.hold().await;
     cluster.create(&spec).await;
     assert!(harness::eventually(cluster::LIMIT, || {
@@ -276,7 +276,7 @@ async fn a_kubelet_that_starts_again_takes_over_what_runs() {
         .await;
     let before = cluster.until_phase("Running").await;
     cluster.restart().await;
-    // Something that only the new one can do.
+    // Shows that the new kubelet manages the pod.
     let deadline = json!({ "spec": { "activeDeadlineSeconds": 1 } });
     cluster.patch(cluster::POD, &deadline).await;
     let pod = cluster.until_phase("Failed").await;

@@ -3,7 +3,7 @@
 //! ```text
 //! | length: u16 | type: u16 | content … | 0-3 zeros |      the length counts its own four bytes, not the zeros
 //! ```
-//! Length and type are in the byte order of the host, numbers within nf_tables' contents are big-endian.
+//! Length and type are in host byte order; numbers in nf_tables payloads are big-endian.
 
 const HEADER: usize = 4;
 const NESTED: u16 = 1 << 15;
@@ -53,7 +53,7 @@ impl Writer {
     }
 }
 
-/// The attributes in `bytes`, as types and contents; ends at the first that is cut off.
+/// Iterates over the types and payloads of the attributes in `bytes`, up to the first truncated one.
 pub(crate) fn read(mut bytes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     std::iter::from_fn(move || {
         let length = usize::from(u16::from_ne_bytes([*bytes.first()?, *bytes.get(1)?]));
@@ -64,7 +64,7 @@ pub(crate) fn read(mut bytes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     })
 }
 
-/// The content of the first attribute of a type.
+/// The payload of the first attribute of a type.
 pub(crate) fn find(bytes: &[u8], kind: u16) -> Option<&[u8]> {
     read(bytes)
         .find(|(found, _)| *found == kind)

@@ -17,12 +17,12 @@ const REQUEST: u16 = 1;
 const ACK: u16 = 4;
 const CREATE: u16 = 0x400;
 const APPEND: u16 = 0x800;
-/// Bytes of elements in one message; an attribute has at most 64 KiB.
+/// The size limit of one message's element list; an attribute has at most 64 KiB.
 const LIST: usize = 32 << 10;
-/// The longest comment, with its end.
+/// The maximum comment length, including the null byte.
 const COMMENT: usize = 128;
 
-/// Kinds of messages (`enum nf_tables_msg_types`).
+/// Message types (`enum nf_tables_msg_types`).
 #[derive(Clone, Copy)]
 enum Kind {
     NewTable = 0,
@@ -37,17 +37,17 @@ enum Kind {
     DeleteElement = 14,
 }
 
-/// Changes that happen together or not at all.
+/// An atomic nftables transaction.
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
     messages: Vec<u8>,
-    /// What each message is about, and where it begins.
+    /// Each message's object and offset.
     objects: Vec<(String, usize)>,
     sets: u32,
 }
 
 impl Batch {
-    /// Whether there is nothing to do.
+    /// Whether it has no messages.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.objects.is_empty()
@@ -59,34 +59,34 @@ impl Batch {
         self.objects.len()
     }
 
-    /// What its messages are about, in their order.
+    /// The object of each message, in order.
     pub fn objects(&self) -> impl Iterator<Item = &str> {
         self.objects.iter().map(|(object, _)| object.as_str())
     }
 
-    /// Makes a table if it is not there.
+    /// Creates a table unless it exists.
     pub fn add_table(&mut self, table: &Table) {
         self.message(Kind::NewTable, table, CREATE, "table".into(), |_| {});
     }
 
-    /// Removes a table, which has to be there, with all that is in it.
+    /// Deletes a table and its contents. The table must exist.
     pub fn delete_table(&mut self, table: &Table) {
         self.message(Kind::DeleteTable, table, 0, "table".into(), |_| {});
     }
 
-    /// Makes a table empty, whether or not it was there.
+    /// Creates an empty table, replacing any existing one.
     pub fn replace_table(&mut self, table: &Table) {
         self.remove_table(table);
         self.add_table(table);
     }
 
-    /// Removes a table, whether or not it was there.
+    /// Deletes a table if it exists.
     pub fn remove_table(&mut self, table: &Table) {
         self.add_table(table);
         self.delete_table(table);
     }
 
-    /// Makes a chain if it is not there. Chains have to be there before what jumps to them.
+    /// Creates a chain unless it exists. A chain must be added before any jump to it.
     pub fn add_chain(&mut self, table: &Table, chain: &Chain) {
         let object = format!("chain {}", chain.name);
         self.message(Kind::NewChain, table, CREATE, object, |out| {
@@ -101,7 +101,7 @@ impl Batch {
         });
     }
 
-    /// Removes a chain that nothing leads to any more, with its rules.
+    /// Deletes an unreferenced chain and its rules.
     pub fn delete_chain(&mut self, table: &Table, name: &str) {
         self.flush_chain(table, name);
         let object = format!("chain {name}");
@@ -148,7 +148,7 @@ impl Batch {
         });
     }
 
-    /// Makes a set or map if it is not there.
+    /// Creates a set or map unless it exists.
     pub fn add_set(&mut self, table: &Table, set: &Set) {
         self.new_set(table, set, false);
     }
@@ -159,12 +159,12 @@ impl Batch {
         self.message(Kind::DeleteSet, table, 0, object, |out| out.text(2, name));
     }
 
-    /// Adds elements. One that is there already is fine unless its data differs: delete it first.
+    /// Adds elements. An existing element is an error only if its data differs: delete it first.
     pub fn add_elements(&mut self, table: &Table, set: &Set, elements: &[Element]) {
         self.elements(Kind::NewElement, table, set, None, elements);
     }
 
-    /// Removes elements, which have to be there.
+    /// Deletes elements, which must exist.
     pub fn delete_elements(&mut self, table: &Table, set: &Set, elements: &[Element]) {
         self.elements(Kind::DeleteElement, table, set, None, elements);
     }
@@ -250,7 +250,7 @@ impl Batch {
         }
     }
 
-    /// Appends a message; the first attribute of all of them is the table's name.
+    /// Appends a message, whose first attribute is always the table's name.
     fn message(
         &mut self,
         kind: Kind,
@@ -284,7 +284,7 @@ impl Batch {
         self.messages.append(&mut out.0);
     }
 
-    /// The bytes to send; the last change is to be acknowledged.
+    /// Encodes the batch, requesting an ACK for the last message.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.messages.len() + 40);
         header(&mut bytes, BEGIN, 0, 0, 0, SUBSYSTEM, 0);
@@ -307,14 +307,14 @@ impl Batch {
         bytes
     }
 
-    /// What the message at a place is about; `None` for the batch as such.
+    /// The object of the message with this sequence number; `None` for the batch itself.
     pub(crate) fn object(&self, place: u32) -> Option<&str> {
         let index = usize::try_from(place).ok()?.checked_sub(1)?;
         self.objects.get(index).map(|(object, _)| object.as_str())
     }
 }
 
-/// Asks for a table, outside of a batch.
+/// Encodes `NFT_MSG_GETTABLE`, which is sent outside a batch.
 pub(crate) fn request_table(table: &Table) -> Vec<u8> {
     const GET: u16 = 1;
     let mut out = Writer::default();
@@ -369,7 +369,7 @@ fn write_element(out: &mut Writer, set: &Set, element: &Element) {
             write_value(out, 10, element.last.as_ref().unwrap_or(&element.key));
         }
     });
-    // A range of plain values is two elements, the second of which is the first value behind it.
+    // Without concatenation, an interval is two elements: its start and its exclusive end.
     if set.intervals && !joined {
         let last = element.last.as_ref().unwrap_or(&element.key);
         if let Some(behind) = last.next() {
@@ -399,7 +399,7 @@ fn flags(set: &Set, inline: bool) -> u32 {
     flags
 }
 
-/// A comment as nft keeps it: type, length, text with a zero.
+/// Encodes a comment as nft does: type, length, null-terminated text.
 fn comment(text: &str) -> Vec<u8> {
     let mut end = text.len().min(COMMENT - 1);
     while !text.is_char_boundary(end) {

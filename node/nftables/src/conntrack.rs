@@ -24,20 +24,20 @@ const REPLY: u16 = 2;
 /// A conntrack entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flow {
-    /// The number of its protocol.
+    /// The IP protocol number.
     pub protocol: u8,
     /// The source of the original direction.
     pub client: SocketAddr,
-    /// Where the client sends to.
+    /// The original destination, before NAT.
     pub destination: SocketAddr,
     /// The source of the reply direction.
     pub server: SocketAddr,
-    /// By what the kernel knows it.
+    /// The encoded original tuple, which identifies the entry.
     original: Vec<u8>,
 }
 
 impl Flow {
-    /// A connection that the kernel does not know: to decide about.
+    /// Creates a flow without a conntrack entry, for testing decisions about flows.
     #[must_use]
     pub fn new(
         protocol: u8,
@@ -56,11 +56,11 @@ impl Flow {
     }
 }
 
-/// All connections of a protocol.
+/// Lists the conntrack entries of a protocol.
 ///
 /// # Errors
 ///
-/// If the kernel does not tell.
+/// If the netlink request fails.
 pub fn list(protocol: u8, ipv6: bool) -> Result<Vec<Flow>, Error> {
     let mut socket = Socket::open()?;
     let mut request = Vec::new();
@@ -86,11 +86,11 @@ pub fn list(protocol: u8, ipv6: bool) -> Result<Vec<Flow>, Error> {
     Ok(flows)
 }
 
-/// Forgets connections. Those that are gone already are fine.
+/// Deletes conntrack entries, ignoring those that no longer exist.
 ///
 /// # Errors
 ///
-/// If the kernel refuses.
+/// If the kernel rejects a deletion.
 pub fn forget(flows: &[Flow]) -> Result<(), Error> {
     let mut socket = Socket::open()?;
     for flow in flows {

@@ -5,12 +5,12 @@ use std::time::Duration;
 use crate::attribute::Writer;
 use crate::{Element, Set, Value};
 
-/// One of the sixteen registers of four bytes, 0 to 15. What is longer goes on in the next ones.
+/// One of the sixteen 4-byte registers, 0 to 15. Longer values continue in the following registers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Register(pub u8);
 
 impl Register {
-    /// Where the kernel's numbers of small registers begin (`NFT_REG32_00`).
+    /// The kernel's number of the first 4-byte register (`NFT_REG32_00`).
     const FIRST: u32 = 8;
     /// `NFT_REG_VERDICT`
     const VERDICT: u32 = 0;
@@ -19,7 +19,7 @@ impl Register {
         Self::FIRST + u32::from(self.0)
     }
 
-    /// The register behind a value of so many bytes in this one.
+    /// The next free register after a value of `bytes` bytes in this one.
     #[must_use]
     pub fn after(self, bytes: usize) -> Self {
         let words = u8::try_from(bytes.div_ceil(4)).expect("no field has more than sixteen words");
@@ -27,27 +27,27 @@ impl Register {
     }
 }
 
-/// What becomes of a packet.
+/// A verdict on a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It goes on; chains of later priorities still see it.
+    /// `accept`; chains of later priorities still see the packet.
     Accept,
     /// Drops the packet.
     Drop,
-    /// Back to the rule behind the jump; at the end of a base chain its policy.
+    /// `return`: continues after the jump; in a base chain, applies its policy.
     Return,
-    /// Into another chain, and back.
+    /// `jump`: runs another chain, then returns.
     Jump(String),
-    /// Into another chain, and not back.
+    /// `goto`: runs another chain without returning.
     Goto(String),
 }
 
-/// A set of the table, or one of the rule's own that lives and dies with it.
+/// A named set, or an anonymous set that belongs to one rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SetUse {
     /// A named set.
     Named(String),
-    /// With its elements. Its name does not matter.
+    /// An anonymous set with its elements. Its name is ignored.
     Inline(Box<Set>, Vec<Element>),
 }
 
@@ -77,13 +77,13 @@ pub enum Header {
 pub enum MetaKey {
     /// The packet's mark.
     Mark = 3,
-    /// The name of the interface it came by.
+    /// The input interface's name.
     InputInterface = 6,
-    /// The name of the interface it leaves by.
+    /// The output interface's name.
     OutputInterface = 7,
     /// The packet's protocol family.
     Family = 15,
-    /// The protocol above IP.
+    /// The transport protocol.
     Protocol = 16,
 }
 
@@ -96,15 +96,15 @@ pub enum CtKey {
     Status = 2,
     /// `ct mark`
     Mark = 3,
-    /// The port it goes to.
+    /// The destination port.
     DestinationPort = 12,
-    /// The IPv4 address it goes to.
+    /// The IPv4 destination.
     Destination4 = 20,
-    /// The IPv6 address it goes to.
+    /// The IPv6 destination.
     Destination6 = 22,
 }
 
-/// Which address the routing tables are asked about.
+/// The address that a `fib` expression looks up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FibKey {
     /// The source address.
@@ -130,25 +130,25 @@ pub enum Comparison {
     AtLeast = 5,
 }
 
-/// Where a lookup puts what it finds.
+/// How a lookup's result is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// Nowhere: the element has to be there.
+    /// The rule matches if the element exists.
     Required,
-    /// Nowhere: the element must not be there.
+    /// The rule matches if the element does not exist.
     Forbidden,
-    /// It is a verdict, which holds at once.
+    /// The result is a verdict, which applies immediately.
     Verdict,
-    /// Into a register.
+    /// The result is loaded into a register.
     Data(Register),
 }
 
-/// What a rule does with the elements of a dynamic set (`enum nft_dynset_ops`).
+/// An operation on a dynamic set (`enum nft_dynset_ops`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Adds one; an element that is there stays as it is.
+    /// Adds an element, leaving an existing one unchanged.
     Add = 0,
-    /// Adds one, or begins its time anew.
+    /// Adds an element, or resets its timeout.
     Update = 1,
     /// Removes the element.
     Delete = 2,
@@ -161,11 +161,11 @@ pub enum Change {
     reason = "`to` and `from` are registers, the rest is named by nft's manual"
 )]
 pub enum Expression {
-    /// Loads something about the packet.
+    /// Loads packet metadata.
     Meta { to: Register, key: MetaKey },
     /// Sets the mark of the packet.
     SetMark { from: Register },
-    /// Loads something about its connection, `original` of the direction that began it.
+    /// Loads conntrack data; `original` selects the original direction.
     Ct {
         to: Register,
         key: CtKey,
@@ -178,9 +178,9 @@ pub enum Expression {
         offset: u32,
         length: usize,
     },
-    /// Loads the kind of an address.
+    /// Loads an address type.
     Fib { to: Register, of: FibKey },
-    /// Loads a number below `modulus`, by chance or in turn.
+    /// `numgen`: loads a number below `modulus`, random or round-robin.
     Number {
         to: Register,
         modulus: u32,
@@ -196,7 +196,7 @@ pub enum Expression {
     },
     /// Loads a constant.
     Constant { to: Register, value: Value },
-    /// Goes on if the comparison holds.
+    /// Matches if the comparison holds.
     Compare {
         from: Register,
         by: Comparison,
@@ -208,13 +208,13 @@ pub enum Expression {
         mask: Value,
         xor: Value,
     },
-    /// Looks into a set or map; goes on if it finds something.
+    /// Looks up a key in a set or map.
     Lookup {
         key: Register,
         set: SetUse,
         found: Found,
     },
-    /// Changes a dynamic set. Data is for maps.
+    /// `dynset`: updates a dynamic set. Only maps have data.
     Remember {
         change: Change,
         key: Register,
@@ -222,26 +222,26 @@ pub enum Expression {
         set: String,
         timeout: Option<Duration>,
     },
-    /// Ends the rule.
+    /// Ends the rule with a verdict.
     Verdict(Verdict),
-    /// Changes where a connection comes from or goes to. The family is needed in tables of both.
+    /// SNAT or DNAT. `inet` tables require the family.
     Nat {
         source: bool,
         ipv6: bool,
         address: Option<Register>,
         port: Option<Register>,
     },
-    /// The connection comes from this host, with a port by chance.
+    /// `masquerade`, with a random source port.
     Masquerade,
-    /// The connection goes to this host.
+    /// `redirect`: DNAT to this host.
     Redirect { port: Option<Register> },
-    /// Tells the sender that the port cannot be reached.
+    /// Rejects with ICMP port unreachable.
     Reject,
-    /// Tells the sender by a TCP reset.
+    /// Rejects with a TCP reset.
     Reset,
     /// Counts packets and bytes.
     Counter,
-    /// Goes on for so many packets per second, with a burst.
+    /// Matches up to `rate` packets per second, with a burst.
     Limit { rate: u64, burst: u32 },
 }
 
@@ -263,7 +263,7 @@ pub(crate) fn write_mss(out: &mut Writer) {
 }
 
 impl Expression {
-    /// Writes it. `number` tells the number of an inline set that was sent before.
+    /// Encodes the expression. `number` is the ID of its anonymous set, which was sent before.
     pub(crate) fn write(&self, out: &mut Writer, number: u32) {
         let mut content = Writer::default();
         let name = self.content(&mut content, number);

@@ -3,7 +3,7 @@
 use crate::Expression;
 use crate::expression::{CtKey, FibKey, Header, MetaKey, Register};
 
-/// Something of a packet, of its connection, or chance.
+/// A value that a rule can match: a packet or conntrack field, or a generated number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Field {
     /// `ip saddr`
@@ -20,7 +20,7 @@ pub enum Field {
     DestinationPort,
     /// `meta l4proto`
     Protocol,
-    /// `meta nfproto`: 2 for IPv4, 10 for IPv6; wanted in tables of [`crate::Family::Inet`].
+    /// `meta nfproto`: 2 for IPv4, 10 for IPv6; needed in tables of [`crate::Family::Inet`].
     Family,
     /// `meta mark`
     Mark,
@@ -28,13 +28,13 @@ pub enum Field {
     InputInterface,
     /// `oifname`
     OutputInterface,
-    /// `ct state`, see [`Self::NEW`] and its like.
+    /// `ct state`, with bits such as [`Self::NEW`].
     State,
     /// `ct status`, see [`Self::DNAT`].
     Status,
     /// `ct mark`
     ConnectionMark,
-    /// `ct original ip daddr`: where an IPv4 connection went before NAT.
+    /// `ct original ip daddr`: the IPv4 destination before NAT.
     OriginalDestination4,
     /// `ct original ip6 daddr`
     OriginalDestination6,
@@ -51,18 +51,18 @@ pub enum Field {
 }
 
 impl Field {
-    /// The bit in [`Field::State`] of connections that are known in both directions.
+    /// `established` in [`Field::State`].
     pub const ESTABLISHED: u32 = 2;
-    /// The bit of connections that belong to a known one.
+    /// `related` in [`Field::State`].
     pub const RELATED: u32 = 4;
-    /// The bit of connections that begin.
+    /// `new` in [`Field::State`].
     pub const NEW: u32 = 8;
-    /// The bit in [`Field::Status`] of connections whose destination was changed.
+    /// `dnat` in [`Field::Status`].
     pub const DNAT: u32 = 32;
-    /// The kind of addresses of this host (`RTN_LOCAL`).
+    /// The type of local addresses (`RTN_LOCAL`).
     pub const LOCAL: u32 = 2;
 
-    /// Bytes it takes in a register.
+    /// Its size in a register, in bytes.
     #[must_use]
     pub fn length(self) -> usize {
         match self {

@@ -10,7 +10,7 @@ use ipnet::IpNet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Prefix(IpNet);
 
-/// A text or a length that makes no network.
+/// An invalid CIDR.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid CIDR {0:?}: expected a value such as 10.0.0.0/8")]
 pub struct NoPrefix(String);
@@ -20,38 +20,38 @@ impl Prefix {
     ///
     /// # Errors
     ///
-    /// If the address has fewer bits.
+    /// If the length exceeds the address's bits.
     pub fn new(address: IpAddr, length: u8) -> Result<Self, NoPrefix> {
         IpNet::new(address, length)
             .map(|network| Self(network.trunc()))
             .map_err(|_| NoPrefix(format!("{address}/{length}")))
     }
 
-    /// Its first address.
+    /// The network address.
     #[must_use]
     pub fn address(&self) -> IpAddr {
         self.0.addr()
     }
 
-    /// How many bits count.
+    /// The prefix length.
     #[must_use]
     pub fn length(&self) -> u8 {
         self.0.prefix_len()
     }
 
-    /// Whether it is one of IPv6.
+    /// Whether it is an IPv6 prefix.
     #[must_use]
     pub fn is_ipv6(&self) -> bool {
         self.0.addr().is_ipv6()
     }
 
-    /// Whether an address lies in it.
+    /// Whether it contains an address.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&address)
     }
 
-    /// Ones where bits count.
+    /// The netmask.
     pub(crate) fn mask(&self) -> Vec<u8> {
         match self.0 {
             IpNet::V4(network) => network.netmask().octets().to_vec(),

@@ -6,13 +6,13 @@ use std::time::Duration;
 use crate::expression::{Change, Comparison, Found, Header};
 use crate::{Expression, Field, Prefix, Register, SetUse, Value, Verdict};
 
-/// The register that steps use which need only one.
+/// The register for expressions that need only one.
 const FIRST: Register = Register(0);
 /// The offset of the flags in a TCP header, and the SYN flag.
 const TCP_FLAGS: u32 = 13;
 const SYN: u8 = 2;
 
-/// A rule: conditions, then what happens if all of them hold. In the order in which they are called.
+/// A rule: matches, then statements, in the order of the builder calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rule {
     pub(crate) steps: Vec<Expression>,
@@ -23,39 +23,39 @@ pub struct Rule {
 
 /// Matches.
 impl Rule {
-    /// A rule that holds for each packet.
+    /// A rule that matches every packet.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// What `nft list` shows with the rule; at most 127 bytes count.
+    /// Sets the comment that `nft list` shows, truncated to 127 bytes.
     #[must_use]
     pub fn comment(mut self, text: impl Into<String>) -> Self {
         self.comment = text.into();
         self
     }
 
-    /// Adds a step as it is.
+    /// Appends a raw expression.
     #[must_use]
     pub fn step(mut self, step: Expression) -> Self {
         self.steps.push(step);
         self
     }
 
-    /// A field has a value.
+    /// Matches if a field equals a value.
     #[must_use]
     pub fn is(self, field: Field, value: impl Into<Value>) -> Self {
         self.compare(field, Comparison::Equal, value)
     }
 
-    /// A field has another value.
+    /// Matches if a field differs from a value.
     #[must_use]
     pub fn is_not(self, field: Field, value: impl Into<Value>) -> Self {
         self.compare(field, Comparison::Different, value)
     }
 
-    /// A field compares to a value.
+    /// Matches if the comparison of a field with a value holds.
     #[must_use]
     pub fn compare(self, field: Field, by: Comparison, value: impl Into<Value>) -> Self {
         let value = value.into();
@@ -66,13 +66,13 @@ impl Rule {
         })
     }
 
-    /// A field of numbers (mark, state, status) has one of these bits.
+    /// Matches if a bitmask field (mark, state, status) has any of these bits.
     #[must_use]
     pub fn has(self, field: Field, bits: u32) -> Self {
         self.bits(field, bits, Comparison::Different)
     }
 
-    /// A field of numbers has none of these bits.
+    /// Matches if a bitmask field has none of these bits.
     #[must_use]
     pub fn lacks(self, field: Field, bits: u32) -> Self {
         self.bits(field, bits, Comparison::Equal)
@@ -92,19 +92,19 @@ impl Rule {
             })
     }
 
-    /// The packet comes from a network.
+    /// Matches a source in a CIDR.
     #[must_use]
     pub fn from(self, network: &Prefix) -> Self {
         self.within(source(network.is_ipv6()), network, Comparison::Equal)
     }
 
-    /// It comes from elsewhere.
+    /// Matches a source outside a CIDR.
     #[must_use]
     pub fn not_from(self, network: &Prefix) -> Self {
         self.within(source(network.is_ipv6()), network, Comparison::Different)
     }
 
-    /// It goes to a network.
+    /// Matches a destination in a CIDR.
     #[must_use]
     pub fn to(self, network: &Prefix) -> Self {
         self.within(destination(network.is_ipv6()), network, Comparison::Equal)
@@ -136,19 +136,19 @@ impl Rule {
             })
     }
 
-    /// It goes to an address of this host.
+    /// Matches a local destination address.
     #[must_use]
     pub fn to_this_host(self) -> Self {
         self.is(Field::DestinationKind, Field::LOCAL)
     }
 
-    /// It comes from an address of this host.
+    /// Matches a local source address.
     #[must_use]
     pub fn from_this_host(self) -> Self {
         self.is(Field::SourceKind, Field::LOCAL)
     }
 
-    /// The fields, joined, are in a set.
+    /// Matches if the concatenated fields are in a set.
     #[must_use]
     pub fn is_in(self, fields: &[Field], set: impl Into<SetUse>) -> Self {
         self.lookup(fields, set.into(), Found::Required)
@@ -160,13 +160,13 @@ impl Rule {
         self.lookup(fields, set.into(), Found::Forbidden)
     }
 
-    /// Not more than so many packets per second, beyond a burst.
+    /// Matches up to `rate` packets per second, with a burst.
     #[must_use]
     pub fn limit(self, rate: u64, burst: u32) -> Self {
         self.step(Expression::Limit { rate, burst })
     }
 
-    /// Loads fields one behind the other, as sets of joined types want them.
+    /// Loads fields into consecutive registers, as the key of a concatenated set.
     #[must_use]
     pub fn load(mut self, fields: &[Field], mut to: Register) -> Self {
         for field in fields {
@@ -187,7 +187,7 @@ impl Rule {
 
 /// Actions.
 impl Rule {
-    /// The map of verdicts decides; packets that are not in it go on.
+    /// Applies a verdict map (`vmap`). Packets without an entry continue with the next rule.
     #[must_use]
     pub fn verdict_by(self, fields: &[Field], map: impl Into<SetUse>) -> Self {
         self.lookup(fields, map.into(), Found::Verdict)
@@ -234,7 +234,7 @@ impl Rule {
         self.change_mark(!bits, bits)
     }
 
-    /// Takes bits of the packet's mark away.
+    /// Clears bits of the packet's mark.
     #[must_use]
     pub fn unmark(self, bits: u32) -> Self {
         self.change_mark(!bits, 0)
@@ -250,7 +250,7 @@ impl Rule {
             .step(Expression::SetMark { from: FIRST })
     }
 
-    /// Begins the time of the fields' element in a dynamic set anew, or adds it.
+    /// Adds the fields to a dynamic set, or resets their element's timeout.
     #[must_use]
     pub fn remember(self, fields: &[Field], set: &str, timeout: Option<Duration>) -> Self {
         self.load(fields, FIRST).step(Expression::Remember {
@@ -262,7 +262,7 @@ impl Rule {
         })
     }
 
-    /// What becomes of the packet.
+    /// Ends the rule with a verdict.
     #[must_use]
     pub fn then(self, verdict: Verdict) -> Self {
         self.step(Expression::Verdict(verdict))
@@ -280,37 +280,37 @@ impl Rule {
         self.then(Verdict::Drop)
     }
 
-    /// Back to where the chain was called.
+    /// Returns to the calling chain.
     #[must_use]
     pub fn leave(self) -> Self {
         self.then(Verdict::Return)
     }
 
-    /// Into another chain, and back.
+    /// Jumps to another chain.
     #[must_use]
     pub fn jump(self, chain: impl Into<String>) -> Self {
         self.then(Verdict::Jump(chain.into()))
     }
 
-    /// Into another chain, and not back.
+    /// Continues in another chain without returning.
     #[must_use]
     pub fn goto(self, chain: impl Into<String>) -> Self {
         self.then(Verdict::Goto(chain.into()))
     }
 
-    /// The sender is told that the port cannot be reached.
+    /// Rejects with ICMP port unreachable.
     #[must_use]
     pub fn reject(self) -> Self {
         self.step(Expression::Reject)
     }
 
-    /// The connection goes to this address and port instead.
+    /// DNAT to an address and port.
     #[must_use]
     pub fn dnat(self, target: SocketAddr) -> Self {
         self.nat(false, target.ip(), Some(target.port()))
     }
 
-    /// The connection comes from this address instead.
+    /// SNAT to an address.
     #[must_use]
     pub fn snat(self, source: IpAddr) -> Self {
         self.nat(true, source, None)
@@ -337,8 +337,7 @@ impl Rule {
         })
     }
 
-    /// The connection goes where a map leads, whose data is an address joined with a port. If the map has
-    /// nothing, the rule does not hold.
+    /// DNAT by a map whose data is a concatenated address and port. Without an entry, the rule does not match.
     #[must_use]
     pub fn dnat_by(self, fields: &[Field], map: impl Into<SetUse>, ipv6: bool) -> Self {
         self.lookup(fields, map.into(), Found::Data(FIRST))
@@ -350,13 +349,13 @@ impl Rule {
             })
     }
 
-    /// The connection takes an address of this host, of the interface it leaves by.
+    /// SNAT to the address of the output interface.
     #[must_use]
     pub fn masquerade(self) -> Self {
         self.step(Expression::Masquerade)
     }
 
-    /// The connection goes to a port of this host.
+    /// DNAT to a port of this host.
     #[must_use]
     pub fn redirect(self, port: u16) -> Self {
         self.step(Expression::Constant {

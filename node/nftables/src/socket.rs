@@ -15,32 +15,32 @@ use crate::{Batch, Table};
 const ERROR: u16 = 2;
 const DONE: u16 = 3;
 const HEADER: usize = 16;
-/// Room for answers: the kernel tells all errors of a batch, each with the message it is about.
+/// The socket's receive buffer size: the kernel reports every error of a batch with a copy of the failed message.
 const ANSWERS: usize = 1 << 20;
-/// What the kernel sends at once is at most half of this.
+/// The read buffer size, twice the kernel's largest datagram.
 const BUFFER: usize = 64 << 10;
 
-/// Why nothing of a batch holds.
+/// Why a request failed. A failed batch changes nothing.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// There is no way to the kernel's packet filter.
+    /// The netfilter netlink socket failed.
     #[error("nftables netlink socket error: {0}")]
     Socket(#[source] Errno),
-    /// The kernel refused a change, and therefore all.
+    /// The kernel rejected a change, and with it the batch.
     #[error("kernel rejected {object}: {source}")]
     Refused {
-        /// What the change is about, by kind, name and table.
+        /// The change's object: kind, name and table.
         object: String,
         /// The kernel's error code.
         source: Errno,
     },
-    /// The kernel told neither success nor failure.
+    /// The kernel sent neither an ACK nor an error.
     #[error("kernel did not acknowledge the nftables transaction")]
     Silent,
 }
 
 impl Error {
-    /// What the kernel said.
+    /// The kernel's error number.
     #[must_use]
     pub fn errno(&self) -> Option<Errno> {
         match self {
@@ -50,11 +50,11 @@ impl Error {
     }
 }
 
-/// Makes all changes of a batch, or none. It holds in the network namespace of the calling thread.
+/// Applies a batch atomically, in the calling thread's network namespace.
 ///
 /// # Errors
 ///
-/// If the kernel refuses one, or the process may not change the packet filter.
+/// If the kernel rejects a change, or the process lacks `CAP_NET_ADMIN`.
 pub fn apply(batch: &Batch) -> Result<(), Error> {
     if batch.is_empty() {
         return Ok(());
@@ -82,11 +82,11 @@ pub fn apply(batch: &Batch) -> Result<(), Error> {
     if done { Ok(()) } else { Err(Error::Silent) }
 }
 
-/// Whether a table is there.
+/// Whether a table exists.
 ///
 /// # Errors
 ///
-/// If the kernel does not tell.
+/// If the netlink request fails.
 pub fn exists(table: &Table) -> Result<bool, Error> {
     let mut socket = Socket::open()?;
     socket.send(&request_table(table))?;
@@ -103,7 +103,7 @@ pub fn exists(table: &Table) -> Result<bool, Error> {
     Ok(found)
 }
 
-/// A netlink socket. The kernel works before a send returns, so that nothing is ever waited for.
+/// A netlink socket. The kernel handles a request within the send call, so a receive never blocks.
 pub(crate) struct Socket {
     socket: OwnedFd,
     buffer: Vec<u8>,
@@ -111,11 +111,11 @@ pub(crate) struct Socket {
 
 /// One message from the kernel.
 pub(crate) struct Answer<'a> {
-    /// The number of the request it belongs to.
+    /// The request's sequence number.
     pub(crate) place: u32,
-    /// What was wrong with that.
+    /// The request's error, if any.
     pub(crate) errno: Option<Errno>,
-    /// What it tells behind its two headers; empty for mere acknowledgements.
+    /// The payload after the two headers; empty for an ACK.
     pub(crate) content: &'a [u8],
 }
 
@@ -141,7 +141,7 @@ impl Socket {
 
     /// Sends messages as one datagram.
     pub(crate) fn send(&self, bytes: &[u8]) -> Result<(), Error> {
-        // The kernel wants room for all of it, and some more for itself.
+        // The send buffer must hold the whole batch and the kernel's overhead.
         let size = bytes.len() + BUFFER;
         // In a user namespace `net.core.wmem_max` cannot be exceeded, and a larger batch fails with EMSGSIZE.
         sockopt::set_socket_send_buffer_size_force(&self.socket, size)
@@ -152,7 +152,7 @@ impl Socket {
         Ok(())
     }
 
-    /// The next answers; `None` if there are no more.
+    /// The next replies; `None` if there are no more.
     pub(crate) fn receive(&mut self) -> Result<Option<Vec<Answer<'_>>>, Error> {
         let length = loop {
             match recv(&self.socket, self.buffer.as_mut_slice(), RecvFlags::empty()) {

@@ -5,10 +5,10 @@ use std::time::Duration;
 use crate::value::joined;
 use crate::{Data, Type, Value};
 
-/// Which packets a table sees.
+/// A table's address family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Family {
-    /// Of both versions of IP.
+    /// IPv4 and IPv6.
     Inet = 1,
     /// The `ip` (IPv4) family.
     Ip = 2,
@@ -16,10 +16,10 @@ pub enum Family {
     Ip6 = 10,
 }
 
-/// The name of a table.
+/// Identifies a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
-    /// What packets it sees.
+    /// Its address family.
     pub family: Family,
     /// The table's name.
     pub name: String,
@@ -36,28 +36,28 @@ impl Table {
     }
 }
 
-/// Where in the kernel's path a chain sees packets.
+/// A netfilter hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hook {
-    /// All that come in, before it is known whereto.
+    /// All incoming packets, before routing.
     Prerouting = 0,
-    /// Those for this host.
+    /// Packets for this host.
     Input = 1,
-    /// Those that pass through.
+    /// Forwarded packets.
     Forward = 2,
-    /// Those of this host's programs.
+    /// Locally generated packets.
     Output = 3,
     /// All outgoing packets, after routing.
     Postrouting = 4,
 }
 
-/// The order among chains of a hook, smaller is earlier; by nft's names.
+/// The standard chain priorities, by nft's names. Lower values run first.
 pub mod priority {
-    /// Where destinations change, in prerouting and output.
+    /// For DNAT, in prerouting and output.
     pub const DSTNAT: i32 = -100;
-    /// Where packets are let through or not.
+    /// For filtering.
     pub const FILTER: i32 = 0;
-    /// Where sources change, in postrouting and input.
+    /// For SNAT, in postrouting and input.
     pub const SRCNAT: i32 = 100;
 }
 
@@ -70,7 +70,7 @@ pub struct Chain {
 }
 
 impl Chain {
-    /// A chain that others jump to.
+    /// A regular chain, as a jump target.
     #[must_use]
     pub fn new(name: impl Into<String>) -> Self {
         Self {
@@ -79,7 +79,7 @@ impl Chain {
         }
     }
 
-    /// A base chain that decides what passes. Its policy is to accept.
+    /// A base chain of type `filter`, with policy `accept`.
     #[must_use]
     pub fn filter(name: impl Into<String>, hook: Hook, priority: i32) -> Self {
         Self {
@@ -88,7 +88,7 @@ impl Chain {
         }
     }
 
-    /// A base chain that changes addresses. It sees the first packet of each connection.
+    /// A base chain of type `nat`. It sees the first packet of each connection.
     #[must_use]
     pub fn nat(name: impl Into<String>, hook: Hook, priority: i32) -> Self {
         Self {
@@ -116,7 +116,7 @@ pub(crate) enum SetData {
 }
 
 impl Set {
-    /// A set; several types are joined.
+    /// A set; several key types are concatenated.
     #[must_use]
     pub fn new(name: impl Into<String>, key: &[Type]) -> Self {
         Self {
@@ -147,14 +147,14 @@ impl Set {
         }
     }
 
-    /// Its elements may be ranges.
+    /// Allows intervals as elements.
     #[must_use]
     pub fn intervals(mut self) -> Self {
         self.intervals = true;
         self
     }
 
-    /// Rules add elements, which go after a time without being updated.
+    /// Lets rules add elements, which expire after `timeout` without an update.
     #[must_use]
     pub fn dynamic(mut self, timeout: Duration) -> Self {
         self.dynamic = true;
@@ -162,7 +162,7 @@ impl Set {
         self
     }
 
-    /// The name that the kernel completes for a set of a rule's own.
+    /// The name template of an anonymous set, which the kernel completes.
     pub(crate) fn inline_name(&self) -> &'static str {
         if self.data.is_some() {
             "__map%d"
@@ -171,7 +171,7 @@ impl Set {
         }
     }
 
-    /// Whether ranges are told by first and last, not by two elements.
+    /// Whether the key is concatenated, so that an interval is one element with both ends, not two elements.
     pub(crate) fn is_joined(&self) -> bool {
         self.key.len() > 1
     }
@@ -212,14 +212,14 @@ impl Element {
         }
     }
 
-    /// What it leads to, in a map.
+    /// Sets a map element's data.
     #[must_use]
     pub fn to(mut self, data: impl Into<Data>) -> Self {
         self.data = Some(data.into());
         self
     }
 
-    /// When it goes away.
+    /// Sets the element's timeout.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);

@@ -4,13 +4,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::Verdict;
 
-/// The length of interfaces' names in the kernel.
+/// `IFNAMSIZ`
 const INTERFACE: usize = 16;
 
-/// A value, or several joined to one: then each fills whole words of four bytes.
+/// A value, or a concatenation of values that are each padded to 4 bytes.
 ///
-/// `u8` is a protocol, `u16` a port as on the wire, `u32` a number of the host (marks, chances, kinds of
-/// addresses). Tuples join.
+/// `u8` is a protocol, `u16` a port in network byte order, and `u32` a number in host byte order (marks, random
+/// numbers, address types). Tuples are concatenated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Value(pub(crate) Vec<u8>);
 
@@ -23,7 +23,7 @@ impl Value {
         Self(bytes)
     }
 
-    /// Several values as one.
+    /// Concatenates values.
     #[must_use]
     pub fn join(parts: impl IntoIterator<Item = Self>) -> Self {
         let mut bytes = Vec::new();
@@ -104,12 +104,12 @@ impl<A: Into<Value>, B: Into<Value>, C: Into<Value>> From<(A, B, C)> for Value {
     }
 }
 
-/// What an element of a map leads to.
+/// The data of a map element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Data {
     /// A value, such as the address and port for [`crate::Rule::dnat_by`].
     Value(Value),
-    /// What becomes of the packet.
+    /// A verdict.
     Verdict(Verdict),
 }
 
@@ -125,20 +125,20 @@ impl<V: Into<Value>> From<V> for Data {
     }
 }
 
-/// The types of values in sets. The kernel wants their lengths, `nft list` their numbers to show them.
+/// The data types of sets. The kernel needs their lengths, and `nft list` their numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
     /// An IPv4 address.
     Ip4,
     /// An IPv6 address.
     Ip6,
-    /// The number of a protocol.
+    /// An IP protocol number.
     Protocol,
     /// A port.
     Port,
-    /// A mark of packets.
+    /// A packet mark.
     Mark,
-    /// A number of the host, such as a chance.
+    /// An integer in host byte order, such as a result of `numgen`.
     Number,
     /// The name of an interface.
     Interface,
@@ -168,7 +168,7 @@ impl Type {
     }
 }
 
-/// Number and length of joined types: six bits for each number, whole words for each length.
+/// The number and length of a concatenated type: six bits for each number, each length padded to 4 bytes.
 pub(crate) fn joined(types: &[Type]) -> (u32, usize) {
     if let [one] = types {
         return (one.number(), one.length());

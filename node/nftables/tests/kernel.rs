@@ -1,4 +1,4 @@
-//! What the kernel makes of batches: as `nft` lists it, and as connections feel it.
+//! Applies batches to the kernel, and checks the output of `nft list` and the effect on connections.
 //!
 //! Needs root and the Debian package `nftables`.
 
@@ -101,7 +101,7 @@ fn nft_lists_what_was_meant() {
     }
     let table = Table::new(Family::Ip, "test");
     apply(&everything(&table)).unwrap();
-    // Once more, in place of what is there.
+    // Applying it again replaces the table.
     apply(&everything(&table)).unwrap();
     let text = listed();
     for line in [

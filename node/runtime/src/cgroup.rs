@@ -21,10 +21,10 @@ const TOP: &str = "/sys/fs/cgroup";
 /// The v2 controllers that every container of a kubelet has settings for.
 const REQUIRED: [&str; 2] = ["cpu", "memory"];
 
-/// Where the kernel shows control groups.
+/// The host's cgroup mounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Tree {
-    /// The hierarchies: their names below `/sys/fs/cgroup`, and where they are mounted.
+    /// The v1 hierarchies: their names below `/sys/fs/cgroup`, and their mount points.
     One(Vec<(String, PathBuf)>),
     Two(PathBuf),
 }
@@ -68,7 +68,7 @@ impl Tree {
         }
     }
 
-    /// The directories of a group, whether they are there or not.
+    /// A cgroup's directories, which need not exist.
     pub(crate) fn group(&self, path: &str) -> Vec<Group> {
         let below = |root: &Path| root.join(path.trim_matches('/'));
         match self {
@@ -86,7 +86,7 @@ impl Tree {
         }
     }
 
-    /// Makes a group with limits. If that fails, nothing is left.
+    /// Creates a cgroup with limits, and cleans up on failure.
     pub(crate) fn create(
         &self,
         path: &str,
@@ -116,12 +116,12 @@ impl Tree {
         }
     }
 
-    /// Changes the limits of a group.
+    /// Updates a cgroup's limits.
     pub(crate) fn update(&self, path: &str, resources: &LinuxContainerResources) -> io::Result<()> {
         limits::set(&self.group(path), resources)
     }
 
-    /// What new groups lack before they can be used: processors in version 1, controllers in version 2.
+    /// Makes new cgroups usable: initializes cpusets in v1, and enables controllers in v2.
     fn prepare(&self, path: &str) -> io::Result<()> {
         match self {
             Self::One(hierarchies) => {
@@ -157,7 +157,7 @@ fn inherit(parent: &Path, directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Gives the children of a group all controllers that it has.
+/// Enables all of a cgroup's controllers for its children.
 fn enable(directory: &Path) -> io::Result<()> {
     let there = fs::read_to_string(directory.join("cgroup.controllers"))?;
     let file = directory.join("cgroup.subtree_control");
@@ -178,7 +178,7 @@ fn enable(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Kills all processes in a group.
+/// Kills all processes in a cgroup.
 pub(crate) async fn kill(groups: &[Group]) {
     for _ in 0..100 {
         let processes = processes(groups);
@@ -203,7 +203,7 @@ pub(crate) async fn wait_until_left(groups: &[Group], pid: i32) {
     }
 }
 
-/// The processes in a group. One that has been moved out of some hierarchies is found by the others.
+/// The processes in a cgroup. One that has been moved out of some hierarchies is found by the others.
 pub(crate) fn processes(groups: &[Group]) -> HashSet<rustix::process::Pid> {
     let read = |group: &Group| fs::read_to_string(group.directory.join("cgroup.procs"));
     let lists = groups.iter().filter_map(|group| read(group).ok());
@@ -216,12 +216,12 @@ pub(crate) fn processes(groups: &[Group]) -> HashSet<rustix::process::Pid> {
         .collect()
 }
 
-/// Takes away a group that has no processes any more, with the groups that were made in it.
+/// Removes an empty cgroup and its descendants.
 pub(crate) async fn remove(groups: &[Group]) {
     for Group { directory, .. } in groups {
         for _ in 0..50 {
             match remove_tree(directory) {
-                // The kernel may not be done with the last process.
+                // The last process may still be exiting.
                 Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
                     tokio::time::sleep(Duration::from_millis(5)).await;
                 }
@@ -241,7 +241,7 @@ fn remove_tree(directory: &Path) -> io::Result<()> {
     fs::remove_dir(directory)
 }
 
-/// Whether the kernel killed a process of the group for want of memory.
+/// Whether a process of the cgroup was OOM-killed.
 pub(crate) fn out_of_memory(groups: &[Group]) -> bool {
     let files = ["memory.oom_control", "memory.events"];
     let read = |group: &Group| {

@@ -7,12 +7,11 @@ use tonic::{Request, Status};
 
 use crate::{Error, Settings, image, network, server};
 
-/// Ends all pods, and removes what they and their network have left in the kernel. No server may run for these
-/// settings meanwhile.
+/// Stops all pods, and removes their kernel and network state. No server may run with these settings meanwhile.
 ///
 /// # Errors
 ///
-/// If something stays; it can be tried again.
+/// If the cleanup is incomplete. It can be retried.
 pub async fn clear(settings: &Settings) -> Result<(), Error> {
     let images = settings.root.join("images");
     let images = image::Images::open(&images, settings.images.clone()).await?;

@@ -16,7 +16,7 @@ const OOM_SCORE_ADJ: i32 = -997;
 /// The size of a file that it has open for writing, which is only its stderr.
 const MAX_FILE_BYTES: u64 = 64 << 10;
 
-/// What a confined process has.
+/// The restrictions on a confined process.
 #[derive(Clone, Copy, Debug)]
 pub struct Confinement<'a> {
     /// Its UID and GID. In a user namespace without this ID, it keeps its own.

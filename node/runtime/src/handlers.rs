@@ -1,7 +1,7 @@
 //! Runtime handlers: maps the `handler` of a RuntimeClass to the built-in runtime or to an external OCI runtime.
 //!
-//! Whoever may create a RuntimeClass chooses the name, so it only selects among the programs that are listed here or
-//! in the node's flags.
+//! Any user who can create a RuntimeClass chooses the name, so it only selects among the programs that are listed here
+//! or in the node's flags.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;

@@ -5,7 +5,7 @@
 
 const MAX: u32 = i32::MAX.cast_unsigned();
 
-/// What an ID identifies.
+/// The type of an ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     User,

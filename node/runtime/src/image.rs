@@ -48,7 +48,7 @@ use table::ImageRecord;
 /// Layers of an archive that are unpacked at once.
 const MAX_CONCURRENT_LAYERS: usize = 2;
 
-/// What can be chosen about the store of images.
+/// The settings of the image store.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     /// A directory in the format of containerd's `certs.d`: `<host>/hosts.toml` configures a registry's endpoints.
@@ -57,7 +57,7 @@ pub struct Settings {
     pub pinned: Vec<String>,
 }
 
-/// The images of this machine. Clones are the same store.
+/// The node's image store. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Images {
     inner: Arc<Inner>,
@@ -85,9 +85,9 @@ pub struct Image {
     ///
     /// A layer that the image repeats is listed once, at its topmost position.
     pub layers: Vec<PathBuf>,
-    /// How its author wants it to be run.
+    /// The image's execution parameters.
     pub config: Config,
-    /// Bytes as they were pulled.
+    /// The download size in bytes.
     pub size: u64,
     held: Vec<Arc<Layer>>,
 }
@@ -103,29 +103,29 @@ pub struct Config {
     pub entrypoint: Vec<String>,
     /// Arguments, or the program if there is no entry point.
     pub cmd: Vec<String>,
-    /// Where the program starts.
+    /// The working directory.
     pub working_dir: String,
     /// Such as `SIGTERM` or `15`.
     pub stop_signal: String,
-    /// Paths that are no part of the container's own layer.
+    /// The `VOLUME` paths, which are outside the container's writable layer.
     pub volumes: Vec<String>,
     /// Labels of the image.
     pub labels: BTreeMap<String, String>,
 }
 
-/// An image as lists show it.
+/// An entry of the image list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
     /// `sha256:…` of its configuration.
     pub id: String,
-    /// Complete references: tags and digests.
+    /// Fully qualified references: tags and digests.
     pub names: Vec<String>,
-    /// Bytes as they were pulled.
+    /// The download size in bytes.
     pub size: u64,
 }
 
 impl Images {
-    /// Opens the store below `root`, or makes one.
+    /// Opens or creates the store in `root`.
     ///
     /// # Errors
     ///
@@ -144,15 +144,14 @@ impl Images {
         })
     }
 
-    /// What a container needs of an image, by reference or id. A removed image that containers still use is
-    /// found by its whole id only.
+    /// Looks up an image by reference or ID. A removed image that containers still use is found only by its full ID.
     #[must_use]
     pub fn find(&self, reference_or_id: &str) -> Option<Arc<Image>> {
         let id = self.inner.store.table().resolve(reference_or_id).cloned()?;
         self.inner.store.image(&id)
     }
 
-    /// All images, but for removed ones.
+    /// Lists the images that have not been removed.
     #[must_use]
     pub fn list(&self) -> Vec<Listed> {
         let table = self.inner.store.table();
@@ -177,7 +176,7 @@ impl Images {
         (first(false), first(true))
     }
 
-    /// The configuration of an image as its author wrote it.
+    /// An image's unmodified config.
     async fn raw_config(&self, id: &str) -> Result<serde_json::Value, Error> {
         let digest = Digest::parse(id).ok_or_else(|| Error::NotFound(id.to_owned()))?;
         let path = self.inner.store.config(&digest);
@@ -189,22 +188,22 @@ impl Images {
         .await
     }
 
-    /// Takes the images of an archive that this machine can run: an OCI layout or what `docker save` writes, in
-    /// a tar archive, compressed or not, or in a directory. Returns their names, or the id of one without.
+    /// Imports an archive's images for this platform: an OCI layout or the output of `docker save`, as a tar archive,
+    /// compressed or not, or as a directory. Returns their names, or the ID of an unnamed one.
     ///
     /// # Errors
     ///
-    /// If the archive is none, is damaged, or the disk fails.
+    /// If the archive is invalid or corrupt, or on an I/O error.
     pub async fn import(&self, path: &Path) -> Result<Vec<String>, Error> {
         self.import_found(path, Archive::images).await
     }
 
-    /// Takes the one image of an archive under this name, whatever the archive calls it. An archive that holds none
-    /// is taken as a root file system, such as `docker export` writes.
+    /// Imports an archive's only image under this name. An archive without an image is imported as a root file system,
+    /// such as `docker export` writes.
     ///
     /// # Errors
     ///
-    /// As [`Images::import`], and if the name is none or there are several images.
+    /// As [`Images::import`], and if the name is invalid or there are several images.
     pub async fn import_as(&self, path: &Path, name: &str) -> Result<Vec<String>, Error> {
         let name = Reference::parse(name)?;
         self.import_found(path, move |archive, machine| {
@@ -213,7 +212,7 @@ impl Images {
         .await
     }
 
-    /// Takes what `find` finds in an archive.
+    /// Imports the images that `find` selects from an archive.
     async fn import_found(
         &self,
         path: &Path,
@@ -244,7 +243,7 @@ impl Images {
             .try_collect()
             .await?;
         let mut names: Vec<String> = image.names.iter().map(ToString::to_string).collect();
-        // Who asks for it by digest shall find it as well.
+        // Make it resolvable by digest too.
         let target = image.target.as_ref();
         let at_target = |name: &Reference| Some(name.at(target?).to_string());
         let digests = image.names.iter().filter_map(at_target);
@@ -297,7 +296,7 @@ impl Images {
         cell.get_or_try_init(bring).await.cloned()
     }
 
-    /// Makes an image of complete layers.
+    /// Adds an image of unpacked layers to the store.
     async fn record(
         &self,
         config: Vec<u8>,
@@ -310,7 +309,7 @@ impl Images {
             let layers = this.inner.store.fit(layers)?;
             record.layers = layers.iter().map(|layer| layer.digest.clone()).collect();
             let id = this.inner.store.add(&config, &layers, record)?;
-            // From here on the store has them.
+            // The store now owns the layers.
             let mut arriving = this.inner.arriving.lock();
             arriving.retain(|(digest, _), _| !arrived.contains(digest));
             Ok(id)
@@ -318,12 +317,12 @@ impl Images {
         .await
     }
 
-    /// Removes an image with all its names. While containers use it, it stays on disk; see [`Images::collect`].
-    /// Returns whether there was one.
+    /// Removes an image with all its names, and returns whether it existed. While containers use it, it stays on disk;
+    /// see [`Images::collect`].
     ///
     /// # Errors
     ///
-    /// If the disk fails.
+    /// On an I/O error.
     pub async fn remove(&self, reference_or_id: &str) -> Result<bool, Error> {
         let Some(id) = self.inner.store.table().resolve(reference_or_id).cloned() else {
             return Ok(false);
@@ -332,18 +331,18 @@ impl Images {
         blocking(move || this.inner.store.remove(&id)).await
     }
 
-    /// Takes off the disk what neither an image nor a holder of an [`Image`] needs.
+    /// Deletes the files that neither a stored image nor a live [`Image`] handle references.
     ///
-    /// For the process that runs containers alone, and only after it has found the images of those that an
-    /// earlier one has left: no other knows what is in use.
+    /// Only the process that runs containers may call this, and only after it has looked up the images of the recovered
+    /// containers: no other process knows which images are in use.
     ///
     /// # Errors
     ///
-    /// If the disk fails.
+    /// On an I/O error.
     pub async fn collect(&self) -> Result<(), Error> {
         let this = self.clone();
         blocking(move || {
-            // What a failed pull has left is of use to the next try, but no longer than until now.
+            // The layers of a failed pull are kept for its retry, but only until this collection.
             this.inner.arriving.lock().retain(|_, cell| {
                 Arc::strong_count(cell) > 1
                     || cell.get().is_some_and(|layer| Arc::strong_count(layer) > 1)
@@ -354,7 +353,7 @@ impl Images {
     }
 }
 
-/// Runs what waits for the disk where waiting is allowed.
+/// Runs disk I/O on a blocking thread.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {

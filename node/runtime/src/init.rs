@@ -33,12 +33,12 @@ use crate::message::{Answer, Task};
 use crate::spec::Group;
 use crate::wire;
 
-/// What went wrong, in runc's words where users know them.
+/// An error message for the shim, in runc's wording where users know it.
 pub(crate) type Failure = String;
 
 /// Executes the shim's task. Returns only on failure, after a fork, or if the shim sends none.
 pub(crate) fn run() -> std::io::Result<()> {
-    // Whoever shares a container with this process must not reach the host's files through it.
+    // Other processes in the container must not reach the host's files through this one.
     rustix::process::set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     let socket = std::io::stdin().as_fd().try_clone_to_owned()?;
     let Some((task, mut descriptors)) = wire::receive::<Task>(&socket)? else {
@@ -102,8 +102,8 @@ fn confine_on_exec(profile: &str) -> Result<(), Failure> {
         .map_err(|error| explain("apply AppArmor profile", profile, error))
 }
 
-/// Joins control groups. A process of one thread that moves itself by `tasks` spares the kernel
-/// a lock over all processes, which costs milliseconds.
+/// Joins cgroups. A single-threaded process that moves itself by `tasks` avoids a global kernel lock, which costs
+/// milliseconds.
 fn join(groups: &[Group]) -> Result<(), Failure> {
     for Group {
         directory,
@@ -119,7 +119,7 @@ fn join(groups: &[Group]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Enters the mounts and control groups of a process. The other namespaces are the shim's own.
+/// Enters a process's mount and cgroup namespaces. The other namespaces are inherited from the shim.
 fn enter(process: OwnedFd) -> Result<(), Failure> {
     use rustix::thread::{ThreadNameSpaceType, move_into_thread_name_spaces};
     let kinds = ThreadNameSpaceType::MOUNT | ThreadNameSpaceType::CONTROL_GROUP;
@@ -133,7 +133,6 @@ fn explain(what: &str, which: impl std::fmt::Display, error: std::io::Error) -> 
     format!("failed to {what} {which}: {why}")
 }
 
-/// Borrows all of them.
 fn borrowed(descriptors: &[OwnedFd]) -> Vec<BorrowedFd<'_>> {
     descriptors.iter().map(AsFd::as_fd).collect()
 }

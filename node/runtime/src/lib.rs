@@ -53,27 +53,27 @@ use proto::cri::runtime_service_server::RuntimeServiceServer;
 use tokio::net::UnixListener;
 use tokio_util::sync::CancellationToken;
 
-/// What can be chosen about the runtime.
+/// The runtime's settings.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The socket that CRI is served on.
     pub listen: PathBuf,
-    /// Images, containers' own layers, and what is known of them.
+    /// The directory for images, writable layers and their metadata.
     pub root: PathBuf,
     /// The directory for state that does not survive a reboot.
     pub state: PathBuf,
-    /// How images are brought here.
+    /// The settings of the image store.
     pub images: image::Settings,
-    /// Archives of images that are taken in before anything is served.
+    /// Image archives to import before serving.
     pub import: Vec<PathBuf>,
-    /// How pods come to the network.
+    /// The settings of the pod network.
     pub network: network::Settings,
-    /// The binary that plays the hidden role, if it is not the one that is running.
+    /// The shim binary, if it is not the current executable.
     pub program: Option<PathBuf>,
 }
 
 impl Settings {
-    /// What is right for most, with everything below two directories.
+    /// The default settings, with this socket and these directories.
     #[must_use]
     pub fn new(listen: PathBuf, root: PathBuf, state: PathBuf) -> Self {
         Self {
@@ -88,27 +88,27 @@ impl Settings {
     }
 }
 
-/// Why the runtime does not serve.
+/// Why the runtime failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The store of images cannot be used.
+    /// Opening the image store failed.
     #[error("failed to open the image store: {0}")]
     Images(#[from] image::Error),
-    /// The state of the network cannot be used.
+    /// Initializing the pod network failed.
     #[error("failed to initialize the pod network: {0}")]
     Network(#[from] network::Error),
-    /// Pods and containers cannot be read.
+    /// Recovering pods and containers failed.
     #[error("failed to read pods and containers: {0}")]
     Containers(String),
-    /// The socket cannot be listened on.
+    /// Binding a socket failed.
     #[error("failed to listen on {path}: {source}")]
     Listen {
         /// The socket's path.
         path: PathBuf,
-        /// What came of it.
+        /// The cause.
         source: io::Error,
     },
-    /// The connection to all clients broke.
+    /// The gRPC server failed.
     #[error("failed to serve: {0}")]
     Serve(#[from] tonic::transport::Error),
 }
@@ -117,7 +117,7 @@ pub enum Error {
 ///
 /// # Errors
 ///
-/// If what is on disk cannot be read, or the socket cannot be listened on.
+/// If the state on disk cannot be read, or the socket cannot be bound.
 pub async fn serve(settings: Settings, stop: CancellationToken) -> Result<(), Error> {
     serve_with_handlers(settings, Handlers::default(), stop).await
 }

@@ -18,17 +18,17 @@ pub(crate) const PROTOCOL: u32 = 3;
 /// A shim's error for a container that it does not run. The server matches on it.
 pub(crate) const NOT_RUNNING: &str = "container is not running";
 
-/// The server to a new shim, over its standard input; beside it the socket that the shim shall listen on.
+/// The server's first message to a new shim, on its stdin. The shim's listening socket is attached.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Pod {
-    /// What belongs to this run of the machine only: `shm` is made here, errors are written here.
+    /// The directory for state that does not survive a reboot: `shm` and the error log.
     pub(crate) state: PathBuf,
     /// Whether the pod has these namespaces of its own, or the host's.
     pub(crate) network: bool,
     pub(crate) ipc: bool,
-    /// Whether all containers share a namespace of processes.
+    /// Whether all containers share a PID namespace.
     pub(crate) shared_pid: bool,
-    /// None leaves the host's name.
+    /// `None` keeps the host's name.
     pub(crate) hostname: Option<String>,
     pub(crate) sysctls: Vec<(String, String)>,
     #[serde(default)]
@@ -41,7 +41,7 @@ pub(crate) struct Pod {
 /// The response to [`Pod`], and to requests that return no data.
 pub(crate) type Done = Result<(), String>;
 
-/// The server to a shim; one for each connection.
+/// A request from the server to a shim; one per connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
     /// Starts the gVisor sandbox of a pod in these cgroups.
@@ -53,8 +53,8 @@ pub(crate) enum Request {
     /// Starts a container; [`Started`] comes back. Beside it comes the server's mount namespace, in
     /// which the container's volumes are resolved.
     Run(Box<Container>),
-    /// Starts a process in a container. Beside it come its standard streams, unless it gets a
-    /// terminal, whose master comes back beside [`Started`]. Later [`Ended`] follows.
+    /// Starts a process in a container. Its stdio is attached, unless it gets a terminal, whose master is attached to
+    /// [`Started`]. [`Ended`] follows when it exits.
     Exec {
         container: String,
         command: Vec<String>,
@@ -63,24 +63,24 @@ pub(crate) enum Request {
     /// Attaches to a container's standard streams through pipes sent with the request (one to read from, if there is
     /// input, and two to write to) until either side closes. The response is [`Done`].
     Attach { container: String, stdin: bool },
-    /// Sends a signal to the first process of a container, or to all; [`Done`] comes back.
+    /// Signals a container's main process, or all its processes. The response is [`Done`].
     Signal {
         container: String,
         signal: i32,
         all: bool,
     },
-    /// The size of a container's terminal; [`Done`] comes back.
+    /// Resizes a container's terminal. The response is [`Done`].
     Resize { container: String, size: Size },
-    /// The log has been moved away; [`Done`] comes back.
+    /// Reopens a rotated log. The response is [`Done`].
     Reopen { container: String },
     /// Subscribes to the IDs of containers that exit from now on.
     Watch,
     /// Requests the containers whose state could not be written to disk; a list of [`Unrecorded`]
     /// comes back.
     Unrecorded,
-    /// Connects to a port on the pod's own loopback; beside [`Done`] comes the connection.
+    /// Connects to a port on the pod's loopback. The response is [`Done`], with the connection attached.
     Connect { port: u16 },
-    /// Ends all containers and the shim; [`Done`] comes back.
+    /// Kills all containers and stops the shim. The response is [`Done`].
     End,
 }
 
@@ -88,7 +88,7 @@ pub(crate) enum Request {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Container {
     pub(crate) id: String,
-    /// Where its state is kept.
+    /// Its state directory.
     pub(crate) directory: PathBuf,
     pub(crate) log: Option<PathBuf>,
     pub(crate) stdin: bool,
@@ -100,24 +100,24 @@ pub(crate) struct Container {
     pub(crate) oci: Option<Options>,
 }
 
-/// Which processes a container sees.
+/// A container's PID namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PidNamespace {
     Own,
     Pod,
     Host,
-    /// Those of another container of the pod.
+    /// That of another container of the pod.
     Target(String),
 }
 
-/// Whether a process runs, or why it does not.
+/// The result of starting a process.
 pub(crate) type Started = Result<Running, String>;
 
-/// A process that runs.
+/// A started process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Running {
     pub(crate) pid: i32,
-    /// Nanoseconds since 1970.
+    /// The start time, in Unix nanoseconds.
     pub(crate) at: i64,
     pub(crate) user: Identity,
 }
@@ -135,19 +135,19 @@ pub(crate) struct Unrecorded {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Ended(pub(crate) i32);
 
-/// The server about a process that it has started by [`Request::Exec`].
+/// The server's request to kill a process that it has started by [`Request::Exec`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Kill;
 
-/// A shim to a process that it has just started in a new namespace; beside it come the standard
-/// streams, unless it gets a terminal, then the pod's user namespace if it has one, and one more descriptor.
-/// An empty message follows, with the PID namespace beside it if the process is to join an existing one.
+/// A shim's message to a new init process. Attached are its stdio, unless it gets a terminal, then the pod's user
+/// namespace if it has one, and one more descriptor. An empty message follows, with a PID namespace attached if the
+/// process is to join an existing one.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Task {
-    /// Become the first process of a container. The last descriptor is the host's namespace of mounts.
+    /// Become a container's main process. The last descriptor is the host's mount namespace.
     Start(Box<Spec>),
-    /// Become a process in a container. The last descriptor stands for a process of it, since
-    /// numbers of processes mean others in there.
+    /// Join a running container. The last descriptor is a pidfd of one of its processes, since PIDs differ between
+    /// namespaces.
     Enter {
         groups: Vec<crate::spec::Group>,
         process: Box<Process>,
@@ -159,7 +159,7 @@ pub(crate) enum Task {
 pub(crate) enum Answer {
     /// The process with this PID continues in the PID namespace, once the shim has sent an empty message.
     Forked(i32),
-    /// All is prepared; beside it comes the master of the terminal, if there is one.
+    /// Setup is complete. The terminal's master is attached, if there is one.
     Ready(Identity),
     Failed(String),
 }

@@ -45,7 +45,7 @@ pub const BUILT_IN_PLUGIN: &str = "pintle";
 /// Why the network is not ready while there is no CNI configuration, as containerd reports it.
 pub const NO_CNI: &str = "cni plugin not initialized";
 
-/// What gives pods their interfaces.
+/// The provider of pod networking.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 #[non_exhaustive]
 pub enum Mode {
@@ -58,26 +58,26 @@ pub enum Mode {
     Cni,
 }
 
-/// What can be chosen about the network of pods.
+/// The settings of the pod network.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Where addresses in use and results of plugins are remembered.
+    /// The directory for IP allocations and cached CNI results.
     pub state: PathBuf,
-    /// The name of our own bridge.
+    /// The name of the built-in bridge.
     pub bridge: String,
     /// The pod CIDR, if it is known before the kubelet provides it; one per IP family, comma-separated.
     pub pod_cidr: Option<String>,
     /// The cluster CIDR. Traffic to it keeps the pod's source address; other traffic is masqueraded. If unset, only
     /// traffic between pods on this node keeps it.
     pub cluster_cidr: Option<String>,
-    /// Where CNI configuration is looked for; if there is some, it replaces the bridge.
+    /// The CNI config directory. A config in it replaces the bridge.
     pub cni_conf_dir: PathBuf,
-    /// Where CNI plugins are looked for.
+    /// The directories of CNI plugin binaries.
     pub cni_bin_dirs: Vec<PathBuf>,
 }
 
 impl Settings {
-    /// What is right for most, with the state in this directory.
+    /// The default settings, with this state directory.
     #[must_use]
     pub fn new(state: impl Into<PathBuf>) -> Self {
         Self {
@@ -101,7 +101,7 @@ impl Settings {
     }
 }
 
-/// A pod as the network sees it.
+/// The inputs of a pod's network setup.
 #[derive(Clone, Debug, Default)]
 pub struct Pod {
     /// The id of its sandbox.
@@ -114,24 +114,24 @@ pub struct Pod {
     pub uid: String,
     /// The path of the pod's network namespace; empty if it no longer exists.
     pub netns: PathBuf,
-    /// Ports of the host that lead to it.
+    /// Its host ports.
     pub ports: Vec<Port>,
 }
 
-/// A port of the host that leads to one of a pod.
+/// A host port mapping.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Port {
     /// The port's transport protocol.
     pub protocol: Protocol,
     /// The port in the pod.
     pub container_port: u16,
-    /// The port of the host; those with 0 are left out.
+    /// The host port; a mapping with 0 is ignored.
     pub host_port: u16,
-    /// The address of the host, if only one shall do.
+    /// The host IP; `None` for all.
     pub host_ip: Option<IpAddr>,
 }
 
-/// What a port speaks.
+/// A port's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Protocol {
@@ -143,7 +143,7 @@ pub enum Protocol {
     Sctp,
 }
 
-/// The network of this machine's pods. Clones are the same.
+/// The node's pod network. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Network {
     inner: Arc<Inner>,
@@ -157,14 +157,14 @@ struct Inner {
     addresses: Mutex<Addresses>,
     bridge: Bridge,
     cni: Cni,
-    /// What the kernel follows.
+    /// The nftables rules that were last applied.
     rules: Mutex<Rules>,
     /// The CNI error that was logged last.
     cni_error: Mutex<Option<String>>,
 }
 
 impl Network {
-    /// Reads what an earlier process has left.
+    /// Opens the network, and loads its persisted state.
     ///
     /// # Errors
     ///
@@ -206,11 +206,11 @@ impl Network {
         }
     }
 
-    /// Gives a pod its interface and addresses; those of the family that Kubernetes calls primary come first.
+    /// Sets up a pod's interface, and returns its IPs, the primary family first.
     ///
     /// # Errors
     ///
-    /// If there is no address left, or the kernel or a plugin refuses.
+    /// If the pod CIDR is exhausted, or the kernel or a plugin fails.
     pub async fn attach(&self, pod: &Pod) -> Result<Vec<IpAddr>, Error> {
         self.attach_with(pod, None).await
     }
@@ -234,7 +234,7 @@ impl Network {
             let addresses = self.attach_to_bridge(&pod).await?;
             Some(self.inner.bridge.cni_result(&pod, &addresses, &ranges))
         } else {
-            // Plugins leave that to the runtime, or to a plugin of its own.
+            // CNI plugins leave `lo` to the runtime or the loopback plugin.
             Netlink::within(&pod.netns).await?.up("lo").await?;
             None
         };
@@ -263,11 +263,11 @@ impl Network {
         blocking(move || inner.rule(&changed)).await
     }
 
-    /// Takes all of that back, and is content if nothing is there.
+    /// Tears down a pod's network. Idempotent.
     ///
     /// # Errors
     ///
-    /// If the kernel or a plugin refuses; to be tried again.
+    /// If the kernel or a plugin fails. The call should be retried.
     pub async fn detach(&self, pod: &Pod) -> Result<(), Error> {
         if self.inner.cni.delete(pod).await?
             && !self.inner.addresses.lock().pods().contains_key(&pod.id)
@@ -334,7 +334,7 @@ impl Network {
     ///
     /// # Errors
     ///
-    /// If the kernel refuses.
+    /// If the kernel rejects a change.
     pub async fn clear(&self) -> Result<(), Error> {
         if self.foreign_pods().await? > 0 {
             return Ok(());
@@ -348,11 +348,11 @@ impl Network {
         Netlink::here()?.delete(&rules.bridge).await
     }
 
-    /// Whether pods can be attached; what stands in the node's condition if not.
+    /// Checks whether pods can be attached.
     ///
     /// # Errors
     ///
-    /// What is missing.
+    /// The message for the `NetworkReady` condition.
     pub fn ready(&self) -> Result<(), String> {
         let ready = match self.inner.cni.list() {
             Ok(None) => return self.ranges().map(drop).map_err(|error| error.to_string()),
@@ -361,7 +361,7 @@ impl Network {
                     self.ranges().map_err(|error| error.to_string())?;
                 }
                 let ready = self.inner.cni.ready(&list);
-                // The answer is for the next time; nobody waits for plugins here.
+                // Query the plugins in the background; the next call uses the result.
                 if let Ok(runtime) = tokio::runtime::Handle::try_current() {
                     let inner = Arc::clone(&self.inner);
                     runtime.spawn(async move { inner.cni.refresh_status(&list).await });
@@ -410,7 +410,7 @@ impl Inner {
         Ok(self.rule(&[])?)
     }
 
-    /// Has the kernel follow what pods have by now, of which these ports have come or gone.
+    /// Syncs the nftables rules with the current allocations. `changed` are the added or removed host ports.
     fn rule(&self, changed: &[Port]) -> Result<(), nftables::Error> {
         let mut rules = Rules {
             bridge: self.settings.bridge.clone(),
@@ -427,7 +427,7 @@ impl Inner {
         if rules.pods.is_empty() {
             return Ok(());
         }
-        // Whoever comes next waits, and sees more.
+        // The lock serializes syncs, so a later one sees newer allocations.
         let mut followed = self.rules.lock();
         for given in self.addresses.lock().pods().values() {
             rules.add(&given.addresses, &given.ports);
@@ -450,7 +450,7 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
     }
 }
 
-/// Reads networks with commas between.
+/// Parses comma-separated CIDRs.
 fn prefixes(text: &str) -> Option<Vec<Prefix>> {
     let parts = text
         .split(',')

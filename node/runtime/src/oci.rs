@@ -29,7 +29,7 @@ pub(crate) struct OciRuntime {
     pub(crate) is_gvisor: bool,
 }
 
-/// What an OCI runtime needs in another form than a [`Spec`] has it.
+/// The settings that an OCI runtime needs in another form than a [`Spec`] has them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Options {
     /// The container's cgroup, which exists and has its limits.

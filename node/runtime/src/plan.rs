@@ -21,14 +21,14 @@ use proto::cri::{
 use crate::spec::{Device, Process, Spec, User};
 use crate::{id, image};
 
-/// All that decides how a container is made.
+/// The inputs of a container's spec.
 pub(crate) struct SpecInputs<'a> {
     pub(crate) pod: &'a PodSandboxConfig,
     pub(crate) config: &'a ContainerConfig,
     pub(crate) image: &'a image::Image,
-    /// Images that are mounted, in the order of the mounts that want one.
+    /// The image volumes, in the order of their mounts.
     pub(crate) volumes: &'a [Arc<image::Image>],
-    /// What the pod's containers call their machine.
+    /// The pod's hostname.
     pub(crate) hostname: &'a str,
     /// The container's own directory.
     pub(crate) directory: &'a Path,
@@ -46,7 +46,7 @@ pub(crate) struct SpecInputs<'a> {
 ///
 /// # Errors
 ///
-/// If the request contradicts itself, in containerd's words.
+/// If the request is inconsistent, with containerd's message.
 pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
     let security = security(facts.config);
     let unified = facts.groups.iter().any(|group| group.hierarchy.is_none());
@@ -81,11 +81,11 @@ pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
     Ok(spec)
 }
 
-/// Finds what contradicts itself before anything is made.
+/// Validates a request before anything is created.
 ///
 /// # Errors
 ///
-/// As [`spec`], and if a mount is to be what it cannot.
+/// As [`spec`], and if a mount's options are invalid.
 pub(crate) fn check(config: &ContainerConfig, image: &image::Config) -> Result<(), String> {
     let security = security(config);
     arguments(config, image)?;
@@ -150,7 +150,7 @@ fn process(facts: &SpecInputs<'_>) -> Result<Process, String> {
     })
 }
 
-/// A command of the pod hides the image's arguments too.
+/// The container's argv. A `command` overrides the image's `CMD` too.
 fn arguments(config: &ContainerConfig, image: &image::Config) -> Result<Vec<String>, String> {
     let (program, rest) = match (config.command.is_empty(), config.args.is_empty()) {
         (true, true) => (&image.entrypoint, &image.cmd),
@@ -194,7 +194,7 @@ fn user(security: &LinuxContainerSecurityContext, image: &str) -> Result<User, S
     })
 }
 
-/// A process that joins a container: as the first one, with another command.
+/// The spec of an exec: that of the main process, with another command.
 pub(crate) fn exec(first: &Process, command: Vec<String>, terminal: bool) -> Process {
     let mut process = first.clone();
     process.arguments = command;

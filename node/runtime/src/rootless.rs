@@ -3,7 +3,7 @@
 use std::fs;
 use std::sync::LazyLock;
 
-/// Whether this process is in a user namespace. Init must first ask while it has the node's `/proc`.
+/// Whether this process is in a user namespace. Init must make the first call while it has the node's `/proc`.
 pub(crate) fn in_user_namespace() -> bool {
     static ANSWER: LazyLock<bool> = LazyLock::new(|| {
         fs::read_to_string("/proc/self/uid_map")

@@ -68,7 +68,7 @@ impl Flags {
     }
 }
 
-/// Runs it until a signal comes. The first argument is the name it goes by.
+/// Runs the runtime until it gets a signal. The first argument is the program name.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let (handlers, network, settings) = match Flags::try_parse_from(arguments) {
@@ -77,7 +77,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             (flags.handlers.clone(), flags.network, flags.settings())
         }
         Err(error) => {
-            // Without a terminal there is nobody to tell.
+            // A failure to write to stderr cannot be reported.
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(1));
         }

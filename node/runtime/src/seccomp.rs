@@ -55,11 +55,11 @@ struct Condition {
     op: String,
 }
 
-/// The filters that a container asks for, each instruction packed into a number.
+/// Compiles a container's seccomp filters, with each BPF instruction packed into a `u64`.
 ///
 /// # Errors
 ///
-/// If its profile cannot be read or obeyed. A container never runs without a filter it asked for.
+/// If its profile cannot be read or enforced. A container never runs without a requested filter.
 pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Vec<u64>>, String> {
     if security.privileged {
         return Ok(Vec::new());
@@ -115,7 +115,7 @@ pub(crate) fn allow_only(names: &str) -> Result<Program, String> {
     compile(&profile, Architecture::of_host()?)
 }
 
-/// The profile by the field of today, or that of before 1.19.
+/// The requested profile, from `seccomp` or the deprecated `seccomp_profile_path`.
 fn wanted(security: &LinuxContainerSecurityContext) -> (ProfileType, &str) {
     let strip = |path: &'_ str| path.len() - path.trim_start_matches("localhost/").len();
     if let Some(profile) = &security.seccomp {

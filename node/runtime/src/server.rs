@@ -71,22 +71,22 @@ struct Container {
     record: Mutex<store::Container>,
     state: watch::Sender<State>,
     image: Option<Arc<Image>>,
-    /// Images that it has mounted, in the order of their mounts.
+    /// Its image volumes, in the order of their mounts.
     volumes: Vec<Arc<Image>>,
     busy: tokio::sync::Mutex<()>,
 }
 
-/// How far a container is.
+/// A container's lifecycle state.
 #[derive(Clone, Debug)]
 enum State {
     Created,
     Running(Running),
-    /// If it never ran, there is nothing about its start.
+    /// Exited; without a start record if it never ran.
     Ended(Option<Running>, End),
 }
 
 impl Runtime {
-    /// Opens what is on disk and finds the pods that still run.
+    /// Loads the state on disk, and recovers the running pods.
     pub(crate) async fn open(
         settings: &Settings,
         handlers: Handlers,
@@ -117,12 +117,12 @@ impl Runtime {
         Ok(runtime)
     }
 
-    /// A pod by its id, or the beginning of one that no other has.
+    /// Looks up a pod by ID or unique ID prefix.
     fn pod(&self, id: &str) -> Result<Arc<Pod>, Error> {
         find(&self.pods.lock(), id).ok_or_else(|| Error::not_found("sandbox", id))
     }
 
-    /// A container by its id, or the beginning of one that no other has.
+    /// Looks up a container by ID or unique ID prefix.
     fn container(&self, id: &str) -> Result<Arc<Container>, Error> {
         find(&self.containers.lock(), id).ok_or_else(|| Error::not_found("container", id))
     }
@@ -150,12 +150,12 @@ fn find<T>(all: &BTreeMap<String, Arc<T>>, id: &str) -> Option<Arc<T>> {
     }
 }
 
-/// Nanoseconds since 1970.
+/// The Unix time in nanoseconds.
 fn now() -> i64 {
     jiff::Timestamp::now().as_nanosecond() as i64
 }
 
-/// 64 hexadecimal digits, as every runtime has them.
+/// A random ID of 64 hex digits, as in other runtimes.
 fn new_id() -> String {
     let bytes: [u8; 32] = rand::random();
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()

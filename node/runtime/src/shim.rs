@@ -43,7 +43,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             use std::io::Write as _;
-            // Without a stderr there is nobody to tell.
+            // A failure to write to stderr cannot be reported.
             let _ = writeln!(std::io::stderr(), "{ROLE}: {error}");
             ExitCode::FAILURE
         }

@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 /// The fully resolved spec of a container.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Spec {
-    /// Directories of control groups to join, one for each hierarchy.
+    /// The cgroup directories to join, one for each hierarchy.
     pub(crate) groups: Vec<Group>,
-    /// Whether the container sees its control group as the root: with version 2 only.
+    /// Whether the container gets a cgroup namespace; only with cgroup v2.
     pub(crate) group_namespace: bool,
     /// Directories of the image, lowest first.
     pub(crate) layers: Vec<PathBuf>,
     /// Holds `upper`, `work` and `root`.
     pub(crate) directory: PathBuf,
     pub(crate) read_only: bool,
-    /// Device files work that the container makes on its own layer.
+    /// Whether device nodes on the container's writable layer work.
     pub(crate) devices_anywhere: bool,
     /// The pod's `/dev/shm`, the only source that is mounted in the shim's namespace instead of the
     /// host's. A shim of protocol 0 drops this field; then all sources are resolved in its namespace.
@@ -26,7 +26,7 @@ pub(crate) struct Spec {
     /// The paths that the image declares as `VOLUME`, parents first.
     #[serde(default)]
     pub(crate) volumes: Vec<String>,
-    /// In the order in which they are made.
+    /// In mount order.
     pub(crate) mounts: Vec<Mount>,
     pub(crate) devices: Vec<Device>,
     pub(crate) masked_paths: Vec<String>,
@@ -34,18 +34,18 @@ pub(crate) struct Spec {
     pub(crate) process: Process,
 }
 
-/// A control group of one hierarchy.
+/// A cgroup in one hierarchy.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Group {
     pub(crate) directory: PathBuf,
-    /// The name of its hierarchy below `/sys/fs/cgroup`; none in version 2.
+    /// The name of its hierarchy below `/sys/fs/cgroup`; `None` for cgroup v2.
     pub(crate) hierarchy: Option<String>,
 }
 
 /// A mount in a container.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Mount {
-    /// Where, as the container sees it.
+    /// The mount point in the container.
     pub(crate) target: String,
     pub(crate) source: Source,
     pub(crate) read_only: bool,
@@ -57,35 +57,35 @@ pub(crate) struct Mount {
 /// The source of a mount.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Source {
-    /// A file or directory of the host, with all that is mounted below.
+    /// A recursive bind mount of a host path.
     Host {
         path: PathBuf,
         propagation: Propagation,
-        /// Everything below becomes read-only too.
+        /// Submounts become read-only too.
         recursive_read_only: bool,
         /// Whether device nodes are usable (no `nodev`).
         devices: bool,
     },
-    /// The files of an image, which nobody can change.
+    /// A read-only image volume.
     Image {
         layers: Vec<PathBuf>,
-        /// What of them; empty for all.
+        /// The subpath; empty for the whole image.
         part: String,
     },
     /// A new file system.
     New {
         kind: String,
         options: String,
-        /// Programs can be run from it.
+        /// Whether it is mounted without `noexec`.
         exec: bool,
         /// Whether device nodes are usable (no `nodev`).
         devices: bool,
     },
-    /// The control groups of the container.
+    /// The container's cgroups.
     Groups,
 }
 
-/// Whether mounts made later are seen on the other side.
+/// Mount propagation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Propagation {
     Private,
@@ -103,11 +103,11 @@ pub(crate) struct Device {
     pub(crate) minor: u32,
     pub(crate) uid: u32,
     pub(crate) gid: u32,
-    /// What the container may do with it: some of `rwm`.
+    /// The container's cgroup permissions for it: a subset of `rwm`.
     pub(crate) access: String,
 }
 
-/// A program, and as whom it runs.
+/// A process's command, environment and credentials.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Process {
     pub(crate) arguments: Vec<String>,
@@ -118,7 +118,7 @@ pub(crate) struct Process {
     pub(crate) terminal: bool,
     pub(crate) capabilities: Capabilities,
     pub(crate) no_new_privileges: bool,
-    /// Filters of system calls, in the order of their installation; each instruction as `sock_filter` in memory.
+    /// The seccomp filters, in installation order; each instruction is a packed `sock_filter`.
     pub(crate) filters: Vec<Vec<u64>>,
     pub(crate) oom_score_adj: i32,
     /// The name of a loaded AppArmor profile.
@@ -155,11 +155,11 @@ pub(crate) struct User {
     /// `user`, `uid`, `user:group` or `uid:gid`; empty for root.
     pub(crate) name: String,
     pub(crate) supplemental: Vec<u32>,
-    /// Whether the groups that the image's `/etc/group` gives the user count as well.
+    /// Whether to add the user's groups from the image's `/etc/group`.
     pub(crate) merge: bool,
 }
 
-/// Sets of capabilities, as the kernel counts them.
+/// Capability sets, as bitmasks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Capabilities {
     /// Effective, permitted and bounding.
@@ -168,7 +168,7 @@ pub(crate) struct Capabilities {
     pub(crate) ambient: u64,
 }
 
-/// As whom a process runs in the end.
+/// A process's resolved user and groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Identity {
     pub(crate) uid: u32,

@@ -11,7 +11,7 @@ use tokio::io::unix::AsyncFd;
 pub(crate) struct Stream(AsyncFd<OwnedFd>);
 
 impl Stream {
-    /// Takes it over; it must be of a kind that can be polled.
+    /// Wraps a pollable descriptor.
     #[expect(
         deprecated,
         reason = "unsound only for types that do not own their descriptor; this one does"
@@ -28,13 +28,13 @@ impl Stream {
         Ok(self.0.get_ref().as_fd())
     }
 
-    /// As much as is there; 0 at the end. May be cancelled.
+    /// Reads the available bytes; 0 at EOF. Cancel safe.
     pub(crate) async fn read(&self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             let mut ready = self.0.readable().await?;
             let step = ready.try_io(|stream| Ok(rustix::io::read(stream.get_ref(), &mut *buffer)?));
             match step {
-                // The master of a terminal says that nobody has the other side any more.
+                // A terminal's master returns `EIO` once the other side is closed.
                 Ok(Err(error)) if error.raw_os_error() == Some(libc::EIO) => return Ok(0),
                 Ok(Err(error)) if error.kind() == io::ErrorKind::Interrupted => {}
                 Ok(result) => return result,
@@ -55,7 +55,7 @@ impl Stream {
         Ok(())
     }
 
-    /// Tells a terminal its size.
+    /// Sets a terminal's window size.
     pub(crate) fn resize(&self, size: Size) -> io::Result<()> {
         let size = rustix::termios::Winsize {
             ws_row: size.rows,

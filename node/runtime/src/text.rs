@@ -2,7 +2,7 @@
 
 use std::io;
 
-/// Such as `no such file or directory`.
+/// Formats an OS error as Go does, such as `no such file or directory`.
 pub(crate) fn os(error: &io::Error) -> String {
     let text = error.to_string();
     match error.raw_os_error() {

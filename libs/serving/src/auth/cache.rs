@@ -20,7 +20,7 @@ impl<K: Eq + Hash, V> Default for Cache<K, V> {
 }
 
 impl<K: Eq + Hash, V: Clone> Cache<K, V> {
-    /// What holds at `now`.
+    /// The cached value, unless it has expired at `now`.
     pub(super) fn get<Q>(&self, key: &Q, now: Instant) -> Option<V>
     where
         K: Borrow<Q>,

@@ -23,7 +23,7 @@ const VALID_CA: &str = "valid ca.crt, or an invalid ca.crl";
 type ClientCa = (Arc<Options>, Arc<CaBundle>);
 
 impl<'a> Builder<'a> {
-    /// What all rules of an Ingress share. It fails if a protection lacks its object.
+    /// The policy for all rules of an Ingress. It fails if an access control refers to a missing object.
     pub(super) fn policy(&mut self, draft: &mut Draft<'_>) -> Result<Policy, Problem> {
         let (options, namespace) = (&draft.ingress.options, &draft.key.namespace);
         let (basic, external) = (

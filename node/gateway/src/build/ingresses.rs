@@ -36,7 +36,7 @@ pub(super) struct Draft<'a> {
     pub(super) problems: Vec<Problem>,
 }
 
-/// What requires client certificates, by [`Draft::scope`].
+/// The client certificate requirements, by [`Draft::scope`].
 type ClientCas<'a> = BTreeMap<(&'a str, &'a str), Result<(Arc<Options>, Arc<CaBundle>), Problem>>;
 
 impl<'a> Builder<'a> {
@@ -271,7 +271,7 @@ impl<'a> Draft<'a> {
         result.map_err(|it| self.problems.push(it)).ok()
     }
 
-    /// What a setting for a whole host applies to. Rules without a host belong to no namespace, so each has its own.
+    /// The scope of a host-wide setting. Rules without a host belong to no namespace, so each has its own.
     fn scope(&self, host: &'a str) -> (&'a str, &'a str) {
         (
             host,

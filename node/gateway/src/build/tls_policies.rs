@@ -54,7 +54,7 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// What a policy says for a Service's port.
+    /// The TLS settings that a policy gives a Service's port.
     pub(super) fn policy_tls(
         &self,
         service: &Key,

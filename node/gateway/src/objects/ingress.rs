@@ -39,7 +39,7 @@ pub(crate) struct Ingress {
     pub(crate) problems: Vec<Problem>,
 }
 
-/// What an Ingress has for one host.
+/// An Ingress's rules for one host.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Site {
     pub(crate) rules: Vec<Arc<Rule>>,

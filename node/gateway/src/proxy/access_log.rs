@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use crate::rule::Owner;
 
-/// What is left needs no escaping in JSON, so the limits below keep a line within that of a daemon's log.
+/// The other characters need no escaping in JSON, so the limits below keep a line within that of a daemon's log.
 const ESCAPED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\');
 const MAX_TARGET: usize = 1536;
 const MAX_FIELD: usize = 384;

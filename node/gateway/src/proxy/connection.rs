@@ -29,7 +29,7 @@ use crate::settings::contains;
 
 const MAX_STREAMS: u32 = 100;
 
-/// What the connections of one port share.
+/// The state that the connections of one port share.
 pub(super) struct Site {
     pub(super) port: u16,
     pub(super) table: SharedTable,
@@ -38,7 +38,7 @@ pub(super) struct Site {
     http: auto::Builder<TokioExecutor>,
 }
 
-/// What the requests of one connection share.
+/// The state that the requests of one connection share.
 pub(super) struct Connection {
     pub(super) site: Arc<Site>,
     pub(super) pool: Arc<Pool>,

@@ -19,7 +19,7 @@ use super::{annotated, message};
 use crate::filter::Redirect;
 use crate::table::{Action, Table};
 
-/// What the table says about a request.
+/// The result of a routing table lookup.
 struct Routed {
     /// The action, and the length of the prefix that it has matched.
     found: Result<(Arc<Action>, usize), StatusCode>,

@@ -72,7 +72,7 @@ impl Pool {
                 Some(Sender::Http2(sender))
             });
         }
-        // One that is not ready is closed, or is still sending a request that was answered early.
+        // A connection that is not ready is closed, or is still sending a request that got an early response.
         let position = endpoint.http1.iter().rposition(|it| it.0.is_ready())?;
         let (sender, pool) = (endpoint.http1.remove(position).0, self.clone());
         Some(Sender::Http1(Lease { sender, pool, key }))

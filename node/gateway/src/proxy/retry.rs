@@ -37,7 +37,7 @@ pub(super) struct Attempts {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Failure {
-    /// The request was not sent, or the endpoint has said that it will not run it.
+    /// The request was not sent, or the endpoint guarantees that it has not processed it.
     Unprocessed,
     /// The connection ended before a response.
     ConnectionLost,

@@ -14,7 +14,7 @@ use super::{MOUNT, UNIFIED};
 use crate::pod::PodExt;
 use crate::resources::{self, List};
 
-/// What the host's cgroups can enforce. A runtime fails on a setting whose file does not exist.
+/// The limits that the host's cgroups support. A runtime fails on a setting whose file does not exist.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Host {
     is_unified: bool,

@@ -18,7 +18,7 @@ pub(crate) const DEFAULT_ROOT: &str = "/var/lib/kubelet";
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 const MAX_NAME: usize = 63;
 
-/// A driver that has asked to be registered.
+/// A driver that has requested registration.
 #[derive(Debug)]
 pub(crate) struct Driver {
     pub(super) name: String,
@@ -35,7 +35,7 @@ pub(super) struct Connection {
 }
 
 impl Driver {
-    /// Validates what the plugin at the socket `registration` says of itself.
+    /// Validates the `PluginInfo` of the plugin at the socket `registration`.
     pub(crate) fn new(root: &Path, registration: &Path, info: &PluginInfo) -> Result<Self, String> {
         let name = &info.name;
         if !is_valid_name(name) {

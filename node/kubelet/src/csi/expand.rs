@@ -28,7 +28,7 @@ const CONDITIONS: [&str; 4] = ["Resizing", PENDING, "ControllerResizeError", ERR
 /// Set by the resizer if the driver needs no call on the node.
 const NOT_REQUIRED: &str = "volume.kubernetes.io/node-expansion-not-required";
 
-/// Expands the volume if its PVC asks for that. `known` is the capacity that this node has seen, in bytes.
+/// Expands the volume if its PVC requests that. `known` is the capacity that this node has seen, in bytes.
 pub(super) async fn sync(
     mount: &Mount,
     record: &Record,

@@ -34,7 +34,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// The longest and the shortest time between two refreshes. A node may not watch PVCs.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 const MIN_REFRESH_INTERVAL: Duration = Duration::from_millis(500);
-/// An attempt that takes this long gets an Event, though it goes on: a system call cannot be cancelled.
+/// An attempt that takes this long gets an Event, but continues: a system call cannot be cancelled.
 const OVERDUE: Duration = TIMEOUT.saturating_add(Duration::from_secs(30));
 
 /// The handle of a mounter task. Dropping it aborts the task and leaves the volume as it is.
@@ -97,7 +97,7 @@ impl Mounter {
     }
 }
 
-/// What a mounter task works on.
+/// The inputs of a mounter task.
 pub(super) struct Mount {
     pub(super) shared: Arc<Shared>,
     pub(super) pod: Arc<Pod>,

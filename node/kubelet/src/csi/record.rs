@@ -20,7 +20,7 @@ pub(super) const FILE: &str = "vol_data.json";
 const VOLUMES: &str = "volumes/kubernetes.io~csi";
 const PLUGIN: &str = "plugins/kubernetes.io/csi";
 
-/// What teardown needs to know. All values are strings, as other readers of the file expect.
+/// The persisted inputs of teardown. All values are strings, as other readers of the file expect.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Record {

@@ -104,7 +104,7 @@ pub(super) async fn secrets(
     Ok(secrets)
 }
 
-/// The value of [`TOKENS`], if the driver asks for tokens.
+/// The value of [`TOKENS`], if the driver has `tokenRequests`.
 pub(super) async fn tokens(
     client: &Client,
     pod: &Pod,

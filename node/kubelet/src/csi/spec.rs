@@ -25,7 +25,7 @@ pub(crate) struct Spec {
 }
 
 impl Spec {
-    /// The PersistentVolume `name`, if it is a CSI volume. `read_only` is what the pod asks for.
+    /// The PersistentVolume `name`, if it is a CSI volume. `read_only` is the pod's setting.
     pub(crate) fn persistent(
         name: &str,
         volume: &PersistentVolumeSpec,

@@ -1,7 +1,7 @@
 //! The device checkpoint: the resources of device plugins and the allocations, as a JSON file.
 //!
-//! Allocations hold for one boot. After a reboot no container has a device, and the paths in a plugin's responses may be
-//! stale, so pods get their devices anew. The file is outside the directory that plugins can write to.
+//! Allocations are valid for one boot. After a reboot no container has a device, and the paths in a plugin's responses
+//! may be stale, so devices are allocated again. The file is outside the directory that plugins can write to.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -6,10 +6,11 @@ use k8s_openapi::api::core::v1::{Service, ServicePort};
 
 use super::Variables;
 
-/// The service that every pod knows.
+/// The API server's Service, which every pod gets variables for.
 const MASTER: (&str, &str) = ("default", "kubernetes");
 
-/// The variables of those services that pods of `namespace` see; only of the API server without `links`.
+/// The Service environment variables for pods of `namespace`. Without `links` (`enableServiceLinks`), only those of the
+/// API server.
 #[must_use]
 pub fn variables(services: &[Service], namespace: &str, links: bool) -> Variables {
     let mut all = Variables::new();
@@ -22,7 +23,7 @@ pub fn variables(services: &[Service], namespace: &str, links: bool) -> Variable
         let (namespace, name) = place(service);
         (namespace.as_str(), name.as_str()) == MASTER
     };
-    // One of the same name in the pod's own namespace counts more.
+    // A Service of the same name in the pod's namespace overrides it.
     for service in services.iter().filter(|one| is_master(one)) {
         all.extend(one(service, MASTER.1));
     }

@@ -18,7 +18,7 @@ use crate::shared::Shared;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The unused images' ages, which start anew with the kubelet.
+/// The unused images' ages, which a kubelet restart resets.
 #[derive(Debug, Default)]
 pub(super) struct Images {
     /// When each was first seen and last used, by ID.
@@ -33,7 +33,7 @@ struct Unused {
 }
 
 impl Images {
-    /// Removes what the policy asks for; `disk` is the image file system.
+    /// Removes images according to the GC policy; `disk` is the image file system.
     pub(super) async fn collect(
         &mut self,
         shared: &Shared,

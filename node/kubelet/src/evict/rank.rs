@@ -13,10 +13,10 @@ use crate::resources;
 use crate::static_pods::is_static;
 use crate::thresholds::policy::Signal;
 
-/// The priority from which on pods belong to the system.
+/// The lowest priority of system-critical pods.
 const SYSTEM: i32 = 2_000_000_000;
 
-/// Whether a pod is never evicted.
+/// Whether a pod is critical, and so exempt from eviction.
 pub(crate) fn is_critical(pod: &Pod) -> bool {
     is_static(pod)
         || pod
@@ -25,7 +25,7 @@ pub(crate) fn is_critical(pod: &Pod) -> bool {
             .is_some_and(|priority| priority >= SYSTEM)
 }
 
-/// The greater, the sooner.
+/// The eviction order: the pod with the greatest key is evicted first.
 pub(super) fn rank(pod: &Pod, signal: Signal, used: i64) -> (bool, Reverse<i32>, i64) {
     let asked = resources::requests(pod)
         .get(signal.resource())

@@ -28,7 +28,7 @@ pub(super) struct Usage {
     pub(super) total: i64,
     /// The containers' parts of the total, by name.
     pub(super) containers: BTreeMap<String, i64>,
-    /// The time of the oldest figure. Some runtimes measure writable layers in the background.
+    /// The time of the oldest measurement. Some runtimes measure writable layers in the background.
     pub(super) measured: Option<Timestamp>,
 }
 

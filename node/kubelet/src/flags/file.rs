@@ -114,7 +114,7 @@ impl File {
     ///
     /// # Errors
     ///
-    /// If it is not there, or is something else; the text names the file.
+    /// If the file is unreadable or no valid `KubeletConfiguration`. The message names the file.
     pub fn read(path: &Path) -> Result<Self, String> {
         let fail = |error: String| format!("{}: {error}", path.display());
         let bytes = std::fs::read(path).map_err(|error| fail(error.to_string()))?;
@@ -232,7 +232,7 @@ impl File {
     }
 }
 
-/// Adds resources that pods do not get.
+/// Adds to the reserved resources.
 pub(super) fn reserve(all: &mut BTreeMap<String, String>, more: &BTreeMap<String, String>) {
     for (name, text) in more {
         let Ok(more) = Quantity::parse(text) else {

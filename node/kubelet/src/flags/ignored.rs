@@ -7,7 +7,7 @@ use unenforced::{Rule, Warnings, accepted, no_effect};
 
 use crate::settings::Settings;
 
-/// What happens instead of the fields that [`super::File`] does not read. Any other gets a generic warning.
+/// The warnings for fields that [`super::File`] does not read. Any other gets a generic warning.
 #[rustfmt::skip]
 pub(super) const FIELDS: &[Rule] = &[
     // The HTTPS server.

@@ -142,7 +142,7 @@ impl Access {
         if is_safe { Ok(()) } else { Err(error) }
     }
 
-    /// To be taken before asking the runtime what to pass to [`Access::prune`].
+    /// Must be read before listing the runtime's images for [`Access::prune`].
     pub(super) fn generation(&self) -> Generation {
         self.state.lock().generation
     }

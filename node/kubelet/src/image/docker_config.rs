@@ -31,7 +31,7 @@ const MAX_SIZE: u64 = 1 << 20;
 /// The characters of a helper's error message that are shown.
 const MAX_MESSAGE: usize = 200;
 
-/// The places where credentials are looked for.
+/// The locations that are searched for credentials.
 #[derive(Clone, Debug)]
 pub struct DockerConfig {
     files: Vec<PathBuf>,

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::name::registry;
 
-/// All that fit an image, those for the longest part of its name first.
+/// The credentials that match an image, most specific first.
 pub(super) fn find(image: &str, secrets: &[&Secret]) -> Vec<AuthConfig> {
     matching(image, secrets.iter().flat_map(|secret| entries(secret)))
 }
@@ -50,7 +50,7 @@ fn entries(secret: &Secret) -> Vec<(String, Value)> {
     }
 }
 
-/// Places are written in many ways: `https://index.docker.io/v1/` is `docker.io`.
+/// Normalizes a registry key: `https://index.docker.io/v1/` becomes `docker.io`.
 pub(super) fn plain(place: &str) -> String {
     let place = place.strip_prefix("https://").unwrap_or(place);
     let place = place.strip_prefix("http://").unwrap_or(place);

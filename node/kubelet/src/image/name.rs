@@ -3,18 +3,18 @@
 #[cfg(test)]
 mod tests;
 
-/// A name with the tag that is meant if there is none.
+/// Adds the default tag to an image name without tag or digest.
 ///
 /// # Errors
 ///
-/// If it is no name, in the words of the `distribution` library.
+/// If the name is invalid, with the message of the `distribution` library.
 pub(super) fn with_tag(name: &str) -> Result<String, String> {
     let (rest, digest) = match name.split_once('@') {
         Some((rest, digest)) => (rest, Some(digest)),
         None => (name, None),
     };
     let (repository, tag) = match rest.rsplit_once(':') {
-        // A colon before a slash is that of a port.
+        // A colon before a slash starts a port, not a tag.
         Some((repository, tag)) if !tag.contains('/') => (repository, Some(tag)),
         _ => (rest, None),
     };

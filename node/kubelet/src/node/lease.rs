@@ -16,7 +16,7 @@ use super::MAX_BACKOFF;
 use crate::retry::Backoff;
 use crate::shared::Shared;
 
-/// Where the leases of nodes are.
+/// The namespace of node Leases.
 const NAMESPACE: &str = "kube-node-lease";
 /// The time limit of one renewal, so that a dead connection is replaced well before the lease expires.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -5,23 +5,23 @@ use crate::observed::RuntimeContainer;
 use crate::pod::{Kind, Member, PodExt};
 use crate::restart;
 
-/// How far an init container is.
+/// The progress of an init container.
 enum Progress {
     /// The next one may start.
     Done,
     /// It is to be started.
     Start,
-    /// It is at work, or is being ended.
+    /// It is running, or being killed.
     Wait,
-    /// It has failed for good, and the pod with it.
+    /// It has failed and will not restart, which fails the pod.
     Failed,
 }
 
 impl Draft<'_> {
-    /// Starts what is to start before the pod's containers. Whether those may run.
+    /// Plans the init containers and sidecars. Returns whether the regular containers may run.
     pub(super) fn initialize(&mut self) -> bool {
         let members: Vec<_> = self.pod.inits().collect();
-        // Once a container of the pod has run in this sandbox, all this is over, whatever is still there.
+        // Once a regular container has run in this sandbox, the pod is initialized, whichever init containers remain.
         let initialized = (self.pod.regulars()).any(|member| self.started(&member.container.name));
         if initialized {
             for member in members.iter().filter(|one| one.kind == Kind::Sidecar) {
@@ -29,7 +29,7 @@ impl Draft<'_> {
             }
             return true;
         }
-        // The last that has ever started is where the pod is; completed ones before it may have been removed.
+        // Resume at the last one that has started; completed ones before it may have been garbage collected.
         let current = members
             .iter()
             .rposition(|member| self.observed.active(&member.container.name).is_some());
@@ -72,7 +72,7 @@ impl Draft<'_> {
         active.is_some_and(|found| found.is_running() || found.has_exited())
     }
 
-    /// A sidecar that has started once runs until the pod ends.
+    /// Keeps a started sidecar running until the pod terminates.
     fn keep_up(&mut self, member: &Member<'_>) {
         match self.observed.active(&member.container.name) {
             Some(found) if found.is_running() => {

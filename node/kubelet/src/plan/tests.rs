@@ -1,4 +1,4 @@
-//! Tables: a pod, what there is of it, and what is to be done.
+//! Table tests: a pod's spec, its runtime status, and the expected actions.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
@@ -14,7 +14,7 @@ use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::pod::PodExt as _;
 use crate::worker_state::{PodWorkerState, Verdicts};
 
-/// A pod with these fields in its specification.
+/// A pod with this spec.
 pub(crate) fn pod(spec: Value) -> Pod {
     serde_json::from_value(json!({
         "metadata": { "name": "web", "namespace": "default", "uid": "1234" },
@@ -23,7 +23,7 @@ pub(crate) fn pod(spec: Value) -> Pod {
     .unwrap()
 }
 
-/// A live sandbox, and containers in it: the last ones are the newest.
+/// A ready sandbox with these containers, oldest first.
 pub(crate) fn observed(containers: &[(&str, State)]) -> RuntimePodStatus {
     let sandbox = cri::PodSandboxStatus {
         id: "sandbox".to_owned(),
@@ -74,7 +74,7 @@ pub(crate) fn observed(containers: &[(&str, State)]) -> RuntimePodStatus {
     observed
 }
 
-/// How a container is.
+/// A container's state.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum State {
     Created,
@@ -84,7 +84,7 @@ pub(crate) enum State {
 
 use State::{Created, Exited, Running};
 
-/// So many seconds after 1970; containers end at 10.
+/// A Unix time. The tests' containers exit at 10.
 pub(crate) fn at(seconds: i64) -> Timestamp {
     Timestamp::from_second(seconds).unwrap()
 }
@@ -93,7 +93,7 @@ fn memory() -> PodWorkerState {
     PodWorkerState::new(Duration::from_secs(300))
 }
 
-/// The steps in short.
+/// Summarizes the plan's steps.
 fn steps(plan: &Plan) -> String {
     let mut words: Vec<String> = plan
         .steps

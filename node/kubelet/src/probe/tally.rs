@@ -5,7 +5,7 @@ mod tests;
 
 use k8s_openapi::api::core::v1::Probe;
 
-/// How often the same has come out in a row.
+/// Counts consecutive equal probe results.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ResultCounter {
     last: Option<bool>,
@@ -13,7 +13,7 @@ pub(super) struct ResultCounter {
 }
 
 impl ResultCounter {
-    /// Counts an outcome; the verdict, once there are as many in a row as the probe wants.
+    /// Counts a result, and returns it once it reaches the probe's success or failure threshold.
     pub(super) fn count(&mut self, good: bool, probe: &Probe) -> Option<bool> {
         if self.last == Some(good) {
             self.run = self.run.saturating_add(1);

@@ -19,14 +19,14 @@ use crate::server;
 use crate::settings::Settings;
 use crate::shared::Shared;
 
-/// Years that a certificate holds which is made here.
+/// The validity of a self-signed serving certificate, in years.
 const YEARS: u64 = 1;
 /// How long to wait for a port that is in use.
 const BIND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between attempts to bind.
 const BIND_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Where requests come in.
+/// The kubelet's listening sockets.
 pub(super) struct Listeners {
     main: TcpListener,
     health: Option<TcpListener>,
@@ -45,7 +45,7 @@ pub(super) async fn open(settings: &mut Settings) -> Result<Listeners, Error> {
     Ok(Listeners { main, health })
 }
 
-/// Listens; a kubelet that is about to end may still have the port.
+/// Binds a port, with retries: a terminating kubelet may still hold it.
 async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, Error> {
     let began = Instant::now();
     loop {
@@ -123,7 +123,7 @@ pub(super) async fn serve(
     }
 }
 
-/// What the kubelet goes by, in the form of its file.
+/// The effective `KubeletConfiguration`, for `/configz`.
 fn config(shared: &Shared) -> serde_json::Value {
     let settings = &shared.settings;
     let mut config = json!({

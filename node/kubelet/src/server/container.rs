@@ -21,7 +21,7 @@ pub(super) fn statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
     })
 }
 
-/// Whether a container has a terminal; nothing if the pod has no such container.
+/// Whether a container has a TTY; `None` if the pod has no such container.
 pub(super) fn has_terminal(pod: &Pod, name: &str) -> Option<bool> {
     let spec = pod.spec.as_ref()?;
     let own = spec.containers.iter();
@@ -39,7 +39,7 @@ pub(super) fn bare(id: &str) -> &str {
     id.split_once("://").map_or(id, |(_, id)| id)
 }
 
-/// The id of a container that runs.
+/// The ID of a running container.
 pub(super) fn running<'a>(pod: &'a Pod, name: &str) -> Option<&'a str> {
     let status = statuses(pod).find(|status| status.name == name)?;
     status.state.as_ref()?.running.as_ref()?;
@@ -47,7 +47,7 @@ pub(super) fn running<'a>(pod: &'a Pod, name: &str) -> Option<&'a str> {
 }
 
 impl Server {
-    /// The pod that is meant.
+    /// Looks up a request's pod.
     pub(super) fn pod(&self, target: &Target) -> Result<Arc<Pod>, Reply> {
         let pod = self.pods.get(&target.namespace, &target.pod);
         let pod = pod.ok_or_else(|| Reply::missing("pod does not exist"))?;

@@ -9,17 +9,17 @@ use super::reply::{Reply, Response};
 use super::route::Target;
 use super::{Server, stream};
 
-/// The protocol of WebSockets in which a stream can be ended. Runtimes do not speak it.
+/// The WebSocket protocol that can close a single stream. Runtimes do not support it.
 const WITH_ENDS: &str = "v5.channel.k8s.io";
 
-/// Which streams a query asks for, and its other values.
+/// Parses the stream options of a query.
 fn wanted(query: &str) -> Result<Wanted, Reply> {
     let is_set = |name: &str| first(query, name).as_deref() == Some("1");
     let tty = is_set("tty");
     let wanted = Wanted {
         stdin: is_set("input"),
         stdout: is_set("output"),
-        // A terminal has only one way out.
+        // A TTY merges stderr into stdout.
         stderr: is_set("error") && !tty,
         tty,
     };
@@ -36,14 +36,14 @@ fn wanted(query: &str) -> Result<Wanted, Reply> {
     }
 }
 
-/// All values of a name in a query.
+/// All values of a query parameter.
 pub(super) fn all(query: &str, name: &str) -> Vec<String> {
     let pairs = form_urlencoded::parse(query.as_bytes());
     let pairs = pairs.filter(|(known, _)| known == name);
     pairs.map(|(_, value)| value.into_owned()).collect()
 }
 
-/// The first value of a name in a query.
+/// The first value of a query parameter.
 pub(super) fn first(query: &str, name: &str) -> Option<String> {
     let mut pairs = form_urlencoded::parse(query.as_bytes());
     let found = pairs.find(|(known, _)| known == name);
@@ -78,7 +78,7 @@ pub(super) async fn exec(
     join(server, parts, &answer.url, wanted).await
 }
 
-/// Attaches a client to what runs already.
+/// Attaches a client to a running container.
 pub(super) async fn attach(
     server: &Server,
     target: &Target,
@@ -94,7 +94,7 @@ pub(super) async fn attach(
         )));
     };
     needs_upgrade(parts)?;
-    // It has one or not since it was started.
+    // The container's spec decides, not the request.
     wanted.tty = tty;
     let request = AttachRequest {
         container_id: id.to_owned(),
@@ -108,7 +108,7 @@ pub(super) async fn attach(
     join(server, parts, &answer.url, wanted).await
 }
 
-/// Refuses requests that are not for streams before the runtime is asked for any.
+/// Rejects a request without an upgrade, before the runtime is called.
 pub(super) fn needs_upgrade(parts: &Parts) -> Result<(), Reply> {
     match is_upgrade(&parts.headers) {
         true => Ok(()),
@@ -116,7 +116,7 @@ pub(super) fn needs_upgrade(parts: &Parts) -> Result<(), Reply> {
     }
 }
 
-/// Leads a client to a streaming URL.
+/// Proxies a client to the runtime's streaming URL.
 async fn join(
     server: &Server,
     parts: &mut Parts,

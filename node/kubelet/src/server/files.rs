@@ -12,10 +12,10 @@ use tokio::task::spawn_blocking;
 
 use super::reply::{Reply, Response, full, pieces};
 
-/// So much of a file is read at once.
+/// The read buffer size.
 const PIECE: usize = 64 * 1024;
 
-/// Shows a folder or a file.
+/// Serves a file or a directory listing.
 pub(super) async fn answer(root: &Path, path: &str) -> Result<Response, Reply> {
     let missing = || Reply::missing("404 page not found\n");
     let decoded = percent_decode_str(path)
@@ -34,7 +34,7 @@ pub(super) async fn answer(root: &Path, path: &str) -> Result<Response, Reply> {
     let found = spawn_blocking(find).await.map_err(Reply::internal)?;
     let found = found.map_err(|_| missing())?;
     if found.is_directory() {
-        // Links within the page would otherwise lead beside it.
+        // The listing's relative links need the trailing slash.
         return match path.ends_with('/') {
             true => folder(&beneath::path_of(&found)).await,
             false => Ok(moved(path)),
@@ -45,7 +45,7 @@ pub(super) async fn answer(root: &Path, path: &str) -> Result<Response, Reply> {
     let file = tokio::fs::File::from(file.map_err(|_| missing())?);
     let read = futures::stream::unfold(file, |mut file| async move {
         let mut piece = Vec::with_capacity(PIECE);
-        // A file that cannot be read on ends.
+        // A read error ends the body.
         match file.read_buf(&mut piece).await {
             Ok(0) | Err(_) => None,
             Ok(_) => Some((piece.into(), file)),
@@ -78,7 +78,7 @@ async fn folder(path: &Path) -> Result<Response, Reply> {
     Ok(typed(full(page), "text/html; charset=utf-8"))
 }
 
-/// What does not stand for itself in a link.
+/// The characters to percent-encode in a link.
 const LINK: &percent_encoding::AsciiSet = &percent_encoding::NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')

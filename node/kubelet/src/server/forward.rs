@@ -13,10 +13,10 @@ use super::reply::{Reply, Response, boxed};
 use super::route::Target;
 use super::{Server, stream};
 
-/// The protocol for ports within SPDY.
+/// The SPDY port-forward protocol.
 const PROTOCOL: &str = "portforward.k8s.io";
 
-/// Leads a client to the ports of a pod.
+/// Serves a port-forward request.
 pub(super) async fn answer(
     server: &Server,
     target: &Target,
@@ -54,7 +54,7 @@ pub(super) async fn answer(
     tokio::spawn(async move {
         match client.await {
             Ok(mut client) => {
-                // Either side may go away at any time.
+                // Either side may disconnect at any time.
                 let _ = tokio::io::copy_bidirectional(&mut client, &mut runtime).await;
             }
             Err(error) => tracing::debug!(%error, "failed to open stream"),
@@ -63,7 +63,7 @@ pub(super) async fn answer(
     Ok(response.map(boxed))
 }
 
-/// The ports of a query, which old clients have to name there.
+/// Parses the `port` query parameters, which old clients must send.
 fn ports(values: &[String]) -> Result<Vec<i32>, Reply> {
     if values.is_empty() {
         return Err(Reply::bad("query parameter \"port\" is required"));
@@ -87,7 +87,7 @@ fn ports(values: &[String]) -> Result<Vec<i32>, Reply> {
     Ok(ports)
 }
 
-/// The sandbox in which a pod runs: the newest one.
+/// The ID of a pod's newest sandbox.
 async fn sandbox(server: &Server, pod: &Pod) -> Result<String, Reply> {
     let uid = pod.metadata.uid.clone().unwrap_or_default();
     let label = ("io.kubernetes.pod.uid".to_owned(), uid.clone());

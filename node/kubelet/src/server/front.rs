@@ -19,12 +19,12 @@ use tokio_util::sync::CancellationToken;
 use super::Server;
 use super::reply::{Body, Reply};
 
-/// How long an accept that failed (no files left) waits for better times.
+/// The delay after a failed accept, such as for lack of file descriptors.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a client may take to send a request's headers.
 const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
 
-/// Accepts until `stop`, and hands every connection to `take`.
+/// Accepts connections until `stop`, and passes each to `take`.
 async fn accept<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
     stop: &CancellationToken,
@@ -37,7 +37,7 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
         };
         match accepted {
             Ok((socket, _)) => {
-                // Only a hint: without it what is typed waits.
+                // Best effort: Nagle's algorithm delays interactive input.
                 let _ = socket.set_nodelay(true);
                 let (taken, stop) = (take(socket), stop.clone());
                 tokio::spawn(async move {
@@ -55,7 +55,7 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
     }
 }
 
-/// Serves all that there is.
+/// Serves the kubelet API.
 pub(super) async fn serve(
     listener: TcpListener,
     tls: impl Fn() -> tls::Server,

@@ -14,7 +14,7 @@ fn list(items: &impl serde::Serialize) -> Response {
     answer(&json!({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}))
 }
 
-/// The pods that this node is to run.
+/// Serves `/pods`: the pods assigned to this node.
 pub(super) fn pods(server: &Server) -> Response {
     let pods = server.pods.all();
     list(&pods.iter().map(AsRef::as_ref).collect::<Vec<&Pod>>())

@@ -28,7 +28,7 @@ use super::reply::{Reply, Response, pieces};
 use super::route::Target;
 use options::Options;
 
-/// Pieces of a log that wait for a client.
+/// The number of log chunks buffered for a client.
 const WAITING: usize = 4;
 
 /// Handles `/containerLogs`: streams a container's log.
@@ -75,7 +75,7 @@ pub(super) async fn answer(
                     .into_inner()
                     .status
                     .is_some_and(|it| it.state() == ContainerState::ContainerRunning),
-                // Containers run on while nobody can say so.
+                // Containers keep running while the runtime is unavailable.
                 Err(why) => why.code() == tonic::Code::Unavailable,
             }
         }
@@ -97,7 +97,7 @@ pub(super) async fn answer(
     Ok(response)
 }
 
-/// Where a log lies below the folder of all.
+/// The path of a container's log, relative to the pod logs directory.
 fn layout(pod: &Pod, container: &str, attempt: u32) -> String {
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     let metadata = &pod.metadata;

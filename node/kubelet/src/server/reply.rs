@@ -15,7 +15,7 @@ use http_body_util::{BodyExt as _, Full, StreamBody};
 pub(super) type Body = UnsyncBoxBody<Bytes, Infallible>;
 pub(super) type Response = http::Response<Body>;
 
-/// A refusal: a code and a text.
+/// An error response: a status code and a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Reply {
     pub(super) code: StatusCode,
@@ -40,7 +40,7 @@ impl Reply {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, text.to_string())
     }
 
-    /// Of a runtime that could not do something, in the words of Go's client.
+    /// The response for a failed CRI call, with grpc-go's message.
     pub(super) fn runtime(why: &tonic::Status) -> Self {
         let code = match why.code() {
             tonic::Code::NotFound => StatusCode::NOT_FOUND,
@@ -51,9 +51,9 @@ impl Reply {
     }
 }
 
-/// An error of a call, as Go prints it.
+/// Formats a gRPC error as grpc-go does.
 pub(super) fn go_error_text(why: &tonic::Status) -> String {
-    // Go writes this one in its own way.
+    // Go spells this code differently.
     let code = match why.code() {
         tonic::Code::Cancelled => "Canceled".to_owned(),
         code => format!("{code:?}"),
@@ -69,17 +69,17 @@ impl From<Reply> for Response {
     }
 }
 
-/// All of a body.
+/// A body of these bytes.
 pub(super) fn full(bytes: impl Into<Bytes>) -> Body {
     Full::new(bytes.into()).boxed_unsync()
 }
 
-/// A body that is all there.
+/// Boxes a buffered body.
 pub(super) fn boxed(body: Full<Bytes>) -> Body {
     body.boxed_unsync()
 }
 
-/// A body that comes piece by piece.
+/// A streaming body.
 pub(super) fn pieces(stream: impl Stream<Item = Bytes> + Send + 'static) -> Body {
     StreamBody::new(stream.map(|piece| Ok(Frame::data(piece)))).boxed_unsync()
 }
@@ -116,7 +116,7 @@ pub(super) fn metrics(text: String) -> Response {
     typed("text/plain; version=0.0.4; charset=utf-8", full(text))
 }
 
-/// Refuses all methods but these.
+/// Rejects any method but the allowed ones.
 pub(super) fn only(method: &Method, allowed: &[Method]) -> Result<(), Reply> {
     match allowed.contains(method) {
         true => Ok(()),

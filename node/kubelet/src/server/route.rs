@@ -9,7 +9,7 @@ use super::reply::{Reply, only};
 pub(super) struct Target {
     pub(super) namespace: String,
     pub(super) pod: String,
-    /// Empty where any will do.
+    /// Empty matches any UID.
     pub(super) uid: String,
     pub(super) container: String,
 }
@@ -21,7 +21,7 @@ pub(super) enum Route<'a> {
     Pods,
     RunningPods,
     Config,
-    /// A file or folder below the system's logs.
+    /// A path below the system log directory.
     Files(&'a str),
     Logs(Target),
     Exec(Target),

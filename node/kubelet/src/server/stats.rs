@@ -29,7 +29,7 @@ use super::exec::first;
 use super::reply::{Reply, Response, json, metrics};
 use node::Node;
 
-/// What has to be remembered between two looks.
+/// The state kept between scrapes.
 #[derive(Debug)]
 pub(super) struct StatsState {
     started: Timestamp,
@@ -51,8 +51,7 @@ impl Default for StatsState {
 }
 
 impl StatsState {
-    /// What the processors do now, in nanoseconds per second, from what they had done in all; nothing at the
-    /// first look.
+    /// The CPU usage in nanocores, from the cumulative CPU time; `None` at the first scrape.
     fn rate(&self, total: u64) -> Option<u64> {
         let now = Instant::now();
         let (then, before) = self.last.lock().replace((now, total))?;
@@ -62,7 +61,7 @@ impl StatsState {
     }
 }
 
-/// All that is known, or the processors and memory only.
+/// Serves `/stats/summary`, optionally with only CPU and memory.
 pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Response, Reply> {
     let asked = first(query.unwrap_or_default(), "only_cpu_and_memory");
     let is_short = asked.as_deref() == Some("true");
@@ -91,7 +90,7 @@ pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Resp
     Ok(json(&summary))
 }
 
-/// The metrics that metrics-server reads.
+/// Serves `/metrics/resource`, which metrics-server scrapes.
 pub(super) async fn resource(server: &Server) -> Response {
     let node = Node::read(&server.root);
     let pods = pods::list(server).await;
@@ -104,7 +103,7 @@ pub(super) async fn resource(server: &Server) -> Response {
     ))
 }
 
-/// The metrics that dashboards read.
+/// Serves `/metrics/cadvisor`.
 pub(super) async fn cadvisor(server: &Server) -> Result<Response, Reply> {
     let node = Node::read(&server.root).unwrap_or_default();
     let pods = pods::list(server).await.unwrap_or_else(|error| {

@@ -12,30 +12,30 @@ use sha2::{Digest as _, Sha256};
 
 use crate::pod::PodExt;
 
-/// The annotation of a copy: the id of the pod that it stands for.
+/// The annotation of a mirror pod, with the UID of its static pod.
 pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";
-/// The annotation that says where a pod comes from.
+/// The annotation with a pod's source.
 const SOURCE: &str = "kubernetes.io/config.source";
-/// The annotation with the id of a static pod.
+/// The annotation with the UID of a static pod.
 const HASH: &str = "kubernetes.io/config.hash";
 /// The annotation with the time at which the kubelet found a manifest.
 const SEEN: &str = "kubernetes.io/config.seen";
 
-/// Whether a pod is the server's copy of a static one.
+/// Whether a pod is a mirror pod.
 #[must_use]
 pub(crate) fn is_mirror(pod: &Pod) -> bool {
     let annotations = pod.metadata.annotations.as_ref();
     annotations.is_some_and(|all| all.contains_key(MIRROR))
 }
 
-/// Whether a pod comes from a manifest of this node.
+/// Whether a pod is a static pod.
 #[must_use]
 pub(crate) fn is_static(pod: &Pod) -> bool {
     let annotations = pod.metadata.annotations.as_ref();
     annotations.is_some_and(|all| all.get(SOURCE).is_some_and(|source| source != "api"))
 }
 
-/// The pod of a manifest on a node. Its id changes with the manifest, so that it is another pod then.
+/// Decodes a static pod's manifest. The UID is a hash of it, so a changed manifest is a new pod.
 pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, String> {
     let id = builtin().named("io.k8s.api.core.v1.Pod");
     let id = id.ok_or("built-in schema has no Pod type")?;
@@ -63,7 +63,7 @@ pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, Strin
     annotations.insert(HASH.to_owned(), uid);
     let spec = pod.spec.get_or_insert_default();
     spec.node_name = Some(node.to_owned());
-    // No taint drives it away: nobody could bring it back.
+    // Taints must not evict it, since no controller would recreate it.
     spec.tolerations.get_or_insert_default().push(Toleration {
         operator: Some("Exists".to_owned()),
         effect: Some("NoExecute".to_owned()),
@@ -76,7 +76,7 @@ pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, Strin
     Ok(pod)
 }
 
-/// The copy for the server, without its owner.
+/// The mirror pod, without its owner reference.
 pub(super) fn mirror(pod: &Pod) -> Pod {
     let mut copy = pod.clone();
     let uid = copy.metadata.uid.take().unwrap_or_default();
@@ -86,7 +86,7 @@ pub(super) fn mirror(pod: &Pod) -> Pod {
     copy
 }
 
-/// 32 digits, as upstream's ids of static pods have.
+/// 32 hex digits, like the UIDs of static pods in Kubernetes.
 fn uid(manifest: &[u8], path: &Path, node: &str) -> String {
     let mut hasher = Sha256::new();
     for part in [

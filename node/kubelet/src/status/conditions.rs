@@ -47,7 +47,7 @@ impl ConditionValue {
     }
 }
 
-/// All conditions: those of others as they are, then the kubelet's.
+/// The pod's conditions: those of other writers unchanged, then the kubelet's.
 pub(super) fn conditions(facts: &StatusInputs<'_>, status: &PodStatus) -> Vec<PodCondition> {
     let current = facts.pod.status().conditions.iter().flatten();
     let others: Vec<PodCondition> = current

@@ -18,7 +18,7 @@ const UNKNOWN: i32 = 137;
 /// The bytes that the termination messages of a pod's containers share.
 const POD_MESSAGES: usize = 12 << 10;
 
-/// The statuses of some containers of a pod, in the order of the specification.
+/// The statuses of the given containers, in spec order.
 pub(super) fn statuses<'a>(
     facts: &StatusInputs<'_>,
     members: impl Iterator<Item = Member<'a>>,
@@ -62,7 +62,7 @@ fn one(facts: &StatusInputs<'_>, member: &Member<'_>) -> ContainerStatus {
             let mut status = known(facts, member, found);
             status.last_state = match all.next() {
                 Some(earlier) => Some(state(facts, earlier)),
-                // The runtime has been cleaned, or a container was made without the one before.
+                // The runtime no longer has the previous instance.
                 None => previous.and_then(|previous| earlier_state(previous, &status)),
             };
             status
@@ -74,7 +74,7 @@ fn one(facts: &StatusInputs<'_>, member: &Member<'_>) -> ContainerStatus {
     status
 }
 
-/// A container that the runtime knows.
+/// The status of a container that the runtime has an instance of.
 fn known(
     facts: &StatusInputs<'_>,
     member: &Member<'_>,
@@ -101,7 +101,7 @@ fn known(
     }
 }
 
-/// A container that the runtime does not know: not made yet, or lost.
+/// The status of a container that is not created yet, or that the runtime has lost.
 fn unknown(
     facts: &StatusInputs<'_>,
     member: &Member<'_>,
@@ -176,7 +176,7 @@ pub(super) fn close(status: &mut ContainerStatus) {
     });
 }
 
-/// What is to start and cannot says why.
+/// Gives a container that cannot start its waiting reason.
 fn waiting(
     facts: &StatusInputs<'_>,
     member: &Member<'_>,
@@ -263,7 +263,7 @@ fn state(facts: &StatusInputs<'_>, found: &RuntimeContainer) -> ContainerState {
                 exit_code: status.exit_code,
                 reason: some(&status.reason),
                 message: some(&status.message),
-                // Those that could not start have never done so, which is the beginning of time.
+                // A container that failed to start reports the Unix epoch.
                 started_at: at(status.started_at).or(Some(Time(Timestamp::UNIX_EPOCH))),
                 finished_at: at(status.finished_at),
                 signal: None,

@@ -12,7 +12,7 @@ use crate::restart;
 struct Count {
     waiting: usize,
     running: usize,
-    /// Of those that have ended: all, who will start again, who did well.
+    /// The terminated containers: all, those that will restart, and those that succeeded.
     ended: usize,
     restarting: usize,
     succeeded: usize,
@@ -69,7 +69,7 @@ pub(super) fn phase(
     )
 }
 
-/// Whether all init containers have done what they are for.
+/// Whether the pod's initialization is complete.
 pub(super) fn is_initialized(facts: &StatusInputs<'_>, inits: &[ContainerStatus]) -> bool {
     let mut once = facts
         .pod
@@ -109,7 +109,7 @@ fn decide(is_over: bool, pending: bool, count: &Count) -> &'static str {
     }
 }
 
-/// How a container ended that does not run: now, or before it waited to start again.
+/// The exit code in a container's terminated state, or in its last state if it is waiting.
 fn last_exit(status: &ContainerStatus) -> Option<i32> {
     let code = |state: &Option<ContainerState>| {
         let ended = state.as_ref()?.terminated.as_ref()?;

@@ -1,4 +1,4 @@
-//! Tables: a pod, what there is of it, and what is told.
+//! Table tests: a pod's spec, its runtime status, and the expected API status.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
@@ -13,7 +13,7 @@ use crate::plan::tests::State::{self, Exited, Running};
 use crate::plan::tests::{at, observed, pod};
 use crate::worker_state::{Failure, PodWorkerState, Verdicts};
 
-/// What is told, given what was told before.
+/// Computes the status, given the previous one.
 fn told(
     pod: &Pod,
     observed: &RuntimePodStatus,
@@ -37,7 +37,7 @@ fn memory() -> PodWorkerState {
     PodWorkerState::new(Duration::from_secs(300))
 }
 
-/// A condition in short: `True`, or `False` with reason and message.
+/// Summarizes a condition: `True`, or `False` with reason and message.
 fn condition(status: &PodStatus, kind: &str) -> String {
     let all = status.conditions.as_ref().unwrap();
     let found = all.iter().find(|one| one.type_ == kind).unwrap();
@@ -102,7 +102,7 @@ fn a_pod_that_comes_up() {
     assert_eq!(json_of(state), waiting);
 }
 
-/// A policy, containers, whether nothing starts again, and the phase.
+/// The restart policy, the containers, whether the pod is terminating, and the expected phase.
 type Row<'a> = (&'a str, &'a [(&'a str, State)], bool, &'a str);
 
 #[test]
@@ -152,7 +152,7 @@ fn phases() {
             false,
             "Succeeded",
         ),
-        // Deleted: nothing starts again, whatever the policy.
+        // A deleted pod restarts nothing, whatever its policy.
         (
             "Always",
             &[("a", Exited(137)), ("b", Exited(0))],

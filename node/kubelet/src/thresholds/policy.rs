@@ -13,7 +13,7 @@ use super::{ThresholdValue, Thresholds};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Signal {
     Memory,
-    /// What all pods together have left of their memory limit. The thresholds of [`Signal::Memory`] apply.
+    /// The memory available within the limit of all pods together. The thresholds of [`Signal::Memory`] apply.
     AllocatableMemory,
     Pids,
     NodeBytes,

@@ -35,7 +35,7 @@ impl Worker {
         false
     }
 
-    /// What the devices of a container add to its config. After a reboot they are allocated anew.
+    /// The config edits for a container's devices. After a reboot they are allocated again.
     pub(super) async fn prepare_devices(
         &self,
         pod: &Pod,

@@ -15,7 +15,7 @@ use crate::pod::PodExt;
 use crate::{cgroup, evict, sandbox, volume};
 
 impl Worker {
-    /// The pod has ended and is not deleted: what is left of it is stopped. Its logs stay unless it was evicted.
+    /// Stops the remains of a terminal pod that is not deleted. Its logs are kept unless it was evicted.
     pub(super) async fn finish(&mut self, pod: &Arc<Pod>) -> Next {
         if self.is_closed {
             return Next::Wait(None);
@@ -29,7 +29,7 @@ impl Worker {
             return self.stop_pod(pod, &observed).await;
         }
         self.release_resources(pod);
-        // Of a pod that was not let in there is nothing to add.
+        // A rejected pod keeps its status.
         if !self.is_reported_terminal(pod) || !observed.containers.is_empty() {
             self.update_status(pod, &observed, true);
         }
@@ -101,7 +101,7 @@ impl Worker {
         let mut desired = self.desired.clone();
         let gone = desired.wait_for(|desired: &Desired| desired.is_gone);
         tokio::select! {
-            // It may be removed by force meanwhile.
+            // It may be force-deleted meanwhile.
             Ok(_) = gone => return true,
             () = self.shared.table.flushed(uid) => {}
         }
@@ -159,7 +159,7 @@ impl Worker {
         let logs = sandbox::log_directory(&self.shared.settings.pod_logs_dir, pod);
         let (shared, uid) = (self.shared.clone(), pod.uid().to_owned());
         let removed = self.shared.cleanups.run(move || {
-            // Removing the sandbox may have left some behind.
+            // Removing the sandbox may have left cgroups behind.
             cgroup::remove(&shared.settings, &uid);
             sys::fs::remove_tree(&logs)
         });

@@ -19,15 +19,15 @@ use crate::pod::PodExt;
 use crate::restart::forced;
 use crate::sandbox::UID;
 
-/// The longest message in bytes.
+/// The maximum size of a termination message, in bytes.
 const MESSAGE: u64 = 4096;
-/// The most that is taken of a log for want of one, in bytes and lines.
+/// The limits of `FallbackToLogsOnError`, in bytes and lines.
 const LOG: u64 = 2048;
 /// The maximum number of log lines in a termination message; see [`LOG`].
 const LINES: usize = 80;
 
 impl Worker {
-    /// What there is of a pod. Its probes follow that.
+    /// Fetches the pod's runtime status, and starts or stops probes to match.
     pub(super) async fn observe(&mut self, pod: &Arc<Pod>) -> Result<RuntimePodStatus, Status> {
         drop(self.making.lock().await);
         let label = HashMap::from([(UID.to_owned(), pod.uid().to_owned())]);
@@ -171,9 +171,9 @@ fn tail(path: impl AsRef<Path>, most: u64) -> Option<String> {
     Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// The last lines of a log without what the runtime puts before each: time, stream and tag.
+/// The last lines of a CRI log, without their prefixes of time, stream and tag.
 fn last_lines(path: &str) -> String {
-    // Each line is longer there than what it says.
+    // Read extra bytes to allow for the prefixes.
     let text = tail(path, LOG * 4).unwrap_or_default();
     let mut lines: Vec<&str> = text.lines().collect();
     if lines.len() > LINES {
@@ -185,7 +185,7 @@ fn last_lines(path: &str) -> String {
         let (tag, rest) = (parts.nth(2), parts.next());
         if let (Some(tag), Some(rest)) = (tag, rest) {
             said.push_str(rest);
-            // `P` marks a part of a line.
+            // `P` marks a partial line.
             if !tag.starts_with('P') {
                 said.push('\n');
             }

@@ -141,7 +141,7 @@ impl Worker {
         events.pod(pod, None, EventType::Warning, reason, message);
     }
 
-    /// The objects that the pod names, as they are now. Their changes wake it.
+    /// The ConfigMaps and Secrets that the pod references. A change to them wakes the worker.
     async fn values(
         &mut self,
         pod: &Pod,

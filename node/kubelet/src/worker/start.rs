@@ -27,11 +27,11 @@ use crate::{dns, hook, hosts, metrics, sandbox, security};
 
 /// The initial delay after a failed pull, after which the container is reported as waiting.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
-/// Hooks after the start have no limit of their own.
+/// Kubernetes gives `postStart` hooks no timeout.
 const POST_START_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 impl Worker {
-    /// Makes a new sandbox in the place of what is left of the old ones.
+    /// Stops the old sandboxes and creates a new one.
     pub(super) async fn renew(
         &mut self,
         pod: &Arc<Pod>,
@@ -95,7 +95,7 @@ impl Worker {
         let status = status.map_err(|error| fail("Unable to get pod sandbox status", &error))?;
         let status = status.into_inner().status.unwrap_or_default();
         observed.sandboxes.insert(0, status);
-        // Containers may take long to pull; the address is known now.
+        // Report the pod's IP now, since image pulls may take long.
         self.update_status(pod, observed, false);
         Ok(())
     }

@@ -16,7 +16,7 @@ use crate::plan::Cause;
 use crate::pod::{Kind, PodExt};
 use crate::{hook, restart};
 
-/// The least time that a container has to end, in seconds.
+/// The minimum grace period, in seconds.
 const LEAST: i64 = 2;
 /// The default termination grace period, in seconds.
 const GRACE: i64 = 30;
@@ -181,7 +181,7 @@ impl Worker {
     }
 }
 
-/// The seconds that a pod has to end.
+/// A pod's grace period, in seconds.
 pub(super) fn grace(pod: &Pod) -> i64 {
     let own = pod.spec().termination_grace_period_seconds.unwrap_or(GRACE);
     let asked = pod.metadata.deletion_grace_period_seconds;

@@ -1,5 +1,4 @@
-//! The kubelet's server, asked by kubectl through our own API server, with a container runtime that runs commands
-//! on this machine.
+//! Tests the kubelet's server with kubectl, through Pintle's API server. A fake runtime runs commands on the host.
 //!
 //! Needs the binary: `cargo build -p pintle`.
 
@@ -28,10 +27,10 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-/// How long anything may take; far longer than it does.
+/// A generous timeout for every wait.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// The one pod there is.
+/// A pod source with a single pod.
 struct One(Arc<Pod>);
 
 impl Pods for One {
@@ -47,13 +46,13 @@ impl Pods for One {
     }
 }
 
-/// A cluster with one node, which ends with it.
+/// A single-node cluster, which stops when dropped.
 struct Cluster {
     up: Child,
     folder: tempfile::TempDir,
     client: Client,
     stop: CancellationToken,
-    /// Where the kubelet listens.
+    /// The kubelet's address.
     kubelet: String,
     health: String,
 }
@@ -169,11 +168,11 @@ impl Cluster {
         command
     }
 
-    /// What a command says, with what it complains about, and its code.
+    /// Runs kubectl, and returns its stdout and stderr, and its exit code.
     async fn run(&self, line: &str, input: &'static [u8]) -> (String, i32) {
         let mut told = self.once(line, input).await;
         for _ in 0..9 {
-            // kubectl throws away what comes before it has opened its streams, which a busy machine makes late.
+            // kubectl discards data that arrives before it has opened its streams, which happens under load.
             if !told.0.contains("Unknown stream id") {
                 break;
             }
@@ -192,7 +191,7 @@ impl Cluster {
                 .stderr(Stdio::piped())
                 .spawn()
                 .unwrap();
-            // It may end without having read it.
+            // It may exit without reading its input.
             let _ = child.stdin.take().unwrap().write_all(input);
             child.wait_with_output().unwrap()
         });
@@ -250,7 +249,7 @@ async fn kubectl_finds_what_it_asks_for() {
     assert_eq!(code, 0, "{text}");
     assert_eq!(std::fs::read(&to).unwrap(), b"some\0bytes");
 
-    // What follows ends when the client does.
+    // A followed log ends when the client disconnects.
     let mut following = tokio::process::Command::from(cluster.kubectl())
         .args(["logs", "-f", "web"])
         .stdout(Stdio::piped())
@@ -314,7 +313,7 @@ async fn pages_are_shown_to_those_who_may_see_them() {
     assert!(metrics.lines().any(|it| it == line), "{metrics}");
     assert!(page("/metrics").await.contains("kubelet_running_pods 1"));
 
-    // Whoever comes to the kubelet itself has to be known, and to be allowed.
+    // Direct requests to the kubelet are authenticated and authorized.
     let token = async |name: &str| {
         let account =
             json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": name}});
@@ -367,7 +366,7 @@ async fn pages_are_shown_to_those_who_may_see_them() {
         let text = format!("GET {path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n{token}\r\n");
         stream.write_all(text.as_bytes()).await.unwrap();
         let mut answer = String::new();
-        // Some ends of TLS come without a word.
+        // The connection may close without a TLS close_notify.
         let _ = stream.read_to_string(&mut answer).await;
         answer
     };

@@ -1,4 +1,4 @@
-//! A container runtime with one container, whose commands run as processes of this machine.
+//! A fake CRI runtime with one container, whose commands run as host processes.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -26,10 +26,10 @@ use tonic::{Request, Response, Status};
 
 /// The id of its container.
 pub(crate) const CONTAINER: &str = "c0ffee";
-/// The id of the sandbox that this is in.
+/// The ID of that container's sandbox.
 const SANDBOX: &str = "5a4db0";
 
-/// What a streaming URL stands for.
+/// The request behind a streaming URL.
 #[derive(Clone)]
 enum RecordedCall {
     Exec(ExecRequest),
@@ -45,7 +45,7 @@ struct Fake {
     asked: Arc<Mutex<HashMap<String, RecordedCall>>>,
 }
 
-/// Starts one; `uid` is that of its pod.
+/// Starts the runtime; `uid` is its pod's UID.
 pub(crate) async fn start(log: PathBuf, uid: String) -> Channel {
     let streaming = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let fake = Fake {
@@ -76,7 +76,7 @@ pub(crate) async fn start(log: PathBuf, uid: String) -> Channel {
 }
 
 impl Fake {
-    /// Keeps what is asked for, and gives the URL for it.
+    /// Stores a request, and returns its streaming URL.
     fn url(&self, asked: RecordedCall) -> String {
         let mut all = self.asked.lock();
         let path = format!("/{}", all.len());
@@ -136,7 +136,7 @@ async fn run(session: Session, command: &[String]) {
     let mut input = child.stdin.take().unwrap();
     if let Some(mut stdin) = session.stdin {
         tokio::spawn(async move {
-            // The command may end without having read all.
+            // The command may exit without reading all its input.
             let _ = tokio::io::copy(&mut stdin, &mut input).await;
             let _ = input.shutdown().await;
         });
@@ -172,7 +172,7 @@ async fn forward(mut forwards: Forwards) {
     }
 }
 
-/// A service that does some things, and refuses the others.
+/// Implements the service with the given methods; the others return `Unimplemented`.
 macro_rules! service {
     ($service:ident { $($done:tt)* } refuses { $($name:ident($request:ident) -> $response:ident;)* }) => {
         #[tonic::async_trait]
@@ -306,7 +306,7 @@ service! {
     }
 }
 
-/// What nobody is told.
+/// An empty event stream.
 type Events = tokio_stream::Empty<Result<ContainerEventResponse, Status>>;
 
 service! {

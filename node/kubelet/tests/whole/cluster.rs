@@ -1,4 +1,4 @@
-//! A store, an API server, a pretended runtime and a kubelet in this process.
+//! A test cluster: a store, an API server, a fake runtime and an in-process kubelet.
 
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -11,9 +11,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::runtime::Runtime;
 
-/// How long anything may take; far longer than it does.
+/// A generous timeout for every wait.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
-/// The path of the one pod.
+/// The API path of the test pod.
 pub(crate) const POD: &str = "/api/v1/namespaces/default/pods/web";
 
 pub(crate) struct Cluster {
@@ -36,7 +36,7 @@ impl Drop for Cluster {
 }
 
 impl Cluster {
-    /// Starts it all; the namespace `default` takes pods then.
+    /// Starts the cluster, and waits until pods can be created in `default`.
     pub(crate) async fn start() -> Self {
         Self::with_flags("").await
     }
@@ -45,7 +45,7 @@ impl Cluster {
     pub(crate) async fn with_flags(flags: &str) -> Self {
         let binary = harness::binary("pintle").unwrap();
         let folder = tempfile::tempdir().unwrap();
-        // The one binary acts by the name it is called under.
+        // The binary selects its role by the name it is invoked with.
         let etcd = folder.path().join("etcd");
         std::os::unix::fs::symlink(&binary, &etcd).unwrap();
         let store = Server::start_with(Options::new(etcd)).unwrap();
@@ -108,7 +108,7 @@ impl Cluster {
         cluster
     }
 
-    /// Ends the kubelet and starts another one.
+    /// Restarts the kubelet.
     pub(crate) async fn restart(&mut self) {
         self.stop_kubelet().await;
         self.start_kubelet();
@@ -127,7 +127,7 @@ impl Cluster {
         &self.config.settings.root_dir
     }
 
-    /// Makes the pod, bound to the node.
+    /// Creates the pod, bound to the node.
     pub(crate) async fn create(&self, spec: &Value) {
         let mut pod = json!({ "metadata": { "name": "web" }, "spec": spec });
         pod["spec"]["nodeName"] = "n1".into();
@@ -142,7 +142,7 @@ impl Cluster {
         call::replace(&self.client, path, object).await.unwrap();
     }
 
-    /// Merges a part into an object.
+    /// Patches an object.
     pub(crate) async fn patch(&self, path: &str, part: &Value) {
         let request = http::Request::patch(path)
             .header("Content-Type", "application/merge-patch+json")
@@ -157,7 +157,7 @@ impl Cluster {
         call::delete(&self.client, POD, options).await.unwrap();
     }
 
-    /// Waits until an object is there and as it should be.
+    /// Waits until an object exists and satisfies the predicate.
     pub(crate) async fn until(&self, path: &str, is_right: impl Fn(&Value) -> bool) -> Value {
         let last = std::sync::Mutex::new(Value::Null);
         let right = eventually_async(LIMIT, async || {

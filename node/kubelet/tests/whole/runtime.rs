@@ -1,4 +1,4 @@
-//! A container runtime that keeps books and runs nothing: tests say when containers end.
+//! A fake CRI runtime that only tracks state. Tests decide when containers exit.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -74,29 +74,29 @@ impl Runtime {
         books.sandboxes.is_empty() && books.containers.is_empty()
     }
 
-    /// Whether no pod is ready; their containers end with them.
+    /// Whether all sandboxes, and with them their containers, are stopped.
     pub(crate) fn is_stopped(&self) -> bool {
         let books = self.books.lock().unwrap();
         let mut all = books.sandboxes.values();
         all.all(|one| one.state() == cri::PodSandboxState::SandboxNotready)
     }
 
-    /// Lets no sandbox be finished, and no container be stopped, until what is returned goes.
+    /// Blocks `RunPodSandbox` and `StopContainer` until the guard is dropped.
     pub(crate) async fn hold(&self) -> tokio::sync::OwnedMutexGuard<()> {
         self.door.clone().lock_owned().await
     }
 
-    /// How many sandboxes were asked for.
+    /// The number of `RunPodSandbox` calls.
     pub(crate) fn asked(&self) -> usize {
         self.books.lock().unwrap().asked
     }
 
-    /// How many sandboxes and containers have been made.
+    /// The number of sandboxes and containers created.
     pub(crate) fn made(&self) -> usize {
         self.books.lock().unwrap().made
     }
 
-    /// How the newest container of a name was made.
+    /// The config of the named container's newest instance.
     pub(crate) fn config(&self, name: &str) -> cri::ContainerConfig {
         let books = self.books.lock().unwrap();
         let mut all = books.containers.values().rev();
@@ -118,7 +118,7 @@ impl Runtime {
         self.books.lock().unwrap().calls.clone()
     }
 
-    /// Lets the running container of a name end.
+    /// Makes the named container exit.
     pub(crate) fn exit(&self, name: &str, code: i32) {
         let id = {
             let books = self.books.lock().unwrap();
@@ -171,7 +171,7 @@ impl Runtime {
             pod_sandbox_status: books.sandboxes.get(&sandbox).cloned(),
             ..cri::ContainerEventResponse::default()
         };
-        // Nobody may be listening.
+        // There may be no subscriber.
         let _ = self.events.send(event);
     }
 }
@@ -191,7 +191,7 @@ fn has(
         .all(|(key, value)| labels.get(key) == Some(value))
 }
 
-/// Methods that the kubelet does not call here, in the form that `async_trait` gives them.
+/// Stubs for the methods that the kubelet does not call here, in the form that `async_trait` generates.
 macro_rules! absent {
     ($($name:ident($request:ident) -> $answer:ident;)*) => {
         $(fn $name<'a, 'b>(
@@ -237,7 +237,7 @@ impl RuntimeService for Runtime {
     ) -> Answer<cri::RunPodSandboxResponse> {
         let config = request.into_inner().config.unwrap();
         self.books.lock().unwrap().asked += 1;
-        // A real one carries it through, too, whether the kubelet waits or not.
+        // Like a real runtime, complete the call even if the kubelet cancels it.
         let runtime = self.clone();
         tokio::spawn(async move { runtime.make(config).await })
             .await

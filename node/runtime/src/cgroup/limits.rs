@@ -10,7 +10,7 @@ use crate::spec::Group;
 
 const SWAP_LIMITS: [&str; 2] = ["memory.memsw.limit_in_bytes", "memory.swap.max"];
 
-/// Writes those that are set; zero is unset.
+/// Writes the limits; zero means unset.
 pub(super) fn set(groups: &[Group], resources: &LinuxContainerResources) -> io::Result<()> {
     if let Some(key) = resources.unified.keys().find(|key| key.contains('/')) {
         return Err(io::Error::other(format!(
@@ -53,7 +53,7 @@ fn write(directory: &Path, file: &str, value: &str) -> io::Result<()> {
         return Ok(());
     }
     match fs::write(&path, value) {
-        // A limit on memory and swap together may not be below that on memory, so their order depends.
+        // The memory+swap limit must not be below the memory limit, so the order of the writes matters.
         Err(error)
             if file == "memory.limit_in_bytes" && error.raw_os_error() == Some(libc::EINVAL) =>
         {
@@ -67,7 +67,7 @@ fn write(directory: &Path, file: &str, value: &str) -> io::Result<()> {
 
 type Files = Vec<(String, String)>;
 
-/// The files of a controller of version 1.
+/// The files and values for a v1 controller.
 fn one(controller: &str, resources: &LinuxContainerResources) -> Files {
     let number =
         |file: &str, value: i64| (value != 0).then(|| (file.to_owned(), value.to_string()));
@@ -104,12 +104,12 @@ fn one(controller: &str, resources: &LinuxContainerResources) -> Files {
     files.into_iter().flatten().collect()
 }
 
-/// Whether memory can be swapped out: without swap there is nothing to limit.
+/// Whether the host has swap to limit.
 fn swaps() -> bool {
     fs::read_to_string("/proc/swaps").is_ok_and(|table| table.lines().count() > 1)
 }
 
-/// The files of version 2.
+/// The files and values for cgroup v2.
 fn two(resources: &LinuxContainerResources) -> Files {
     let mut files: Files = Vec::new();
     let mut add = |file: &str, value: String| files.push((file.to_owned(), value));
@@ -159,7 +159,7 @@ fn two(resources: &LinuxContainerResources) -> Files {
     files
 }
 
-/// Shares of version 1 (2 to 262,144) as weights of version 2 (1 to 10,000), as upstream maps them.
+/// Converts v1 CPU shares (2 to 262,144) to a v2 weight (1 to 10,000), as Kubernetes does.
 fn weight(shares: i64) -> i64 {
     1 + (shares.clamp(2, 262_144) - 2) * 9_999 / 262_142
 }

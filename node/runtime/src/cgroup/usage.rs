@@ -5,24 +5,24 @@ use std::path::Path;
 
 use crate::spec::Group;
 
-/// Sums since the group was made, and what is held now.
+/// A cgroup's cumulative counters and current usage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Usage {
     pub(crate) cpu_nanoseconds: u64,
-    /// Bytes, with the cache of files.
+    /// In bytes, including page cache.
     pub(crate) memory: u64,
     /// None without a limit.
     pub(crate) memory_max: Option<u64>,
-    /// Bytes of files that nobody has looked at for a while.
+    /// Inactive page cache, in bytes.
     pub(crate) inactive_file: u64,
-    /// Bytes that are no files.
+    /// Anonymous memory, in bytes.
     pub(crate) anonymous: u64,
     pub(crate) page_faults: u64,
     pub(crate) major_page_faults: u64,
     pub(crate) processes: u64,
 }
 
-/// Reads it; what cannot be read counts as nothing.
+/// Reads a cgroup's usage. Unreadable values count as zero.
 pub(crate) fn read(groups: &[Group]) -> Usage {
     let mut usage = Usage::default();
     for group in groups {
@@ -59,7 +59,7 @@ pub(crate) fn has_cpu_quota(groups: &[Group]) -> bool {
         .any(|group| is_set(group, "cpu.max") || is_set(group, "cpu.cfs_quota_us"))
 }
 
-/// No limit, as version 1 tells it: the greatest number of pages.
+/// cgroup v1 reports no limit as the maximum page count, which exceeds this.
 const UNLIMITED: u64 = 1 << 60;
 
 impl Usage {
@@ -92,7 +92,7 @@ impl Usage {
     }
 }
 
-/// A file of a control group: a number, or names with numbers.
+/// The contents of a cgroup file: a number, or keys with numbers.
 struct Text(String);
 
 impl Text {

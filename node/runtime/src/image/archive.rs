@@ -18,20 +18,20 @@ use super::layer::tar::{Kind, Reader};
 use super::manifest::{Described, Descriptor, ImageConfig, Manifest, Platform, suitable};
 use super::reference::Reference;
 
-/// What an OCI layout begins with.
+/// The entry point of an OCI layout.
 const INDEX: &str = "index.json";
-/// What Docker's older form begins with.
+/// The entry point of Docker's legacy format.
 const MANIFEST: &str = "manifest.json";
-/// The archive itself, as none of its files is called.
+/// The pseudo file name of the archive itself.
 const WHOLE: &str = "";
-/// The largest document that describes an image.
+/// The maximum size of an index, manifest or config.
 const DOCUMENT: u64 = 8 << 20;
-/// Complete names stand here, where builders write them.
+/// The annotation in which builders put the fully qualified name.
 const IMAGE_NAME: &str = "io.containerd.image.name";
-/// Docker writes a duplicate layer as a link, and a link to a link is none.
+/// The maximum length of a chain of links. Docker writes a duplicate layer as a link.
 const LINKS: usize = 8;
 
-/// An archive that is open, and knows where its files lie.
+/// An open archive with an index of its files.
 #[derive(Debug)]
 pub(crate) struct Archive {
     path: PathBuf,
@@ -51,7 +51,7 @@ enum Files {
 enum Member {
     /// Offset and size.
     File(u64, u64),
-    /// The path that it leads to.
+    /// The link's target.
     Link(String),
 }
 
@@ -59,9 +59,9 @@ enum Member {
 #[derive(Debug)]
 pub(crate) struct Found {
     pub(crate) names: Vec<Reference>,
-    /// What a registry would know it by, if the archive says it.
+    /// The digest of its manifest or index, if the archive has it.
     pub(crate) target: Option<Digest>,
-    /// The configuration as it stands there.
+    /// The unmodified config.
     pub(crate) config: Vec<u8>,
     pub(crate) layers: Vec<Packed>,
     pub(crate) size: u64,
@@ -72,9 +72,9 @@ pub(crate) struct Found {
 pub(crate) struct Packed {
     /// Its name in the archive.
     pub(crate) file: String,
-    /// Of the file, if the archive says it.
+    /// The digest of the file, if the archive has it.
     pub(crate) packed: Option<Digest>,
-    /// Of the layer without compression.
+    /// The diff ID: the digest of the uncompressed layer.
     pub(crate) digest: Digest,
 }
 
@@ -89,7 +89,7 @@ struct Saved {
 }
 
 impl Archive {
-    /// Opens an archive. Where it is compressed or cannot be read twice, a copy is made in `spool`.
+    /// Opens an archive. A compressed or unseekable one is first copied to `spool`.
     pub(crate) fn open(path: &Path, spool: &Path) -> Result<Self, Error> {
         let failed = |error: io::Error| Error::Archive {
             path: path.to_owned(),
@@ -121,7 +121,7 @@ impl Archive {
         })
     }
 
-    /// The images in here that this machine can run.
+    /// The archive's images for this platform.
     pub(crate) fn images(&self, machine: &Platform) -> Result<Vec<Found>, Error> {
         if let Ok(bytes) = self.document(INDEX) {
             return self.layout(&bytes, machine);
@@ -136,7 +136,7 @@ impl Archive {
         saved.into_iter().map(|saved| self.saved(saved)).collect()
     }
 
-    /// The one image in here, or what is made of a root file system.
+    /// The archive's only image, or an image built from the archive as a root file system.
     pub(crate) fn image(&self, machine: &Platform, name: Reference) -> Result<Found, Error> {
         let mut found = match [INDEX, MANIFEST].iter().any(|file| self.read(file).is_ok()) {
             true => self.images(machine)?,
@@ -177,7 +177,7 @@ impl Archive {
         })
     }
 
-    /// A file of the archive, from its start.
+    /// Opens a file of the archive.
     pub(crate) fn read(&self, name: &str) -> Result<Box<dyn Read + Send + '_>, Error> {
         match &self.files {
             Files::Directory => {
@@ -268,7 +268,7 @@ impl Archive {
         Ok(images)
     }
 
-    /// The manifest of an entry for this machine, and its size. Archives for one platform often name all.
+    /// An entry's manifest for this platform, and its size. Single-platform archives often list all platforms.
     fn choose(
         &self,
         entry: &Descriptor,
@@ -349,7 +349,7 @@ fn blob(digest: &Digest) -> String {
     format!("blobs/sha256/{}", digest.hex())
 }
 
-/// What an entry of an index is called. A tag alone names nothing.
+/// The image name of an index entry. A bare tag is not a name.
 fn name(entry: &Descriptor) -> Option<Reference> {
     let annotations = entry.annotations.as_ref()?;
     let name = annotations.get(IMAGE_NAME).or_else(|| {
@@ -360,13 +360,13 @@ fn name(entry: &Descriptor) -> Option<Reference> {
     Reference::parse(name).ok()
 }
 
-/// Where the members of a tar archive lie.
+/// Indexes the entries of a tar archive.
 fn index(file: &File) -> io::Result<HashMap<String, Member>> {
     let mut index = HashMap::new();
     let size = file.metadata()?.len();
     let mut at = 0;
     loop {
-        // A reader for each header, so that what lies between them need not be read.
+        // A new reader for each header skips the file data.
         let mut reader = Reader::new(Section {
             file,
             offset: at,
@@ -404,7 +404,7 @@ fn clean(path: &str) -> String {
     parts.join("/")
 }
 
-/// A part of a file, with a position of its own, so that several can be read at once.
+/// A byte range of a file with its own cursor, so that several can be read concurrently.
 struct Section<'a> {
     file: &'a File,
     offset: u64,

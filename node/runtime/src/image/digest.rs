@@ -9,7 +9,7 @@ use std::io::{self, Read};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-/// `sha256:` and 64 lower-case hexadecimal digits, and never anything else: it is safe as the name of a file.
+/// Always `sha256:` and 64 lower-case hex digits, so it is safe as a file name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct Digest(Box<str>);
@@ -75,7 +75,7 @@ impl TryFrom<String> for Digest {
     }
 }
 
-/// Counts and hashes what is read through it.
+/// A reader that counts and hashes its bytes.
 pub(crate) struct Hashing<R> {
     inner: R,
     hash: Sha256,
@@ -91,7 +91,7 @@ impl<R: Read> Hashing<R> {
         }
     }
 
-    /// Reads what is left and says what all of it was, and how long.
+    /// Reads to the end, and returns the digest, the size and the inner reader.
     pub(crate) fn finish(self) -> io::Result<(Digest, u64, R)> {
         self.finish_within(u64::MAX)
     }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::digest::Digest;
 
-/// Why an image is not there.
+/// An error of the image store.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file operation failed.
@@ -17,13 +17,13 @@ pub enum Error {
         what: &'static str,
         /// The file's path.
         path: PathBuf,
-        /// What came of it.
+        /// The cause.
         source: io::Error,
     },
-    /// A reference is not written as references are.
+    /// An image reference is invalid.
     #[error("failed to parse image reference {reference:?}: {why}")]
     Reference {
-        /// As it was given.
+        /// The invalid reference.
         reference: String,
         /// The rule that it breaks.
         why: &'static str,
@@ -31,42 +31,42 @@ pub enum Error {
     /// No image has this name or id.
     #[error("image {0:?}: not found")]
     NotFound(String),
-    /// The archive is none of an image.
+    /// The file is not a valid image archive.
     #[error("failed to import {path}: {why}")]
     Archive {
-        /// Where it was read.
+        /// The archive's path.
         path: PathBuf,
         /// A description of the problem.
         why: String,
     },
-    /// What describes an image cannot be used.
+    /// A manifest or config is invalid or unsupported.
     #[error("{0}")]
     Unusable(String),
-    /// No image came from a registry.
+    /// A pull failed.
     #[error("failed to pull and unpack image \"{reference}\": {source}")]
     Pull {
-        /// The complete reference.
+        /// The fully qualified reference.
         reference: String,
         /// The cause of the failure.
         source: Box<Error>,
     },
-    /// No registry knows a reference.
+    /// Resolving a reference failed.
     #[error("failed to resolve reference \"{reference}\": {source}")]
     Resolve {
-        /// The complete reference.
+        /// The fully qualified reference.
         reference: String,
         /// The cause of the failure.
         source: Box<Error>,
     },
-    /// A registry does not have it.
+    /// The registry does not have the content.
     #[error("{0}: not found")]
     Missing(String),
-    /// A registry does not give it to us.
+    /// The registry denied access.
     #[error(
         "pull access denied, repository does not exist or may require authorization: authorization failed"
     )]
     Denied,
-    /// A registry cannot be reached, or has no time for us.
+    /// The registry is unreachable, unavailable or throttling.
     #[error("{0}")]
     Silent(String),
     /// A registry returned an unexpected response.
@@ -77,13 +77,13 @@ pub enum Error {
     Digest {
         /// The digest of the received content.
         actual: String,
-        /// What it should be.
+        /// The expected digest.
         expected: String,
     },
     /// A layer cannot be unpacked.
     #[error("failed to extract layer {digest}: {source}")]
     Layer {
-        /// Its digest when unpacked.
+        /// Its diff ID.
         digest: String,
         /// The underlying I/O error.
         source: io::Error,
@@ -91,7 +91,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the image does not exist, as far as anybody knows.
+    /// Whether the error means that the image does not exist.
     #[must_use]
     pub fn is_not_found(&self) -> bool {
         match self {
@@ -101,7 +101,7 @@ impl Error {
         }
     }
 
-    /// To be used with `map_err`.
+    /// Adds the operation and path to an I/O error, for `map_err`.
     pub(crate) fn io(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Io {
             what,
@@ -110,7 +110,7 @@ impl Error {
         }
     }
 
-    /// Content is as expected, or this.
+    /// Fails if the digests differ.
     pub(crate) fn compare(actual: &Digest, expected: &Digest) -> Result<(), Self> {
         if actual == expected {
             return Ok(());

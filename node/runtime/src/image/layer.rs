@@ -31,10 +31,10 @@ pub(super) use compression::Plain;
 /// The most bytes that may follow the end of a tar archive, where writers put some padding.
 const MAX_TRAILING: u64 = 16 << 20;
 
-/// A layer on disk, and the lock that keeps it there.
+/// An unpacked layer, and the lock that protects it from garbage collection.
 #[derive(Debug)]
 pub(crate) struct Layer {
-    /// Of the archive it was unpacked from.
+    /// The diff ID.
     pub(crate) digest: Digest,
     pub(crate) record: LayerRecord,
     directory: PathBuf,
@@ -42,7 +42,7 @@ pub(crate) struct Layer {
 }
 
 impl Layer {
-    /// Takes hold of a layer that was unpacked before.
+    /// Opens and locks an unpacked layer.
     pub(crate) fn open(root: &Path, digest: &Digest, record: LayerRecord) -> io::Result<Self> {
         let directory = root.join(record.number.to_string());
         let lock = File::open(&directory)?;
@@ -55,8 +55,8 @@ impl Layer {
         })
     }
 
-    /// Whether it can lie upon these, lowest first, as it is: what its archive left out is not there, or is what
-    /// was assumed.
+    /// Whether it can be stacked unchanged on these layers, lowest first: its implied directories are absent there, or
+    /// have the default metadata.
     pub(crate) fn fits(&self, below: &[PathBuf]) -> io::Result<bool> {
         let implied = fs::read(self.directory.join("implied"))?;
         fit::fits(&implied, below)
@@ -68,7 +68,7 @@ impl Layer {
     }
 }
 
-/// A directory that a layer is going to be unpacked into. It is worth nothing before it is in the table.
+/// A directory to unpack a layer into. It is garbage until the table references it.
 #[derive(Debug)]
 pub(crate) struct StagedLayer {
     number: u64,
@@ -77,7 +77,7 @@ pub(crate) struct StagedLayer {
 }
 
 impl StagedLayer {
-    /// Makes one with a number that is free. Nobody may clean up meanwhile.
+    /// Creates a directory with an unused number. Must not run concurrently with a cleanup.
     pub(crate) fn make(root: &Path) -> io::Result<Self> {
         let mut number = numbers(root)?.into_iter().max().unwrap_or(0);
         let directory = loop {
@@ -99,8 +99,8 @@ impl StagedLayer {
         })
     }
 
-    /// Unpacks an archive that must have these digests: `packed` as it comes, if that is known, and `digest`
-    /// without its compression. Blocks, and takes its time. Leaves nothing on disk if it fails.
+    /// Unpacks an archive and verifies its digests: `packed` of the blob, if known, and `digest` of the uncompressed
+    /// data. Blocks. Cleans up on failure.
     pub(crate) fn fill(
         self,
         source: impl Read,
@@ -153,7 +153,7 @@ impl StagedLayer {
 }
 
 impl StagedLayer {
-    /// Makes a copy of a layer that fits upon others, lowest first.
+    /// Copies a layer, adapting its implied directories to the lower layers, lowest first.
     pub(crate) fn fit(
         self,
         layer: &Layer,
@@ -166,14 +166,14 @@ impl StagedLayer {
         };
         let implied = fs::read(layer.directory.join("implied")).map_err(failed)?;
         fit::fit(&layer.path(), &implied, &self.directory.join("fs"), below).map_err(failed)?;
-        // Nothing is left open.
+        // The copy has no implied directories.
         let path = self.directory.join("implied");
         fs::write(&path, "").map_err(Error::io("write", &path))?;
         Ok(Layer {
             digest: digest.clone(),
             record: LayerRecord {
                 number: self.number,
-                // Files are shared with the layer it is made of.
+                // Its files are hard links into the original layer.
                 ..layer.record
             },
             directory: self.directory,
@@ -182,7 +182,7 @@ impl StagedLayer {
     }
 }
 
-/// Removes directories that are neither to be kept nor held by anybody.
+/// Removes the layer directories that are neither selected by `keep` nor locked.
 pub(crate) fn clean(root: &Path, keep: impl Fn(u64) -> bool) -> io::Result<()> {
     for number in numbers(root)? {
         let directory = root.join(number.to_string());

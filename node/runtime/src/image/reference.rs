@@ -15,17 +15,17 @@ const HUB: &str = "docker.io";
 /// The longest name, without tag and digest.
 const LONGEST: usize = 255;
 
-/// A complete reference. Where both are given the digest counts, and the tag is dropped.
+/// A fully qualified image reference. Given both a tag and a digest, the tag is dropped.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Reference {
-    /// The registry, as it is called in names; `docker.io` is reached elsewhere.
+    /// The registry's name, which for `docker.io` differs from its endpoint.
     pub(crate) host: String,
     /// The path of the repository.
     pub(crate) repository: String,
     pub(crate) version: Version,
 }
 
-/// Which image of a repository.
+/// A tag or a digest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Version {
     Tag(String),
@@ -68,7 +68,7 @@ impl fmt::Display for Reference {
     }
 }
 
-/// Whether a complete reference names a digest, and not a tag.
+/// Whether a fully qualified reference has a digest rather than a tag.
 pub(crate) fn is_digest(reference: &str) -> bool {
     reference.contains('@')
 }
@@ -122,14 +122,14 @@ fn parse(text: &str) -> Result<Reference, &'static str> {
     })
 }
 
-/// Whether the first part of a name is a registry, and no part of the repository's path.
+/// Whether a name's first component is a registry rather than part of the repository.
 fn is_host(part: &str) -> bool {
     part == "localhost"
         || part.contains(['.', ':'])
         || part.bytes().any(|byte| byte.is_ascii_uppercase())
 }
 
-/// A host's name or address, perhaps with a port.
+/// A hostname or IP address, with an optional port.
 fn is_authority(host: &str) -> bool {
     let (name, port) = match host.rsplit_once(':') {
         Some((name, port)) if !port.contains(']') => (name, Some(port)),

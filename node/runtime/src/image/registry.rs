@@ -34,12 +34,11 @@ const MAX_CONCURRENT_LAYERS: usize = 3;
 const CHUNKS: usize = 32;
 
 impl Images {
-    /// Pulls an image, or what is new of it, and returns its id. Several pulls share the layers that they have in
-    /// common, also while these arrive.
+    /// Pulls an image's missing layers, and returns its ID. Concurrent pulls share the downloads of common layers.
     ///
     /// # Errors
     ///
-    /// If no registry has it for this machine, refuses it, or sends something else, and if the disk fails.
+    /// If no registry has the image for this platform, access is denied, a digest does not match, or on an I/O error.
     pub async fn pull(&self, reference: &str, auth: &AuthConfig) -> Result<String, Error> {
         let reference = Reference::parse(reference)?;
         let id = self.pull_parsed(&reference, auth).await;
@@ -68,7 +67,7 @@ impl Images {
         }
     }
 
-    /// Fetches what is missing of the image that a manifest or an index describes.
+    /// Downloads the missing blobs of the image that a manifest or index describes.
     async fn download(
         &self,
         reference: &Reference,
@@ -122,7 +121,7 @@ impl Images {
         self.record(config, layers, record).await
     }
 
-    /// The manifest for this machine, and its size.
+    /// The manifest for this platform, and its size.
     async fn manifest(&self, remote: &Remote, document: Vec<u8>) -> Result<(Manifest, u64), Error> {
         let entries = match Described::parse(&document)? {
             Described::Manifest(manifest) => return Ok((manifest, document.len() as u64)),
@@ -142,7 +141,7 @@ impl Images {
         }
     }
 
-    /// Brings one layer from the registry to the disk.
+    /// Downloads and unpacks a layer.
     async fn fetch(
         &self,
         remote: &Remote,
@@ -159,7 +158,7 @@ impl Images {
         });
         let sent = remote.send(descriptor, sender, progress);
         let (sent, unpacked) = tokio::join!(sent, unpacked);
-        // If the registry fails, the layer is torn, and that is no news.
+        // A download error also fails the unpacking, so report it first.
         sent?;
         unpacked
     }

@@ -22,7 +22,7 @@ const KEEP_LEFTOVERS: Duration = Duration::from_secs(600);
 
 /// Serves [`Images`] to a kubelet; to be wrapped into `ImageServiceServer`.
 ///
-/// It belongs into the process that runs containers, since it lets go of images that no container needs.
+/// It must run in the process that runs containers, since it garbage collects unused images.
 #[derive(Clone, Debug)]
 pub struct Service {
     pub(super) images: Images,
@@ -89,14 +89,14 @@ impl Service {
         }
     }
 
-    /// An image by what a kubelet calls it.
+    /// Looks up an image by its CRI spec.
     fn look_up(&self, spec: &ImageSpec) -> Option<Listed> {
         let table = self.images.inner.store.table();
         let id = table.resolve(&spec.image)?.as_str();
         self.images.list().into_iter().find(|image| image.id == id)
     }
 
-    /// What `crictl inspecti` shows beside the rest.
+    /// The verbose info that `crictl inspecti` shows.
     async fn info(&self, id: &str) -> Result<HashMap<String, String>, Error> {
         let config = self.images.raw_config(id).await?;
         let info = serde_json::json!({ "imageSpec": config });
@@ -127,7 +127,7 @@ impl ImageService for Service {
     ) -> Result<Response<ImageStatusResponse>, Status> {
         let request = request.into_inner();
         let spec = request.image.unwrap_or_default();
-        // An unknown image is no error, but no image.
+        // An unknown image is an empty response, not an error.
         let listed = self.look_up(&spec);
         let mut info = HashMap::new();
         if request.verbose {
@@ -182,7 +182,7 @@ impl ImageService for Service {
     ) -> Result<Response<ImageFsInfoResponse>, Status> {
         let store = &self.images.inner.store;
         let table = store.table();
-        // Another process may have removed some, and cannot know whether they are in use.
+        // Another process may have marked images as removed; only this one knows whether they are in use.
         if table.images.values().any(|image| image.removed) {
             self.images.collect().await.map_err(status)?;
         }
@@ -207,7 +207,7 @@ impl ImageService for Service {
     }
 }
 
-/// The user of an image as number or as name; who says nothing is root, which is neither.
+/// An image's user as a UID or a name. An empty user, which means root, yields neither.
 fn user_of(user: &str) -> (Option<Int64Value>, String) {
     let user = user.split(':').next().unwrap_or_default();
     match user.parse() {

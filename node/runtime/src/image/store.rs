@@ -47,10 +47,10 @@ struct CachedTable {
 impl Store {
     /// Opens or creates the store, and removes incomplete layers.
     pub(crate) fn open(root: &Path) -> Result<Self, Error> {
-        // Others mount what lies here, from wherever they are.
+        // Processes with other working directories mount these paths.
         let root = std::path::absolute(root).map_err(Error::io("find", root))?;
         for directory in [root.clone(), root.join("configs"), root.join("layers")] {
-            // Programs with setuid bits lie below, which other users of the machine must not reach.
+            // Layers contain setuid binaries, which the host's other users must not reach.
             fs::DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)
@@ -73,7 +73,7 @@ impl Store {
         self.root.join("layers")
     }
 
-    /// The table as it is now.
+    /// A snapshot of the table.
     pub(crate) fn table(&self) -> Arc<Table> {
         Arc::clone(&self.seen().table)
     }
@@ -121,7 +121,7 @@ impl Store {
         })
     }
 
-    /// A layer that is there, or none.
+    /// Looks up an unpacked layer.
     pub(crate) fn layer(&self, digest: &Digest) -> Option<Arc<Layer>> {
         let seen = self.seen();
         let mut layers = seen.images.values().flat_map(|image| &image.held);
@@ -135,7 +135,7 @@ impl Store {
         StagedLayer::make(&layers).map_err(Error::io("create a layer in", &layers))
     }
 
-    /// Replaces layers that do not fit upon those below them, which few do not.
+    /// Replaces the rare layers whose implied directories conflict with lower layers by adapted copies.
     pub(crate) fn fit(&self, layers: Vec<Arc<Layer>>) -> Result<Vec<Arc<Layer>>, Error> {
         let mut fitted: Vec<Arc<Layer>> = Vec::with_capacity(layers.len());
         for layer in layers {
@@ -158,8 +158,7 @@ impl Store {
         Ok(fitted)
     }
 
-    /// Makes an image of layers and a configuration that are complete and checked. When this returns, a loss of
-    /// power takes nothing of it.
+    /// Adds an image from verified layers and config. It is durable when this returns.
     pub(crate) fn add(
         &self,
         config: &[u8],
@@ -168,7 +167,7 @@ impl Store {
     ) -> Result<Digest, Error> {
         let id = Digest::of(config);
         let table = self.table();
-        // What the table names has been synced before.
+        // The layers in the table are already synced.
         if layers
             .iter()
             .any(|layer| !table.layers.contains_key(&layer.digest))
@@ -180,7 +179,7 @@ impl Store {
         self.change(|table, _| {
             self.replace(&self.config(&id), config)?;
             for layer in layers {
-                // Another process may have been faster; its copy is as good.
+                // If another process has added the layer meanwhile, keep its copy.
                 table
                     .layers
                     .entry(layer.digest.clone())
@@ -241,7 +240,7 @@ impl Store {
         }
     }
 
-    /// Changes the table, on disk first. The images are those that it had before.
+    /// Updates the table, on disk first. The closure also gets the images from before the update.
     fn change<T>(
         &self,
         change: impl FnOnce(&mut Table, &HashMap<Digest, Arc<Image>>) -> Result<T, Error>,
@@ -259,7 +258,7 @@ impl Store {
         Ok(outcome)
     }
 
-    /// Removes files that the table does not know.
+    /// Removes the files that the table does not reference.
     fn clean(&self) -> Result<(), Error> {
         let _lock = self.lock(FlockOperation::LockExclusive)?;
         let table = {
@@ -351,13 +350,12 @@ impl Store {
         })
     }
 
-    /// Where the configuration of an image lies as its author wrote it.
+    /// The path of an image's unmodified config.
     pub(crate) fn config(&self, id: &Digest) -> PathBuf {
         self.root.join("configs").join(id.hex())
     }
 
-    /// Writes a file whole or not at all, and for good. What a crash leaves half done is among the
-    /// configurations, where it is cleaned away.
+    /// Writes a file atomically and durably. The temporary file is in `configs`, which is cleaned after a crash.
     fn replace(&self, path: &Path, bytes: &[u8]) -> Result<(), Error> {
         let write = || {
             let mut file = tempfile::NamedTempFile::new_in(self.root.join("configs"))?;

@@ -13,14 +13,13 @@ use serde::{Deserialize, Serialize};
 use super::digest::{Digest, is_hex};
 use super::reference::{Reference, Version, is_digest};
 
-/// The shortest start of an id that stands for it; tools print 12 or 13 digits, and names may well look like
-/// shorter ones.
+/// The minimum length of an ID prefix. Tools print 12 or 13 digits, and a shorter prefix could be an image name.
 const SHORTEST: usize = 12;
 
 /// The contents of `images.json`: all images and layers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Table {
-    /// By the digest of the archive that they were unpacked from.
+    /// By diff ID.
     pub(crate) layers: BTreeMap<Digest, LayerRecord>,
     /// By the digest of their configuration.
     pub(crate) images: BTreeMap<Digest, ImageRecord>,
@@ -38,11 +37,11 @@ pub(crate) struct LayerRecord {
 /// An image on disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ImageRecord {
-    /// Complete references: tags and digests.
+    /// Fully qualified references: tags and digests.
     pub(crate) names: BTreeSet<String>,
     /// Lowest first.
     pub(crate) layers: Vec<Digest>,
-    /// Bytes as they were pulled.
+    /// The download size in bytes.
     pub(crate) size: u64,
     /// Removed, but kept while containers use it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -65,8 +64,8 @@ impl ImageRecord {
 }
 
 impl Table {
-    /// Adds an image, or more names to one that is there. A name that another image had moves over, and an imported
-    /// image that loses its last tag that way is no longer pinned.
+    /// Adds an image, or names to an existing one. A name moves over from any other image, and an imported image that
+    /// loses its last tag that way is no longer pinned.
     pub(crate) fn add(&mut self, id: &Digest, image: ImageRecord) {
         for (other, record) in &mut self.images {
             if other != id {
@@ -103,7 +102,7 @@ impl Table {
         self.layers.retain(|digest, _| needed.contains(digest));
     }
 
-    /// Finds an image by a reference, by its id, or by the start of that. Removed ones have an id only.
+    /// Finds an image by reference, ID or ID prefix. Removed images have only an ID.
     pub(crate) fn resolve(&self, text: &str) -> Option<&Digest> {
         if let Some(digest) = Digest::parse(text) {
             return self.images.get_key_value(&digest).map(|(id, _)| id);
@@ -126,7 +125,7 @@ impl Table {
         let by_name = self.images.iter().find(|(_, i)| i.names.contains(&name));
         match &reference.version {
             Version::Tag(_) => by_name.map(|(id, _)| id),
-            // Some write the id where the digest of a manifest belongs.
+            // Some clients pass the image ID as the manifest digest.
             Version::Digest(digest) => by_name
                 .or_else(|| self.images.get_key_value(digest))
                 .map(|(id, _)| id),

@@ -1,4 +1,4 @@
-//! Images that the tests make themselves. Root is needed: layers hold owners.
+//! Tests of the image store, with generated images. They need root to set file owners.
 
 mod certificates;
 mod faults;
@@ -15,18 +15,18 @@ use serde_json::{Value, json};
 use super::digest::Digest;
 use super::{Images, Settings};
 
-/// An image in the making.
+/// A generated image.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Built {
     /// By digest: layers, configuration, manifest.
     pub(super) blobs: BTreeMap<Digest, Vec<u8>>,
     pub(super) manifest: Option<Digest>,
     pub(super) config: Option<Digest>,
-    /// Digests of the layers as they are packed.
+    /// The digests of the layer blobs.
     pub(super) layers: Vec<Digest>,
 }
 
-/// How a layer is packed.
+/// A layer's compression.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Pack {
     Plain,
@@ -97,12 +97,12 @@ impl Built {
         built
     }
 
-    /// The id that the image is going to have.
+    /// The image's ID.
     pub(super) fn id(&self) -> String {
         self.config.as_ref().unwrap().to_string()
     }
 
-    /// As an OCI layout in a tar archive.
+    /// Writes it as an OCI layout in a tar archive.
     fn layout(&self, annotations: &Value, path: &Path) {
         let index = json!({
             "schemaVersion": 2,
@@ -115,7 +115,7 @@ impl Built {
         archive(path, &files);
     }
 
-    /// As `docker save` writes it.
+    /// Writes it in the format of `docker save`.
     fn saved(&self, tags: &[&str], path: &Path) {
         let names: Vec<String> = self
             .layers
@@ -157,7 +157,7 @@ pub(super) async fn open(root: &Path) -> Images {
         .unwrap()
 }
 
-/// What a file of an image holds; the highest layer wins.
+/// Reads a file from the highest layer that has it.
 pub(super) fn read(images: &Images, image: &str, path: &str) -> String {
     let image = images.find(image).unwrap();
     let found = image
@@ -218,7 +218,7 @@ async fn archives_of_all_kinds_are_taken() {
     let names = images.import(&file("two.tar.zst")).await.unwrap();
     assert_eq!(names, ["docker.io/library/two:latest", "localhost/two:2"]);
     assert_eq!(read(&images, "two", "b"), "2");
-    // They share what they have in common.
+    // Common layers are stored once.
     assert_eq!(directories(root.path()), 3);
 
     let three = Built::new("three", &[(layer(&[("c", "3")]), Pack::Plain)]);
@@ -250,12 +250,12 @@ async fn a_name_makes_an_image_of_a_root_file_system() {
         assert_eq!(names, ["docker.io/library/own:1"]);
         assert_eq!(read(&images, "own:1", "etc/name"), "own");
     }
-    // Packed or not, it is the same.
+    // Compression does not change the image.
     assert_eq!((images.list().len(), directories(root.path())), (1, 1));
     let image = images.find("own:1").unwrap();
     assert_eq!(image.config, super::Config::default());
 
-    // One image is called so, several cannot be.
+    // A name can be given to an archive of one image, but not of several.
     let built = Built::new("a", &[(layer(&[("a", "1")]), Pack::Plain)]);
     built.saved(&["a:1"], &path);
     images.import_as(&path, "b:1").await.unwrap();
@@ -335,7 +335,7 @@ async fn what_a_killed_process_left_half_done_is_cleared_away() {
     let built = Built::new("a", &[(layer(&[("a", "whole")]), Pack::Plain)]);
     built.saved(&["a"], &path);
     images.import(&path).await.unwrap();
-    // As if it had died between the first file and the table.
+    // Simulates a crash between unpacking and writing the table.
     let torn = root.path().join("images/layers/9/fs");
     fs::create_dir_all(&torn).unwrap();
     fs::write(torn.join("a"), "to").unwrap();
@@ -362,14 +362,14 @@ async fn removed_images_stay_for_those_who_use_them() {
     built.saved(&["a:1", "a:2"], &path);
     images.import(&path).await.unwrap();
 
-    // Another process removes it, and cannot know of the container.
+    // Another process, unaware of the container, removes the image.
     let container = images.find("a:1").unwrap();
     assert!(open(root.path()).await.remove("a:2").await.unwrap());
     assert!(images.find("a:1").is_none() && images.list().is_empty());
     images.collect().await.unwrap();
     assert!(container.layers[0].join("a").exists());
 
-    // A process that starts later finds it by its id, and holds it again.
+    // After a restart it is found by its ID, and locked again.
     drop((container, images));
     let images = open(root.path()).await;
     let container = images.find(&built.id()).unwrap();

@@ -26,7 +26,7 @@ use crate::wire;
 /// The mount point of the scratch tmpfs. Every container gets this directory anyway.
 const SCRATCH: &str = "/dev";
 
-/// What the container's own root had.
+/// The values read from the container's own root file system.
 struct Staged {
     user: Identity,
     root: OwnedFd,

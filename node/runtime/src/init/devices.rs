@@ -18,7 +18,7 @@ const LINKS: [(&str, &str); 5] = [
     ("ptmx", "pts/ptmx"),
 ];
 
-/// Makes them, unless the container has the host's own `/dev`.
+/// Creates the device nodes, unless the container mounts the host's `/dev`.
 pub(super) fn make(root: &Root, spec: &Spec) -> Result<(), Failure> {
     let mounted = |mount: &crate::spec::Mount| {
         mount.target == "/dev" && matches!(mount.source, Source::Host { .. })

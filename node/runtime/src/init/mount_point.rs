@@ -1,5 +1,5 @@
-//! Where a container may have a mount. Masks and read-only paths are given by name, so they protect procfs and sysfs
-//! only if those are where their names say. The rules and their messages are runc's.
+//! Validates a container's mount points. Masks and read-only paths are given by name, so they protect procfs and sysfs
+//! only at their standard paths. The rules and their messages are runc's.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -10,7 +10,7 @@ use rustix::fs::FileType;
 
 const PROC: &str = "/proc";
 
-/// What may be mounted over in `/proc`: the files that lxcfs emulates, and two that CRIU and FIPS setups replace.
+/// The allowed mount points in `/proc`: the files that lxcfs emulates, and two that CRIU and FIPS setups replace.
 const REPLACEABLE: [&str; 10] = [
     "cpuinfo",
     "diskstats",

@@ -36,7 +36,7 @@ pub(super) fn make(
     Ok(())
 }
 
-/// The control groups of a container, picked up while the host's files can be seen.
+/// Opens a container's cgroup directories while the host's file system is visible.
 pub(super) fn groups(spec: &Spec) -> Result<Vec<(String, OwnedFd)>, Failure> {
     if !spec
         .mounts
@@ -126,7 +126,7 @@ fn restrict_new(root: &Root, before: &[PathBuf], flags: MountFlags) -> io::Resul
     for point in BTreeSet::from_iter(points) {
         let mount = root.find(&point)?;
         let found = rustix::fs::statx(&mount, "", AtFlags::EMPTY_PATH, StatxFlags::MNT_ID)?;
-        // Whoever renames directories in the volume could have one mount restricted in place of another.
+        // A concurrent rename in the volume could cause the wrong mount to be restricted.
         if mount.path() != point || !restricted.insert(found.stx_mnt_id) {
             let text = format!("its submount {} is hidden or has moved", point.display());
             return Err(io::Error::other(text));
@@ -136,8 +136,8 @@ fn restrict_new(root: &Root, before: &[PathBuf], flags: MountFlags) -> io::Resul
     Ok(())
 }
 
-/// Version 1: a directory of hierarchies, each showing the container's own group. Version 2: the
-/// namespace of control groups has the container's as its root.
+/// Mounts the cgroups. v1: a directory of hierarchies, each showing the container's cgroup. v2: the cgroup namespace,
+/// whose root is the container's cgroup.
 fn cgroups(root: &Root, hierarchies: &[(String, OwnedFd)], mount: &Mount) -> io::Result<()> {
     let target = Path::new(&mount.target);
     let mut flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;

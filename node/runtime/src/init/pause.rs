@@ -24,7 +24,7 @@ use crate::wire;
 /// Its UID and GID, as in the pause image of Kubernetes.
 const USER: u32 = 65_535;
 
-/// What allocating, reporting to the shim, `exec` and the pause program need.
+/// The system calls for allocating, reporting to the shim, `exec` and the pause program.
 const SYSTEM_CALLS: &str = "brk chdir execve exit exit_group futex madvise mmap munmap pause ppoll
     restart_syscall rt_sigaction rt_sigprocmask rt_sigreturn sendmsg write";
 

@@ -18,7 +18,7 @@ use super::{Failure, explain};
 use crate::message::Answer;
 use crate::wire;
 
-/// Whether this process goes on to become the program.
+/// Whether this side of the fork executes the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Inside,

@@ -21,7 +21,7 @@ use crate::wire;
 /// The most that is read of `/etc/passwd` and of `/etc/group`.
 const USER_FILE_MAX: u64 = 10 << 20;
 
-/// Becomes the program. Returns only if it fails.
+/// Executes the container's program. Returns only on failure.
 pub(super) fn run(
     socket: &OwnedFd,
     process: &Process,
@@ -30,7 +30,7 @@ pub(super) fn run(
 ) -> Result<(), Failure> {
     let root = rootfs::open()?;
     let who = identity(&root, process)?;
-    // A session of its own: signals of the shim's terminal are not for it.
+    // A new session, so that signals from the shim's terminal do not reach it.
     let _ = rustix::process::setsid();
     let mut master = Vec::new();
     if process.terminal {
@@ -46,7 +46,7 @@ pub(super) fn run(
     standard(&streams, owner)?;
     drop((streams, root));
     users.map_or(Ok(()), UserNamespace::enter)?;
-    // Only some directories can be entered before, and others only after becoming the user.
+    // Some directories are accessible only before switching users, others only after.
     let directory = process.directory.as_str();
     // The root is opened again, since entering a user namespace may have copied the mounts.
     let entered = rootfs::open()?
@@ -118,7 +118,7 @@ fn host_uid(who: &Identity, map: IdMap) -> Result<u32, Failure> {
     uid.ok_or_else(|| unmapped("user", who.uid, map.uids.length))
 }
 
-/// Takes over the standard streams. The user owns them, so that `/dev/stdout` can be opened.
+/// Sets up stdio. The user owns the streams, so that `/dev/stdout` can be opened.
 fn standard(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
     let take = || -> io::Result<()> {
         let [input, output, errors] = match streams {
@@ -187,13 +187,13 @@ pub(crate) fn become_user(who: &Identity, process: &Process) -> Result<(), Failu
     become_them().map_err(|error| explain("switch to", format!("user {}", who.uid), error.into()))
 }
 
-/// Takes all but these out of reach, for whatever the program becomes.
+/// Drops all other capabilities from the bounding set.
 fn bound(granted: u64) -> rustix::io::Result<()> {
     for one in singles(!granted) {
         match rustix::thread::capability_is_in_bounding_set(one) {
             Ok(true) => rustix::thread::remove_capability_from_bounding_set(one)?,
             Ok(false) => {}
-            // The kernel knows no more of them.
+            // Past the kernel's last capability.
             Err(_) => break,
         }
     }
@@ -206,7 +206,7 @@ fn singles(set: u64) -> impl Iterator<Item = CapabilitySet> {
         .map(CapabilitySet::from_bits_retain)
 }
 
-/// Finds a program as a shell would, with the texts of Go's `exec.LookPath`.
+/// Searches `PATH` for a program, with the errors of Go's `exec.LookPath`.
 fn find(name: &str, environment: &[String]) -> Result<String, Failure> {
     let executable = |path: &str| -> io::Result<()> {
         let found = fs::metadata(path)?;

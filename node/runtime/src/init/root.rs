@@ -154,7 +154,7 @@ fn pick(
     Ok(trees)
 }
 
-/// A copy of what is mounted there and below, which has no place yet.
+/// A detached, recursive clone of the mount at `path`.
 pub(super) fn tree(path: &Path) -> Result<OwnedFd, Failure> {
     let flags = OpenTreeFlags::OPEN_TREE_CLONE
         | OpenTreeFlags::OPEN_TREE_CLOEXEC
@@ -162,8 +162,8 @@ pub(super) fn tree(path: &Path) -> Result<OwnedFd, Failure> {
     open_tree(CWD, path, flags).map_err(|error| explain("mount", path.display(), error.into()))
 }
 
-/// The files of an image. They are mounted where the container's root will be, for as long as it
-/// takes to pick them up. Without a layer to write to, an overlay needs two others at least.
+/// A detached mount of an image volume, which is mounted temporarily at the container's future root. A read-only
+/// overlay needs at least two lower layers.
 fn image(spec: &Spec, layers: &[PathBuf], part: &str) -> Result<OwnedFd, Failure> {
     let root = spec.directory.join("root");
     let mut lower = vec![spec.directory.join("work")];
@@ -187,8 +187,8 @@ fn name(directory: &OwnedFd) -> String {
     beneath::path_of(directory).display().to_string()
 }
 
-/// Names directories by their descriptors: the kernel takes a page of options at most, and an
-/// image may have a hundred layers. `own` holds the layer to write to, if there is one.
+/// Mounts an overlay. Directories are named by descriptor: mount options are limited to one page, and an image may have
+/// a hundred layers. `own` holds the writable layer, if any.
 fn overlay(
     target: &Path,
     layers: &[PathBuf],
@@ -220,7 +220,7 @@ pub(super) fn pivot(root: &Path) -> Result<(), Failure> {
     let failed = |error: rustix::io::Errno| explain("enter", root.display(), error.into());
     let old = File::open("/").map_err(|error| explain("open", "/", error))?;
     rustix::process::chdir(root).map_err(failed)?;
-    // The old root comes to lie on top of the new one, where it is taken off.
+    // This stacks the old root on the new one, from where it is unmounted.
     rustix::process::pivot_root(".", ".").map_err(failed)?;
     rustix::process::fchdir(&old).map_err(failed)?;
     unmount(".", UnmountFlags::DETACH).map_err(failed)?;

@@ -74,7 +74,7 @@ fn overlay(file: &Path, state: &Path) -> io::Result<Sealed> {
     checked(path, vec![mount, pinned])
 }
 
-/// A read-only bind mount. Once it is unmounted, the kernel lets nobody change its flags.
+/// A read-only bind mount. Once it is detached, its flags cannot be changed.
 fn bind(file: &Path) -> io::Result<Sealed> {
     let mount = rootfs::clone_tree(pin(file)?)?;
     let flags = rustix::mount::MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH;
@@ -88,7 +88,7 @@ fn bind(file: &Path) -> io::Result<Sealed> {
 /// An immutable copy in memory, which is freed when init executes the container's program.
 fn copy() -> io::Result<Sealed> {
     let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
-    // `vm.memfd_noexec` asks for `EXEC`, which kernels before 6.3 reject.
+    // `vm.memfd_noexec` requires `EXEC`, which kernels before 6.3 reject.
     let memory = rustix::fs::memfd_create("pintle", flags | MemfdFlags::EXEC)
         .or_else(|_| rustix::fs::memfd_create("pintle", flags))?;
     let mut memory = File::from(memory);

@@ -22,7 +22,7 @@ pub(super) fn open(root: &Root) -> io::Result<(OwnedFd, OwnedFd)> {
     rustix::pty::unlockpt(&master)?;
     let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
     let side = rustix::pty::ioctl_tiocgptpeer(&master, flags)?;
-    // Those who write to the console of a container write to its terminal.
+    // `/dev/console` is the container's terminal.
     if rustix::process::getpid().is_init()
         && root.find("/dev")?.create(OsStr::new("console"), false)?
     {

@@ -24,7 +24,7 @@ struct Entry<'a> {
     home: &'a str,
 }
 
-/// As whom a process runs. `passwd` and `group` are the texts of the files; numbers need no entry.
+/// Resolves a process's user and groups. `passwd` and `group` are the files' contents; numeric IDs need no entry.
 ///
 /// # Errors
 ///

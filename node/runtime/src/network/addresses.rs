@@ -26,13 +26,13 @@ pub(crate) struct Addresses {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Table {
-    /// By the ids of their sandboxes.
+    /// By sandbox ID.
     pods: BTreeMap<String, Allocation>,
-    /// The last one given of each family.
+    /// The last allocated address of each family.
     last: Vec<IpAddr>,
 }
 
-/// What a pod has.
+/// A pod's IPs and host ports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Allocation {
     pub(crate) addresses: Vec<IpAddr>,
@@ -41,7 +41,7 @@ pub(crate) struct Allocation {
 }
 
 impl Addresses {
-    /// Reads the table of an earlier process, if there was one.
+    /// Loads the persisted allocations, if any.
     pub(crate) fn open(directory: &Path) -> Result<Self, Error> {
         fs::create_dir_all(directory).map_err(Error::io("create", directory))?;
         let path = directory.join("addresses.json");
@@ -60,7 +60,7 @@ impl Addresses {
         !self.table.last.is_empty()
     }
 
-    /// Gives a pod an address of each range, or what it has already.
+    /// Allocates an address from each CIDR, or returns the pod's existing ones.
     pub(crate) fn give(
         &mut self,
         id: &str,
@@ -97,7 +97,7 @@ impl Addresses {
         Ok(given)
     }
 
-    /// Takes back what a pod has.
+    /// Releases a pod's allocation.
     pub(crate) fn take_back(&mut self, id: &str) -> Result<Option<Allocation>, Error> {
         let mut table = self.table.clone();
         let given = table.pods.remove(id);
@@ -105,7 +105,7 @@ impl Addresses {
         Ok(given)
     }
 
-    /// All that is given.
+    /// All allocations.
     pub(crate) fn pods(&self) -> &BTreeMap<String, Allocation> {
         &self.table.pods
     }

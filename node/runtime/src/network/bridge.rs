@@ -34,7 +34,7 @@ const BRIDGE_RULES: [&str; 2] = [
 #[derive(Debug)]
 pub(super) struct Bridge {
     name: String,
-    /// What was set up last: by it the bridge is known to be right, unless somebody has deleted it.
+    /// The last setup of the bridge, which is valid unless the bridge was deleted externally.
     ready: Mutex<Option<Ready>>,
 }
 
@@ -63,7 +63,7 @@ impl Bridge {
     ) -> Result<(), Error> {
         let bridge = self.ready(ranges).await?;
         let outside = interface(&pod.id);
-        // An earlier try may have ended halfway.
+        // An earlier attempt may have left the veth behind.
         bridge.netlink.delete(&outside).await?;
         let namespace = File::open(&pod.netns).map_err(Error::io("open", &pod.netns))?;
         let inner = Netlink::within(&pod.netns).await?;
@@ -86,7 +86,7 @@ impl Bridge {
         Ok(())
     }
 
-    /// What a plugin would have returned for an attached pod, without the version.
+    /// The CNI result for an attached pod, without the version.
     pub(super) fn cni_result(&self, pod: &Pod, addresses: &[IpAddr], ranges: &[Prefix]) -> Value {
         let ips = addresses.iter().zip(ranges).map(|(address, range)| {
             // Results before CNI 1.0 need the `version`, and later plugins ignore it.
@@ -104,7 +104,7 @@ impl Bridge {
         })
     }
 
-    /// Disconnects a pod, whether its namespace is still there or not.
+    /// Disconnects a pod, even if its namespace no longer exists.
     pub(super) async fn detach(&self, id: &str) -> Result<(), Error> {
         let known = self.ready.lock().await.as_ref().map(|r| r.netlink.clone());
         let netlink = match known {
@@ -114,7 +114,7 @@ impl Bridge {
         netlink.delete(&interface(id)).await
     }
 
-    /// The bridge with the node's addresses.
+    /// Ensures that the bridge exists and has the gateway addresses.
     async fn ready(&self, ranges: &[Prefix]) -> Result<Ready, Error> {
         let mut ready = self.ready.lock().await;
         if let Some(known) = ready.as_ref().filter(|known| known.ranges == ranges)
@@ -147,10 +147,10 @@ impl Bridge {
     }
 }
 
-/// Has the kernel pass packets on between pods and the world.
+/// Enables IP forwarding and bridge netfilter.
 async fn forward(ranges: &[Prefix]) -> Result<(), Error> {
     if !Path::new(BRIDGE_RULES[0]).exists() {
-        // A kernel that has it built in needs no program, and who has neither gets no services on one node.
+        // Best effort: the module may be built in. Without it, Services fail between pods of one node.
         let loaded = tokio::process::Command::new("modprobe")
             .arg("br_netfilter")
             .stdin(Stdio::null())
@@ -182,7 +182,7 @@ pub(super) fn enable_forwarding(ranges: &[Prefix]) -> Result<(), Error> {
     Ok(())
 }
 
-/// The name of the node's end of a pod's pair. Sandboxes have random ids, so a part is enough.
+/// The name of the host end of a pod's veth pair. Sandbox IDs are random, so a part suffices.
 pub(super) fn interface(id: &str) -> String {
     use sha2::Digest as _;
     let hash = sha2::Sha256::digest(id.as_bytes());
@@ -190,7 +190,7 @@ pub(super) fn interface(id: &str) -> String {
     format!("veth{number:08x}")
 }
 
-/// A hardware address that nobody sells, made of an address.
+/// A locally administered MAC address, derived from an IP address.
 fn hardware(address: IpAddr) -> [u8; 6] {
     let [a, b, c, d] = match address {
         IpAddr::V4(address) => address.octets(),

@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use super::{Error, Mode, NO_CNI, Pod, Settings, netns};
 use config::{List, kind};
 
-/// The version that brought the commands `STATUS` and `GC`.
+/// The CNI version that introduced `STATUS` and `GC`.
 const STATUS_SINCE: &str = "1.1.0";
 /// How long the result of CNI `STATUS` is cached.
 const STATUS_TTL: Duration = Duration::from_secs(5);
@@ -33,12 +33,12 @@ pub(super) struct Cni {
     configuration: PathBuf,
     mode: Mode,
     programs: Vec<PathBuf>,
-    /// A file for each pod that is connected.
+    /// The directory with a file for each attached pod.
     pods: PathBuf,
     status: Mutex<Option<(Instant, Result<(), String>)>>,
 }
 
-/// What a pod was connected with.
+/// The cached config and result of a pod's `ADD`.
 #[derive(Debug, Serialize, Deserialize)]
 struct Attachment {
     list: List,
@@ -58,7 +58,7 @@ impl Cni {
         })
     }
 
-    /// The configuration that counts now, if there is any.
+    /// The active CNI config, if any.
     pub(super) fn list(&self) -> Result<Option<List>, Error> {
         match config::find(&self.configuration, self.mode) {
             Ok(None) if self.mode == Mode::Cni => Err(Error::Configuration(NO_CNI.to_owned())),
@@ -75,7 +75,7 @@ impl Cni {
         mut result: Option<Value>,
     ) -> Result<Vec<IpAddr>, Error> {
         let mut kept = Attachment { list, result: None };
-        // Before anything happens, so that whatever happens can be undone.
+        // Persisted first, so that a partial setup can be torn down.
         self.keep(&pod.id, &kept)?;
         if let Some(result) = &mut result {
             result["cniVersion"] = kept.list.cni_version.clone().into();
@@ -102,7 +102,7 @@ impl Cni {
         let kept: Attachment = match fs::read(&path) {
             Ok(bytes) => match serde_json::from_slice(&bytes) {
                 Ok(kept) => kept,
-                // Torn by a loss of power, which has taken the pod as well.
+                // Truncated by a power loss, which has also destroyed the pod.
                 Err(_) => return self.forget(&pod.id).map(|()| true),
             },
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -125,7 +125,7 @@ impl Cni {
         Ok(true)
     }
 
-    /// Has plugins free what belongs to none of these pods.
+    /// Makes the plugins release the resources of all other pods.
     pub(super) async fn collect(&self, alive: &[String]) -> Result<(), Error> {
         let Ok(Some(list)) = self.list() else {
             return Ok(());
@@ -146,7 +146,7 @@ impl Cni {
         Ok(())
     }
 
-    /// The ids of all pods that are connected.
+    /// The IDs of all attached pods.
     pub(super) fn pods(&self) -> Vec<String> {
         let files = fs::read_dir(&self.pods).into_iter().flatten();
         let names = files.filter_map(|file| file.ok()?.file_name().into_string().ok());

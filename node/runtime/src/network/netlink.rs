@@ -27,20 +27,20 @@ pub(super) struct Netlink {
     handle: Handle,
 }
 
-/// The ends of a pair of interfaces, one of them in another namespace.
+/// A veth pair with one end in another namespace.
 pub(super) struct Pair<'a> {
     pub(super) outside: &'a str,
     pub(super) inside: &'a str,
     pub(super) hardware: [u8; 6],
     pub(super) namespace: &'a File,
-    /// The bridge that the outer end belongs to.
+    /// The index of the bridge for the host end.
     pub(super) bridge: u32,
     pub(super) mtu: Option<u32>,
 }
 
-/// Opens a connection on a new thread, which drives it until its last handle is dropped. The kernel carries out a
-/// request within `send`, and takes tens of milliseconds to delete a link. On a worker thread, that would stall an API
-/// server in the same process.
+/// Opens a connection on a new thread, which drives it until its last handle is dropped. The kernel executes a request
+/// within `send`, and takes tens of milliseconds to delete a link. On a worker thread, that would stall an API server
+/// in the same process.
 fn connect(
     namespace: Option<File>,
     reply: impl FnOnce(io::Result<Handle>) + Send + 'static,
@@ -112,8 +112,8 @@ impl Netlink {
     }
 
     pub(super) async fn make_bridge(&self, name: &str, hardware: [u8; 6]) -> Result<u32, Error> {
-        // A bridge without an address of its own takes those of its ports in turn, and is lost to its neighbours
-        // each time.
+        // Without a fixed MAC, a bridge inherits one from its ports, and each change breaks its neighbours' ARP
+        // entries.
         let bridge = LinkBridge::new(name).address(hardware.to_vec()).build();
         match self.handle.link().add(bridge).execute().await {
             Ok(()) => {}
@@ -123,7 +123,7 @@ impl Netlink {
         self.up(name).await
     }
 
-    /// The inner end is still down: it cannot go up before the outer one exists.
+    /// Creates a veth pair. The pod's end stays down: it cannot go up before the host end exists.
     pub(super) async fn make_pair(&self, pair: &Pair<'_>) -> Result<(), Error> {
         let mut inside = LinkMessageBuilder::<LinkUnspec>::new()
             .name(pair.inside)
@@ -141,13 +141,13 @@ impl Netlink {
         made.map_err(|error| failed("create", pair.outside, error))?;
         let index = self.index(pair.outside).await?;
         let index = index.ok_or_else(|| Error::Gone(pair.outside.to_owned()))?;
-        // A pod that calls a service may be sent to itself.
+        // Hairpin mode: a Service may route a pod to itself.
         let port = LinkBridgePort::new(index).hairpin(true).build();
         let set = self.handle.link().set_port(port).execute().await;
         set.map_err(|error| failed("set hairpin mode of", pair.outside, error))
     }
 
-    /// Deletes an interface, if it is there.
+    /// Deletes an interface if it exists.
     pub(super) async fn delete(&self, name: &str) -> Result<(), Error> {
         let Some(index) = self.index(name).await? else {
             return Ok(());
@@ -168,7 +168,7 @@ impl Netlink {
         Ok(index)
     }
 
-    /// Gives an interface an address, if it does not have it. It can be used at once.
+    /// Adds an address to an interface, unless it has it. It is usable immediately.
     pub(super) async fn add_address(
         &self,
         index: u32,
@@ -177,7 +177,7 @@ impl Netlink {
     ) -> Result<(), Error> {
         let mut request = self.handle.address().add(index, address, prefix);
         if address.is_ipv6() {
-            // Nobody else can have it, so there is no need to wait for an objection.
+            // The address is unique, so skip duplicate address detection.
             request.message_mut().header.flags |= AddressHeaderFlags::Nodad;
         }
         match request.execute().await {
@@ -188,7 +188,7 @@ impl Netlink {
         }
     }
 
-    /// Takes all addresses from an interface but these, and but those that the kernel gave it.
+    /// Removes an interface's addresses, except these and those that the kernel assigned.
     pub(super) async fn keep_addresses(&self, index: u32, keep: &[IpAddr]) -> Result<(), Error> {
         let listed = self.handle.address().get().execute();
         let listed: Vec<_> = listed
@@ -215,7 +215,7 @@ impl Netlink {
         Ok(())
     }
 
-    /// Sends all that has no better way to this gateway.
+    /// Adds a default route through this gateway.
     pub(super) async fn add_default_route(&self, index: u32, gateway: IpAddr) -> Result<(), Error> {
         let routes = self.handle.route();
         let added = match gateway {
@@ -236,7 +236,7 @@ impl Netlink {
         }
     }
 
-    /// The smallest packet size of the interfaces that lead out of this machine, or none without any.
+    /// The smallest MTU of the interfaces with a default route, if any.
     pub(super) async fn mtu_of_default_route(&self) -> Option<u32> {
         use rtnetlink::packet_route::route::RouteAttribute;
         let all = RouteMessageBuilder::<Ipv4Addr>::new().build();
@@ -269,7 +269,7 @@ impl Netlink {
     }
 }
 
-/// Writes a setting of the kernel, unless it stands like that already or does not exist.
+/// Sets a sysctl, unless it has that value or does not exist.
 pub(super) fn set(path: &Path, value: &str) -> io::Result<()> {
     match fs::read_to_string(path) {
         Ok(current) if current.trim() == value => Ok(()),

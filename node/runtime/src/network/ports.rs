@@ -23,29 +23,28 @@ use nftables::{
 use super::netlink::set;
 use super::{Port, Protocol};
 
-/// Ports at all addresses of the node.
+/// The map of host ports without a host IP.
 const ANYWHERE: &str = "host-ports";
-/// Ports at one of them.
+/// The map of host ports with a host IP.
 const SOMEWHERE: &str = "host-ports-at";
-/// The bit of a packet's mark that says: this may come back to where it came from, or from a loopback address.
-/// kube-proxy has another one.
+/// The mark bit for possible hairpin traffic and traffic from loopback. It differs from kube-proxy's.
 const BACK: u32 = 0x2000;
-/// Before connections are known: answers to loopback addresses still go to the bridge's here.
+/// The priority before conntrack, where replies to loopback clients are still addressed to the bridge.
 const RAW: i32 = -300;
 
-/// All that the rules follow from.
+/// The inputs of the nftables rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Rules {
     pub(super) bridge: String,
-    /// Pods of this node.
+    /// The node's pod CIDRs.
     pub(super) pods: Vec<Prefix>,
-    /// Pods of all nodes, if that is known.
+    /// The cluster CIDRs, if known.
     pub(super) cluster: Vec<Prefix>,
-    /// By where they are asked for: address (unspecified if any will do), number of the protocol, port.
+    /// By host IP (unspecified for any), protocol number and host port.
     pub(super) ports: BTreeMap<(IpAddr, u8, u16), (IpAddr, u16)>,
 }
 
-/// The number of a protocol.
+/// The IP protocol number.
 pub(super) fn number(protocol: Protocol) -> u8 {
     match protocol {
         Protocol::Tcp => nftables::TCP,
@@ -55,7 +54,7 @@ pub(super) fn number(protocol: Protocol) -> u8 {
 }
 
 impl Rules {
-    /// Has ports lead to a pod with these addresses. Who asks first has a port.
+    /// Maps host ports to a pod with these addresses. In a conflict the first pod wins.
     pub(super) fn add(&mut self, addresses: &[IpAddr], ports: &[Port]) {
         for port in ports.iter().filter(|port| port.host_port != 0) {
             for address in addresses {
@@ -72,10 +71,10 @@ impl Rules {
         }
     }
 
-    /// Has the kernel follow these rules.
+    /// Applies the rules to the kernel.
     pub(super) fn apply(&self) -> Result<(), nftables::Error> {
         nftables::apply(&self.batch())?;
-        // Only with the guard may pods be told of loopback addresses, and only with ports need they be.
+        // `route_localnet` is safe only after the guard rule is applied, and needed only with host ports.
         let lead = self.ports.values().any(|(address, _)| address.is_ipv4());
         let path = format!("/proc/sys/net/ipv4/conf/{}/route_localnet", self.bridge);
         if let Err(error) = set(Path::new(&path), if lead { "1" } else { "0" }) {
@@ -84,7 +83,7 @@ impl Rules {
         Ok(())
     }
 
-    /// Whether the tables are still there: others may have cleared all that the kernel had.
+    /// Whether the tables still exist: another program may have flushed the ruleset.
     pub(super) fn hold(&self) -> Result<bool, nftables::Error> {
         for pods in &self.pods {
             let family = if pods.is_ipv6() {
@@ -99,7 +98,7 @@ impl Rules {
         Ok(true)
     }
 
-    /// One transaction that leaves these rules and no others in the tables.
+    /// A transaction that replaces the tables with these rules.
     pub(super) fn batch(&self) -> Batch {
         let mut batch = Batch::default();
         for (family, ipv6) in [(Family::Ip, false), (Family::Ip6, true)] {
@@ -209,8 +208,8 @@ impl Rules {
     }
 }
 
-/// Has the kernel forget where datagrams to these ports went before. Those of one client are a connection to it, which
-/// does not end while they keep coming, and follows no new rule.
+/// Deletes the UDP conntrack entries of these ports. An entry does not expire while its client keeps sending, and
+/// ignores new rules.
 pub(super) fn forget(ports: &[Port]) -> Result<(), nftables::Error> {
     let datagrams = ports.iter().filter(|port| port.protocol == Protocol::Udp);
     let asked: Vec<u16> = datagrams.map(|port| port.host_port).collect();

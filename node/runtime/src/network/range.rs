@@ -7,13 +7,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nftables::Prefix;
 
-/// The node's own address on the bridge, which pods send everything to.
+/// The bridge's address, which is the pods' gateway.
 pub(crate) fn gateway(range: &Prefix) -> IpAddr {
     address(number(range.address()) + 1, range.is_ipv6())
 }
 
-/// The first address for a pod that is not taken, searched from behind `after`, so that one that has just become
-/// free rests for as long as possible.
+/// The next free pod IP after `after`. Round-robin allocation delays the reuse of released addresses.
 pub(crate) fn next(
     range: &Prefix,
     after: Option<IpAddr>,
@@ -23,7 +22,7 @@ pub(crate) fn next(
     let width = if range.is_ipv6() { 128 } else { 32 };
     let size = 1_u128.checked_shl(width - u32::from(range.length()));
     let last = size.map_or(u128::MAX, |size| size - 1);
-    // The last one of IPv4 is for broadcasts.
+    // The last IPv4 address is the broadcast address.
     let last = if range.is_ipv6() {
         last
     } else {

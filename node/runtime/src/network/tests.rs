@@ -1,5 +1,5 @@
-//! Pods without containers: network namespaces that processes of the test hold. The node is one as well, so that
-//! nothing of this machine changes. Root is needed.
+//! Tests of the pod network. Pods and the node are network namespaces held by child processes, so the host is
+//! unchanged. They need root.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -14,7 +14,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use super::netlink::Netlink;
 use super::{Network, Pod, Port, Protocol, Settings};
 
-/// A network namespace, for as long as this lives.
+/// A network namespace that is deleted on drop.
 struct Namespace(Child);
 
 impl Namespace {
@@ -44,7 +44,7 @@ impl Drop for Namespace {
     }
 }
 
-/// Runs something in a namespace.
+/// Runs a closure in a network namespace.
 fn within<T: Send + 'static>(path: &Path, work: impl FnOnce() -> T + Send + 'static) -> T {
     let namespace = File::open(path).unwrap();
     let thread = std::thread::spawn(move || {
@@ -54,7 +54,7 @@ fn within<T: Send + 'static>(path: &Path, work: impl FnOnce() -> T + Send + 'sta
     thread.join().unwrap()
 }
 
-/// Runs a test on a node of its own.
+/// Runs a test in a new network namespace, which acts as the node.
 fn on_node<F: Future<Output = ()>>(test: impl FnOnce() -> F + Send + 'static) {
     let node = Namespace::new();
     within(&node.path(), || {
@@ -70,14 +70,14 @@ fn on_node<F: Future<Output = ()>>(test: impl FnOnce() -> F + Send + 'static) {
     });
 }
 
-/// Whom a server sees that is called from another namespace, or none if the call does not arrive.
+/// Connects from one namespace to another, and returns the source IP that the server sees; `None` if it fails.
 fn caller(from: &Path, target: &str, server: &Path) -> Option<String> {
     let listener = within(server, || TcpListener::bind("[::]:80").unwrap());
     listener.set_nonblocking(true).unwrap();
     let target: SocketAddr = target.parse().unwrap();
     let call = move || TcpStream::connect_timeout(&target, Duration::from_secs(3));
     let stream = within(from, call).ok();
-    // The connection stands, so it is there.
+    // The connection is established, so `accept` does not block.
     let caller = stream.as_ref().map(|_| listener.accept().unwrap().1);
     // Closing would not free the port while a child that another test has forked holds a copy of the descriptor.
     rustix::net::shutdown(&listener, rustix::net::Shutdown::Read).unwrap();
@@ -135,7 +135,7 @@ fn pods_reach_each_other_and_the_node() {
         assert_eq!(call(&one.path(), "10.99.7.1:80", &node), "10.99.7.2");
         assert_eq!(call(&one.path(), "[fd99::1]:80", &node), "fd99::2");
 
-        // Once more is once.
+        // Attaching is idempotent.
         assert_eq!(network.attach(&pod("one", &one)).await.unwrap(), first);
         assert_eq!(call(&two.path(), "10.99.7.2:80", &one.path()), "10.99.7.3");
     });
@@ -161,7 +161,7 @@ fn another_process_goes_on_where_one_stopped() {
         let caller = caller(&namespaces[2].path(), "10.99.8.3:80", &namespaces[1].path());
         assert_eq!(caller.unwrap(), "10.99.8.4");
 
-        // Whether the pod is still there or not, and how often does not matter.
+        // Detaching is idempotent, and works without the pod's namespace.
         let [_, gone, there] = namespaces;
         drop(gone);
         for _ in 0..2 {
@@ -186,7 +186,7 @@ fn another_process_goes_on_where_one_stopped() {
 fn ports_of_the_node_lead_to_pods_and_pods_to_the_world() {
     on_node(|| async {
         let node = Path::new(NODE);
-        // The world is a network of its own, with one machine.
+        // An external network with one host.
         let state = tempfile::tempdir().unwrap();
         let outside = Settings {
             bridge: "world".to_owned(),
@@ -210,13 +210,13 @@ fn ports_of_the_node_lead_to_pods_and_pods_to_the_world() {
         server.ports = vec![port(8080, None), port(8081, Some("192.0.2.1"))];
         network.attach(&server).await.unwrap();
 
-        // Pods are seen as the node by the world.
+        // Outgoing traffic is masqueraded.
         let call = |from: &Path, target, to: &Path| caller(from, target, to).unwrap();
         assert_eq!(
             call(&web.path(), "192.0.2.2:80", &world.path()),
             "192.0.2.1"
         );
-        // From the world, the node, another pod, and the pod itself.
+        // From the external host, the node, another pod, and the pod itself.
         for (from, target) in [
             (world.path(), "192.0.2.1:8080"),
             (world.path(), "192.0.2.1:8081"),
@@ -230,7 +230,7 @@ fn ports_of_the_node_lead_to_pods_and_pods_to_the_world() {
         }
         assert_eq!(caller(node, "10.99.9.1:8081", &web.path()), None);
 
-        // Another process forgets no port, and gives it back.
+        // After a restart, host ports are kept and can be released.
         let network = Network::open(settings(state.path())).await.unwrap();
         network.set_pod_cidr("10.99.9.0/24");
         network.attach(&pod("other", &other)).await.unwrap();

@@ -4,7 +4,7 @@ use proto::cri::{Capability, LinuxContainerSecurityContext};
 
 use crate::spec::Capabilities;
 
-/// In the kernel's order; the place is the number.
+/// Indexed by capability number.
 const NAMES: [&str; 41] = [
     "CHOWN",
     "DAC_OVERRIDE",
@@ -49,7 +49,7 @@ const NAMES: [&str; 41] = [
     "CHECKPOINT_RESTORE",
 ];
 
-/// What a container has that asks for nothing.
+/// The default capabilities.
 const DEFAULT: [&str; 14] = [
     "CHOWN",
     "DAC_OVERRIDE",
@@ -69,7 +69,7 @@ const DEFAULT: [&str; 14] = [
 
 const ALL: u64 = (1 << NAMES.len()) - 1;
 
-/// The set of one capability, with or without `CAP_`, in any case.
+/// The bit of a capability, named with or without `CAP_`, in any case.
 pub(crate) fn bit(name: &str) -> Option<u64> {
     let name = name.to_ascii_uppercase();
     let name = name.strip_prefix("CAP_").unwrap_or(&name);
@@ -86,7 +86,7 @@ pub(crate) fn names(set: u64) -> Vec<String> {
     members.map(|(_, name)| format!("CAP_{name}")).collect()
 }
 
-/// What a container may do: the default, less what is dropped, and what is added.
+/// A container's capabilities: the defaults with its `add` and `drop` lists applied.
 pub(crate) fn of(security: &LinuxContainerSecurityContext) -> Result<Capabilities, String> {
     if security.privileged {
         return Ok(Capabilities {

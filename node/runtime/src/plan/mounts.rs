@@ -67,7 +67,7 @@ pub(super) fn image_volumes(
     Ok(paths)
 }
 
-/// The namespaces that a pod shares with the machine, or does not.
+/// A sandbox's namespace options.
 pub(crate) fn namespaces(pod: &PodSandboxConfig) -> NamespaceOption {
     let context: Option<&LinuxSandboxSecurityContext> = pod
         .linux
@@ -119,7 +119,7 @@ fn usual(privileged: bool) -> Vec<Mount> {
     ]
 }
 
-/// What the pod asks for: those further down in the tree come later.
+/// The requested mounts, parents before children.
 fn asked(config: &ContainerConfig, volumes: &[Arc<Image>]) -> Vec<Mount> {
     let mut volumes = volumes.iter();
     let mut mount = |mount: &proto::cri::Mount| Mount {
@@ -152,7 +152,7 @@ fn host_source(mount: &proto::cri::Mount) -> Source {
     }
 }
 
-/// Absolute, without a slash at the end or twice in a row.
+/// Makes a path absolute, without trailing or repeated slashes.
 fn clean(path: &str) -> String {
     let parts = path
         .split('/')

@@ -139,7 +139,7 @@ fn capabilities_are_dropped_and_added() {
         plan.map(|spec| spec.process.capabilities.granted)
     };
     let bit = |name| capabilities::bit(name).unwrap();
-    // What Docker and containerd grant too.
+    // The defaults of Docker and containerd.
     assert_eq!(granted(&[], &[]), Ok(0xa804_25fb));
     assert_eq!(granted(&["NET_BIND_SERVICE"], &["ALL"]), Ok(1 << 10));
     assert_eq!(

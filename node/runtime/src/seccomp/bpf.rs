@@ -41,7 +41,7 @@ pub(super) struct Case {
     pub(super) action: u32,
 }
 
-/// What happens to the calls of one ABI.
+/// The actions for the system calls of one ABI.
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) architecture: Architecture,

@@ -86,7 +86,7 @@ const BY_CAPABILITY: [(&str, &str); 14] = [
 /// The sockets of the kernel's ciphers and of virtual machines.
 pub(super) const DENIED_FAMILIES: [i32; 2] = [libc::AF_ALG, libc::AF_VSOCK];
 
-/// Flags of `clone` that make namespaces.
+/// The `clone` flags that create namespaces.
 const NAMESPACES: u64 = 0x7e02_0000;
 
 /// The profile for a container with these capabilities.
@@ -101,7 +101,7 @@ pub(super) fn profile(granted: u64) -> Profile {
     if !has("SYS_ADMIN") {
         let no_namespaces = condition("SCMP_CMP_MASKED_EQ", NAMESPACES);
         syscalls.push(allow("clone", Some(no_namespaces)));
-        // Its flags cannot be looked at; C libraries fall back to `clone` if it is not there.
+        // seccomp cannot inspect its flags; on `ENOSYS`, C libraries fall back to `clone`.
         syscalls.push(Rule {
             names: vec!["clone3".to_owned()],
             action: "SCMP_ACT_ERRNO".to_owned(),

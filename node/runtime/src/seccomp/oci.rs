@@ -18,7 +18,7 @@ const NOT_IMPLEMENTED: &str = "SCMP_ACT_TRACE";
 /// The kernel has fewer address families.
 const FAMILIES: i32 = 64;
 
-/// The profile that a container asks for, as `linux.seccomp` of its configuration.
+/// A container's requested profile, as `linux.seccomp` of its OCI config.
 ///
 /// # Errors
 ///

@@ -22,7 +22,7 @@ use crate::spec::Spec;
 const START_ERROR: i32 = 128;
 
 impl Runtime {
-    /// Makes a container; nothing runs yet.
+    /// Creates a container without starting it.
     pub(super) fn create_container(
         &self,
         pod: &str,
@@ -117,7 +117,7 @@ impl Runtime {
         let pod = self.pod(&record.pod)?.record.lock().clone();
         match self.launch(&container, &record, &pod).await {
             Ok(running) => {
-                // A program that ended at once has already been noted.
+                // A program that exited immediately may already be recorded as exited.
                 container.state.send_if_modified(|state| {
                     let created = matches!(state, State::Created);
                     if created {
@@ -201,7 +201,7 @@ impl Runtime {
         started.map_err(|error| Error::failed(explain(error)))
     }
 
-    /// Looks up what decides about a container, and makes its control group.
+    /// Builds a container's spec, and creates its cgroup.
     fn spec(
         &self,
         container: &Container,
@@ -213,7 +213,7 @@ impl Runtime {
         let image = image.ok_or_else(|| Error::not_found("image", &record.image))?;
         let devices = devices::all(&record.config, security.privileged)?;
         for mount in &record.config.mounts {
-            // What is missing on the host becomes a directory, as it always has.
+            // A missing host path is created as a directory, as in other runtimes.
             if !mount.host_path.is_empty() && !Path::new(&mount.host_path).exists() {
                 mode::create_directories(Path::new(&mount.host_path))?;
             }
@@ -291,12 +291,12 @@ fn apparmor_profile(pod: &store::Pod, config: &ContainerConfig) -> Result<Option
     Ok(profile)
 }
 
-/// The control group of a container.
+/// A container's cgroup path.
 pub(super) fn group(pod: &store::Pod, id: &str) -> String {
     format!("{}/{id}", pod::parent(&pod.config))
 }
 
-/// What is not set stays as it was.
+/// Merges a resource update; unset fields keep their values.
 fn merge(now: LinuxContainerResources, wanted: LinuxContainerResources) -> LinuxContainerResources {
     let number = |now: i64, wanted: i64| if wanted == 0 { now } else { wanted };
     let text = |now: String, wanted: String| if wanted.is_empty() { now } else { wanted };

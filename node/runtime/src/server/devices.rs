@@ -21,7 +21,7 @@ const USUAL: [(&str, u32, u32); 6] = [
     ("/dev/tty", 5, 0),
 ];
 
-/// What a privileged container does not take from the host, since it has its own.
+/// The host's `/dev` entries that a privileged container does not get, since it has its own.
 const OWN: [&str; 8] = [
     "pts",
     "shm",
@@ -33,7 +33,7 @@ const OWN: [&str; 8] = [
     "console",
 ];
 
-/// Those that a container gets: the usual ones, what it asks for, and all if it is privileged.
+/// A container's devices: the defaults, the requested ones, and all of the host's if it is privileged.
 pub(super) fn all(config: &ContainerConfig, privileged: bool) -> io::Result<Vec<Device>> {
     let mut devices = Vec::new();
     if privileged {
@@ -93,7 +93,7 @@ pub(super) fn confine(spec: &mut Spec, privileged: bool) -> io::Result<()> {
     }
 }
 
-/// A device file; none if it is something else.
+/// Describes a device node; `None` for any other file.
 fn read(host: &Path, path: &str, access: &str) -> io::Result<Option<Device>> {
     let found = fs::metadata(host)?;
     let kind = rustix::fs::FileType::from_raw_mode(found.mode());

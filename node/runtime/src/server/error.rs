@@ -4,7 +4,7 @@ use tonic::{Code, Status};
 
 use super::shim;
 
-/// An error with its code.
+/// An error with its gRPC code.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
 pub(crate) struct Error {
@@ -13,7 +13,7 @@ pub(crate) struct Error {
 }
 
 impl Error {
-    /// In containerd's words, which some tools look for.
+    /// With containerd's message, which some tools match.
     pub(super) fn not_found(kind: &str, id: &str) -> Self {
         Self {
             code: Code::NotFound,

@@ -21,7 +21,7 @@ impl Runtime {
                 .map(|one| self.container_status(one))
                 .collect(),
         };
-        // Whoever listened may have gone just now.
+        // The last subscriber may just have disconnected.
         let _ = self.events.send(event);
     }
 }

@@ -11,17 +11,17 @@ use super::{Error, Runtime, State, shim};
 use crate::message::{Ended, Kill, Request, Started};
 use crate::stream::Stream;
 
-/// What is kept of each output of a command; the rest is read and forgotten.
+/// The limit on each output stream of a command; the rest is discarded.
 const OUTPUT_MAX: usize = 16 << 20;
 
-/// How long the output of a command is waited for that has ended, if others still hold it.
+/// How long to drain the output of an exited command, if other processes keep it open.
 pub(super) const DRAIN_MAX: Duration = Duration::from_secs(10);
 
 /// The same for probes and hooks. It does not count towards their timeout.
 const SYNC_DRAIN_MAX: Duration = Duration::from_secs(1);
 
 impl Runtime {
-    /// Runs a command and returns what it has written.
+    /// Runs a command and returns its output.
     pub(super) async fn exec_sync(
         &self,
         request: ExecSyncRequest,
@@ -90,7 +90,7 @@ impl Runtime {
         })
     }
 
-    /// The full ids of a container that runs, and of its pod.
+    /// The full IDs of a running container and its pod.
     pub(super) fn running(&self, id: &str) -> Result<(String, String), Error> {
         let container = self.container(id)?;
         let record = container.record.lock();
@@ -102,7 +102,7 @@ impl Runtime {
     }
 }
 
-/// A pipe: what is read here, and the end for a program.
+/// Creates a pipe: the server's read end, and the process's write end.
 fn pipe() -> Result<(Stream, OwnedFd), Error> {
     let (read, write) = pipe_with(PipeFlags::CLOEXEC).map_err(std::io::Error::from)?;
     Ok((Stream::new(read)?, write))

@@ -9,7 +9,8 @@ use proto::cri::DnsConfig;
 
 use crate::mode;
 
-/// Writes them. Hosts are the machine's; a kubelet mounts its own over them where the pod has its own network.
+/// Writes the files. `hosts` is a copy of the node's; the kubelet mounts its own over it unless the pod has
+/// `hostNetwork`.
 pub(super) fn write(directory: &Path, hostname: &str, dns: Option<&DnsConfig>) -> io::Result<()> {
     mode::write(&directory.join("hostname"), format!("{hostname}\n"))?;
     let hosts = fs::read("/etc/hosts").unwrap_or_default();

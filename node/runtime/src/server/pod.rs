@@ -13,7 +13,7 @@ use crate::plan::mounts::namespaces;
 use crate::plan::users;
 
 impl Runtime {
-    /// Makes a pod, and returns its id once containers can be put into it.
+    /// Creates a sandbox, and returns its ID once it is ready.
     pub(super) async fn run_pod(
         self: &Arc<Self>,
         config: PodSandboxConfig,
@@ -68,7 +68,7 @@ impl Runtime {
     ) -> Result<(), Error> {
         let directory = self.paths.pod(&record.id);
         fs::create_dir_all(&directory)?;
-        // A server that starts anew after a crash finds this, and cleans up.
+        // After a crash, the next server finds this record and cleans up.
         store::write(&directory, record)?;
         let parent = self.tree.group(parent(&record.config));
         record.owns_group = !parent.iter().all(|group| group.directory.exists());
@@ -111,7 +111,7 @@ impl Runtime {
         Ok(())
     }
 
-    /// Takes back whatever there is of a pod that was not finished.
+    /// Rolls back a partly created sandbox.
     pub(super) async fn unmake_pod(&self, record: &store::Pod) {
         let state = self.paths.state(&record.id);
         if namespaces(&record.config).network() != NamespaceMode::Node
@@ -147,7 +147,7 @@ pub(super) fn supports_user_namespaces() -> bool {
     numbers.ge([6, 3]) && limit.is_ok_and(|limit| limit.trim() != "0")
 }
 
-/// The group of control groups that a pod's containers are in.
+/// The parent cgroup of a pod's containers.
 pub(super) fn parent(config: &PodSandboxConfig) -> &str {
     let linux = config.linux.as_ref();
     let parent = linux.map_or("", |linux| linux.cgroup_parent.as_str());
@@ -157,7 +157,7 @@ pub(super) fn parent(config: &PodSandboxConfig) -> &str {
     }
 }
 
-/// What the pod's containers call their machine.
+/// The pod's hostname.
 pub(super) fn hostname(config: &PodSandboxConfig) -> String {
     match config.hostname.is_empty() {
         true => {
@@ -168,7 +168,7 @@ pub(super) fn hostname(config: &PodSandboxConfig) -> String {
     }
 }
 
-/// The pod as the network knows it.
+/// The inputs of the pod's network setup.
 pub(super) fn network_of(record: &store::Pod) -> network::Pod {
     let metadata = record.config.metadata.clone().unwrap_or_default();
     let port = |mapping: &proto::cri::PortMapping| {

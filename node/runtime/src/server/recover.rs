@@ -25,7 +25,7 @@ fn unknown_end() -> End {
 }
 
 impl Runtime {
-    /// Reads all pods and containers, and listens to the shims that are still there.
+    /// Loads all pods and containers, and reconnects to the running shims.
     pub(super) async fn recover(self: &Arc<Self>) -> Result<(), Error> {
         self.paths.make_private()?;
         let (pods, containers) = self.paths.read()?;
@@ -55,14 +55,14 @@ impl Runtime {
             }
             result => result?,
         }
-        // What cannot be removed now can be the next time.
+        // The next collection retries.
         if let Err(error) = self.images.collect().await {
             tracing::warn!(%error, "failed to garbage collect unused layers");
         }
         for record in pods {
             let id = record.id.clone();
             if !record.ready && self.containers_of(&id).is_empty() && record.shim == 0 {
-                // Its making was interrupted.
+                // Its creation was interrupted.
                 self.unmake_pod(&record).await;
                 continue;
             }
@@ -116,7 +116,7 @@ impl Runtime {
         if channel.receive::<Done>().await?.is_none() {
             return Err(Error::failed("shim is not responding"));
         }
-        // From here on nothing is missed; before, something may have been.
+        // Catch up on the exits from before the subscription.
         self.settle(pod);
         self.settle_unrecorded(pod, "").await;
         let (runtime, pod) = (self.clone(), pod.to_owned());
@@ -130,7 +130,7 @@ impl Runtime {
         Ok(())
     }
 
-    /// Notes which containers of a pod have ended.
+    /// Records which containers of a pod have exited.
     fn settle(&self, pod: &str) {
         for container in self.containers_of(pod) {
             if matches!(*container.state.borrow(), State::Ended(..)) {
@@ -203,9 +203,9 @@ impl Runtime {
             crate::cgroup::remove(&groups).await;
             self.record_exit(&container, Some(running), unknown_end());
         }
-        // Whoever stops the pod notes that it has been.
+        // Wait for a concurrent stop, which updates the record itself.
         let _busy = found.busy.lock().await;
-        // The number may belong to another process soon.
+        // The PID may be reused.
         found.record.lock().shim = 0;
         let ready = std::mem::take(&mut found.record.lock().ready);
         if !ready {

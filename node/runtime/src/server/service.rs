@@ -234,7 +234,7 @@ impl RuntimeService for Service {
             }),
         });
         let runtime = self.0.clone();
-        // One that has gone meanwhile is left out.
+        // Skip containers that were removed meanwhile.
         let stats = move || {
             let stats = containers.iter().filter_map(|one| {
                 let container = runtime.container(&one.id).ok()?;
@@ -341,7 +341,7 @@ impl RuntimeService for Service {
     ) -> Answer<Self::GetContainerEventsStream> {
         let events = BroadcastStream::new(self.0.events.subscribe());
         let events = events.map(|event| {
-            // Whoever misses some starts anew, and lists everything first.
+            // A subscriber that lags must reconnect and relist.
             event.map_err(|error| Status::data_loss(error.to_string()))
         });
         answer(events.take_until(self.1.clone().cancelled_owned()).boxed())
@@ -378,7 +378,7 @@ impl RuntimeService for Service {
     }
 }
 
-/// Walks through files on a thread that may take its time.
+/// Collects stats on a blocking thread.
 async fn measure<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Status> {
@@ -386,7 +386,7 @@ async fn measure<T: Send + 'static>(
     done.map_err(|error| Status::internal(error.to_string()))
 }
 
-/// Carries it through even if the caller goes away in the midst of it, so that nothing is left half made.
+/// Runs a call to completion even if the client cancels it, so that no partial state remains.
 async fn finish<T: Send + 'static>(
     work: impl Future<Output = Result<T, Error>> + Send + 'static,
 ) -> Result<T, Status> {

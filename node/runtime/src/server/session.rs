@@ -19,7 +19,7 @@ use crate::stream::{Size, Stream};
 /// How long an attached client that has ended its input still gets output, so that it sees the response.
 const ATTACH_LINGER: Duration = Duration::from_millis(500);
 
-/// The ends of pipes that stay here, and those for the container.
+/// The server's and the container's ends of the stdio pipes.
 #[derive(Default)]
 struct Pipes {
     input: Option<Stream>,
@@ -29,7 +29,7 @@ struct Pipes {
 }
 
 impl Runtime {
-    /// Runs a command until it ends.
+    /// Runs an exec session until the command exits.
     pub(super) async fn exec_session(
         self: Arc<Self>,
         wanted: ExecRequest,
@@ -96,7 +96,7 @@ impl Runtime {
         let (reading, writing) = writing;
         let ended = channel.receive::<Ended>().await?;
         for one in writing {
-            // What the command has left running may hold its output for as long as it likes.
+            // Background processes may keep the output open indefinitely.
             let _ = tokio::time::timeout(super::exec::DRAIN_MAX, one).await;
         }
         reading.abort();
@@ -223,7 +223,7 @@ impl Runtime {
                     Err(error) => Err(error.to_string()),
                 };
                 if let Err(text) = copied {
-                    // Whoever is gone does not want to know.
+                    // The client may have disconnected.
                     let _ = forward.errors.write_all(text.as_bytes()).await;
                 }
             });
@@ -233,7 +233,7 @@ impl Runtime {
 }
 
 impl Pipes {
-    /// For a program, or to join one: only a program needs an input in any case.
+    /// Creates the pipes for an exec (`program`) or an attach. An exec always needs a stdin.
     fn new(input: bool, program: bool) -> Result<Self, Error> {
         let mut pipes = Self::default();
         let pipe = || pipe_with(PipeFlags::CLOEXEC).map_err(io::Error::from);
@@ -269,7 +269,7 @@ async fn connect(state: &std::path::Path, port: u16) -> Result<tokio::net::TcpSt
     }
 }
 
-/// Carries what a client types to a terminal, and the size of its own.
+/// Forwards a client's input and resize events to a terminal.
 async fn terminal(stdin: Option<Reader>, mut sizes: Sizes, master: Arc<Stream>) {
     let resizing = async {
         while let Some(size) = sizes.next().await {

@@ -27,9 +27,9 @@ pub(crate) enum Error {
     Refused(String),
 }
 
-/// Starts the shim of a pod, and returns its process once the pod's namespaces are there.
+/// Starts a pod's shim, and returns its PID once the pod's namespaces exist.
 pub(crate) async fn start(launcher: &Launcher, pod: &Pod, pod_cgroup: &str) -> Result<i32, Error> {
-    // What is in there is nobody's business.
+    // Other users must not access the pod's state.
     let mut folder = std::fs::DirBuilder::new();
     folder.recursive(true).mode(0o700).create(&pod.state)?;
     let directory = File::open(&pod.state)?;
@@ -91,7 +91,7 @@ pub(crate) async fn call_with<T: serde::de::DeserializeOwned>(
     }
 }
 
-/// A path that is short enough for a socket, whatever the directory is called.
+/// A socket path that fits `sun_path`, however long the directory's path is.
 fn socket(directory: &File) -> PathBuf {
     format!("/proc/self/fd/{}/socket", directory.as_raw_fd()).into()
 }

@@ -92,7 +92,7 @@ impl Runtime {
 }
 
 impl Runtime {
-    /// What there is to say of a container, with the names that its image has here: containerd tells them so.
+    /// A container's status, with its image's names from the store, as containerd reports them.
     pub(super) fn container_status(&self, container: &Container) -> ContainerStatus {
         let mut status = container.status();
         let (tag, digest) = self.images.names(&status.image_id);
@@ -113,7 +113,7 @@ impl Runtime {
         status
     }
 
-    /// What tools show of a pod beside its status.
+    /// The verbose info of a sandbox's status.
     pub(super) fn pod_info(&self, id: &str) -> Result<HashMap<String, String>, Error> {
         let record = self.pod(id)?.record.lock().clone();
         let info = serde_json::json!({ "pid": record.shim, "runtimeHandler": record.handler });
@@ -122,7 +122,7 @@ impl Runtime {
 }
 
 impl Container {
-    /// What tools show of a container beside its status.
+    /// The verbose info of a container's status.
     pub(super) fn info(&self) -> HashMap<String, String> {
         let pid = match &*self.state.borrow() {
             State::Running(running) => running.pid,
@@ -212,7 +212,7 @@ fn matches(selector: &Labels, labels: &Labels) -> bool {
 
 const REAL_TIME: std::ops::RangeInclusive<i32> = 34..=64;
 
-/// The signal that asks a container to end: the pod's choice, or the image's, or `SIGTERM`.
+/// A container's stop signal: the pod's, the image's, or `SIGTERM`.
 pub(super) fn stop_signal(config: &ContainerConfig, image: &str) -> i32 {
     let wanted = match config.stop_signal() {
         Signal::RuntimeDefault => image,

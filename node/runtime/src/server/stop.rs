@@ -42,7 +42,7 @@ impl Runtime {
             let image = container.image.as_ref();
             let image = image.map_or("", |image| image.config.stop_signal.as_str());
             let wanted = super::status::stop_signal(&record.config, image);
-            // If it cannot be sent, the container has ended, or is killed below.
+            // If it cannot be sent, the container has exited, or is killed below.
             let _ = shim::call::<()>(&state, &signal(wanted, false)).await;
             if ended(Duration::from_secs(seconds)).await {
                 return Ok(());
@@ -58,7 +58,7 @@ impl Runtime {
         }
     }
 
-    /// Removes a container, and ends it before if need be.
+    /// Removes a container, killing it first if it runs.
     pub(super) async fn remove_container(&self, id: &str) -> Result<(), Error> {
         let container = match self.container(id) {
             Err(error) if error.is_not_found() => return Ok(()),
@@ -75,7 +75,7 @@ impl Runtime {
         Ok(())
     }
 
-    /// Ends all containers of a pod and gives back its network.
+    /// Kills a pod's containers and tears down its network.
     pub(super) async fn stop_pod(self: &Arc<Self>, id: &str) -> Result<(), Error> {
         let pod = match self.pod(id) {
             Err(error) if error.is_not_found() => return Ok(()),
@@ -120,7 +120,7 @@ impl Runtime {
         futures::future::try_join_all(releases).await.map(drop)
     }
 
-    /// Removes a pod with its containers, and ends them before if need be.
+    /// Removes a pod and its containers, stopping them first.
     pub(super) async fn remove_pod(self: &Arc<Self>, id: &str) -> Result<(), Error> {
         self.stop_pod(id).await?;
         let pod = match self.pod(id) {
@@ -149,7 +149,7 @@ impl Runtime {
             self.tree.remove_unified(pod::parent(&record.config));
         }
         if record.owns_group {
-            // Other pods may be in it, or not have left yet; then it stays.
+            // This fails harmlessly if other pods still use the cgroup.
             for group in self.tree.group(pod::parent(&record.config)) {
                 let _ = fs::remove_dir(group.directory);
             }
@@ -157,7 +157,7 @@ impl Runtime {
     }
 }
 
-/// Removes directories on a thread that may take its time.
+/// Removes directories on a blocking thread.
 async fn remove(directories: Vec<PathBuf>) -> Result<(), Error> {
     let remove = move || -> Result<(), Error> {
         for directory in directories {

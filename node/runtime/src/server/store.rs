@@ -14,28 +14,28 @@ use std::path::{Path, PathBuf};
 use prost::Message;
 use proto::cri::{ContainerConfig, LinuxContainerResources, PodSandboxConfig};
 
-/// A pod, as it is written.
+/// A pod's persisted record.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Pod {
     #[prost(string, tag = "1")]
     pub(crate) id: String,
-    /// Nanoseconds since 1970.
+    /// In Unix nanoseconds.
     #[prost(int64, tag = "2")]
     pub(crate) created_at: i64,
     #[prost(message, required, tag = "3")]
     pub(crate) config: PodSandboxConfig,
-    /// The address that Kubernetes calls the pod's comes first.
+    /// The pod's IPs, the primary one first.
     #[prost(string, repeated, tag = "4")]
     pub(crate) addresses: Vec<String>,
     #[prost(string, tag = "5")]
     pub(crate) handler: String,
-    /// The process of its shim.
+    /// Its shim's PID.
     #[prost(int32, tag = "6")]
     pub(crate) shim: i32,
-    /// Whether all that it needs has been made, and nothing has been taken back.
+    /// Whether setup is complete and teardown has not begun.
     #[prost(bool, tag = "7")]
     pub(crate) ready: bool,
-    /// Whether the group that holds its containers' was made here, and not by the kubelet.
+    /// Whether the runtime, rather than the kubelet, created the parent cgroup.
     #[prost(bool, tag = "8")]
     pub(crate) owns_group: bool,
     /// The [`crate::message::PROTOCOL`] of its shim.
@@ -49,14 +49,14 @@ pub(crate) struct Pod {
     pub(crate) is_gvisor: bool,
 }
 
-/// A container, as it is written.
+/// A container's persisted record.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Container {
     #[prost(string, tag = "1")]
     pub(crate) id: String,
     #[prost(string, tag = "2")]
     pub(crate) pod: String,
-    /// Nanoseconds since 1970.
+    /// In Unix nanoseconds.
     #[prost(int64, tag = "3")]
     pub(crate) created_at: i64,
     #[prost(message, required, tag = "4")]
@@ -64,10 +64,10 @@ pub(crate) struct Container {
     /// `sha256:…`.
     #[prost(string, tag = "5")]
     pub(crate) image: String,
-    /// Where its log is, whole.
+    /// The full path of its log.
     #[prost(string, tag = "6")]
     pub(crate) log: String,
-    /// The limits of now.
+    /// The current limits.
     #[prost(message, optional, tag = "7")]
     pub(crate) resources: Option<LinuxContainerResources>,
     /// The error message if it failed to start; otherwise empty.
@@ -75,7 +75,7 @@ pub(crate) struct Container {
     pub(crate) failure: String,
 }
 
-/// Where pods and containers are kept.
+/// The directories of pods and containers.
 #[derive(Clone, Debug)]
 pub(crate) struct Paths {
     pub(crate) root: PathBuf,
@@ -83,7 +83,7 @@ pub(crate) struct Paths {
 }
 
 impl Paths {
-    /// What of a pod stays.
+    /// A pod's persistent directory.
     pub(crate) fn pod(&self, id: &str) -> PathBuf {
         self.root.join("pods").join(id)
     }
@@ -113,7 +113,7 @@ impl Paths {
         })
     }
 
-    /// All pods and containers. Directories without a record are what a crash has left.
+    /// Loads all records. Directories without one are leftovers of a crash.
     pub(crate) fn read(&self) -> io::Result<(Vec<Pod>, Vec<Container>)> {
         Ok((
             read_all(&self.root.join("pods"))?,
@@ -122,7 +122,7 @@ impl Paths {
     }
 }
 
-/// Writes a record, all at once.
+/// Writes a record atomically.
 pub(crate) fn write(directory: &Path, record: &impl Message) -> io::Result<()> {
     let new = directory.join("record.new");
     let mut file = File::create(&new)?;

@@ -22,10 +22,10 @@ use tokio::net::TcpListener;
 
 use super::{Error, Runtime, now};
 
-/// How long an address is good for.
+/// How long a streaming URL is valid.
 const URL_TTL: Duration = Duration::from_secs(60);
 
-/// Addresses that have been promised and not been used yet.
+/// The maximum number of unused streaming URLs.
 const PENDING_MAX: usize = 1000;
 
 /// The exec, attach or port-forward request that a streaming URL stands for.
@@ -36,7 +36,7 @@ enum StreamRequest {
     Forward(PortForwardRequest),
 }
 
-/// All promises, and where they are kept.
+/// The streaming server's address and pending requests.
 #[derive(Debug, Default)]
 pub(super) struct Streams {
     address: OnceLock<SocketAddr>,
@@ -70,7 +70,7 @@ impl Runtime {
             .promise("portforward", StreamRequest::Forward(request))
     }
 
-    /// Keeps promises from now on.
+    /// Starts the streaming server.
     pub(crate) async fn serve_streams(self: &Arc<Self>) -> std::io::Result<()> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
@@ -171,7 +171,7 @@ impl Streams {
 }
 
 async fn serve(runtime: Arc<Runtime>, connection: tokio::net::TcpStream) {
-    // Keys are pressed one by one.
+    // Nagle's algorithm delays interactive input.
     let _ = connection.set_nodelay(true);
     let service = hyper::service::service_fn(move |request| {
         let response = runtime.answer(request);

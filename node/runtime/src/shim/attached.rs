@@ -22,13 +22,13 @@ pub(super) struct Listener {
     pub(super) errors: Option<Stream>,
 }
 
-/// Words, each with the name of their stream.
+/// Output chunks, each with the name of its stream.
 type Chunks = Vec<(&'static str, Vec<u8>)>;
 
 /// The clients attached to a container, and the output buffered for the first one.
 #[derive(Debug)]
 pub(super) struct AttachedClients {
-    /// Nothing once the program has ended.
+    /// `None` once the program has exited.
     listeners: RefCell<Option<Vec<Rc<Listener>>>>,
     /// Output that no client has received; `None` if it is not buffered, or no longer.
     backlog: RefCell<Option<Chunks>>,
@@ -81,7 +81,7 @@ impl AttachedClients {
         }
     }
 
-    /// The program has ended: closes the streams of all.
+    /// Closes all clients' streams after the program has exited.
     pub(super) fn end(&self) {
         self.listeners.take();
     }
@@ -96,7 +96,7 @@ impl AttachedClients {
         }
     }
 
-    /// Nothing is kept any more once there is nothing more.
+    /// Takes the buffered output. Buffering stops once the backlog is empty.
     fn take_backlog(&self) -> Option<Chunks> {
         let mut backlog = self.backlog.borrow_mut();
         let words = std::mem::take(backlog.as_mut()?);

@@ -17,9 +17,9 @@ use crate::init::seal::Program;
 /// The children of this process. No other code may `wait` for them.
 #[derive(Debug)]
 pub(super) struct Children {
-    /// What is started: this binary.
+    /// The executable to spawn: this binary.
     program: Program,
-    /// This process's own namespace of processes.
+    /// This process's PID namespace.
     own: File,
     waiting: RefCell<HashMap<i32, oneshot::Sender<i32>>>,
     /// The number of [`ExpectedOrphan`]s.
@@ -41,7 +41,7 @@ impl Drop for ExpectedOrphan<'_> {
     }
 }
 
-/// The namespace of processes that a child comes into.
+/// The PID namespace for a child.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum PidTarget<'a> {
     Host,
@@ -53,7 +53,7 @@ pub(super) enum PidTarget<'a> {
 #[derive(Debug)]
 pub(super) struct Child {
     pub(super) pid: i32,
-    /// Its exit code, once it has ended.
+    /// Receives its exit code.
     pub(super) ended: oneshot::Receiver<i32>,
 }
 
@@ -117,12 +117,12 @@ impl Children {
         Child { pid, ended }
     }
 
-    /// Takes note of all that have ended; orphans of containers are among them.
+    /// Reaps all exited children, including the containers' orphans.
     pub(super) fn reap(&self) {
         while let Ok(Some((pid, status))) = rustix::process::wait(WaitOptions::NOHANG) {
             let pid = pid.as_raw_nonzero().get();
             if let Some(waiting) = self.waiting.borrow_mut().remove(&pid) {
-                // Whoever asked may have gone.
+                // The waiter may have been dropped.
                 let _ = waiting.send(code(status));
             } else if self.expected.get() > 0 {
                 self.untracked.borrow_mut().insert(pid, code(status));

@@ -23,7 +23,7 @@ use crate::wire::Channel;
 /// How long the log waits for other processes that still hold the streams of an exited program.
 const DRAIN_MAX: Duration = Duration::from_secs(2);
 
-/// A container that runs.
+/// A running container.
 #[derive(Debug)]
 pub(super) struct RunningContainer {
     pub(super) id: String,
@@ -52,7 +52,7 @@ pub(super) struct Launched {
     pub(super) terminal: Option<OwnedFd>,
 }
 
-/// The ends of a container's streams that stay with the shim.
+/// The shim's ends of a container's stdio.
 struct ShimEnds {
     input: Option<OwnedFd>,
     outputs: Vec<(OwnedFd, &'static str)>,
@@ -130,7 +130,7 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
         state.end = Some(finish(&shim, &live, code, alone, pumps).await);
         record(&shim, &state);
         shim.containers.borrow_mut().remove(&container.id);
-        // Nobody may be watching.
+        // There may be no subscriber.
         let _ = shim.ends.send(container.id);
     });
     Ok(running)
@@ -191,7 +191,7 @@ async fn finish(
     mut pumps: tokio::task::JoinSet<()>,
 ) -> End {
     if !alone {
-        // The first process of a namespace takes all others with it; here it was another's.
+        // It was not PID 1 of its namespace, so the kernel has not killed the other processes.
         crate::cgroup::kill(&live.groups).await;
     }
     let mut out_of_memory = crate::cgroup::out_of_memory(&live.groups);
@@ -211,7 +211,7 @@ async fn finish(
     end
 }
 
-/// Starts a process and waits until its program runs, or does not.
+/// Spawns init, and waits until it has executed the program or failed.
 pub(super) async fn launch(
     shim: &Shim,
     task: &Task,
@@ -240,7 +240,7 @@ pub(super) async fn launch(
         Some((Answer::Failed(text), _)) => Err(text),
         Some((Answer::Ready(user), mut beside)) => match channel.receive().await? {
             Some((Answer::Failed(text), _)) => Err(text),
-            // The socket has been closed by the program's start.
+            // `exec` has closed the socket.
             _ => Ok((user, beside.pop())),
         },
     };
@@ -307,7 +307,7 @@ impl RunningContainer {
         }
     }
 
-    /// Carries what the program writes to its log, and to those attached.
+    /// Copies the program's output to its log and to attached clients.
     async fn pump(self: Rc<Self>, stream: Rc<Stream>, name: &'static str) {
         let mut buffer = vec![0; 16 << 10];
         let mut lines = Lines::new(name);

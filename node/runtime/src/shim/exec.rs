@@ -68,7 +68,7 @@ pub(super) async fn exec(
                     None => kill_with_children(child.pid),
                 }
             }
-            // A server that is gone leaves the process to its fate.
+            // If the server disconnects, the process keeps running.
             ended.await
         }
     };
@@ -103,7 +103,7 @@ async fn enter(
     launch(shim, &task, &beside, PidTarget::Existing(namespace.as_fd())).await
 }
 
-/// Joins the streams of a container with pipes: one to read from, if there is input, and two to write to.
+/// Attaches pipes to a container's stdio: stdin, if requested, then stdout and stderr.
 pub(super) async fn attach(
     live: Option<Rc<RunningContainer>>,
     connection: &Channel,

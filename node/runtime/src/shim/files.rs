@@ -12,27 +12,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::message::Running;
 
-/// How a container ended.
+/// A container's exit record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct End {
     pub(crate) code: i32,
-    /// Nanoseconds since 1970.
+    /// The exit time, in Unix nanoseconds.
     pub(crate) at: i64,
-    /// Whether the kernel killed a process of it for want of memory.
+    /// Whether one of its processes was OOM-killed.
     pub(crate) out_of_memory: bool,
 }
 
-/// Notes that it runs.
+/// Records a container's start.
 pub(crate) fn started(directory: &Path, running: &Running) -> io::Result<()> {
     write(&directory.join("started"), running, false)
 }
 
-/// Notes that it has ended.
+/// Records a container's exit.
 pub(crate) fn ended(directory: &Path, end: &End) -> io::Result<()> {
     write(&directory.join("ended"), end, true)
 }
 
-/// What was noted, if anything.
+/// Reads the start and exit records.
 pub(crate) fn read(directory: &Path) -> (Option<Running>, Option<End>) {
     (
         read_one(&directory.join("started")),

@@ -12,10 +12,10 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 
-/// A longer line is cut into pieces.
+/// A longer line is split into partial lines.
 const LINE_MAX: usize = 16 << 10;
 
-/// Where the lines go.
+/// A container's log file.
 #[derive(Debug)]
 pub(super) struct Log {
     path: PathBuf,
@@ -33,7 +33,7 @@ impl Log {
         })
     }
 
-    /// Goes on in a new file, since the old one has been moved away.
+    /// Reopens the log after a rotation.
     pub(super) fn reopen(&mut self) -> io::Result<()> {
         self.file = open(&self.path)?;
         Ok(())
@@ -70,11 +70,11 @@ fn open(path: &PathBuf) -> io::Result<File> {
     options.append(true).create(true).mode(0o640).open(path)
 }
 
-/// Makes lines of the log of what a program writes.
+/// Formats a program's output as CRI log lines.
 #[derive(Debug)]
 pub(super) struct Lines {
     stream: &'static str,
-    /// The beginning of a line whose end has not come yet.
+    /// The buffered incomplete line.
     rest: Vec<u8>,
 }
 
@@ -87,7 +87,7 @@ impl Lines {
         }
     }
 
-    /// The lines that are whole now, or too long.
+    /// Adds output, and returns the lines that are now complete or too long.
     pub(super) fn add(&mut self, mut bytes: &[u8], now: Timestamp) -> Vec<u8> {
         let stamp = stamp(now);
         let mut out = Vec::with_capacity(bytes.len() + 64);
@@ -104,7 +104,7 @@ impl Lines {
         out
     }
 
-    /// What is left when the program has closed its stream.
+    /// Flushes the incomplete line at the end of the stream.
     pub(super) fn end(&mut self, now: Timestamp) -> Vec<u8> {
         let mut out = Vec::new();
         let line = std::mem::take(&mut self.rest);

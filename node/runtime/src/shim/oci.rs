@@ -139,7 +139,7 @@ impl Driver {
         code == sandbox::KILLED && self.sandbox.get().is_some_and(is_full)
     }
 
-    /// Has the runtime kill what is left of a container, and forget it. That removes its cgroup.
+    /// Runs the runtime's `delete`, which kills a container's remaining processes and removes its cgroup.
     pub(super) async fn delete(&self, shim: &Shim, id: &str) {
         // A sandbox that is being killed takes its containers with it.
         if !(self.is_gvisor() && shim.stopping.get()) {

@@ -21,26 +21,25 @@ use crate::init::seal::Program;
 use crate::message::{Done, Pod, Unrecorded};
 use crate::wire::{self, Channel};
 
-/// Containers that can end before a server that watches has read of the first of them. One that
-/// misses some reads their files.
+/// The capacity of the exit event channel. A server that lags reads the exit records instead.
 const ENDS_MAX: usize = 64;
 
-/// A pod, as its shim sees it.
+/// The state of a pod's shim.
 #[derive(Debug)]
 pub(super) struct Shim {
     pub(super) children: Children,
-    /// The host's namespace of mounts.
+    /// The host's mount namespace.
     pub(super) host: File,
     /// The pod's user namespace, if it has one. The shim itself is not in it.
     pub(super) user_namespace: Option<File>,
-    /// The first process of the namespace that all containers share, if they do.
+    /// PID 1 of the shared PID namespace, if the pod has one.
     pub(super) pause: Option<Child>,
     /// The external runtime, if the pod has one.
     pub(super) oci: Option<Driver>,
     pub(super) containers: RefCell<HashMap<String, Rc<RunningContainer>>>,
     /// By container ID: state that could not be written to disk.
     pub(super) unrecorded: RefCell<HashMap<String, Unrecorded>>,
-    /// The ids of containers that have ended.
+    /// Broadcasts the IDs of exited containers.
     pub(super) ends: broadcast::Sender<String>,
     pub(super) stop: Notify,
     pub(super) stopping: Cell<bool>,
@@ -53,14 +52,14 @@ impl Shim {
     }
 }
 
-/// Plays the role until the pod ends.
+/// Runs the shim until the pod stops.
 pub(super) fn run() -> io::Result<()> {
     let socket = io::stdin().as_fd().try_clone_to_owned()?;
     let Some((pod, mut descriptors)) = wire::receive::<Pod>(&socket)? else {
         return Ok(());
     };
     let listener = descriptors.pop().ok_or(io::ErrorKind::InvalidInput)?;
-    // The server's end of the socket tells it when a shim has died before it was ready.
+    // The server detects by the closed socket that a shim has died before it was ready.
     rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -102,10 +101,10 @@ async fn serve(shim: Rc<Shim>, listener: OwnedFd) -> io::Result<()> {
     }
 }
 
-/// Makes the namespaces and what is in them. Returns the host's mount namespace and the pod's user namespace.
+/// Creates and configures the pod's namespaces. Returns the host's mount namespace and the pod's user namespace.
 fn prepare(pod: &Pod) -> Result<(File, Option<File>), String> {
     let explain = |what: &str, error: io::Error| format!("failed to {what}: {error}");
-    // Whoever started the server may end with its terminal; pods do not.
+    // A new session, so that pods survive a hangup of the server's terminal.
     let _ = rustix::process::setsid();
     sys::process::reset().map_err(|error| error.to_string())?;
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))

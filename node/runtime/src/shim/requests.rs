@@ -13,7 +13,7 @@ use super::{container, exec};
 use crate::message::{Done, NOT_RUNNING, Request};
 use crate::wire::Channel;
 
-/// Carries out what comes over a connection.
+/// Serves a connection's request.
 pub(super) async fn serve(shim: Rc<Shim>, connection: Channel) {
     let served = async {
         match connection.receive::<Request>().await? {
@@ -21,7 +21,7 @@ pub(super) async fn serve(shim: Rc<Shim>, connection: Channel) {
             None => Ok(()),
         }
     };
-    // A server that has gone does not want an answer.
+    // The server may have disconnected.
     let _: io::Result<()> = served.await;
 }
 
@@ -129,7 +129,7 @@ async fn watch(shim: &Shim, connection: &Channel) -> io::Result<()> {
     }
 }
 
-/// A connection from within the pod.
+/// Connects to a port from within the pod's network namespace.
 async fn connect(connection: &Channel, port: u16) -> io::Result<()> {
     let stream = match tokio::net::TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await {
         Err(_) => tokio::net::TcpStream::connect((std::net::Ipv6Addr::LOCALHOST, port)).await,
@@ -145,7 +145,7 @@ async fn connect(connection: &Channel, port: u16) -> io::Result<()> {
     }
 }
 
-/// Ends all containers, and what they share.
+/// Kills all containers and the pod's shared processes.
 pub(super) async fn end(shim: &Shim) {
     shim.stopping.set(true);
     let mut ends = shim.ends.subscribe();
@@ -160,7 +160,7 @@ pub(super) async fn end(shim: &Shim) {
         }
     }
     while !shim.containers.borrow().is_empty() {
-        // A process in the midst of a system call may take its time; the kernel takes it in the end.
+        // A process in an uninterruptible system call may take long to die.
         let _ = tokio::time::timeout(Duration::from_secs(1), ends.recv()).await;
     }
     if let Some(gvisor) = shim.gvisor() {

@@ -20,7 +20,7 @@ const REPORT: &str = r#"
     stat -c '%a %n' / /etc/hosts /etc/hostname /etc/resolv.conf /new /sys/fs/cgroup/*
     exec grep -E '^(Umask|Groups|SigBlk|SigIgn|Cap...|Cpus_allowed):' /proc/self/status"#;
 
-/// What the first process of a container and an exec in one report, and the descriptors of the shim.
+/// The output of a container's main process and of an exec, and the descriptors of the shim.
 async fn report(prelude: &str) -> (String, String) {
     let mut node = Node::start_with(prelude, |_| {}).await;
     let config = node.pod_config("clean");

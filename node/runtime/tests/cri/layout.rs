@@ -1,4 +1,4 @@
-//! An image made of the machine's static busybox, as `docker save` writes images.
+//! A test image with the host's static busybox, in the format of `docker save`.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 const PASSWD: &str = "root:x:0:0:root:/root:/bin/sh\nweb:x:101:102:web:/srv:/bin/sh\n";
 const GROUP: &str = "root:x:0:\nweb:x:102:\nlogs:x:7:web\n";
 
-/// Writes the image of that name, and returns where it is.
+/// Writes the image under this name, and returns its path.
 pub(crate) fn write(directory: &Path, name: &str) -> PathBuf {
     write_with(directory, name, &[])
 }
@@ -30,7 +30,7 @@ pub(crate) fn write_with(directory: &Path, name: &str, layers: &[&[(&str, &str)]
     }
     fs::write(files.join("etc/passwd"), PASSWD).unwrap();
     fs::write(files.join("etc/group"), GROUP).unwrap();
-    // A link that would lead a mount astray, if it were followed on the host.
+    // A symlink that would redirect a mount if it were resolved on the host.
     symlink("/tmp", files.join("var/link")).unwrap();
     let image = directory.join("image");
     fs::create_dir_all(&image).unwrap();

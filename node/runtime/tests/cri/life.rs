@@ -1,4 +1,4 @@
-//! Containers from their start to their end.
+//! Tests of the container lifecycle.
 
 use std::time::{Duration, Instant};
 

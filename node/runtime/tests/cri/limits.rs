@@ -1,4 +1,4 @@
-//! Limits of memory and processor time, and what is told of their use.
+//! Tests of memory and CPU limits and stats.
 
 use proto::cri::*;
 

@@ -1,5 +1,4 @@
-//! The runtime as kubelets see it: real pods, by CRI. Needs root; everything happens in namespaces
-//! that the tests make, and is gone afterwards.
+//! Tests the runtime through CRI, with real pods. Needs root; each test runs in its own namespaces and cleans up.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 

@@ -1,4 +1,4 @@
-//! What the host lends to containers, and what containers lend to each other.
+//! Tests of host mounts, and of what containers share.
 
 use proto::cri::*;
 

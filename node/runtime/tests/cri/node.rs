@@ -1,4 +1,4 @@
-//! A server with namespaces of its own for network and mounts, and clients to speak to it.
+//! A runtime server in private network and mount namespaces, with CRI clients.
 
 use std::collections::HashMap;
 use std::os::fd::AsFd as _;
@@ -11,13 +11,13 @@ use proto::cri::runtime_service_client::RuntimeServiceClient;
 use proto::cri::*;
 use tonic::transport::Channel;
 
-/// How long anything may take on a busy machine.
+/// A timeout that suffices on a busy machine.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Node {
     server: Option<Child>,
     directory: tempfile::TempDir,
-    /// The control group that all pods of this node are in.
+    /// The parent cgroup of this node's pods.
     group: String,
     /// See [`Node::start_with`].
     prelude: String,
@@ -25,7 +25,7 @@ pub(crate) struct Node {
     pub(crate) images: ImageServiceClient<Channel>,
 }
 
-/// The image that all tests use: busybox under its usual names, and a few users.
+/// The test image: busybox with its applets, and a few users.
 pub(crate) const IMAGE: &str = "localhost/busybox:latest";
 
 impl Node {
@@ -100,7 +100,7 @@ impl Node {
     /// A connection to a port on the server's own loopback.
     pub(crate) async fn dial(&self, address: std::net::SocketAddr) -> tokio::net::TcpStream {
         let server = self.server.as_ref().unwrap().id();
-        // Threads can be in different networks.
+        // A network namespace is entered per thread.
         let stream = std::thread::spawn(move || {
             let network = std::fs::File::open(format!("/proc/{server}/ns/net")).unwrap();
             rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
@@ -181,7 +181,7 @@ impl Node {
         reply.into_inner().status.unwrap()
     }
 
-    /// Waits until it has ended.
+    /// Waits until a container has exited.
     pub(crate) async fn ended(&mut self, id: &str) -> ContainerStatus {
         let mut status = ContainerStatus::default();
         let has_ended = harness::eventually_async(LIMIT, async || {
@@ -205,7 +205,7 @@ impl Node {
         (status.exit_code, messages(&text))
     }
 
-    /// Runs a command in a container that runs.
+    /// Runs a command in a running container.
     pub(crate) async fn exec(&mut self, id: &str, script: &str) -> (i32, String) {
         let request = ExecSyncRequest {
             container_id: id.to_owned(),
@@ -220,7 +220,7 @@ impl Node {
         )
     }
 
-    /// Removes all pods and ends the server; nothing stays.
+    /// Removes all pods and stops the server.
     pub(crate) async fn end(mut self) {
         let request = ListPodSandboxRequest::default();
         let pods = self.cri.list_pod_sandbox(request).await.unwrap();
@@ -242,7 +242,7 @@ impl Node {
     }
 }
 
-/// However a test ends, no process stays.
+/// Kills all processes, even after a failed test.
 impl Drop for Node {
     fn drop(&mut self) {
         if let Some(mut server) = self.server.take() {
@@ -260,14 +260,14 @@ impl Drop for Node {
     }
 }
 
-/// Kills the processes of a group and of those in it, and removes them.
+/// Kills the processes of a cgroup and its descendants, and removes the cgroups.
 fn empty(group: &Path) {
     for entry in std::fs::read_dir(group).into_iter().flatten().flatten() {
         if entry.path().is_dir() {
             empty(&entry.path());
         }
     }
-    // What stays is told by whoever looks for it.
+    // Best effort: leak checks report any leftovers.
     let _ = harness::eventually(Duration::from_secs(1), || {
         let list = std::fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();
         for pid in list.lines().filter_map(|line| line.parse().ok()) {
@@ -333,13 +333,13 @@ pub(crate) fn strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
 
-/// One that no other has.
+/// A unique number.
 fn number() -> u32 {
     static NUMBER: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
     NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed)
 }
 
-/// As kubelets ask for it by default: every container sees its own processes only.
+/// The kubelet's default: a PID namespace for each container.
 pub(crate) fn alone() -> NamespaceOption {
     NamespaceOption {
         pid: NamespaceMode::Container.into(),
@@ -384,7 +384,7 @@ pub(crate) fn secured(script: &str, mut context: LinuxContainerSecurityContext) 
     config
 }
 
-/// What programs wrote, without the log's own words.
+/// Strips the CRI prefixes from a log.
 pub(crate) fn messages(log: &str) -> String {
     let message = |line: &str| line.splitn(4, ' ').nth(3).unwrap().to_owned() + "\n";
     log.lines().map(message).collect()

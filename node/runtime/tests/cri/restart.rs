@@ -1,4 +1,4 @@
-//! A server that dies takes nothing with it.
+//! Tests that pods survive a crash of the server.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -35,7 +35,7 @@ async fn containers_outlive_the_server_and_are_found_again() {
     assert_eq!(status.exit_code, 5);
     let log = std::fs::read_to_string(status.log_path).unwrap();
     assert_eq!(messages(&log), "after\n");
-    // What ended while nobody was there is known as well.
+    // An exit while the server was down is recovered too.
     node.restart().await;
     assert_eq!(node.status(&ends).await.exit_code, 5);
     node.end().await;

@@ -1,4 +1,4 @@
-//! Users, capabilities, filters of system calls, and what containers must not see.
+//! Tests of users, capabilities, seccomp and masked paths.
 
 use proto::cri::security_profile::ProfileType;
 use proto::cri::*;

@@ -1,4 +1,4 @@
-//! Exec, attach and port-forward, over the addresses that CRI's calls promise.
+//! Tests of exec, attach and port-forward through CRI's streaming URLs.
 
 use proto::cri::*;
 use streams::client::Command;
@@ -63,7 +63,7 @@ async fn a_terminal_has_a_size_and_an_echo() {
         stderr: false,
         tty: true,
     };
-    // At first it has none, of which stty complains.
+    // stty fails until the terminal has a size.
     let script = "until [ \"$(stty size 2> /dev/null)\" = '33 111' ]; do :; done; \
                   read x; tty; echo got $x $TERM";
     let request = ExecRequest {
@@ -109,7 +109,7 @@ pub(crate) async fn attach(node: &mut Node, id: &str) -> Command {
     command(node, &url, wanted).await
 }
 
-/// A container whose input is open until the first who attaches ends it.
+/// A container with `stdin_once`.
 async fn waiting(node: &mut Node, pod: &str, script: &str) -> String {
     let config = node.pod_config(pod);
     let pod = node.pod(config).await;

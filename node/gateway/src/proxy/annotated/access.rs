@@ -17,8 +17,8 @@ use crate::settings::contains;
 const HASH_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Call<'_> {
-    /// Removes the headers in which the backend expects the gateway's word on who the client is. Like nginx, this
-    /// includes all names with an underscore, which CGI and WSGI cannot distinguish from a hyphen.
+    /// Removes the client identity headers that the backend trusts the gateway to set. Like nginx, this includes all
+    /// names with an underscore, which CGI and WSGI cannot distinguish from a hyphen.
     pub(super) fn remove_identity_headers(&self, headers: &mut HeaderMap) {
         if self.policy.options.access.external.is_none() && self.policy.client_ca.is_none() {
             return;

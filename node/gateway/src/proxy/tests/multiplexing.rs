@@ -77,7 +77,7 @@ fn backend_at(address: SocketAddr) -> Arc<Backend> {
 
 type Sent = Result<Response<Body>, StatusCode>;
 
-/// The path says what to do. Only the first connection refuses, closes or hangs.
+/// The path selects the behaviour. Only the first connection refuses, closes or hangs.
 async fn serve(stream: TcpStream, is_first: bool, requests: Arc<AtomicUsize>) {
     let mut builder = h2::server::Builder::new();
     let handshake = builder.max_concurrent_streams(2).handshake(stream);

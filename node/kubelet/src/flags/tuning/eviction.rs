@@ -44,7 +44,7 @@ struct Map(&'static str, char);
 impl Flags {
     pub(super) fn resolve(&self, file: &File, warnings: &mut Warnings) -> Result<Policy, Invalid> {
         let mut policy = Policy::default();
-        // The parsed flag is a public type, which has no room for all signals.
+        // The parsed flag is a public type, which has fields for only some signals.
         let hard = warnings.values("eviction-hard").to_vec();
         if hard.is_empty()
             && (file.eviction_hard.is_none() || file.merge_default_eviction_settings == Some(true))

@@ -3,7 +3,7 @@
 
 use http::Method;
 
-/// The verb for a method; none has one besides these.
+/// The authorization verb for an HTTP method; empty for an unsupported one.
 pub(super) fn verb(method: &Method) -> &'static str {
     match method.as_str() {
         "POST" => "create",
@@ -15,7 +15,7 @@ pub(super) fn verb(method: &Method) -> &'static str {
     }
 }
 
-/// The parts of a node of which a leave for one is enough.
+/// The `nodes` subresources for a path. Permission for any one of them suffices.
 pub(super) fn subresources(path: &str) -> Vec<&'static str> {
     let first = path.strip_prefix('/').unwrap_or(path);
     match first.split('/').next().unwrap_or_default() {

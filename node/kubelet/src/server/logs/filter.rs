@@ -11,9 +11,9 @@ pub(super) struct LineFilter {
     since: Timestamp,
     stream: Option<&'static str>,
     timestamps: bool,
-    /// Bytes that may still be shown.
+    /// The remainder of `limitBytes`.
     left: u64,
-    /// Whether what comes next begins a line.
+    /// Whether the next entry starts a line.
     is_new: bool,
 }
 
@@ -28,12 +28,12 @@ impl LineFilter {
         }
     }
 
-    /// Whether nothing more is shown.
+    /// Whether `limitBytes` is reached.
     pub(super) fn is_full(&self) -> bool {
         self.left == 0
     }
 
-    /// Shows a line, if it is wanted.
+    /// Appends a line to the output if it passes the filter.
     pub(super) fn show(&mut self, line: &Line<'_>, into: &mut BytesMut) {
         let is_new = std::mem::replace(
             &mut self.is_new,
@@ -43,7 +43,7 @@ impl LineFilter {
             return;
         }
         if self.timestamps && is_new {
-            // Always as long, so that columns stand below each other.
+            // Fixed width, so that columns align.
             self.put(format!("{:.9} ", line.time).as_bytes(), into);
         }
         self.put(line.text, into);

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::ContainerStatus;
 
-/// The id of the container, with its runtime before it.
+/// The ID of the container instance to read, with its `runtime://` prefix.
 pub(super) fn container(
     pod: &str,
     name: &str,

@@ -12,12 +12,12 @@ pub(super) struct Line<'a> {
     pub(super) time: Timestamp,
     /// `stdout` or `stderr`.
     pub(super) stream: &'a str,
-    /// With its line end, if it has one.
+    /// Includes the newline, if any.
     pub(super) text: &'a [u8],
 }
 
 impl<'a> Line<'a> {
-    /// Reads one; nothing if it is none.
+    /// Parses a CRI log line; `None` if it is malformed.
     pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
         let mut parts = bytes.splitn(4, |byte| *byte == b' ');
         let mut part = || parts.next();

@@ -12,12 +12,12 @@ pub(super) struct Options {
     pub(super) follow: bool,
     pub(super) previous: bool,
     pub(super) timestamps: bool,
-    /// So many lines, from the end.
+    /// `tailLines`.
     pub(super) tail: Option<u64>,
     /// `limitBytes`: the maximum size of the response.
     pub(super) limit: Option<u64>,
     pub(super) since: Since,
-    /// `stdout` or `stderr`; both if nothing.
+    /// `stdout` or `stderr`; `None` for both.
     pub(super) stream: Option<&'static str>,
 }
 
@@ -26,13 +26,13 @@ pub(super) struct Options {
 pub(super) enum Since {
     #[default]
     Beginning,
-    /// So many seconds ago.
+    /// `sinceSeconds`.
     Seconds(i64),
     Time(Timestamp),
 }
 
 impl Since {
-    /// The first moment that counts.
+    /// The earliest timestamp to include.
     pub(super) fn at(self, now: Timestamp) -> Timestamp {
         match self {
             Self::Beginning => Timestamp::MIN,
@@ -57,7 +57,7 @@ impl Options {
             None => Ok(None),
             Some(text) => text.parse::<i64>().map(Some).map_err(|_| undecodable()),
         };
-        // As Go's conversion: whatever does not say no says yes.
+        // As in Kubernetes' query conversion, any value that is not false is true.
         let flag = |name: &str| {
             first(query, name)
                 .is_some_and(|text| !matches!(text.to_ascii_lowercase().as_str(), "false" | "0"))

@@ -16,9 +16,9 @@ use super::options::Options;
 use super::tail;
 use super::watch::Watch;
 
-/// So much is sent at once, if there is as much.
+/// The size at which buffered output is sent.
 const PIECE: usize = 32 * 1024;
-/// The longest line that is read as one, in bytes. Runtimes write parts of 16 KiB.
+/// The maximum line length, in bytes. Runtimes split lines at 16 KiB.
 const LINE_MAX: u64 = 1024 * 1024;
 /// A runtime closes a log before it reports the container's exit. Its status is polled with exponential backoff from
 /// this delay, until it reports the exit or writes again.
@@ -39,7 +39,7 @@ pub(super) async fn show<F: Future<Output = bool> + Send>(
         to: to.clone(),
     };
     if let Err(why) = read(&path, &options, &mut reading, is_running).await {
-        // A client that has gone away hears nothing.
+        // The client may have disconnected.
         let _ = to.send(why.into()).await;
     }
 }
@@ -79,7 +79,7 @@ async fn read<F: Future<Output = bool> + Send>(
     }
     let watch = Watch::new(&path).map_err(failed)?;
     let client = reading.to.clone();
-    // Only now: what ends from here on is told by the watch.
+    // Checked after the watch starts, so that an exit cannot be missed.
     let mut is_open = is_running().await;
     while reading.rest(&mut file, !is_open).await.map_err(failed)? && is_open {
         let events = tokio::select! {
@@ -94,7 +94,7 @@ async fn read<F: Future<Output = bool> + Send>(
                 Err(why) => return Err(unopened(why)),
             }
         } else if events.is_closed {
-            // What came just before is shown first: nothing else may happen for long.
+            // Send what was written just before: the next event may take long.
             if !reading.rest(&mut file, false).await.map_err(failed)? {
                 return Ok(());
             }
@@ -107,7 +107,7 @@ async fn read<F: Future<Output = bool> + Send>(
     Ok(())
 }
 
-/// A runtime has closed a log. Whether there may be more, since its container runs on.
+/// Handles the runtime closing a log. Returns whether the container still runs, so that more may follow.
 async fn closed<F: Future<Output = bool>>(watch: &Watch, is_running: impl Fn() -> F) -> bool {
     let mut pause = POLL_BACKOFF;
     while is_running().await {
@@ -119,16 +119,16 @@ async fn closed<F: Future<Output = bool>>(watch: &Watch, is_running: impl Fn() -
     false
 }
 
-/// A log that is being shown.
+/// The state of a log that is being streamed.
 struct Reading {
     choice: LineFilter,
-    /// Lines that may still be shown.
+    /// The number of lines left to send.
     lines: u64,
     to: Sender<Bytes>,
 }
 
 impl Reading {
-    /// Shows what there is; the last line only if it is whole, or `is_last`. False once nothing more is wanted.
+    /// Sends the rest of the file; an incomplete last line only if `is_last`. Returns false once no more is needed.
     async fn rest(&mut self, file: &mut BufReader<File>, is_last: bool) -> io::Result<bool> {
         let (mut line, mut shown) = (Vec::new(), BytesMut::new());
         loop {
@@ -145,7 +145,7 @@ impl Reading {
             let is_whole = line.ends_with(b"\n") || count as u64 == LINE_MAX;
             let is_end = count == 0 || !is_whole;
             if !is_whole && !is_last && count > 0 {
-                // It is read again when more of it has come.
+                // Reread the incomplete line when the file has grown.
                 file.seek(SeekFrom::Current(-(count as i64))).await?;
             } else if let Some(line) = Line::read(&line) {
                 self.choice.show(&line, &mut shown);

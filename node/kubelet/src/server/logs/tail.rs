@@ -4,10 +4,10 @@ use std::io::SeekFrom;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncSeek, AsyncSeekExt as _};
 
-/// So much is read at once, from the end on.
+/// The block size for reading backwards.
 const BLOCK: u64 = 16 * 1024;
 
-/// The place where the last `lines` begin. One without a line end does not count.
+/// The offset of the last `lines` lines. A line without a newline does not count.
 pub(super) async fn start<F>(file: &mut F, lines: u64) -> std::io::Result<u64>
 where
     F: AsyncRead + AsyncSeek + Unpin,

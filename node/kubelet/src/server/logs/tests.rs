@@ -1,4 +1,4 @@
-//! Logs as runtimes write them, and what is shown of them.
+//! Tests of reading and filtering CRI log files.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -22,7 +22,7 @@ no line
 2026-01-02T03:04:08Z stdout F four
 ";
 
-/// All that is shown of a file whose container has ended.
+/// The output for the log of an exited container.
 async fn shown(path: &Path, query: &str) -> String {
     let options = Options::read(query).unwrap();
     let now = "2026-01-02T03:04:08Z".parse().unwrap();
@@ -107,7 +107,7 @@ async fn a_log_is_followed_through_rotation_to_its_end() {
     };
     write(&mut log, "one");
     assert_eq!(receiver.recv().await, Some(Bytes::from("one\n")));
-    // Half a line is none yet.
+    // An incomplete line is held back.
     write!(log, "2026-01-02T03:04:05Z std").unwrap();
     writeln!(log, "out F two").unwrap();
     assert_eq!(receiver.recv().await, Some(Bytes::from("two\n")));

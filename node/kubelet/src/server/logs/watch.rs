@@ -11,12 +11,12 @@ use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-/// What has happened to a file since it was last asked.
+/// A file's inotify events since the last poll.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Events {
-    /// There is another one of its name.
+    /// Another file now has its name.
     pub(super) is_replaced: bool,
-    /// Nobody writes it any more.
+    /// Its writer has closed it.
     pub(super) is_closed: bool,
 }
 
@@ -27,7 +27,7 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    /// Watches a file, by its folder: that tells, too, when another one takes its place.
+    /// Watches a file through its directory, which also detects rotation.
     pub(super) fn new(path: &Path) -> io::Result<Self> {
         let queue = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC)?;
         let events = WatchFlags::MODIFY
@@ -50,7 +50,7 @@ impl Watch {
         })
     }
 
-    /// Waits until something happens to the file.
+    /// Waits for the file's next events.
     pub(super) async fn next(&self) -> io::Result<Events> {
         loop {
             let mut ready = self.queue.readable().await?;
@@ -61,7 +61,7 @@ impl Watch {
                 match reader.next() {
                     Ok(event) => {
                         let flags = event.events();
-                        // What was lost may have been anything.
+                        // After an overflow, any event may have been lost.
                         let is_lost = flags.contains(ReadFlags::QUEUE_OVERFLOW);
                         let name = event.file_name().map(std::ffi::CStr::to_bytes);
                         if !is_lost && name != Some(&self.name[..]) {

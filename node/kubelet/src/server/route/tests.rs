@@ -1,4 +1,4 @@
-//! Paths as upstream's API servers ask for them.
+//! Tests of the paths that kube-apiserver requests.
 
 use http::{Method, StatusCode};
 

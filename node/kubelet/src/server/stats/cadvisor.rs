@@ -7,7 +7,7 @@
 //! …/pod<uid>/<sandbox>              set   set                  only the network
 //! …/pod<uid>/<container>            set   set     set
 //! ```
-//! A value in the runtime's stats goes before the cgroup's, since a sandboxed container's cgroup does not have its usage.
+//! The runtime's stats take precedence over the cgroup's, since a sandboxed container's cgroup does not have its usage.
 
 use std::collections::HashMap;
 

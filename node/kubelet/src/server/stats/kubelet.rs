@@ -71,7 +71,7 @@ pub(super) fn terminations(counts: &Terminations) -> String {
     text.finish()
 }
 
-/// Since when it runs.
+/// Renders `process_start_time_seconds`.
 pub(super) fn started(started: Timestamp) -> String {
     let mut text = Text::default();
     let help = "[ALPHA] When this process started, as Unix time.";

@@ -9,19 +9,19 @@ use jiff::Timestamp;
 /// Node stats, in bytes and nanoseconds. Counters are cumulative since boot.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Node {
-    /// When they were read.
+    /// The time of the sample.
     pub(super) time: Timestamp,
-    /// When the machine was started.
+    /// The boot time.
     pub(super) booted: Timestamp,
     pub(super) cores: u64,
     pub(super) cpu: u64,
     pub(super) memory: Memory,
-    /// The network's interfaces, that of the default route first.
+    /// The network interfaces, that of the default route first.
     pub(super) network: Vec<Interface>,
     pub(super) disk: Disk,
     /// The number of its device.
     pub(super) device: u64,
-    /// Most processes that there may be, and those there are.
+    /// The PID limit and the number of processes.
     pub(super) processes: (u64, u64),
 }
 
@@ -30,7 +30,7 @@ pub(super) struct Node {
 pub(super) struct Memory {
     pub(super) total: u64,
     pub(super) used: u64,
-    /// What is used, less what would be given back at once.
+    /// The usage minus inactive page cache.
     pub(super) working_set: u64,
     pub(super) anonymous: u64,
     pub(super) swap_total: u64,
@@ -39,7 +39,7 @@ pub(super) struct Memory {
     pub(super) major_faults: u64,
 }
 
-/// What went through an interface.
+/// The counters of a network interface.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Interface {
     pub(super) name: String,
@@ -49,7 +49,7 @@ pub(super) struct Interface {
     pub(super) send_errors: u64,
 }
 
-/// A file system, in bytes and files.
+/// File system stats, in bytes and inodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Disk {
     pub(super) total: u64,
@@ -60,7 +60,7 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    /// That on which a path lies.
+    /// The stats of the file system that contains `path`.
     pub(super) fn of(path: &Path) -> io::Result<Self> {
         let found = rustix::fs::statvfs(path)?;
         Ok(Self {
@@ -74,7 +74,7 @@ impl Disk {
 }
 
 impl Node {
-    /// Looks at the machine; `root` lies on the file system that counts.
+    /// Samples the node's stats; `root` is a path on `nodefs`.
     pub(super) fn read(root: &Path) -> io::Result<Self> {
         let text = |name: &str| std::fs::read_to_string(Path::new("/proc").join(name));
         let stat = text("stat")?;
@@ -102,7 +102,7 @@ fn is_core(line: &str) -> bool {
         .is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()))
 }
 
-/// What all processors have done, in nanoseconds.
+/// The cumulative CPU time of all cores, in nanoseconds.
 pub(super) fn cpu(stat: &str, ticks_per_second: u64) -> u64 {
     let line = stat.lines().next().unwrap_or_default();
     let numbers: Vec<u64> = line
@@ -110,7 +110,7 @@ pub(super) fn cpu(stat: &str, ticks_per_second: u64) -> u64 {
         .skip(1)
         .map_while(|it| it.parse().ok())
         .collect();
-    // user nice system idle iowait irq softirq steal; guests are among users.
+    // user nice system idle iowait irq softirq steal; user time includes guest time.
     let busy = [0, 1, 2, 5, 6, 7]
         .iter()
         .filter_map(|place| numbers.get(*place));

@@ -44,7 +44,7 @@ pub(super) struct Container {
     pub(super) files: Option<FilesystemUsage>,
 }
 
-/// A number that may not be known.
+/// Unwraps an optional CRI number.
 pub(super) fn number(value: &Option<UInt64Value>) -> Option<u64> {
     value.as_ref().map(|value| value.value)
 }
@@ -54,7 +54,7 @@ async fn fetch_stats(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
     let mut runtime = server.runtime.clone();
     let all = ListPodSandboxStatsRequest::default();
     match runtime.list_pod_sandbox_stats(all).await {
-        // containerd 1.6 tells nothing at all if the control group of one pod that has ended is gone.
+        // containerd 1.6 fails the whole list if the cgroup of one stopped pod is missing.
         Err(status) if status.code() == Code::Unknown => {}
         told => return told.map(|answer| answer.into_inner().stats),
     }
@@ -73,7 +73,7 @@ async fn fetch_stats(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
         let one = PodSandboxStatsRequest {
             pod_sandbox_id: sandbox.id,
         };
-        // It may have ended just now.
+        // The sandbox may just have stopped.
         let answer = runtime.pod_sandbox_stats(one).await;
         stats.extend(answer.ok().and_then(|answer| answer.into_inner().stats));
     }

@@ -4,7 +4,7 @@ use super::node::Node;
 use super::pods::{Pod, number};
 use super::text::{Kind, Text, seconds};
 
-/// Writes them; only that there was a failure, if nothing is known.
+/// Renders the metrics; without stats, only the scrape error.
 pub(super) fn write(known: Option<(&Node, &[Pod])>) -> String {
     let mut text = Text::default();
     if let Some((node, pods)) = known {

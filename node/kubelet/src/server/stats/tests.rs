@@ -1,4 +1,4 @@
-//! Texts of `/proc`, and what is told of them.
+//! Tests of parsing `/proc` and rendering the stats.
 
 use proto::cri::{CpuUsage, MemoryUsage, UInt64Value};
 

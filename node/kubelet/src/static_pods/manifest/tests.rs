@@ -13,7 +13,7 @@ fn a_manifest_becomes_a_pod_of_the_node() {
     let made = pod(MANIFEST.as_bytes(), path, "n1").unwrap();
     assert_eq!((made.namespace(), made.name()), ("default", "etcd-n1"));
     assert_eq!(made.spec().node_name.as_deref(), Some("n1"));
-    // Defaults are the server's.
+    // The API server's defaults apply.
     assert_eq!(made.spec().restart_policy.as_deref(), Some("Always"));
     assert_eq!(made.uid().len(), 32);
     assert!(is_static(&made) && !is_mirror(&made));

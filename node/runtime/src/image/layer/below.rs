@@ -15,7 +15,7 @@ use crate::rootless::opaque_attribute;
 pub(super) struct LowerLayers(pub(super) Vec<PathBuf>);
 
 impl LowerLayers {
-    /// Where that which this path leads to lies, if there is anything. No component but the last may be a link.
+    /// Resolves a path through the layers, as overlayfs would. Only the last component may be a symlink.
     pub(super) fn find(&self, path: &[u8]) -> Result<Option<PathBuf>> {
         'layers: for layer in self.0.iter().rev() {
             let mut at = layer.clone();
@@ -38,7 +38,7 @@ impl LowerLayers {
                 if FileType::from_raw_mode(stat.st_mode) != FileType::Directory {
                     return Ok(None);
                 }
-                // Nothing of further below is to be seen in here.
+                // An opaque directory hides the lower layers.
                 last |= is_opaque(&at);
             }
         }
@@ -56,7 +56,7 @@ fn is_opaque(path: &Path) -> bool {
         .is_ok_and(|length| length == 1 && value[0] == b'y')
 }
 
-/// Makes a directory or link like another one, without what lies in it.
+/// Copies a symlink, or a directory without its contents.
 pub(super) fn copy(from: &Path, place: &TreeDir, name: &[u8]) -> Result<()> {
     let stat = fs::lstat(from)?;
     match FileType::from_raw_mode(stat.st_mode) {
@@ -70,7 +70,7 @@ pub(super) fn copy(from: &Path, place: &TreeDir, name: &[u8]) -> Result<()> {
     dress(from, &stat, place, name)
 }
 
-/// Gives something the owner, permissions and attributes of another, but for the times.
+/// Copies owner, mode and xattrs, but not timestamps.
 pub(super) fn dress(from: &Path, stat: &Stat, place: &TreeDir, name: &[u8]) -> Result<()> {
     let (uid, gid) = (Uid::from_raw(stat.st_uid), Gid::from_raw(stat.st_gid));
     let here = AtFlags::SYMLINK_NOFOLLOW;
@@ -81,7 +81,7 @@ pub(super) fn dress(from: &Path, stat: &Stat, place: &TreeDir, name: &[u8]) -> R
     }
     let to = place.through_proc(name);
     for (key, value) in attributes(from)? {
-        // What it hides is for its own layer.
+        // Opaqueness applies only to the original layer.
         if key != opaque_attribute().as_bytes() {
             fs::lsetxattr(&to, key.as_slice(), &value, XattrFlags::empty())?;
         }
@@ -89,9 +89,9 @@ pub(super) fn dress(from: &Path, stat: &Stat, place: &TreeDir, name: &[u8]) -> R
     Ok(())
 }
 
-/// The extended attributes of something.
+/// A file's extended attributes.
 pub(super) fn attributes(path: &Path) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    // The kernel has no longer lists or values.
+    // The kernel's maximum size of an xattr list or value.
     let mut buffer = vec![0; 64 << 10];
     let length = match fs::llistxattr(path, &mut buffer[..]) {
         Err(Errno::OPNOTSUPP) => 0,

@@ -10,17 +10,17 @@ use std::path::Path;
 
 use rustix::fs::{StatVfs, fstatvfs};
 
-/// How often the disk is asked: after so many bytes, or files.
+/// Free space is checked after this many bytes, or inodes.
 const BYTES: u64 = 64 << 20;
 const INODES: u64 = 4096;
 const BLOCK: u64 = 4096;
 
-/// Counts what is taken.
+/// Tracks a layer's disk usage.
 pub(super) struct DiskBudget {
     disk: File,
     bytes: u64,
     inodes: u64,
-    /// What stood there when the disk was asked last.
+    /// The usage at the last free space check.
     asked: (u64, u64),
 }
 
@@ -41,13 +41,13 @@ impl DiskBudget {
         (self.bytes, self.inodes)
     }
 
-    /// One more file. Half a block is what a file wastes on average.
+    /// Accounts for a file, which wastes half a block on average.
     pub(super) fn inode(&mut self) -> io::Result<()> {
         self.inodes += 1;
         self.bytes(BLOCK / 2)
     }
 
-    /// More bytes in a file.
+    /// Accounts for file data.
     pub(super) fn bytes(&mut self, bytes: u64) -> io::Result<()> {
         self.bytes += bytes;
         if self.bytes - self.asked.0 >= BYTES || self.inodes - self.asked.1 >= INODES {
@@ -88,10 +88,10 @@ impl<R: Read> Read for Capped<R> {
     }
 }
 
-/// A twentieth of the disk stays free, and never needs to be more than a gibibyte.
+/// Fails unless 5% of the disk, or at least 1 GiB, is free.
 fn enough(disk: &StatVfs) -> io::Result<()> {
     let reserve = (disk.f_blocks / 20).min((1 << 30) / disk.f_frsize.max(1));
-    // Some file systems have no fixed number of files, and say 0.
+    // File systems without a fixed inode count report 0.
     if disk.f_bavail <= reserve || disk.f_files > 0 && disk.f_favail <= disk.f_files / 100 {
         return Err(io::Error::new(
             io::ErrorKind::StorageFull,

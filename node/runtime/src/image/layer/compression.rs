@@ -6,10 +6,10 @@ const GZIP: &[u8] = &[0x1f, 0x8b];
 const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 const BUFFER: usize = 64 << 10;
 
-/// The first bytes have been read already.
+/// The input, with the bytes that were read to detect the format put back.
 type Whole<R> = BufReader<Chain<Cursor<Vec<u8>>, R>>;
 
-/// Reads what is compressed, or what is not.
+/// A reader that decompresses its input if it is compressed.
 pub(crate) enum Plain<R: Read> {
     As(Whole<R>),
     Gzip(Box<flate2::bufread::MultiGzDecoder<Whole<R>>>),
@@ -31,7 +31,7 @@ impl<R: Read> Plain<R> {
         })
     }
 
-    /// Where the bytes came from; what stands behind compressed ones may be unread.
+    /// The inner reader. Bytes after the compressed stream may be unread.
     pub(crate) fn into_inner(self) -> R {
         let whole = match self {
             Self::As(whole) => whole,

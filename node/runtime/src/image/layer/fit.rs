@@ -25,7 +25,7 @@ fn split(implied: &[u8]) -> impl Iterator<Item = &[u8]> {
         .filter(|path| !path.is_empty())
 }
 
-/// Whether all that an archive left out is below as it was assumed to be, or not there.
+/// Whether each implied directory is absent from the lower layers, or has the default metadata there.
 pub(super) fn fits(implied: &[u8], below: &[PathBuf]) -> io::Result<bool> {
     let below = LowerLayers(below.to_vec());
     for path in split(implied) {
@@ -44,7 +44,7 @@ pub(super) fn fits(implied: &[u8], below: &[PathBuf]) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Puts what a layer holds into an empty directory, as if it had been unpacked upon others. Files are shared.
+/// Copies a layer into an empty directory, as if it had been unpacked on top of `below`. Files are hard-linked.
 pub(super) fn fit(from: &Path, implied: &[u8], to: &Path, below: &[PathBuf]) -> io::Result<()> {
     let implied: Vec<&[u8]> = split(implied).collect();
     let mut tree = Tree::open(to, LowerLayers(below.to_vec()))?;
@@ -69,7 +69,7 @@ pub(super) fn fit(from: &Path, implied: &[u8], to: &Path, below: &[PathBuf]) -> 
             let is_directory = FileType::from_raw_mode(stat.st_mode) == FileType::Directory;
             if is_directory {
                 ahead.push(path.clone());
-                // It comes into being with what lies in it.
+                // An implied directory is created along with its contents.
                 if implied.contains(&path.as_slice()) {
                     continue;
                 }

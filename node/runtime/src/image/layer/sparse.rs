@@ -7,15 +7,15 @@ use std::io::{self, Read};
 
 use super::tar::{decimal, invalid, natural};
 
-/// The most pieces that a file may have.
+/// The maximum number of data extents of a file.
 const PIECES: usize = 1 << 16;
 
-/// Where the data of a file with holes belongs.
+/// The layout of a sparse file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Map {
     /// The size of the file with its holes.
     pub(crate) size: u64,
-    /// Offsets and lengths of the pieces, in ascending order.
+    /// The offsets and lengths of the data extents, in ascending order.
     pub(crate) pieces: Vec<(u64, u64)>,
 }
 
@@ -31,7 +31,7 @@ impl Map {
     }
 }
 
-/// Reads the notation in the header; `more` brings the blocks behind it.
+/// Parses the old GNU format in the header; `more` reads the extension blocks.
 pub(super) fn old(
     header: &[u8; 512],
     mut more: impl FnMut() -> io::Result<[u8; 512]>,
@@ -59,19 +59,19 @@ pub(super) fn old(
     Ok(map)
 }
 
-/// What pax records say of holes.
+/// The `GNU.sparse.*` pax records.
 #[derive(Default)]
 pub(super) struct Records {
-    /// The real name; the entry's own one is made up.
+    /// The real name; the entry's own is a placeholder.
     pub(super) name: Option<Vec<u8>>,
     size: Option<u64>,
-    /// Offsets and lengths in turn.
+    /// Alternating offsets and lengths.
     numbers: Vec<u64>,
     in_data: bool,
 }
 
 impl Records {
-    /// Takes a record if it is about holes.
+    /// Stores a record if it describes a sparse file.
     pub(super) fn take(&mut self, key: &[u8], value: Vec<u8>) -> io::Result<()> {
         match key {
             b"GNU.sparse.name" => self.name = Some(value),
@@ -110,7 +110,7 @@ impl Records {
     }
 }
 
-/// A line with the count of the pieces, then two lines for each; padded to whole blocks.
+/// A line with the number of extents, then two lines for each; padded to whole blocks.
 fn numbers(data: &mut impl Read) -> io::Result<Vec<u64>> {
     let mut numbers = Vec::new();
     let mut expected = None;

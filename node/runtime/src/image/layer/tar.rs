@@ -19,11 +19,11 @@ use std::io::{self, Read};
 use super::sparse;
 
 const BLOCK: usize = 512;
-/// The most that an extension header may hold, as in Go's reader.
+/// The maximum size of an extension header, as in Go's reader.
 const EXTENSION: u64 = 1 << 20;
 const XATTR: &[u8] = b"SCHILY.xattr.";
 
-/// What an entry is.
+/// The type of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     File,
@@ -34,7 +34,7 @@ pub(crate) enum Kind {
     Block,
     Directory,
     Fifo,
-    /// Something that no file system has.
+    /// A type flag that is no file type.
     Other(u8),
 }
 
@@ -57,20 +57,20 @@ pub(crate) struct Entry {
     /// Major and minor number of a device.
     pub(crate) device: (u32, u32),
     pub(crate) xattrs: Vec<(Vec<u8>, Vec<u8>)>,
-    /// Where the data belongs, if the file has holes.
+    /// The layout of a sparse file.
     pub(crate) sparse: Option<sparse::Map>,
 }
 
-/// Yields entries; between two of them the data of the last can be read from it.
+/// A tar reader. After it yields an entry, reading from it returns that entry's data.
 pub(crate) struct Reader<R> {
     inner: R,
     position: u64,
-    /// Bytes of data that nobody has read yet.
+    /// The current entry's unread bytes.
     left: u64,
     padding: u64,
 }
 
-/// What extension headers have said of the next entry.
+/// The overrides from extension headers for the next entry.
 #[derive(Default)]
 struct Extensions {
     path: Option<Vec<u8>>,
@@ -185,9 +185,9 @@ impl<R: Read> Reader<R> {
         Ok(entry)
     }
 
-    /// The data of the entry that starts here has this many bytes.
+    /// Sets the data size of the current entry.
     fn data(&mut self, size: u64) -> io::Result<()> {
-        // Sums with greater ones could overflow.
+        // Larger sizes could overflow offsets.
         if size > i64::MAX as u64 {
             return Err(invalid("tar entry size is out of range"));
         }
@@ -206,7 +206,7 @@ impl<R: Read> Reader<R> {
         Ok(data)
     }
 
-    /// Leaves what is left of the last entry behind.
+    /// Skips the rest of the current entry.
     fn skip(&mut self) -> io::Result<()> {
         let left = self.left + self.padding;
         (self.left, self.padding) = (0, 0);
@@ -217,7 +217,7 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// Reads a block, or says that the archive ends here.
+    /// Reads a block; false at the end of the input.
     fn block(&mut self, block: &mut [u8; BLOCK]) -> io::Result<bool> {
         let mut filled = 0;
         while filled < BLOCK {
@@ -267,7 +267,7 @@ fn until_zero(field: &[u8]) -> &[u8] {
 fn path(header: &[u8; BLOCK]) -> Vec<u8> {
     let name = until_zero(&header[..100]);
     let prefix = until_zero(&header[345..500]);
-    // GNU's headers have other things at the place of the prefix.
+    // GNU headers use the prefix field for other data.
     if &header[257..263] == b"ustar\0" && !prefix.is_empty() {
         [prefix, b"/", name].concat()
     } else {
@@ -275,7 +275,7 @@ fn path(header: &[u8; BLOCK]) -> Vec<u8> {
     }
 }
 
-/// Some programs have summed the bytes as signed ones.
+/// Verifies a header's checksum. Some writers sum the bytes as signed.
 fn check(header: &[u8; BLOCK]) -> io::Result<()> {
     let (mut unsigned, mut signed) = (0, 0);
     for (i, byte) in header.iter().enumerate() {
@@ -323,7 +323,7 @@ pub(super) fn decimal(value: &[u8]) -> io::Result<u64> {
         .ok_or_else(|| invalid("invalid number in tar extension header"))
 }
 
-/// Seconds with a fraction; before the epoch the fraction counts away from it.
+/// Parses fractional seconds. Before the epoch the fraction is negative too.
 fn time(value: &[u8]) -> io::Result<(i64, u32)> {
     let wrong = || invalid("invalid timestamp in tar extension header");
     let text = std::str::from_utf8(value).map_err(|_| wrong())?;

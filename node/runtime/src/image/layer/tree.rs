@@ -19,9 +19,9 @@ use crate::rootless::opaque_attribute;
 /// A layer's directory, with path resolution that cannot escape it.
 pub(super) struct Tree {
     root: Root,
-    /// The last directory that something was put into, as most of what follows goes there as well.
+    /// Caches the last parent directory, which consecutive entries usually share.
     last: Option<(Vec<u8>, TreeDir)>,
-    /// Directories that nobody asked for by name, yet others had to lie in.
+    /// The parent directories that have no entry of their own.
     implied: BTreeSet<Vec<u8>>,
     /// The path lengths of those created since [`Tree::take_created`].
     created: Vec<usize>,
@@ -32,7 +32,7 @@ pub(super) struct Tree {
 #[derive(Clone)]
 pub(super) struct TreeDir {
     pub(super) directory: Entry,
-    /// Its path without links; empty for the root.
+    /// Its path with symlinks resolved; empty for the root.
     pub(super) path: Vec<u8>,
 }
 
@@ -44,7 +44,7 @@ impl TreeDir {
         }
     }
 
-    /// The path of something in here.
+    /// The path of a child.
     pub(super) fn join(&self, name: &[u8]) -> Vec<u8> {
         if self.path.is_empty() {
             name.to_vec()
@@ -53,13 +53,13 @@ impl TreeDir {
         }
     }
 
-    /// A path for calls that take no handle.
+    /// A child's path through `/proc`, for system calls that take no descriptor.
     pub(super) fn through_proc(&self, name: &[u8]) -> Vec<u8> {
         let path = path_of(&self.directory).join(OsStr::from_bytes(name));
         path.into_os_string().into_vec()
     }
 
-    /// The type of something in here, or none if there is nothing.
+    /// The type of a child; `None` if it does not exist.
     pub(super) fn kind(&self, name: &[u8]) -> Result<Option<Found>> {
         match fs::statat(&self.directory, name, AtFlags::SYMLINK_NOFOLLOW) {
             Ok(stat) => Ok(Some(match FileType::from_raw_mode(stat.st_mode) {
@@ -72,18 +72,18 @@ impl TreeDir {
         }
     }
 
-    /// Says that nothing of the layers below is to be seen in this directory.
+    /// Marks a directory as opaque, which hides the lower layers' contents.
     pub(super) fn make_opaque(&self, name: &[u8]) -> Result<()> {
         let path = self.through_proc(name);
         fs::setxattr(&path, opaque_attribute(), b"y", XattrFlags::empty())
     }
 }
 
-/// What is in the way.
+/// The type of an existing file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Found {
     Directory,
-    /// What hides something of the layers below.
+    /// An overlayfs whiteout.
     Whiteout,
     Other,
 }
@@ -99,7 +99,7 @@ impl Tree {
         })
     }
 
-    /// The directories that were made on the way to others and never named.
+    /// The directories that were created as parents and had no entry of their own.
     pub(super) fn into_implied(self) -> BTreeSet<Vec<u8>> {
         self.implied
     }
@@ -109,7 +109,7 @@ impl Tree {
         std::mem::take(&mut self.created)
     }
 
-    /// The directory at this path was asked for by name.
+    /// Records that the directory at this path has an entry of its own.
     pub(super) fn named(&mut self, path: &[u8]) {
         self.implied.remove(path);
     }
@@ -118,7 +118,7 @@ impl Tree {
         TreeDir::new(self.root.top().clone())
     }
 
-    /// The directory at this path; what is missing of it is made.
+    /// Opens a directory, creating it and its parents if needed.
     pub(super) fn directory(&mut self, path: &[u8]) -> Result<TreeDir> {
         if let Some((last, place)) = &self.last
             && last == path
@@ -130,7 +130,7 @@ impl Tree {
         Ok(place)
     }
 
-    /// The directory at this path, if it is there.
+    /// Opens an existing directory.
     pub(super) fn find(&mut self, path: &[u8]) -> Result<TreeDir> {
         self.walk(path, false)
     }
@@ -170,7 +170,7 @@ impl Tree {
         }
     }
 
-    /// Removes what is there, with all below it.
+    /// Removes a child recursively.
     pub(super) fn remove(&mut self, place: &TreeDir, name: &[u8]) -> io::Result<()> {
         self.last = None;
         let path = place.join(name);

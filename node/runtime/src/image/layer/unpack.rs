@@ -25,27 +25,26 @@ use crate::rootless::{in_user_namespace, overlay_prefix};
 
 const HIDES: &[u8] = b".wh.";
 const HIDES_ALL: &[u8] = b".wh..wh..opq";
-/// Other notes of aufs, which nobody else needs.
+/// The prefix of aufs metadata files, which are skipped.
 const NOTES: &[u8] = b".wh..wh.";
 /// The memory for the paths of a layer's directories, which are kept until its end: enough for 700,000 usual ones.
 const MAX_DIRECTORY_MEMORY: usize = 128 << 20;
-/// What keeping a directory costs beyond its path.
+/// The memory cost of tracking a directory, beyond its path.
 const DIRECTORY_OVERHEAD: usize = 96;
 /// The bytes of a path that an error shows.
 const SHOWN_PATH: usize = 256;
 
-/// What has come of a layer.
+/// The result of unpacking a layer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Unpacked {
-    /// Bytes on disk, as far as they can be told.
+    /// The estimated disk usage.
     pub(crate) bytes: u64,
     pub(crate) inodes: u64,
-    /// Directories that the archive never names, though others lie in them: what they are like is for the
-    /// layers below to say.
+    /// The parent directories without an entry in the archive. Their metadata comes from the lower layers.
     pub(crate) implied: Vec<Vec<u8>>,
 }
 
-/// Unpacks an archive into an empty directory, and gives back what it was read from, for what stands behind it.
+/// Unpacks an archive into an empty directory. Returns the reader, so that trailing bytes can be read.
 pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, R)> {
     let mut archive = Reader::new(archive);
     let mut unpacking = Unpacking {
@@ -60,7 +59,7 @@ pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, 
             io::Error::new(error.kind(), format!("{path}: {error}"))
         })?;
     }
-    // Whatever was put into a directory has changed its time.
+    // Set the directories' mtimes last, since creating children changes them.
     for (path, times) in &unpacking.directories {
         if let Ok(place) = unpacking.tree.find(path) {
             let path = place.through_proc(b".");
@@ -80,7 +79,7 @@ pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, 
 struct Unpacking {
     tree: Tree,
     budget: DiskBudget,
-    /// Directories and the times that they shall have.
+    /// The directories' timestamps, which are applied at the end.
     directories: Vec<(Vec<u8>, Timestamps)>,
     directory_memory: usize,
 }
@@ -121,7 +120,7 @@ impl Unpacking {
         }
         self.budget.inode()?;
         self.make(&place, name, entry, data)?;
-        // The directory below was deleted before this one came.
+        // It replaces a whiteout, so the lower directory must stay hidden.
         if found == Some(Found::Whiteout) && entry.kind == Kind::Directory {
             place.make_opaque(name)?;
         }
@@ -215,7 +214,7 @@ impl Unpacking {
         } else {
             self.copy(data, entry.size, |piece| file.write_all(piece))?;
         }
-        // A change of the owner takes setuid and capabilities away, so it comes first.
+        // chown clears setuid bits and capabilities, so it comes first.
         sys::fchown(&file, Some(uid(entry)?), Some(gid(entry)?))?;
         sys::fchmod(&file, Mode::from_raw_mode(entry.mode))?;
         for (key, value) in &entry.xattrs {
@@ -246,7 +245,7 @@ impl Unpacking {
         Ok(())
     }
 
-    /// Gives anything but a file its owner, permissions, attributes and times.
+    /// Sets the owner, mode, xattrs and timestamps of an entry other than a regular file.
     fn dress(&mut self, place: &TreeDir, name: &[u8], entry: &Entry) -> io::Result<()> {
         let at = &place.directory;
         let here = AtFlags::SYMLINK_NOFOLLOW;
@@ -276,7 +275,7 @@ impl Unpacking {
     }
 }
 
-/// The directory that something lies in, and its name there; no name means the root.
+/// Splits a path into parent and file name; an empty name means the root.
 fn split(path: &[u8]) -> (Vec<u8>, &[u8]) {
     let mut parts: Vec<&[u8]> = Vec::new();
     for part in path.split(|byte| *byte == b'/') {
@@ -290,8 +289,8 @@ fn split(path: &[u8]) -> (Vec<u8>, &[u8]) {
     (parts.join(&b'/'), name)
 }
 
-/// Sets an attribute, if images may have it and the disk can keep it. The kernel takes `trusted` ones for its
-/// own, overlayfs among others, so none come from outside.
+/// Sets an xattr, if it is allowed and the file system supports it. `trusted.*` xattrs control overlayfs, so images may
+/// not set them.
 fn attribute(key: &[u8], set: impl FnOnce(&[u8]) -> rustix::io::Result<()>) -> io::Result<()> {
     if key.starts_with(b"trusted.") || key.starts_with(overlay_prefix().as_bytes()) {
         return Ok(());

@@ -26,11 +26,11 @@ pub(super) enum Credentials {
     Password(String, String),
     /// An identity token, for the registry's token service.
     Identity(String),
-    /// For the registry itself.
+    /// A bearer token for the registry.
     Token(String),
 }
 
-/// Whom a registry believes.
+/// A `WWW-Authenticate` challenge.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Challenge {
     scheme: String,
@@ -46,7 +46,7 @@ struct TokenResponse {
 }
 
 impl Credentials {
-    /// What a kubelet has found for this host. Secrets for another one are no use here.
+    /// Extracts this host's credentials from the kubelet's `AuthConfig`, ignoring those for another host.
     pub(super) fn of(auth: &AuthConfig, host: &str) -> Result<Self, Error> {
         let server = auth.server_address.as_str();
         let server = server.split_once("://").map_or(server, |(_, rest)| rest);
@@ -143,7 +143,7 @@ async fn token(
                 ("refresh_token", token.as_str()),
                 ("client_id", "pintle"),
             ]);
-            // A form is written as a query is.
+            // A form body has the encoding of a query string.
             let mut form = url.clone();
             form.query_pairs_mut().clear().extend_pairs(wanted);
             let form = form.query().unwrap_or_default().to_owned();

@@ -27,13 +27,13 @@ use toml::{Table, Value};
 /// One endpoint, possibly a mirror, that serves a registry's images.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Endpoint {
-    /// Where the API starts: `https://host:port/v2`.
+    /// The API root: `https://host:port/v2`.
     pub(super) url: String,
-    /// The host in it.
+    /// The URL's host.
     pub(super) host: String,
-    /// Whether it stands for another registry, which it wants to know the name of.
+    /// Whether it mirrors another registry, whose name requests must include.
     pub(super) mirror: bool,
-    /// Authorities that are trusted beside the system's.
+    /// CA files that are trusted in addition to the system roots.
     pub(super) authorities: Vec<PathBuf>,
     /// The files of client certificates and their keys, which may be the same file.
     pub(super) identities: Vec<(PathBuf, PathBuf)>,
@@ -60,7 +60,7 @@ pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<End
     let Some(root) = configured else {
         return Ok(own(host));
     };
-    // A colon is no part of a directory's name everywhere.
+    // Not every file system allows a colon in a directory name.
     let escaped = host
         .rsplit_once(':')
         .map(|(name, port)| format!("{name}_{port}_"));
@@ -171,7 +171,7 @@ fn read(text: &str, directory: &Path, host: &str) -> Result<Vec<Endpoint>, Strin
     Ok(endpoints)
 }
 
-/// An endpoint by its url and options, or none if it is not for pulling.
+/// Builds an endpoint from its URL and options; `None` if it lacks the capability to pull.
 fn endpoint(
     url: &str,
     options: &Table,

@@ -113,7 +113,7 @@ impl Remote {
         retrying(|| self.get(&version)).await
     }
 
-    /// A small blob, whole.
+    /// Downloads a small blob into memory.
     pub(super) async fn blob(&self, descriptor: &Descriptor) -> Result<Vec<u8>, Error> {
         let path = format!("blobs/{}", descriptor.digest);
         let bytes = retrying(|| self.document(&path)).await?;

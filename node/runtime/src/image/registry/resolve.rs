@@ -13,7 +13,7 @@ use crate::image::reference::{Reference, Version};
 use crate::image::store::Store;
 use crate::image::{Error, Image};
 
-/// What a reference points to.
+/// The result of resolving a reference.
 pub(super) enum Resolved {
     /// An image that is here, under this repository's name.
     Present(Arc<Image>),

@@ -1,4 +1,4 @@
-//! A registry on the loopback interface that serves what tests have built, and misbehaves as they ask.
+//! A test registry on loopback, with fault injection.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -16,7 +16,6 @@ use parking_lot::Mutex;
 use super::Built;
 use crate::image::digest::Digest;
 
-/// See the [module](self).
 #[derive(Clone, Debug, Default)]
 pub(super) struct Registry(Arc<Inner>);
 
@@ -28,7 +27,7 @@ struct Inner {
     asked: Mutex<Vec<String>>,
     /// Whether each connection breaks in the middle of a blob.
     breaks: AtomicBool,
-    /// `Basic …` or `Bearer …`, if only that is let in.
+    /// The required `Authorization` header, if any.
     login: Mutex<Option<String>>,
     faults: Mutex<Vec<Fault>>,
 }
@@ -43,7 +42,7 @@ struct Fault {
 }
 
 impl Registry {
-    /// Starts one, and returns its address.
+    /// Starts serving, and returns the address.
     pub(super) async fn start(&self) -> SocketAddr {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -110,7 +109,7 @@ impl Registry {
         *self.0.login.lock() = Some(login.to_owned());
     }
 
-    /// How often a path was asked for that ends like this.
+    /// The number of requests for paths with this suffix.
     pub(super) fn asked(&self, end: &str) -> usize {
         let asked = self.0.asked.lock();
         asked.iter().filter(|path| path.ends_with(end)).count()
@@ -172,7 +171,7 @@ async fn answer(State(registry): State<Registry>, request: Request) -> Response 
     if inner.breaks.load(Ordering::Relaxed) && rest.len() > 1000 {
         let half = Bytes::from(rest[..rest.len() / 2].to_vec());
         let broken = stream::iter([Ok(half), Err(std::io::Error::other("broken"))]);
-        // The half has to leave before the connection does.
+        // The first half must be sent before the connection closes.
         let slowly = broken.then(|piece| async {
             tokio::task::yield_now().await;
             piece

@@ -36,7 +36,7 @@ fn a_new_process_knows_what_was_given() {
     );
     assert!(addresses.take_back("a").unwrap().is_some());
     assert!(addresses.take_back("a").unwrap().is_none());
-    // What has become free rests.
+    // A released address is not reused immediately.
     assert_eq!(
         give(&mut addresses, "c", both).unwrap(),
         ["10.0.0.4", "fd00::4"]

@@ -18,7 +18,7 @@ use crate::network::{Error, Pod};
 /// The interface in every pod.
 pub(super) const INTERFACE: &str = "eth0";
 
-/// Runs a plugin to its end, and returns what it writes, if it writes anything.
+/// Runs a plugin, and returns its output, if any.
 pub(super) async fn call(
     directories: &[PathBuf],
     plugin: &str,
@@ -75,12 +75,12 @@ pub(super) async fn call(
         let told = told.to_string();
         let write = async move {
             match input.write_all(told.as_bytes()).await {
-                // Some read nothing.
+                // Some plugins do not read stdin.
                 Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
                 _ => Ok(()),
             }
         };
-        // Both at once: what is written while nobody reads may fill a pipe.
+        // Concurrently, since a full pipe would deadlock.
         let (written, output) = tokio::join!(write, child.wait_with_output());
         written.and(output)
     };
@@ -96,13 +96,13 @@ pub(super) async fn call(
     )))
 }
 
-/// Where a plugin lies.
+/// Finds a plugin's binary.
 pub(super) fn program(directories: &[PathBuf], plugin: &str) -> Option<PathBuf> {
     let mut paths = directories.iter().map(|directory| directory.join(plugin));
     paths.find(|path: &PathBuf| Path::is_file(path))
 }
 
-/// What went wrong, by the error that a plugin should write, or by whatever else there is.
+/// A failed plugin's message: from its CNI error, or else from stderr and the exit status.
 fn complaint(said: Option<&Value>, stderr: &[u8], status: std::process::ExitStatus) -> String {
     let part = |key| {
         said.and_then(|said| said.get(key)?.as_str())
@@ -120,7 +120,7 @@ fn complaint(said: Option<&Value>, stderr: &[u8], status: std::process::ExitStat
     }
 }
 
-/// The addresses of a pod by the last plugin's result; IPv4 first, as containerd has it.
+/// A pod's IPs from the last plugin's result; IPv4 first, as in containerd.
 pub(super) fn addresses(result: &Value) -> Vec<IpAddr> {
     let interfaces = result.get("interfaces").and_then(Value::as_array);
     // An address may belong to an interface of the node.

@@ -11,13 +11,13 @@ use serde_json::{Map, Value, json};
 
 use crate::network::{BUILT_IN_PLUGIN, Mode, Pod, Protocol};
 
-/// A list of plugins, as a `.conflist` has it. Other files have one plugin, and are lists of one.
+/// A plugin chain, as in a `.conflist`. Other config files are chains of one plugin.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(in crate::network) struct List {
     #[serde(default)]
     pub(super) cni_version: String,
-    /// Versions to choose from, in place of the one above.
+    /// `cniVersions`, which overrides the version above.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     cni_versions: Vec<String>,
     pub(super) name: String,
@@ -28,11 +28,10 @@ pub(in crate::network) struct List {
     pub(super) plugins: Vec<Map<String, Value>>,
 }
 
-/// The newest version of the specification that is spoken here.
+/// The newest supported version of the CNI specification.
 const NEWEST: &str = "1.1.0";
 
-/// Finds the configuration that counts: the first by name that can be used, as containerd has it. The error says
-/// what is wrong if there are files and none can be used.
+/// Finds the active config: the first valid file by name, as in containerd. Fails if there are files but none is valid.
 ///
 /// The built-in bridge ignores the files of other networks, so a chain for it has [`BUILT_IN_PLUGIN`] in its file name.
 pub(super) fn find(directory: &Path, mode: Mode) -> Result<Option<List>, String> {
@@ -102,7 +101,7 @@ fn parse(bytes: &[u8]) -> Result<List, String> {
     Ok(list)
 }
 
-/// The name of a plugin's program.
+/// A plugin's `type`, which is the name of its binary.
 pub(super) fn kind(plugin: &Map<String, Value>) -> Option<&str> {
     let kind = plugin.get("type")?.as_str()?;
     (!kind.is_empty() && !kind.contains('/') && kind != "..").then_some(kind)
@@ -132,12 +131,12 @@ impl List {
         &self.plugins[usize::from(self.starts_with_bridge())..]
     }
 
-    /// Whether plugins of this list know a command that came with this version.
+    /// Whether the list's CNI version is at least `since`.
     pub(super) fn knows(&self, since: &str) -> bool {
         numbers(&self.cni_version) >= numbers(since)
     }
 
-    /// What a plugin reads: its part of the configuration, and what only the runtime knows.
+    /// A plugin's stdin: its config, and the fields that the runtime injects.
     pub(super) fn plugin_input(
         &self,
         plugin: &Map<String, Value>,
@@ -160,7 +159,7 @@ impl List {
         if let Some(ports) = ports {
             set_runtime_config(&mut input, "portMappings", ports.into());
         }
-        // That is for the runtime to read.
+        // Only the runtime reads this field.
         input.remove("capabilities");
         input.into()
     }

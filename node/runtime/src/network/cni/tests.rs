@@ -1,4 +1,4 @@
-//! Plugins that are scripts, and write down what they are told.
+//! Tests of CNI with shell scripts as plugins, which log their calls.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::network::{Network, Pod, Settings};
 
-/// Writes its command, name and input to `log`, and answers with what stands in `<name>.json`.
+/// Logs its command, name and input to `log`, and responds with the contents of `<name>.json`.
 const PLUGIN: &str = r#"#!/bin/sh
 here=$(dirname "$0"); name=$(basename "$0")
 echo "$CNI_COMMAND $name $(cat)" >> "$here/log"
@@ -38,7 +38,7 @@ fn prepare(root: &Path) -> Settings {
     }
 }
 
-/// What plugins were told since the last time, but for how they are.
+/// Takes the logged plugin calls, except `STATUS`.
 fn told(root: &Path) -> Vec<(String, Value)> {
     let log = root.join("bin/log");
     let text = fs::read_to_string(&log).unwrap_or_default();
@@ -80,7 +80,7 @@ async fn plugins_are_called_in_turn_and_back() {
     );
     assert_eq!(added[1].1["prevResult"]["ips"][0]["address"], "10.1.1.5/24");
 
-    // Whatever counts by now, it goes as it came.
+    // Teardown uses the config of the setup, even if another is active now.
     fs::write(
         settings.cni_conf_dir.join("00-new.conf"),
         r#"{"name":"new","type":"first"}"#,
@@ -113,7 +113,7 @@ async fn what_failed_halfway_is_taken_back() {
     assert!(network.detach(&pod).await.is_err());
     fs::remove_file(fails).unwrap();
     told(root.path());
-    // Its sandbox is gone, so nobody will ask for it.
+    // Its sandbox no longer exists, so only garbage collection can release it.
     network.collect(&["other".to_owned()]).await.unwrap();
     let told = told(root.path());
     assert_eq!(

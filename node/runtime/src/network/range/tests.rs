@@ -32,7 +32,7 @@ fn addresses_go_round() {
         Some(ip("10.0.0.4"))
     );
     assert_eq!(next(&range, Some(ip("10.0.0.4")), |_| true), None);
-    // One of another range is no place to go on from.
+    // A previous address outside the CIDR is ignored.
     assert_eq!(
         next(&range, Some(ip("10.9.0.4")), |_| false),
         Some(ip("10.0.0.2"))

@@ -4,7 +4,7 @@ use rustix::pipe::{PipeFlags, pipe_with};
 
 use super::*;
 
-/// A listener, and what they hear.
+/// A listener, and the read end of its pipe.
 fn listener() -> (Listener, std::fs::File) {
     let (heard, output) = pipe_with(PipeFlags::CLOEXEC).unwrap();
     let output = Some(Stream::new(output).unwrap());
@@ -12,7 +12,7 @@ fn listener() -> (Listener, std::fs::File) {
     (Listener { output, errors }, heard.into())
 }
 
-/// What was heard until the program ended.
+/// Reads the output until the program exits.
 fn all(mut heard: std::fs::File) -> String {
     let mut text = String::new();
     heard.read_to_string(&mut text).unwrap();

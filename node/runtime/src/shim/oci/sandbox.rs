@@ -16,7 +16,7 @@ use crate::spec::Group;
 /// The exit code of containers whose sandbox has died, as of processes that were killed.
 pub(super) const KILLED: i32 = 128 + libc::SIGKILL;
 
-/// What an old runsc says on a recent kernel, where it takes every network namespace for the host's.
+/// The error of an old runsc on a recent kernel, where it mistakes every network namespace for the host's.
 const NO_NETWORK_STACK: &str = "cannot run with network enabled in root network namespace";
 
 /// A sandbox that has been started, or is starting.
@@ -73,7 +73,7 @@ impl Driver {
         }
     }
 
-    /// Removes the sandbox's cgroup, once its containers have been asked whether they ran out of memory.
+    /// Removes the sandbox's cgroup, once its containers have been checked for OOM kills.
     pub(crate) async fn remove_sandbox(&self) {
         if let Some(sandbox) = self.sandbox.get() {
             crate::cgroup::remove(&sandbox.groups).await;

@@ -15,7 +15,7 @@ fn a_reserve_stays_free() {
         (disk.f_bavail, disk.f_favail) = (free, files);
         assert_eq!(enough(&disk).is_ok(), expected, "{free} {files}");
     }
-    // Of a large disk no more than a gibibyte, and no files where they are not counted.
+    // A large disk reserves only 1 GiB, and no inodes if it does not count them.
     (disk.f_blocks, disk.f_files) = (1 << 40, 0);
     (disk.f_bavail, disk.f_favail) = ((1 << 18) + 1, 0);
     assert!(enough(&disk).is_ok());

@@ -87,7 +87,7 @@ fn nothing_that_is_read_makes_it_panic_or_go_on_forever() {
             let header = random.random_range(0..bytes.len() / 512) * 512;
             let at = header + random.random_range(100..500);
             bytes[at] = random.random();
-            // Most changes would only be found by the sum.
+            // Recompute the checksum, which would otherwise reject most mutations.
             let mut block = tar::Header::new_old();
             block
                 .as_mut_bytes()

@@ -1,4 +1,4 @@
-//! Root is needed: layers hold owners and devices.
+//! Tests of unpacking layers. They need root to set owners and create devices.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use super::{Unpacked, unpack};
 
-/// An archive of entries: path, type, what a link leads to or what a file holds.
+/// Builds an archive from entries: path, type, and link target or file contents.
 fn archive(entries: &[(&str, EntryType, &str)]) -> Vec<u8> {
     let mut builder = Builder::new(Vec::new());
     for (path, kind, content) in entries {
@@ -89,7 +89,7 @@ fn whiteouts_become_what_overlayfs_knows() {
     let at = |path: &str| root.path().join("fs").join(path);
     assert!(is_whiteout(&at("etc/gone")));
     assert!(is_opaque(&at("opt")) && at("opt/new").exists());
-    // What comes with the same layer stays, and hides what was there before.
+    // Files of the same layer are kept, and their directory hides the lower one.
     assert!(is_opaque(&at("old")) && at("old/file").exists());
     assert!(is_opaque(&at("late")) && at("late/file").exists());
     assert!(!is_opaque(&at("etc")) && !at(".wh..wh.plnk").exists());
@@ -223,7 +223,7 @@ fn a_user_attribute_of_a_symlink_is_skipped() {
     assert_eq!(target, Path::new("target"));
 }
 
-/// A tree of all that archives can hold.
+/// Creates a random tree with every file type that tar supports.
 fn random_tree(root: &Path, random: &mut StdRng) {
     let mut directories = vec![root.to_owned()];
     let mut files = Vec::new();
@@ -245,7 +245,7 @@ fn random_tree(root: &Path, random: &mut StdRng) {
                 rustix::fs::mknodat(rustix::fs::CWD, &path, kind, 0o640.into(), 0).unwrap();
             }
             5 => {
-                // With holes.
+                // A sparse file.
                 let file = File::create(&path).unwrap();
                 for _ in 0..random.random_range(0..7) {
                     let at = random.random_range(0..64_u64) * 65_536;
@@ -272,7 +272,7 @@ fn random_tree(root: &Path, random: &mut StdRng) {
     }
 }
 
-/// What can be seen of a tree.
+/// A comparable snapshot of a tree.
 fn seen(root: &Path) -> BTreeMap<String, String> {
     let mut seen = BTreeMap::new();
     let mut inodes = BTreeMap::new();
@@ -300,7 +300,7 @@ fn seen(root: &Path) -> BTreeMap<String, String> {
         } else {
             "special".to_owned()
         };
-        // Hard links show by the first name that the inode was met under.
+        // Hard links are identified by their inode's first path.
         let first = inodes
             .entry(meta.ino())
             .or_insert_with(|| name.clone())

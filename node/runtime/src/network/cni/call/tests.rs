@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{addresses, call};
 use crate::network::Pod;
 
-/// A plugin that is a script.
+/// Installs a shell script as a plugin.
 fn plugin(directory: &Path, script: &str) {
     let path = directory.join("test");
     std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
