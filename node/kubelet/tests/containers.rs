@@ -16,6 +16,7 @@ fn a_pod_runs_says_something_and_goes() {
     if !netns::alone("a_pod_runs_says_something_and_goes").unwrap() {
         return;
     }
+    netns::private_node_paths().unwrap();
     let kubernetes = Kubernetes::start().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
