@@ -11,10 +11,9 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::{Node, Pod, Taint};
 use reconcile::taints::is_tolerated;
 
-use crate::evict;
-use crate::pod::PodExt;
+use crate::evicted;
+use crate::pod::{PodExt, is_critical, is_static};
 use crate::resources::{self, Class, List};
-use crate::static_pods::is_static;
 use crate::sysctls::Allowlist;
 use crate::worker_state::Failure;
 
@@ -67,11 +66,11 @@ fn pressure(pod: &Pod, conditions: &[&str]) -> Result<(), Failure> {
         }
         _ => false,
     };
-    if is_admitted || evict::is_critical(pod) {
+    if is_admitted || is_critical(pod) {
         return Ok(());
     }
     let message = format!("The node had condition: [{}]. ", conditions.join(" "));
-    Err(Failure::new(evict::REASON, message))
+    Err(Failure::new(evicted::REASON, message))
 }
 
 fn operating_system(pod: &Pod) -> Result<(), Failure> {

@@ -12,7 +12,7 @@ use crate::cri::Cri;
 use crate::retry::Backoff;
 use crate::sandbox::UID;
 use crate::shared::Shared;
-use crate::{cgroup, container, csi, volume};
+use crate::{cgroup, container, csi, pod_dir};
 
 /// The default termination grace period, in seconds.
 const GRACE: i64 = 30;
@@ -39,7 +39,7 @@ pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
             continue;
         }
         let folder = pods.join(&uid);
-        if let Err(error) = shared.cleanups.run(move || volume::remove(&folder)).await {
+        if let Err(error) = shared.cleanups.run(move || pod_dir::remove(&folder)).await {
             tracing::warn!(uid, %error, "failed to remove volumes of orphaned pod");
             continue;
         }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use api::quantity::{Format, Quantity};
 use serde_json::{Value, json};
 
-use crate::hardening::Hardening;
 use crate::image::provider::config::Provider;
 use crate::log_links::LogLinks;
 use crate::settings::Settings;
@@ -28,6 +27,14 @@ pub struct Config {
     /// Where an issued serving certificate is kept, if not in `pki` in the root directory.
     pub(crate) cert_dir: Option<PathBuf>,
     pub(crate) log_links: Option<LogLinks>,
+}
+
+/// The restrictions that the HTTPS server enforces.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Hardening {
+    pub(crate) tls_min_version: Option<tls::Version>,
+    pub(crate) tls_cipher_suites: Vec<tls::Suite>,
+    pub(crate) stream_idle_timeout: Option<Duration>,
 }
 
 impl Config {

@@ -1,4 +1,4 @@
-//! CSI volumes: the registered drivers, and the volumes that pods hold.
+//! CSI volumes: driver registration, mounting, expansion and teardown.
 //!
 //! ```text
 //! mount:    record ─▶ volumesInUse ─▶ wait for attach ─▶ NodeStageVolume ─▶ NodePublishVolume ─▶ fsGroup ─▶ ready
@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Invariants:
-//! - A pod's [`record`] is on disk before a driver is asked to do anything, and is removed last. Teardown needs
+//! - A pod's [record](crate::csi_state::record) is on disk before any driver call, and is removed last. Teardown needs
 //!   nothing else, so it works after a restart and for pods that no longer exist.
 //! - A pod's directory is deleted only when it has no record. The kubelet neither unmounts a CSI volume nor deletes
 //!   files in a persistent one.
@@ -15,143 +15,27 @@
 //! Source of the paths and rules: Kubernetes, `pkg/volume/csi`.
 
 mod attach;
-mod driver;
 pub(crate) mod expand;
 mod mount;
 mod node_info;
-mod record;
 mod request;
 mod spec;
 mod unmount;
 
-use std::collections::{BTreeSet, HashMap};
-use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio::sync::watch;
-
+pub(crate) use crate::csi_state::driver::{DEFAULT_ROOT, Driver};
+pub(crate) use crate::csi_state::record::has_volumes;
 use crate::shared::Shared;
-pub(crate) use driver::{DEFAULT_ROOT, Driver};
 pub(crate) use mount::Mounter;
 pub(crate) use node_info::{deregister, register};
-use record::Record;
-pub(crate) use record::has_volumes;
 pub(crate) use spec::Spec;
 pub(crate) use unmount::tear_down;
 
-/// How long an operation waits for its driver to register, as it does a moment after the kubelet has started.
-const REGISTRATION_WAIT: Duration = Duration::from_secs(5);
-
-/// The kubelet's CSI state.
-pub(crate) struct Csi {
-    /// In the order of registration. During a rolling update a name occurs twice, and the newer one is used.
-    drivers: watch::Sender<Vec<Arc<Driver>>>,
-    /// Held while drivers are added to or removed from the Node and the CSINode.
-    node_info: tokio::sync::Mutex<()>,
-    /// By staging path.
-    volumes: Mutex<HashMap<PathBuf, Volume>>,
-    /// The desired `status.volumesInUse`.
-    in_use: watch::Sender<BTreeSet<String>>,
-    /// The UIDs of pods that no longer exist but still hold volumes.
-    orphans: watch::Sender<BTreeSet<String>>,
-}
-
-/// A volume that at least one pod has a record of.
-#[derive(Default)]
-struct Volume {
-    /// The directories of those records.
-    users: BTreeSet<PathBuf>,
-    /// Its name in `status.volumesInUse`, if it needs attaching.
-    attached_name: Option<String>,
-    lock: VolumeLock,
-}
-
-/// Held during driver calls. The value says whether this process has staged the volume.
-type VolumeLock = Arc<tokio::sync::Mutex<bool>>;
-
-impl Csi {
-    /// Recovers the volumes that pods held when the last kubelet stopped.
-    pub(crate) fn restore(root: &Path) -> Self {
-        let csi = Self {
-            drivers: watch::Sender::default(),
-            node_info: tokio::sync::Mutex::default(),
-            volumes: Mutex::default(),
-            in_use: watch::Sender::default(),
-            orphans: watch::Sender::default(),
-        };
-        for record in record::all(root) {
-            csi.reserve(&record);
-        }
-        csi
-    }
-
-    /// Queues the teardown and removal of a pod that no longer exists and whose containers are gone.
-    pub(crate) fn add_orphan(&self, uid: String) {
-        self.orphans.send_if_modified(|all| all.insert(uid));
-    }
-
-    async fn driver(&self, name: &str) -> Result<Arc<Driver>, String> {
-        let find = |all: &[Arc<Driver>]| all.iter().rfind(|it| it.name == name).cloned();
-        let mut drivers = self.drivers.subscribe();
-        let registered = drivers.wait_for(|all| find(all).is_some());
-        drop(tokio::time::timeout(REGISTRATION_WAIT, registered).await);
-        find(&self.drivers.borrow()).ok_or_else(|| {
-            format!("driver name {name} not found in the list of registered CSI drivers")
-        })
-    }
-
-    /// Counts a record as a user of its volume.
-    fn reserve(&self, record: &Record) -> VolumeLock {
-        let mut volumes = self.volumes.lock();
-        let volume = volumes.entry(record.staging()).or_default();
-        volume.users.insert(record.directory());
-        volume.attached_name = volume.attached_name.take().or(record.attached_name());
-        let lock = volume.lock.clone();
-        self.update_in_use(&volumes);
-        lock
-    }
-
-    fn release(&self, record: &Record) {
-        let mut volumes = self.volumes.lock();
-        if let Some(volume) = volumes.get_mut(&record.staging()) {
-            volume.users.remove(&record.directory());
-        }
-        volumes.retain(|_, volume| !volume.users.is_empty());
-        self.update_in_use(&volumes);
-    }
-
-    fn has_other_users(&self, record: &Record) -> bool {
-        let (volumes, own) = (self.volumes.lock(), record.directory());
-        let volume = volumes.get(&record.staging());
-        volume.is_some_and(|volume| volume.users.iter().any(|user| *user != own))
-    }
-
-    fn update_in_use(&self, volumes: &HashMap<PathBuf, Volume>) {
-        let names = volumes.values().filter_map(|it| it.attached_name.clone());
-        let names: BTreeSet<String> = names.collect();
-        self.in_use
-            .send_if_modified(|known| std::mem::replace(known, names) != *known);
-    }
-}
-
-/// Registers drivers, reports the volumes in use and cleans up after orphaned pods, for as long as it is polled.
+/// Reports the volumes in use and cleans up after orphaned pods, for as long as it is polled.
 pub(crate) async fn run(shared: &Arc<Shared>) {
     tokio::join!(
-        crate::plugins::watch(shared),
         attach::report_in_use(shared),
         unmount::remove_orphans(shared),
     );
-}
-
-/// Runs file system operations that a driver's mount can block, off the threads that everything else shares.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> Result<T, String> {
-    match containment::blocking(work).await {
-        Ok(result) => result.map_err(|error| error.to_string()),
-        Err(error) => Err(error.to_string()),
-    }
 }

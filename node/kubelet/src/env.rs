@@ -18,9 +18,9 @@ use crate::budget::{Budget, Exceeded};
 use crate::downward_api;
 use crate::expand::expand;
 use crate::pod::{Member, PodExt};
+use crate::pod_dir::VolumeLocations;
 use crate::references::Values;
 use crate::resources::List;
-use crate::volume::VolumeLocations;
 use crate::worker_state::Failure;
 use files::EnvFiles;
 

@@ -3,6 +3,7 @@
 //! Names and defaults match Kubernetes (`cmd/kubelet/app/options`, `kubelet.config.k8s.io/v1beta1`).
 
 mod file;
+pub(crate) mod hardening;
 pub(crate) mod ignored;
 #[cfg(test)]
 mod tests;
@@ -48,7 +49,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "SCORE", allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(-1000..=1000))]
     pub(crate) oom_score_adj: Option<i32>,
     #[command(flatten)]
-    pub(crate) hardening: crate::hardening::Flags,
+    pub(crate) hardening: hardening::Flags,
     #[command(flatten)]
     pub(crate) tuning: tuning::Flags,
 }

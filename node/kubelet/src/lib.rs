@@ -10,74 +10,97 @@
 //! [`hosts`], [`sandbox`], [`container`], [`volume::payload`]. The pod [`worker`] fetches their
 //! inputs and executes their results.
 
-pub mod action;
+// Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
+
+// The command and its wiring.
+mod deprecated;
+pub mod flags;
+pub mod run;
+mod serve;
+
+// The node's loops and its HTTPS server.
+mod clean;
+mod credentials;
+mod evict;
+mod node;
+mod pleg;
+mod plugins;
+mod rotate;
+pub mod server;
+mod static_pods;
+mod status_manager;
+
+// The pod workers.
+mod storage_limits;
+mod worker;
+mod workers;
+
+// The steps of a pod sync.
+mod csi;
+mod hook;
+mod pod_certificates;
+mod probe;
+mod runtime_features;
+pub mod volume;
+
+// The state that they share.
+mod config;
+mod csi_state;
+mod devices;
+mod image;
+mod log_links;
+mod pod_files;
+mod shared;
+mod table;
+mod tokens;
+
+// A pod's admission, CRI configs, actions and status.
 pub mod admit;
+pub mod container;
+pub mod dns;
+pub mod downward_api;
+pub mod env;
+mod evicted;
+pub mod hosts;
+pub mod plan;
+mod resize;
+pub mod restart;
+pub mod sandbox;
+pub mod security;
+pub mod status;
+mod sysctls;
+mod trust_bundles;
+
+// Access to the runtime, the API server and the host.
+pub mod action;
+mod cgroup;
+pub mod cri;
+pub mod events;
+mod fs_group;
+pub mod machine;
+pub mod objects;
+mod plugin_socket;
+mod pod_dir;
+pub mod pressure;
+
+// Basic types and utilities.
 pub mod back_off;
 mod blocking;
 mod budget;
 pub mod certificate_metrics;
-mod cgroup;
-mod clean;
 mod cleanups;
-mod config;
-pub mod container;
-mod credentials;
-pub mod cri;
-mod csi;
-mod deprecated;
-mod devices;
-pub mod dns;
-pub mod downward_api;
-pub mod env;
-pub mod events;
-mod evict;
 mod expand;
-pub mod flags;
-mod hardening;
-mod hook;
 mod hooks;
-pub mod hosts;
-mod image;
-mod log_links;
-pub mod machine;
 mod metrics;
-mod node;
-pub mod objects;
 pub mod observed;
-pub mod plan;
-mod pleg;
-mod plugins;
 pub mod pod;
-mod pod_certificates;
-mod pod_files;
 pub mod pods;
-pub mod pressure;
-mod probe;
 pub mod references;
-mod resize;
 pub mod resources;
-pub mod restart;
 mod retry;
-mod rotate;
-pub mod run;
-pub mod sandbox;
-pub mod security;
-mod serve;
-pub mod server;
 pub mod settings;
-mod shared;
-mod static_pods;
-pub mod status;
-mod status_manager;
-mod sysctls;
-mod table;
 pub mod thresholds;
-mod tokens;
-mod trust_bundles;
-pub mod volume;
-mod worker;
 pub mod worker_state;
-mod workers;
 
 pub use clean::{clear, clear_own};
 pub use config::Config;

@@ -212,7 +212,7 @@ async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth
         ..NodeStatus::default()
     };
     if let Ok(runtime) = &runtime {
-        crate::security::features::report(runtime, &mut status);
+        crate::runtime_features::report(runtime, &mut status);
     }
     status
 }

@@ -8,7 +8,6 @@
 //! Each socket has a task of its own, so a plugin that hangs delays no other. Only CSI drivers are accepted.
 
 mod directory;
-pub(crate) mod socket;
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -21,6 +20,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::csi::{self, Driver};
+use crate::plugin_socket;
 use crate::shared::Shared;
 use directory::{Directory, Socket};
 
@@ -84,10 +84,10 @@ async fn register(
     path: &Path,
     driver: &mut Option<Arc<Driver>>,
 ) -> Result<(), String> {
-    let channel = socket::connect(path).await?;
+    let channel = plugin_socket::connect(path).await?;
     let mut client =
-        RegistrationClient::new(channel).max_decoding_message_size(socket::MAX_RESPONSE);
-    let info = socket::call(TIMEOUT, client.get_info(InfoRequest {})).await?;
+        RegistrationClient::new(channel).max_decoding_message_size(plugin_socket::MAX_RESPONSE);
+    let info = plugin_socket::call(TIMEOUT, client.get_info(InfoRequest {})).await?;
     if let Some(earlier) = driver.clone() {
         csi::deregister(shared, &earlier).await;
         *driver = None;
@@ -103,7 +103,7 @@ async fn register(
         plugin_registered: registered.is_ok(),
         error: registered.clone().err().unwrap_or_default(),
     };
-    let notified = socket::call(TIMEOUT, client.notify_registration_status(status)).await;
+    let notified = plugin_socket::call(TIMEOUT, client.notify_registration_status(status)).await;
     if driver.is_none() {
         return Ok(());
     }
@@ -117,7 +117,7 @@ fn accept(root: &Path, path: &Path, info: &PluginInfo) -> Result<Driver, String>
         return Err(format!(
             "plugin type {:?} is not supported: only CSI drivers register in {REGISTRY}; device plugins register at \
              device-plugins/kubelet.sock, and dynamic resource allocation is not implemented",
-            socket::truncate(&info.r#type)
+            plugin_socket::truncate(&info.r#type)
         ));
     }
     Driver::new(root, path, info)

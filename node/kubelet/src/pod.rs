@@ -4,6 +4,11 @@ use std::borrow::Cow;
 
 use k8s_openapi::api::core::v1::{Container, EphemeralContainer, Pod, PodSpec, PodStatus};
 
+/// The annotation with a pod's source.
+pub(crate) const CONFIG_SOURCE: &str = "kubernetes.io/config.source";
+/// The lowest priority of system-critical pods.
+const SYSTEM_CRITICAL_PRIORITY: i32 = 2_000_000_000;
+
 /// The type of a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -160,6 +165,22 @@ impl PodExt for Pod {
 #[must_use]
 pub fn is_terminal_phase(phase: Option<&str>) -> bool {
     matches!(phase, Some("Succeeded" | "Failed"))
+}
+
+/// Whether a pod is a static pod.
+#[must_use]
+pub(crate) fn is_static(pod: &Pod) -> bool {
+    let annotations = pod.metadata.annotations.as_ref();
+    annotations.is_some_and(|all| all.get(CONFIG_SOURCE).is_some_and(|source| source != "api"))
+}
+
+/// Whether a pod is critical, and so exempt from eviction.
+pub(crate) fn is_critical(pod: &Pod) -> bool {
+    is_static(pod)
+        || pod
+            .spec()
+            .priority
+            .is_some_and(|priority| priority >= SYSTEM_CRITICAL_PRIORITY)
 }
 
 /// Converts an ephemeral container to a `Container`, whose fields it shares.

@@ -21,9 +21,9 @@ use reconcile::time::add;
 use serde_json::{Value, json};
 
 use crate::pod::PodExt;
+use crate::pod_dir;
 use crate::references;
 use crate::shared::Shared;
-use crate::volume;
 
 /// A pending request is polled at half its age, within these bounds.
 const MIN_POLL: SignedDuration = SignedDuration::from_millis(250);
@@ -97,7 +97,7 @@ impl PodCertificates {
             };
             let slot = self.slots.entry((volume.to_owned(), index));
             let slot = slot.or_insert_with(|| {
-                let directory = volume::pod_folder(&shared.settings.root_dir, pod.uid());
+                let directory = pod_dir::path(&shared.settings.root_dir, pod.uid());
                 let directory = directory.join("volumes/kubernetes.io~projected");
                 Slot {
                     issued: Credentials::read(&directory.join(volume), source),

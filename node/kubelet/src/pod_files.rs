@@ -1,6 +1,8 @@
 //! The disk usage of what a pod can write to in the kubelet's directories: emptyDirs, logs, termination messages and
 //! `/etc/hosts`. Other volumes, whose mounts may hang, are never entered.
 
+pub(crate) mod disk_usage;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Add;
@@ -11,7 +13,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 
 use crate::pod::PodExt;
-use crate::{blocking, sandbox, volume};
+use crate::{blocking, pod_dir, sandbox};
 
 /// Where a pod's directory has its emptyDirs.
 pub(crate) const EMPTY_DIRS: &str = "volumes/kubernetes.io~empty-dir";
@@ -40,7 +42,7 @@ impl PodFiles {
         timeout: Duration,
     ) -> io::Result<Self> {
         let (logs, pod) = (sandbox::log_directory(logs_dir, pod), pod.clone());
-        let directory = volume::pod_folder(root_dir, pod.uid());
+        let directory = pod_dir::path(root_dir, pod.uid());
         let walk = move |directory: &Path| {
             let mut files = Self::default();
             for (name, _) in disk_volumes(&pod) {

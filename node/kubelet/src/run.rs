@@ -11,10 +11,9 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use unenforced::Warnings;
 
-use crate::config::{Config, Tuning};
+use crate::config::{Config, Hardening, Tuning};
 use crate::credentials::{self, Sources};
 use crate::flags::{File, Options, ignored};
-use crate::hardening::Hardening;
 use crate::hooks::NoHooks;
 use crate::settings::Settings;
 use crate::thresholds::policy::{Policy, Signal};

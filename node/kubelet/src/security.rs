@@ -2,11 +2,9 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/securitycontext`, `pkg/kubelet/kuberuntime/security_context.go`.
 
-pub(crate) mod features;
 pub(crate) mod propagation;
 #[cfg(test)]
 mod tests;
-mod user_namespace;
 
 use std::path::Path;
 use std::sync::LazyLock;

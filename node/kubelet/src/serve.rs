@@ -19,7 +19,7 @@ use crate::cgroup::{NodeLimits, QosWeights};
 use crate::cleanups::Cleanups;
 use crate::config::Config;
 use crate::cri::Cri;
-use crate::csi::{self, Csi};
+use crate::csi_state::Csi;
 use crate::devices::{self, DeviceManager};
 use crate::events::Recorder;
 use crate::hooks::{Hooks, NoHooks};
@@ -34,7 +34,7 @@ use crate::shared::Shared;
 use crate::static_pods::{self, is_mirror};
 use crate::table::Table;
 use crate::workers::Workers;
-use crate::{clean, evict, node, pleg, rotate, status_manager};
+use crate::{clean, csi, evict, node, pleg, plugins, rotate, status_manager};
 
 /// The interval between attempts to reach the runtime at startup.
 const RUNTIME_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -149,7 +149,7 @@ async fn run(
         settings.root_dir.join("pods"),
         // Drivers' manifests require these two.
         settings.root_dir.join("plugins"),
-        settings.root_dir.join(crate::plugins::REGISTRY),
+        settings.root_dir.join(plugins::REGISTRY),
         settings.pod_logs_dir.clone(),
     ] {
         std::fs::create_dir_all(&folder).map_err(|source| Error::Folder {
@@ -212,6 +212,7 @@ async fn run(
         () = status_manager::run(shared.client.clone(), &shared.table, &shared.reports) => {}
         () = evict::follow(&shared, &workers) => {}
         () = follow_device_plugins(&shared) => {}
+        () = plugins::watch(&shared) => {}
         () = csi::run(&shared) => {}
         () = rotate::follow(&shared) => {}
         () = pleg::follow(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}

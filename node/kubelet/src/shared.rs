@@ -13,7 +13,7 @@ use crate::cgroup::{NodeLimits, QosWeights};
 use crate::cleanups::Cleanups;
 use crate::config::Tuning;
 use crate::cri::Cri;
-use crate::csi::Csi;
+use crate::csi_state::Csi;
 use crate::devices::DeviceManager;
 use crate::events::Recorder;
 use crate::hooks::Hooks;

@@ -21,11 +21,11 @@ use rustix::fs::inotify::{CreateFlags, WatchFlags};
 use tokio::io::unix::AsyncFd;
 use tokio::sync::Notify;
 
-use crate::pod::PodExt;
+use crate::pod::{PodExt, is_static};
 use crate::pods::Pods as _;
 use crate::shared::Shared;
 use crate::workers::Workers;
-pub(crate) use manifest::{MIRROR, is_mirror, is_static};
+pub(crate) use manifest::{MIRROR, is_mirror};
 
 /// The interval at which the directory is reread without an inotify event, as in Kubernetes.
 const PERIOD: Duration = Duration::from_secs(20);

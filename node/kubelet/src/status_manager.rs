@@ -12,11 +12,10 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Error, FailureLog};
 use serde_json::{Map, Value, json};
 
-use crate::evict::DISRUPTION_REASON;
-use crate::pod::PodExt;
+use crate::evicted::DISRUPTION_REASON;
+use crate::pod::{PodExt, is_static};
 use crate::resize;
 use crate::restart::forced;
-use crate::static_pods::is_static;
 use crate::status::OWN;
 use crate::table::Table;
 

@@ -11,9 +11,8 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 use crate::hooks::Hooks;
-use crate::pod::{PodExt, is_terminal_phase};
+use crate::pod::{PodExt, is_static, is_terminal_phase};
 use crate::pods::{MountedClaim, Pods, Terminations};
-use crate::static_pods::is_static;
 
 /// This node's pods and their latest statuses, by UID.
 pub(crate) struct Table {

@@ -21,7 +21,6 @@ mod metrics;
 mod mount;
 pub mod mounts;
 mod nfs;
-pub(crate) mod owner;
 pub mod payload;
 mod program;
 mod sub_path;
@@ -37,30 +36,20 @@ use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Volume};
 pub use local::is_mounted_by_a_pod;
 #[cfg(test)]
 pub(crate) use mount::tests::in_mount_namespace;
-pub use mount::{remove, unmount_below};
 
 use crate::budget::Budget;
-pub use crate::evict::disk_usage::disk_usage;
+use crate::fs_group::{self, FsGroup};
 use crate::pod::PodExt;
 use crate::pod_certificates::PodCertificates;
+pub use crate::pod_dir::{
+    VolumeLocation, VolumeLocations, path as pod_folder, remove, unmount_below,
+};
+pub use crate::pod_files::disk_usage::disk_usage;
 use crate::resources;
-use owner::FsGroup;
 use payload::{Certificates, Payload, Sources};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_volume::*;
-
-/// The source of a volume mount.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum VolumeLocation {
-    /// A directory or file on the host.
-    Path(PathBuf),
-    /// An image, which the runtime mounts.
-    Image(String),
-}
-
-/// The volumes of a pod by their names.
-pub type VolumeLocations = BTreeMap<String, VolumeLocation>;
 
 /// A volume that failed to mount.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,12 +58,6 @@ pub struct Unmounted {
     pub volume: String,
     /// The message for the event.
     pub message: String,
-}
-
-/// A pod's directory under the kubelet's root.
-#[must_use]
-pub fn pod_folder(root: &Path, uid: &str) -> PathBuf {
-    root.join("pods").join(uid)
 }
 
 /// Sets up or refreshes all volumes of a pod. `claims` has the host paths of PVCs, by volume name.
@@ -149,7 +132,7 @@ fn set_up_volume(
         let is_new = is_new || (has_medium && !sys::fs::is_mount_point(&path).map_err(text)?);
         empty_dir(&path, source, sources, is_new)?;
         if let Some(group) = group.filter(|_| is_new) {
-            owner::give(&path, group).map_err(text)?;
+            fs_group::give(&path, group).map_err(text)?;
         }
         return Ok(VolumeLocation::Path(path));
     }
@@ -161,7 +144,7 @@ fn set_up_volume(
         // Secrets stay in a tmpfs.
         mount::memory(&path, None).map_err(text)?;
     }
-    owner::set_directory(&path, mode, group).map_err(text)?;
+    fs_group::set_directory(&path, mode, group).map_err(text)?;
     writer::write(&path, &files, group, now).map_err(text)?;
     Ok(VolumeLocation::Path(path))
 }

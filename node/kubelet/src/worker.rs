@@ -43,7 +43,7 @@ use crate::status::{self, StatusInputs};
 use crate::tokens::Tokens;
 use crate::volume::manager::VolumeManager;
 use crate::worker_state::{Failure, PodWorkerState};
-use crate::{evict, metrics};
+use crate::{evicted, metrics};
 
 /// The retry delay after a failure that no event will wake the worker for.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -446,7 +446,7 @@ impl Worker {
         }
         self.report_resize(pod, observed, previous, &mut status);
         self.shared.devices.add_health(pod.uid(), &mut status);
-        evict::mark_disruption(pod, &mut status, Timestamp::now());
+        evicted::mark_disruption(pod, &mut status, Timestamp::now());
         self.shared.update_status(pod.uid(), status);
     }
 

@@ -13,10 +13,10 @@ use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
 use crate::admit::admit_with;
-use crate::evict;
 use crate::pod::PodExt;
 use crate::pods::Pods as _;
 use crate::shared::Shared;
+use crate::storage_limits;
 use crate::worker::{Desired, Worker};
 use crate::worker_state::Failure;
 use crate::{resize, status};
@@ -110,7 +110,7 @@ impl Workers {
         });
         let wake = Arc::new(Notify::new());
         self.shared.devices.adopt(pod.uid(), &wake);
-        evict::enforce_storage_limits(&self.shared, pod, &desired);
+        storage_limits::enforce(&self.shared, pod, &desired);
         let worker = Worker::new(self.shared.clone(), receiver, wake.clone(), rejected);
         let task = tokio::spawn(worker.run()).abort_handle();
         let handle = Handle {

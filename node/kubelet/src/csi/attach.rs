@@ -13,7 +13,7 @@ use reconcile::decode::Lenient;
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::record::Record;
+use crate::csi_state::record::Record;
 use crate::shared::Shared;
 
 /// How long a pod waits for its volume to be attached before it gets an Event.

@@ -13,11 +13,11 @@ use reconcile::events::EventType;
 use serde_json::{Value, json};
 use tonic::Code;
 
-use super::driver::TIMEOUT;
 use super::mount::Mount;
-use super::record::Record;
 use super::request;
-use crate::plugins::socket::{self, CallError};
+use crate::csi_state::driver::TIMEOUT;
+use crate::csi_state::record::Record;
+use crate::plugin_socket::{self, CallError};
 use crate::pod::PodExt;
 
 const STATE: &str = "/status/allocatedResourceStatuses/storage";
@@ -72,7 +72,7 @@ pub(super) async fn sync(
         });
         started.await.map_err(text)?;
     }
-    let result = socket::call(TIMEOUT, driver.client.node_expand_volume(request)).await;
+    let result = plugin_socket::call(TIMEOUT, driver.client.node_expand_volume(request)).await;
     let (name, node) = (&spec.name, &shared.settings.node_name);
     let (event_type, reason, outcome) = match &result {
         Ok(_) => (

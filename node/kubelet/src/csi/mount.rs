@@ -18,16 +18,17 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::driver::{Connection, TIMEOUT};
-use super::record::{self, Phase, Record, VolumeMode};
 use super::request::{self, Strings};
 use super::spec::Spec;
-use super::{VolumeLock, attach, blocking, expand, unmount};
-use crate::plugins::socket;
+use super::{attach, expand, unmount};
+use crate::csi_state::driver::{Connection, TIMEOUT};
+use crate::csi_state::record::{self, Phase, Record, VolumeMode};
+use crate::csi_state::{VolumeLock, blocking};
+use crate::fs_group::FsGroup;
+use crate::plugin_socket;
 use crate::pod::PodExt;
 use crate::shared::Shared;
 use crate::tokens::Tokens;
-use crate::volume::owner::FsGroup;
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(500);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
@@ -273,7 +274,7 @@ impl Mount {
             Ok(is_new)
         })
         .await?;
-        let staged = socket::call(TIMEOUT, driver.client.node_stage_volume(request)).await;
+        let staged = plugin_socket::call(TIMEOUT, driver.client.node_stage_volume(request)).await;
         if is_new && staged.as_ref().is_err_and(|error| error.is_final) {
             // This fails if the driver has left something there, which is then unstaged with the pod.
             let _ = unmount::remove_staging(staging, record.volume_mode).await;
@@ -313,7 +314,8 @@ impl Mount {
             record.phase = Phase::Published;
             record.write(root).await?;
         }
-        let published = socket::call(TIMEOUT, driver.client.node_publish_volume(request)).await;
+        let published =
+            plugin_socket::call(TIMEOUT, driver.client.node_publish_volume(request)).await;
         // A driver that refuses a volume may also refuse to unpublish it, which would keep the pod for ever.
         if is_new
             && published.as_ref().is_err_and(|error| error.is_final)

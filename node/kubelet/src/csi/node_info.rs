@@ -8,8 +8,8 @@ use csiapi::v1::{NodeGetInfoRequest, NodeGetInfoResponse};
 use reconcile::{Error, call};
 use serde_json::{Value, json};
 
-use super::driver::{Driver, TIMEOUT};
-use crate::plugins::socket;
+use crate::csi_state::driver::{Driver, TIMEOUT};
+use crate::plugin_socket;
 use crate::shared::Shared;
 
 /// A JSON object from driver names to the IDs by which they know the node.
@@ -25,7 +25,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) async fn register(shared: &Shared, driver: &Arc<Driver>) -> Result<(), String> {
     let name = &driver.name;
     let mut client = driver.client().await?;
-    let info = socket::call(TIMEOUT, client.node_get_info(NodeGetInfoRequest {})).await?;
+    let info = plugin_socket::call(TIMEOUT, client.node_get_info(NodeGetInfoRequest {})).await?;
     if !(1..=MAX_NODE_ID).contains(&info.node_id.len()) {
         return Err(format!(
             "the node ID of CSI driver {name} must have 1 to {MAX_NODE_ID} bytes"
@@ -39,7 +39,7 @@ pub(crate) async fn register(shared: &Shared, driver: &Arc<Driver>) -> Result<()
     let _guard = shared.csi.node_info.lock().await;
     if let Err(error) = announce(shared, name, Some(&info)).await {
         let error = error.to_string();
-        let error = socket::truncate(&error);
+        let error = plugin_socket::truncate(&error);
         return Err(format!(
             "failed to add CSI driver {name} to the node: {error}"
         ));

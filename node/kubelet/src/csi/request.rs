@@ -13,9 +13,9 @@ use kube::{Api, Client};
 use reconcile::decode::Lenient;
 use serde_json::json;
 
-use super::driver::Connection;
-use super::record::{Record, VolumeMode};
 use super::spec::Spec;
+use crate::csi_state::driver::Connection;
+use crate::csi_state::record::{Record, VolumeMode};
 use crate::pod::PodExt;
 use crate::references;
 use crate::tokens::Tokens;

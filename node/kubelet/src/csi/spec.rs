@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::api::storage::v1::CSIDriverSpec;
 
-use super::record::{Phase, Record, VolumeMode, sha256};
+use crate::csi_state::record::{Phase, Record, VolumeMode, sha256};
 use crate::pod::PodExt;
 
 /// A CSI volume as one pod uses it.

@@ -8,25 +8,25 @@ use std::time::Duration;
 use csiapi::v1::{NodeUnpublishVolumeRequest, NodeUnstageVolumeRequest};
 use futures::future::join_all;
 
-use super::blocking;
-use super::driver::{Connection, TIMEOUT};
-use super::record::{self, Phase, Record, VolumeMode};
-use crate::plugins::socket;
+use crate::csi_state::blocking;
+use crate::csi_state::driver::{Connection, TIMEOUT};
+use crate::csi_state::record::{self, Phase, Record, VolumeMode};
+use crate::plugin_socket;
 use crate::shared::Shared;
-use crate::{cgroup, volume};
+use crate::{cgroup, pod_dir};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Unpublishes the volumes of a pod whose containers have stopped, and unstages those that no other pod holds.
 /// Afterwards the pod's directory can be removed.
 pub(crate) async fn tear_down(shared: &Shared, uid: &str) -> Result<(), String> {
-    let pod = volume::pod_folder(&shared.settings.root_dir, uid);
+    let pod = pod_dir::path(&shared.settings.root_dir, uid);
     let directories = record::directories(&pod).map_err(|error| error.to_string())?;
     if directories.is_empty() {
         return Ok(());
     }
     // These bind mounts would keep the volumes busy.
-    blocking(move || volume::remove(&pod.join("volume-subpaths"))).await?;
+    blocking(move || pod_dir::remove(&pod.join("volume-subpaths"))).await?;
     let all = directories.into_iter().map(|directory| async move {
         let result = tear_down_one(shared, uid, &directory).await;
         let name = directory.file_name().unwrap_or_default();
@@ -56,9 +56,9 @@ pub(super) async fn remove_orphans(shared: &Shared) {
 async fn remove_orphan(shared: &Shared, uid: String) -> bool {
     // A static pod can come back with the same UID.
     if shared.table.newest(&uid).is_none() {
-        let pod = volume::pod_folder(&shared.settings.root_dir, &uid);
+        let pod = pod_dir::path(&shared.settings.root_dir, &uid);
         let removed = match tear_down(shared, &uid).await {
-            Ok(()) => blocking(move || volume::remove(&pod)).await,
+            Ok(()) => blocking(move || pod_dir::remove(&pod)).await,
             failed => failed,
         };
         if let Err(error) = removed {
@@ -93,7 +93,7 @@ async fn tear_down_one(shared: &Shared, uid: &str, directory: &Path) -> Result<(
             volume_id: record.volume_handle.clone(),
             target_path: driver.path(&record.target()),
         };
-        socket::call(TIMEOUT, driver.client.node_unpublish_volume(request)).await?;
+        plugin_socket::call(TIMEOUT, driver.client.node_unpublish_volume(request)).await?;
         // Files that a driver leaves behind are garbage only if the volume was to end with its pod.
         match record.volume_lifecycle_mode.as_str() {
             "Ephemeral" => remove_tree(target.clone()).await?,
@@ -126,7 +126,7 @@ async fn unstage(shared: &Shared, record: &Record) -> Result<(), String> {
             volume_id: record.volume_handle.clone(),
             staging_target_path: driver.path(&record.staging()),
         };
-        socket::call(TIMEOUT, driver.client.node_unstage_volume(request)).await?;
+        plugin_socket::call(TIMEOUT, driver.client.node_unstage_volume(request)).await?;
     }
     remove_staging(staging, record.volume_mode).await
 }

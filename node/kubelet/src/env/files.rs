@@ -14,7 +14,7 @@ use k8s_openapi::api::core::v1::FileKeySelector;
 
 use super::Variables;
 use crate::budget::{Budget, Exceeded};
-use crate::volume::{VolumeLocation, VolumeLocations};
+use crate::pod_dir::{VolumeLocation, VolumeLocations};
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 

@@ -9,10 +9,10 @@ use proto::cri::{self, Container, ContainerState};
 use tonic::Status;
 
 use crate::pod::PodExt;
+use crate::pod_dir;
 use crate::pods::Pods as _;
 use crate::sandbox::{self, UID};
 use crate::shared::Shared;
-use crate::volume;
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -65,7 +65,7 @@ async fn remove_of_pod(shared: &Shared, pod: &Pod, own: &[&Container]) -> io::Re
     }
     if is_finished {
         let logs = sandbox::log_directory(&shared.settings.pod_logs_dir, pod);
-        let messages = volume::pod_folder(&shared.settings.root_dir, pod.uid()).join("containers");
+        let messages = pod_dir::path(&shared.settings.root_dir, pod.uid()).join("containers");
         let remove = move || sys::fs::remove_tree(&logs).and(sys::fs::remove_tree(&messages));
         containment::blocking(remove).await??;
     }

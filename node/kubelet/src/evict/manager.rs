@@ -17,8 +17,9 @@ use super::message::message;
 use super::monitor::{Breach, Monitor};
 use super::signals::{Levels, Observer, condition};
 use super::usage::{Meter, Usage};
-use super::{GRACE, PERIOD, REASON, containers, rank};
-use crate::pod::PodExt;
+use super::{PERIOD, containers, rank};
+use crate::evicted::{GRACE, REASON};
+use crate::pod::{PodExt, is_critical};
 use crate::pod_files::EMPTY_DIRS;
 use crate::pods::Pods as _;
 use crate::pressure::Kind;
@@ -26,7 +27,7 @@ use crate::shared::Shared;
 use crate::thresholds::policy::Signal;
 use crate::worker_state::Failure;
 use crate::workers::Workers;
-use crate::{blocking, metrics, volume};
+use crate::{blocking, metrics, pod_dir};
 
 /// The longest interval between image garbage collections.
 const IMAGE_GC_PERIOD: Duration = Duration::from_secs(300);
@@ -120,7 +121,7 @@ impl Manager<'_> {
         // Taken first: a pod that finishes after the reclaim still has its files.
         let mut pods = shared.table.all();
         pods.retain(|pod| {
-            !pod.is_terminal() && !rank::is_critical(pod) && !self.evicted.contains(pod.uid())
+            !pod.is_terminal() && !is_critical(pod) && !self.evicted.contains(pod.uid())
         });
         if condition(signal) == Kind::Disk && self.reclaim_disk(signal).await? {
             return Ok(false);
@@ -257,7 +258,7 @@ async fn is_any_tearing_down(shared: &Shared) -> bool {
 
 /// Whether a path exists in a pod's directory.
 async fn has_files(shared: &Shared, pod: &Pod, path: &str) -> bool {
-    let directory = volume::pod_folder(&shared.settings.root_dir, pod.uid());
+    let directory = pod_dir::path(&shared.settings.root_dir, pod.uid());
     let exists = blocking::read(
         directory.join(path),
         CLEANUP_POLL_INTERVAL,

@@ -3,9 +3,9 @@
 use api::quantity::{Format, Quantity};
 use k8s_openapi::api::core::v1::Pod;
 
-use super::NODE_LOW;
 use super::monitor::Breach;
 use super::usage::Usage;
+use crate::evicted::NODE_LOW;
 use crate::pod::PodExt;
 
 pub(super) fn message(breach: &Breach, pod: &Pod, usage: &Usage) -> String {

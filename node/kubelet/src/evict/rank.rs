@@ -10,20 +10,7 @@ use k8s_openapi::api::core::v1::Pod;
 
 use crate::pod::PodExt;
 use crate::resources;
-use crate::static_pods::is_static;
 use crate::thresholds::policy::Signal;
-
-/// The lowest priority of system-critical pods.
-const SYSTEM: i32 = 2_000_000_000;
-
-/// Whether a pod is critical, and so exempt from eviction.
-pub(crate) fn is_critical(pod: &Pod) -> bool {
-    is_static(pod)
-        || pod
-            .spec()
-            .priority
-            .is_some_and(|priority| priority >= SYSTEM)
-}
 
 /// The eviction order: the pod with the greatest key is evicted first.
 pub(super) fn rank(pod: &Pod, signal: Signal, used: i64) -> (bool, Reverse<i32>, i64) {

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Pod;
 use rustix::mount::MountPropagationFlags;
 
 use crate::pod::{Member, PodExt as _};
-use crate::volume::{VolumeLocation, VolumeLocations};
+use crate::pod_dir::{VolumeLocation, VolumeLocations};
 
 /// Prepares the volumes that a container mounts with propagation. Returns a warning for each `HostToContainer` mount
 /// that will receive nothing; the runtime refuses such a `Bidirectional` mount itself.

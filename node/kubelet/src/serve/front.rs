@@ -13,8 +13,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Error;
+use crate::config::Hardening;
 use crate::credentials;
-use crate::hardening::Hardening;
 use crate::server;
 use crate::settings::Settings;
 use crate::shared::Shared;

@@ -10,12 +10,10 @@ use api::{defaults, wire};
 use k8s_openapi::api::core::v1::{Pod, PodStatus, Toleration};
 use sha2::{Digest as _, Sha256};
 
-use crate::pod::PodExt;
+use crate::pod::{CONFIG_SOURCE, PodExt};
 
 /// The annotation of a mirror pod, with the UID of its static pod.
 pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";
-/// The annotation with a pod's source.
-const SOURCE: &str = "kubernetes.io/config.source";
 /// The annotation with the UID of a static pod.
 const HASH: &str = "kubernetes.io/config.hash";
 /// The annotation with the time at which the kubelet found a manifest.
@@ -26,13 +24,6 @@ const SEEN: &str = "kubernetes.io/config.seen";
 pub(crate) fn is_mirror(pod: &Pod) -> bool {
     let annotations = pod.metadata.annotations.as_ref();
     annotations.is_some_and(|all| all.contains_key(MIRROR))
-}
-
-/// Whether a pod is a static pod.
-#[must_use]
-pub(crate) fn is_static(pod: &Pod) -> bool {
-    let annotations = pod.metadata.annotations.as_ref();
-    annotations.is_some_and(|all| all.get(SOURCE).is_some_and(|source| source != "api"))
 }
 
 /// Decodes a static pod's manifest. The UID is a hash of it, so a changed manifest is a new pod.
@@ -58,7 +49,7 @@ pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, Strin
         .get_or_insert_with(|| "default".to_owned());
     metadata.uid = Some(uid.clone());
     let annotations = metadata.annotations.get_or_insert_default();
-    annotations.insert(SOURCE.to_owned(), "file".to_owned());
+    annotations.insert(CONFIG_SOURCE.to_owned(), "file".to_owned());
     annotations.insert(SEEN.to_owned(), format!("{:.9}", jiff::Timestamp::now()));
     annotations.insert(HASH.to_owned(), uid);
     let spec = pod.spec.get_or_insert_default();

@@ -15,10 +15,10 @@ use tokio::sync::{Mutex, Notify};
 
 use super::external::{self, ExternalVolumes};
 use super::metrics::{self, PodVolumes};
-use super::owner::FsGroup;
 use super::payload::{Certificates, Sources};
 use super::{Unmounted, VolumeLocation, VolumeLocations, host_path, unmounted};
 use crate::budget::Budget;
+use crate::fs_group::FsGroup;
 use crate::pod::{Member, PodExt};
 use crate::pod_certificates::PodCertificates;
 use crate::references::Values;

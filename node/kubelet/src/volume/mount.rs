@@ -1,4 +1,4 @@
-//! Mount operations for volumes: tmpfs and bind mounts, and unmounting everything below a directory.
+//! Mount operations for volumes: tmpfs, hugetlbfs and bind mounts.
 
 use std::ffi::CString;
 use std::fs;
@@ -6,6 +6,8 @@ use std::io;
 use std::path::Path;
 
 use rustix::mount::MountFlags;
+
+use crate::pod_dir::remove;
 
 /// Mounts a tmpfs of at most `size` bytes, unless something is mounted there.
 pub(super) fn memory(path: &Path, size: Option<i64>) -> io::Result<()> {
@@ -49,29 +51,6 @@ pub(super) fn bind(source: &beneath::Entry, target: &Path) -> io::Result<()> {
     }
     rustix::mount::mount_bind(&name, target)?;
     Ok(())
-}
-
-/// Lazily unmounts everything at or below a directory.
-///
-/// # Errors
-///
-/// If an unmount fails.
-pub fn unmount_below(folder: &Path) -> io::Result<()> {
-    sys::mount::detach(folder)?;
-    if folder.is_symlink() {
-        return Ok(());
-    }
-    sys::mount::unmount_below(folder)
-}
-
-/// Unmounts everything in a directory, and removes it. Mounted file systems keep their files.
-///
-/// # Errors
-///
-/// If something cannot be unmounted or removed.
-pub fn remove(folder: &Path) -> io::Result<()> {
-    unmount_below(folder)?;
-    sys::fs::remove_tree(folder)
 }
 
 #[cfg(test)]

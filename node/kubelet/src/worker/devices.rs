@@ -6,8 +6,7 @@ use reconcile::events::EventType;
 
 use super::Worker;
 use crate::devices::Edits;
-use crate::pod::{Member, PodExt};
-use crate::static_pods::is_static;
+use crate::pod::{Member, PodExt, is_static};
 use crate::status;
 use crate::worker_state::Failure;
 

@@ -12,7 +12,7 @@ use super::stop::grace;
 use super::{Desired, Next, RETRY_INTERVAL, Worker, after};
 use crate::observed::RuntimePodStatus;
 use crate::pod::PodExt;
-use crate::{cgroup, evict, sandbox, volume};
+use crate::{cgroup, evicted, pod_dir, sandbox};
 
 impl Worker {
     /// Stops the remains of a terminal pod that is not deleted. Its logs are kept unless it was evicted.
@@ -35,7 +35,7 @@ impl Worker {
         }
         let known = self.shared.table.newest(pod.uid());
         let is_evicted =
-            known.is_some_and(|(it, _)| it.status().reason.as_deref() == Some(evict::REASON));
+            known.is_some_and(|(it, _)| it.status().reason.as_deref() == Some(evicted::REASON));
         if is_evicted && let Err(error) = self.remove_sandboxes(pod, &observed).await {
             return self.trouble(pod, &error);
         }
@@ -138,12 +138,12 @@ impl Worker {
         self.shared
             .cleanups
             .run(move || {
-                let folder = volume::pod_folder(&shared.settings.root_dir, &uid);
+                let folder = pod_dir::path(&shared.settings.root_dir, &uid);
                 if removes_all {
-                    volume::remove(&folder)?;
+                    pod_dir::remove(&folder)?;
                 } else {
-                    volume::remove(&folder.join("volume-subpaths"))?;
-                    volume::remove(&folder.join("volumes"))?;
+                    pod_dir::remove(&folder.join("volume-subpaths"))?;
+                    pod_dir::remove(&folder.join("volumes"))?;
                 }
                 cgroup::remove(&shared.settings, &uid);
                 Ok(())

@@ -10,7 +10,7 @@ use super::Worker;
 use super::observe::message_file;
 use crate::observed::{RuntimeContainer, RuntimePodStatus, is_ready};
 use crate::pod::PodExt;
-use crate::{sandbox, volume};
+use crate::{pod_dir, sandbox};
 
 /// The current instance of a container, and the one that `kubectl logs --previous` shows.
 const KEPT_INSTANCES: usize = 2;
@@ -45,7 +45,7 @@ impl Worker {
     pub(super) async fn remove_container(&self, pod: &Pod, container: &RuntimeContainer) {
         let (settings, attempt) = (&self.shared.settings, container.attempt());
         let logs = sandbox::log_directory(&settings.pod_logs_dir, pod).join(container.name());
-        let messages = volume::pod_folder(&settings.root_dir, pod.uid())
+        let messages = pod_dir::path(&settings.root_dir, pod.uid())
             .join("containers")
             .join(container.name());
         let message = message_file(&container.status).and_then(Path::file_name);

@@ -13,6 +13,7 @@ use crate::cgroup;
 use crate::env::Variables;
 use crate::observed::RuntimePodStatus;
 use crate::pod::{Member, PodExt};
+use crate::pod_dir;
 use crate::references::{self, Values};
 use crate::retry::Backoff;
 use crate::security::propagation;
@@ -108,7 +109,7 @@ impl Worker {
                     warning,
                 );
             }
-            let folder = volume::pod_folder(&shared.settings.root_dir, pod.uid());
+            let folder = pod_dir::path(&shared.settings.root_dir, pod.uid());
             volume::mounts::mounts(&folder, &pod, member, &places, &variables, &hosts)
         });
         prepared.await.map_err(|error| invalid(error.to_string()))?

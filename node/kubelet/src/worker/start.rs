@@ -17,10 +17,9 @@ use crate::env::{self, Sources};
 use crate::image::{ImageError, ImageRequest};
 use crate::observed::{RuntimePodStatus, attempt};
 use crate::plan::{Cause, back_off_key};
-use crate::pod::{Member, PodExt};
+use crate::pod::{Member, PodExt, is_static};
 use crate::restart::forced;
-use crate::security::features;
-use crate::static_pods::is_static;
+use crate::runtime_features;
 use crate::volume::{VolumeLocation, mounts};
 use crate::worker_state::Failure;
 use crate::{dns, hook, hosts, metrics, sandbox, security};
@@ -73,7 +72,7 @@ impl Worker {
         }
         let handler = async {
             let handler = self.handler(pod).await?;
-            features::configure_sandbox(&self.shared, pod, &handler, &mut config).await?;
+            runtime_features::configure_sandbox(&self.shared, pod, &handler, &mut config).await?;
             Ok::<_, String>(handler)
         };
         let handler = handler.await.map_err(|error| {
@@ -308,7 +307,7 @@ impl Worker {
                 .supplemental_groups,
         );
         let (shared, handler) = (&self.shared, &sandbox.runtime_handler);
-        features::configure_container(
+        runtime_features::configure_container(
             shared,
             (pod, member),
             handler,

@@ -1,7 +1,8 @@
 use serde_json::json;
 
-use super::{Signal, is_critical, rank};
+use super::{Signal, rank};
 use crate::plan::tests::pod;
+use crate::pod::is_critical;
 
 #[test]
 fn who_exceeds_goes_first_then_who_counts_less_then_who_takes_more() {

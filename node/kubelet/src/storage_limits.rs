@@ -19,20 +19,21 @@ use reconcile::events::EventType;
 use reconcile::pod_resources::TypedPod;
 use tokio::sync::watch;
 
-use super::disk_usage::{allocated, disk_usage};
-use super::{GRACE, PERIOD, REASON, rank};
-use crate::pod::{Kind, PodExt};
+use crate::evicted::{GRACE, REASON};
+use crate::pod::{Kind, PodExt, is_critical};
+use crate::pod_dir;
+use crate::pod_files::disk_usage::{allocated, disk_usage};
 use crate::pod_files::{EMPTY_DIRS, disk_volumes};
 use crate::sandbox::{self, UID};
 use crate::shared::Shared;
-use crate::volume;
 use crate::worker::Desired;
 use crate::worker_state::Failure;
 
 const RESOURCE: &str = "ephemeral-storage";
-/// The first pause between measurements. It doubles up to [`PERIOD`].
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// A pod with very many files is measured less often: the pause is at least this many times the measurement.
+/// The first interval between measurements. It doubles up to [`MAX_INTERVAL`].
+const INITIAL_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_INTERVAL: Duration = Duration::from_secs(10);
+/// A pod with very many files is measured less often: the interval is at least this many times the measurement.
 const IDLE_FACTOR: u32 = 10;
 
 /// A pod's limits on local storage, none of them zero.
@@ -58,7 +59,7 @@ struct Usage {
 /// Enforces a pod's limits, if it has any, until the pod ends.
 pub(crate) fn enforce(shared: &Arc<Shared>, pod: &Arc<Pod>, desired: &watch::Sender<Desired>) {
     let limits = Limits::of(pod);
-    if limits == Limits::default() || rank::is_critical(pod) {
+    if limits == Limits::default() || is_critical(pod) {
         return;
     }
     let (shared, pod, desired) = (shared.clone(), pod.clone(), desired.clone());
@@ -79,9 +80,9 @@ pub(crate) fn enforce(shared: &Arc<Shared>, pod: &Arc<Pod>, desired: &watch::Sen
 
 /// The eviction message, or `None` once the pod has ended.
 async fn wait_for_excess(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> Option<String> {
-    let mut pause = FIRST_PAUSE;
+    let mut interval = INITIAL_INTERVAL;
     loop {
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(interval).await;
         let began = Instant::now();
         let usage = measure(shared, pod, limits).await;
         let (newest, _) = shared.table.newest(pod.uid())?;
@@ -96,7 +97,9 @@ async fn wait_for_excess(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> Op
                 failures.warn("measure ephemeral storage", pod.full_name(), error);
             }
         }
-        pause = (pause * 2).min(PERIOD).max(began.elapsed() * IDLE_FACTOR);
+        interval = (interval * 2)
+            .min(MAX_INTERVAL)
+            .max(began.elapsed() * IDLE_FACTOR);
     }
 }
 
@@ -110,7 +113,7 @@ async fn measure(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> io::Result
     let names = names.filter(|name| is_total_needed || limits.volumes.contains_key(*name));
     usage.volumes = names.map(|name| (name.clone(), 0)).collect();
     let settings = &shared.settings;
-    let folder = volume::pod_folder(&settings.root_dir, pod.uid());
+    let folder = pod_dir::path(&settings.root_dir, pod.uid());
     let volumes = folder.join(EMPTY_DIRS);
     let logs = sandbox::log_directory(&settings.pod_logs_dir, pod);
     let walk = containment::detached(move || {

@@ -1,6 +1,6 @@
-//! The `DisruptionTarget` condition of a pod that is evicted under node pressure.
+//! The status of an evicted pod: its reason, and under node pressure its `DisruptionTarget` condition.
 //!
-//! A pod that exceeds its own limits does not get it: a Job's failure policy counts that as the pod's fault.
+//! A pod that exceeds its own limits gets no condition: a Job's failure policy counts that as the pod's fault.
 
 #[cfg(test)]
 mod tests;
@@ -9,10 +9,15 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{NODE_LOW, REASON};
 use crate::pod::PodExt;
 use crate::status::seconds;
 
+/// The reason in the status and the Event of an evicted pod.
+pub(crate) const REASON: &str = "Evicted";
+/// The grace period of an evicted pod, in seconds, unless the threshold is soft.
+pub(crate) const GRACE: i64 = 1;
+/// How the message of an eviction under node pressure begins.
+pub(crate) const NODE_LOW: &str = "The node was low on resource";
 const TYPE: &str = "DisruptionTarget";
 /// The condition's reason, which distinguishes the kubelet's condition from those of controllers.
 pub(crate) const DISRUPTION_REASON: &str = "TerminationByKubelet";

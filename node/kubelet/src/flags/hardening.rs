@@ -1,11 +1,11 @@
 //! The kubelet options that the CIS benchmark requires: TLS versions and suites, idle streams and kernel parameters.
 
 use std::path::Path;
-use std::time::Duration;
 
 use unenforced::Warnings;
 
-use crate::flags::File;
+use super::File;
+use crate::config::Hardening;
 
 /// The kernel parameters that Kubernetes expects of a node.
 const KERNEL_PARAMETERS: [(&str, &str); 6] = [
@@ -32,14 +32,6 @@ pub(crate) struct Flags {
     /// Refuse to start unless the kernel parameters have the values that Kubernetes expects (default: false)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     protect_kernel_defaults: Option<bool>,
-}
-
-/// The restrictions that the HTTPS server enforces.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Hardening {
-    pub(crate) tls_min_version: Option<tls::Version>,
-    pub(crate) tls_cipher_suites: Vec<tls::Suite>,
-    pub(crate) stream_idle_timeout: Option<Duration>,
 }
 
 #[derive(Debug, thiserror::Error)]

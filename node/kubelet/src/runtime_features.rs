@@ -3,6 +3,8 @@
 //! A runtime without a feature ignores its CRI fields, so the kubelet checks first. It does so only for pods that use
 //! one.
 
+mod user_namespace;
+
 use std::fs;
 
 use k8s_openapi::api::core::v1::{
@@ -10,7 +12,6 @@ use k8s_openapi::api::core::v1::{
 };
 use proto::cri;
 
-use super::user_namespace;
 use crate::cri::Cri;
 use crate::pod::{Member, PodExt as _};
 use crate::shared::Shared;

@@ -16,42 +16,42 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-pub(super) const FILE: &str = "vol_data.json";
+pub(crate) const FILE: &str = "vol_data.json";
 const VOLUMES: &str = "volumes/kubernetes.io~csi";
 const PLUGIN: &str = "plugins/kubernetes.io/csi";
 
 /// The persisted inputs of teardown. All values are strings, as other readers of the file expect.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Record {
+pub(crate) struct Record {
     #[serde(skip)]
-    pub(super) pod_uid: String,
+    pub(crate) pod_uid: String,
     /// The name of the PersistentVolume, or of an inline volume.
     #[serde(rename = "specVolID")]
-    pub(super) name: String,
-    pub(super) driver_name: String,
-    pub(super) volume_handle: String,
+    pub(crate) name: String,
+    pub(crate) driver_name: String,
+    pub(crate) volume_handle: String,
     /// The name of the VolumeAttachment; empty if the driver needs none.
     #[serde(default, rename = "attachmentID")]
-    pub(super) attachment: String,
+    pub(crate) attachment: String,
     /// `Persistent` or `Ephemeral`.
     #[serde(default)]
-    pub(super) volume_lifecycle_mode: String,
+    pub(crate) volume_lifecycle_mode: String,
     #[serde(default)]
-    pub(super) volume_mode: VolumeMode,
+    pub(crate) volume_mode: VolumeMode,
     #[serde(default)]
-    pub(super) phase: Phase,
+    pub(crate) phase: Phase,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-pub(super) enum VolumeMode {
+pub(crate) enum VolumeMode {
     #[default]
     Filesystem,
     Block,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-pub(super) enum Phase {
+pub(crate) enum Phase {
     /// The volume is certainly not published, so the pod can be deleted without its driver.
     Reserved,
     /// The volume may be published.
@@ -62,7 +62,7 @@ pub(super) enum Phase {
 /// Paths are relative to the root directory.
 impl Record {
     /// Reads the record in a volume's directory.
-    pub(super) fn read(directory: &Path, pod_uid: &str) -> io::Result<Self> {
+    pub(crate) fn read(directory: &Path, pod_uid: &str) -> io::Result<Self> {
         let record: Self = serde_json::from_slice(&fs::read(directory.join(FILE))?)?;
         if !directory.ends_with(Path::new(VOLUMES).join(&record.name)) {
             return Err(io::Error::other("the record is of another volume"));
@@ -72,7 +72,7 @@ impl Record {
     }
 
     /// Replaces the record atomically and durably.
-    pub(super) async fn write(&self, root: &Path) -> Result<(), String> {
+    pub(crate) async fn write(&self, root: &Path) -> Result<(), String> {
         let (directory, record) = (root.join(self.directory()), self.clone());
         let written = super::blocking(move || {
             fs::create_dir_all(&directory)?;
@@ -82,12 +82,12 @@ impl Record {
         written.map_err(|error| format!("failed to write {FILE}: {error}"))
     }
 
-    pub(super) fn directory(&self) -> PathBuf {
+    pub(crate) fn directory(&self) -> PathBuf {
         let pod = Path::new("pods").join(&self.pod_uid);
         pod.join(VOLUMES).join(&self.name)
     }
 
-    pub(super) fn target(&self) -> PathBuf {
+    pub(crate) fn target(&self) -> PathBuf {
         match self.volume_mode {
             VolumeMode::Filesystem => self.directory().join("mount"),
             VolumeMode::Block => [PLUGIN, "volumeDevices/publish", &self.name, &self.pod_uid]
@@ -96,7 +96,7 @@ impl Record {
         }
     }
 
-    pub(super) fn staging(&self) -> PathBuf {
+    pub(crate) fn staging(&self) -> PathBuf {
         let hash = sha256(&[&self.volume_handle]);
         match self.volume_mode {
             VolumeMode::Filesystem => [PLUGIN, &self.driver_name, &hash, "globalmount"]
@@ -109,7 +109,7 @@ impl Record {
     }
 
     /// The volume's name in the Node's status, if it needs attaching.
-    pub(super) fn attached_name(&self) -> Option<String> {
+    pub(crate) fn attached_name(&self) -> Option<String> {
         let (driver, handle) = (&self.driver_name, &self.volume_handle);
         (!self.attachment.is_empty()).then(|| format!("kubernetes.io/csi/{driver}^{handle}"))
     }
@@ -121,7 +121,7 @@ pub(crate) fn has_volumes(pod_directory: &Path) -> bool {
 }
 
 /// The directories of a pod's CSI volumes.
-pub(super) fn directories(pod_directory: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn directories(pod_directory: &Path) -> io::Result<Vec<PathBuf>> {
     use io::ErrorKind::{NotADirectory, NotFound};
     match fs::read_dir(pod_directory.join(VOLUMES)) {
         Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(Vec::new()),
@@ -130,7 +130,7 @@ pub(super) fn directories(pod_directory: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// The readable records of all pods.
-pub(super) fn all(root: &Path) -> Vec<Record> {
+pub(crate) fn all(root: &Path) -> Vec<Record> {
     let mut records = Vec::new();
     for pod in fs::read_dir(root.join("pods"))
         .into_iter()
@@ -146,11 +146,11 @@ pub(super) fn all(root: &Path) -> Vec<Record> {
 }
 
 /// Whether a path exists. A broken mount does.
-pub(super) fn exists(path: &Path) -> bool {
+pub(crate) fn exists(path: &Path) -> bool {
     !fs::symlink_metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
 /// The hexadecimal digest of the concatenated parts.
-pub(super) fn sha256(parts: &[&str]) -> String {
+pub(crate) fn sha256(parts: &[&str]) -> String {
     format!("{:x}", Sha256::digest(parts.concat()))
 }

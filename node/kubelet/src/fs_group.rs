@@ -62,7 +62,7 @@ impl FsGroup {
 
 /// Sets the mode and the `fsGroup` of a directory that only the kubelet writes to. Programs watch it, so it is left alone
 /// if it has both.
-pub(super) fn set_directory(path: &Path, mode: u32, group: Option<u32>) -> io::Result<()> {
+pub(crate) fn set_directory(path: &Path, mode: u32, group: Option<u32>) -> io::Result<()> {
     let mode = mode | group.map_or(0, |_| SETGID);
     let found = fs::metadata(path)?;
     if found.mode() & 0o7777 == mode && group.is_none_or(|it| it == found.gid()) {
@@ -73,7 +73,7 @@ pub(super) fn set_directory(path: &Path, mode: u32, group: Option<u32>) -> io::R
 }
 
 /// Changes a whole tree. The root comes last, so that it matches only once the walk is complete.
-pub(super) fn give(path: &Path, group: u32) -> io::Result<()> {
+pub(crate) fn give(path: &Path, group: u32) -> io::Result<()> {
     let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let top = rustix::fs::open(path, flags, Mode::empty())?;
     let walked = beneath::walk(top, |step, node| {

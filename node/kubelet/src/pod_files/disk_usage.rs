@@ -8,7 +8,7 @@ use std::path::Path;
 
 use rustix::fs::Stat;
 
-use crate::pod_files::Size;
+use super::Size;
 
 /// The bytes allocated below `path`, 0 if it does not exist. A tree more than 256 levels deep exceeds any limit.
 ///
@@ -19,6 +19,6 @@ pub fn disk_usage(path: &Path) -> io::Result<i64> {
     Ok(Size::of(path)?.bytes)
 }
 
-pub(super) fn allocated(stat: &Stat) -> i64 {
+pub(crate) fn allocated(stat: &Stat) -> i64 {
     beneath::allocated(stat).try_into().unwrap_or(i64::MAX)
 }

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use proto::cri;
 use serde::{Deserialize, Serialize};
 
-use crate::volume::pod_folder;
+use crate::pod_dir;
 
 /// The number of user IDs, and of group IDs, that a pod gets.
 const IDS_PER_POD: u32 = 65_536;
@@ -43,7 +43,7 @@ struct Mapping {
 
 /// The pod's user namespace, if one has been allocated.
 pub(crate) fn get(root: &Path, uid: &str) -> io::Result<Option<cri::UserNamespace>> {
-    Ok(read(&pod_folder(root, uid))?.map(Record::into_cri))
+    Ok(read(&pod_dir::path(root, uid))?.map(Record::into_cri))
 }
 
 /// The pod's user namespace, with a new range if it has none. `subordinate` is the text of `/etc/subuid` and
@@ -57,7 +57,7 @@ pub(crate) fn allocate(
     if let Some(namespace) = get(root, uid)? {
         return Ok(namespace);
     }
-    let folder = pod_folder(root, uid);
+    let folder = pod_dir::path(root, uid);
     fs::create_dir_all(&folder)?;
     let (mut pool, mut taken) = (ALL, Vec::new());
     for (user, range) in subordinate.lines().filter_map(parse_subordinate) {

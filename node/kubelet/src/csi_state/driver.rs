@@ -10,26 +10,26 @@ use csiapi::v1::node_client::NodeClient;
 use csiapi::v1::node_service_capability::rpc::Type as Capability;
 use tonic::transport::Channel;
 
-use crate::plugins::socket;
+use crate::plugin_socket;
 
 /// The root directory that drivers' manifests assume.
 pub(crate) const DEFAULT_ROOT: &str = "/var/lib/kubelet";
 /// The timeout of a call, as in Kubernetes.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 const MAX_NAME: usize = 63;
 
 /// A driver that has requested registration.
 #[derive(Debug)]
 pub(crate) struct Driver {
-    pub(super) name: String,
+    pub(crate) name: String,
     socket: PathBuf,
     /// The kubelet's root directory as the driver's container knows it.
     root: PathBuf,
 }
 
 /// A connection for one operation. A driver that has restarted may have other capabilities.
-pub(super) struct Connection {
-    pub(super) client: NodeClient<Channel>,
+pub(crate) struct Connection {
+    pub(crate) client: NodeClient<Channel>,
     capabilities: Vec<Capability>,
     root: PathBuf,
 }
@@ -41,7 +41,7 @@ impl Driver {
         if !is_valid_name(name) {
             return Err(format!(
                 "invalid CSI driver name {:?}: it must be a DNS subdomain of at most {MAX_NAME} characters",
-                socket::truncate(name)
+                plugin_socket::truncate(name)
             ));
         }
         let is_v1 = |version: &String| version.trim_start_matches('v').starts_with("1.");
@@ -50,7 +50,7 @@ impl Driver {
         }
         let socket = match info.endpoint.trim_start_matches("unix://") {
             "" => registration.to_owned(),
-            path if path.starts_with('/') && socket::truncate(path) == path => path.into(),
+            path if path.starts_with('/') && plugin_socket::truncate(path) == path => path.into(),
             _ => {
                 return Err(format!(
                     "the endpoint of CSI driver {name} is not the absolute path of a Unix socket"
@@ -64,15 +64,15 @@ impl Driver {
         })
     }
 
-    pub(super) async fn client(&self) -> Result<NodeClient<Channel>, String> {
-        let channel = socket::connect(&self.socket).await?;
-        Ok(NodeClient::new(channel).max_decoding_message_size(socket::MAX_RESPONSE))
+    pub(crate) async fn client(&self) -> Result<NodeClient<Channel>, String> {
+        let channel = plugin_socket::connect(&self.socket).await?;
+        Ok(NodeClient::new(channel).max_decoding_message_size(plugin_socket::MAX_RESPONSE))
     }
 
-    pub(super) async fn connect(&self) -> Result<Connection, String> {
+    pub(crate) async fn connect(&self) -> Result<Connection, String> {
         let mut client = self.client().await?;
         let response = client.node_get_capabilities(NodeGetCapabilitiesRequest {});
-        let all = socket::call(TIMEOUT, response).await?.capabilities;
+        let all = plugin_socket::call(TIMEOUT, response).await?.capabilities;
         let rpcs = all.iter().filter_map(|capability| capability.rpc);
         Ok(Connection {
             capabilities: rpcs.map(|rpc| rpc.r#type()).collect(),
@@ -83,12 +83,12 @@ impl Driver {
 }
 
 impl Connection {
-    pub(super) fn supports(&self, capability: Capability) -> bool {
+    pub(crate) fn supports(&self, capability: Capability) -> bool {
         self.capabilities.contains(&capability)
     }
 
     /// The driver's name for a path that is relative to the root directory.
-    pub(super) fn path(&self, relative: &Path) -> String {
+    pub(crate) fn path(&self, relative: &Path) -> String {
         self.root.join(relative).display().to_string()
     }
 }

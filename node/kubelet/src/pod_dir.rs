@@ -1,0 +1,46 @@
+//! A pod's directory, `<root>/pods/<uid>`: its path, the locations of its volumes, and its removal.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// The source of a volume mount.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum VolumeLocation {
+    /// A directory or file on the host.
+    Path(PathBuf),
+    /// An image, which the runtime mounts.
+    Image(String),
+}
+
+/// The locations of a pod's volumes, by name.
+pub type VolumeLocations = BTreeMap<String, VolumeLocation>;
+
+/// A pod's directory under the kubelet's root.
+#[must_use]
+pub fn path(root: &Path, uid: &str) -> PathBuf {
+    root.join("pods").join(uid)
+}
+
+/// Lazily unmounts everything at or below a directory.
+///
+/// # Errors
+///
+/// If an unmount fails.
+pub fn unmount_below(directory: &Path) -> io::Result<()> {
+    sys::mount::detach(directory)?;
+    if directory.is_symlink() {
+        return Ok(());
+    }
+    sys::mount::unmount_below(directory)
+}
+
+/// Unmounts everything in a directory, and removes it. Mounted file systems keep their files.
+///
+/// # Errors
+///
+/// If something cannot be unmounted or removed.
+pub fn remove(directory: &Path) -> io::Result<()> {
+    unmount_below(directory)?;
+    sys::fs::remove_tree(directory)
+}
