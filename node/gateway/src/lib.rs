@@ -7,34 +7,43 @@
 //! It runs on servers, so that the Secrets of certificates never reach other nodes. Until an Ingress or a Gateway of
 //! its class exists, it has no socket and no process.
 
-mod backend;
-mod backend_tls;
+// Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
+
+// The controller.
 mod build;
-mod certificate;
-mod filter;
 #[cfg(test)]
 mod fixtures;
-mod guard;
-mod host;
 mod install;
-mod metrics;
 mod names;
 mod objects;
-mod password;
-mod path;
-mod place;
-mod plain;
-mod policy;
-mod ports;
-mod proxy;
-mod regexes;
-mod rule;
-mod settings;
 mod source;
 mod status;
-mod table;
-mod trust;
+
+// The proxy and its daemon.
+mod metrics;
+mod place;
+mod ports;
+mod proxy;
 mod update;
+
+// The routing table.
+mod backend;
+mod backend_tls;
+mod filter;
+mod guard;
+mod policy;
+mod rule;
+mod table;
+
+// Basic types and utilities.
+mod certificate;
+mod host;
+mod password;
+mod path;
+mod plain;
+mod regexes;
+mod settings;
+mod trust;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

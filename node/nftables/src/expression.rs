@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::attribute::Writer;
+pub use crate::value::Verdict;
 use crate::{Element, Set, Value};
 
 /// One of the sixteen 4-byte registers, 0 to 15. Longer values continue in the following registers.
@@ -25,21 +26,6 @@ impl Register {
         let words = u8::try_from(bytes.div_ceil(4)).expect("no field has more than sixteen words");
         Self(self.0 + words)
     }
-}
-
-/// A verdict on a packet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    /// `accept`; chains of later priorities still see the packet.
-    Accept,
-    /// Drops the packet.
-    Drop,
-    /// `return`: continues after the jump; in a base chain, applies its policy.
-    Return,
-    /// `jump`: runs another chain, then returns.
-    Jump(String),
-    /// `goto`: runs another chain without returning.
-    Goto(String),
 }
 
 /// A named set, or an anonymous set that belongs to one rule.

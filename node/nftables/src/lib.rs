@@ -35,27 +35,34 @@
 //! Calls block for as long as the kernel works on a batch: well below a millisecond for a few rules.
 //! Numbers and layouts are those of the kernel's `linux/netfilter/nf_tables.h`.
 
-mod attribute;
+// Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
+
+// Requests to the kernel.
 mod batch;
 pub mod conntrack;
+mod list;
+mod socket;
+
+// Rules and the objects that hold them.
 pub mod expression;
 mod field;
-mod list;
-mod prefix;
 mod rule;
-mod socket;
 mod table;
+
+// Values and their encoding.
+mod attribute;
+mod prefix;
 mod value;
 
 pub use batch::Batch;
-pub use expression::{Expression, Register, SetUse, Verdict};
+pub use expression::{Expression, Register, SetUse};
 pub use field::Field;
 pub use list::{FilterChain, filter_chains, generation};
 pub use prefix::{NoPrefix, Prefix};
 pub use rule::Rule;
 pub use socket::{Error, apply, exists};
 pub use table::{Chain, Element, Family, Hook, Set, Table, priority};
-pub use value::{Data, Type, Value};
+pub use value::{Data, Type, Value, Verdict};
 
 /// The number of TCP in [`Field::Protocol`].
 pub const TCP: u8 = 6;

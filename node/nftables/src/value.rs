@@ -2,8 +2,6 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use crate::Verdict;
-
 /// `IFNAMSIZ`
 const INTERFACE: usize = 16;
 
@@ -102,6 +100,21 @@ impl<A: Into<Value>, B: Into<Value>, C: Into<Value>> From<(A, B, C)> for Value {
     fn from((a, b, c): (A, B, C)) -> Self {
         Self::join([a.into(), b.into(), c.into()])
     }
+}
+
+/// A verdict on a packet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// `accept`; chains of later priorities still see the packet.
+    Accept,
+    /// Drops the packet.
+    Drop,
+    /// `return`: continues after the jump; in a base chain, applies its policy.
+    Return,
+    /// `jump`: runs another chain, then returns.
+    Jump(String),
+    /// `goto`: runs another chain without returning.
+    Goto(String),
 }
 
 /// The data of a map element.

@@ -14,26 +14,37 @@
 //! Server, shim and init are one binary, which re-executes itself with a hidden subcommand
 //! ([`shim::ROLE`]); a program that embeds the server must dispatch that subcommand to [`shim::run`].
 
-mod apparmor;
-mod cgroup;
+// Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
+
+// The command and the CRI server.
 mod clear;
-pub mod confine;
 mod handlers;
-mod id;
-pub mod image;
-mod init;
-mod message;
-mod mode;
-pub mod network;
-mod oci;
 mod panics;
-mod pause_program;
-mod plan;
-mod rootless;
 pub mod run;
-mod seccomp;
 mod server;
+
+// The child processes.
+pub mod confine;
+mod init;
 pub mod shim;
+
+// Container specs, and the protocol that carries them.
+mod apparmor;
+mod message;
+mod oci;
+mod plan;
+mod seccomp;
+
+// The host's resources.
+mod cgroup;
+pub mod image;
+pub mod network;
+
+// Basic types and utilities.
+mod id;
+mod mode;
+mod pause_program;
+mod rootless;
 mod spec;
 mod stream;
 mod text;

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::oci::{OciRuntime, Options};
-use crate::shim::files::End;
 use crate::spec::{IdMap, Identity, Process, Spec};
 use crate::stream::Size;
 
@@ -120,6 +119,16 @@ pub(crate) struct Running {
     /// The start time, in Unix nanoseconds.
     pub(crate) at: i64,
     pub(crate) user: Identity,
+}
+
+/// A container's exit record.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct End {
+    pub(crate) code: i32,
+    /// The exit time, in Unix nanoseconds.
+    pub(crate) at: i64,
+    /// Whether one of its processes was OOM-killed.
+    pub(crate) out_of_memory: bool,
 }
 
 /// The state of a container that its shim holds in memory because the disk was full.

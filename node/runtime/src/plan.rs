@@ -7,7 +7,6 @@ pub(crate) mod capabilities;
 pub(crate) mod devices;
 mod environment;
 pub(crate) mod mounts;
-pub(crate) mod sysctls;
 pub(crate) mod users;
 
 use std::path::Path;

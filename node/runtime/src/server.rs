@@ -31,9 +31,8 @@ use proto::cri::ContainerEventResponse;
 use tokio::sync::{broadcast, watch};
 
 use crate::image::{Image, Images};
-use crate::message::Running;
+use crate::message::{End, Running};
 use crate::network::Network;
-use crate::shim::files::End;
 use crate::{Handlers, Settings, cgroup};
 
 pub(crate) use error::Error;

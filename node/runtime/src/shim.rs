@@ -15,6 +15,7 @@ mod namespaces;
 mod oci;
 mod pod;
 mod requests;
+mod sysctls;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

@@ -11,11 +11,10 @@ use super::{
     Container, Error, Runtime, State, devices, legacy, new_id, now, pod, propagation, shim, store,
 };
 use crate::image::Image;
-use crate::message::{self, PidNamespace, Request, Running};
+use crate::message::{self, End, PidNamespace, Request, Running};
 use crate::mode;
 use crate::oci::{self, gvisor};
 use crate::plan::{self, SpecInputs, mounts::namespaces};
-use crate::shim::files::End;
 use crate::spec::Spec;
 
 /// The exit code of a container whose program could not be started.

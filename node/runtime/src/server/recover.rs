@@ -7,8 +7,8 @@ use proto::cri::ContainerEventType;
 use tokio::sync::watch;
 
 use super::{Container, Error, Pod, Runtime, State, container, legacy, now, retry, shim, store};
-use crate::message::{Done, Request, Unrecorded};
-use crate::shim::files::{self, End};
+use crate::message::{Done, End, Request, Unrecorded};
+use crate::shim::files;
 
 /// The exit code reported when a container's real one is unknown.
 const UNKNOWN: i32 = 255;

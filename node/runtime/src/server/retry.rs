@@ -8,9 +8,9 @@ use std::time::Duration;
 use proto::cri::ContainerEventType;
 
 use super::{Container, Error, Runtime, State, store};
-use crate::message::Running;
+use crate::message::{End, Running};
 use crate::network;
-use crate::shim::files::{self, End};
+use crate::shim::files;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

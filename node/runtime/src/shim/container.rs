@@ -12,10 +12,10 @@ use rustix::pipe::{PipeFlags, pipe_with};
 
 use super::attached::AttachedClients;
 use super::children::{Child, PidTarget};
-use super::files::{self, End};
+use super::files;
 use super::log::{Lines, Log};
 use super::pod::Shim;
-use crate::message::{Answer, Container, PidNamespace, Running, Started, Task, Unrecorded};
+use crate::message::{Answer, Container, End, PidNamespace, Running, Started, Task, Unrecorded};
 use crate::spec::{Group, Identity, Process};
 use crate::stream::Stream;
 use crate::wire::Channel;

@@ -7,20 +7,10 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
-use crate::message::Running;
-
-/// A container's exit record.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct End {
-    pub(crate) code: i32,
-    /// The exit time, in Unix nanoseconds.
-    pub(crate) at: i64,
-    /// Whether one of its processes was OOM-killed.
-    pub(crate) out_of_memory: bool,
-}
+use crate::message::{End, Running};
 
 /// Records a container's start.
 pub(crate) fn started(directory: &Path, running: &Running) -> io::Result<()> {

@@ -100,7 +100,7 @@ fn configure(pod: &Pod) -> Done {
         let _ = procfs::write("sys/net/ipv4/ping_group_range", &format!("0 {last}"));
     }
     for (name, value) in &pod.sysctls {
-        let path = crate::plan::sysctls::path(pod, name).map_err(|error| error.to_string())?;
+        let path = super::sysctls::path(pod, name).map_err(|error| error.to_string())?;
         procfs::write(path, value)
             .map_err(|error| format!("failed to set sysctl {name}: {error}"))?;
     }
