@@ -5,4 +5,5 @@ pub mod health;
 pub mod log;
 pub mod registry;
 pub mod rest_client;
+pub mod scrape;
 pub mod targets;

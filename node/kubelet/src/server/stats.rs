@@ -15,7 +15,6 @@ mod resource;
 mod sandboxes;
 mod summary;
 mod system;
-mod text;
 mod volumes;
 
 use std::time::Instant;
@@ -134,6 +133,10 @@ pub(super) async fn own(server: &Server, query: Option<&str>) -> Result<Response
 /// Handles `/metrics/probes`.
 pub(super) fn probes(server: &Server) -> Response {
     metrics(crate::probe::metrics::render() + &kubelet::started(server.figures.started))
+}
+
+fn seconds(nanoseconds: u64) -> f64 {
+    nanoseconds as f64 / 1e9
 }
 
 #[cfg(test)]

@@ -12,11 +12,12 @@
 use std::collections::HashMap;
 
 use telemetry::cadvisor::{Cgroup, Interfaces, METRICS, Metric, Sample, device_path};
+use telemetry::scrape::{Kind, Text};
 
 use super::node::Node;
 use super::pods::{Container, Pod, number};
 use super::sandboxes::{Sandbox, Sandboxes};
-use super::text::{Kind, Text, seconds};
+use super::seconds;
 use crate::cgroup;
 
 /// The `image` of a sandbox that has none. Queries select sandboxes by `image!=""`.
@@ -90,7 +91,8 @@ pub(super) fn write(
             node.memory.swap_total,
         ),
     ] {
-        text.family(name, Kind::Gauge, help).put(&[], value, None);
+        text.family(name, Kind::Gauge, help)
+            .put(&[], value as f64, None);
     }
     text.finish()
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
+use telemetry::scrape::{Kind, Text};
 use telemetry::targets::Host;
 
 use super::super::container::statuses;
-use super::text::{Kind, Text};
 use crate::pods::Terminations;
 
 /// Renders the metrics in the Prometheus text format.
@@ -16,7 +16,7 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>]) -> String {
     let mut text = Text::default();
     let help = "[ALPHA] Always 1; the label holds the node's name.";
     let mut name = text.family("kubelet_node_name", Kind::Gauge, help);
-    name.put(&[("node", node)], 1, None);
+    name.put(&[("node", node)], 1.0, None);
     let mut states = BTreeMap::from([
         ("created", 0),
         ("exited", 0),
@@ -46,11 +46,11 @@ pub(super) fn write(node: &str, pods: &[Arc<Pod>]) -> String {
     let help = "[ALPHA] Containers on this node, by state.";
     let mut containers = text.family("kubelet_running_containers", Kind::Gauge, help);
     for (state, count) in states {
-        containers.put(&[("container_state", state)], count, None);
+        containers.put(&[("container_state", state)], f64::from(count), None);
     }
     let help = "[ALPHA] Pods whose sandbox is ready.";
     text.family("kubelet_running_pods", Kind::Gauge, help)
-        .put(&[], running, None);
+        .put(&[], running as f64, None);
     text.finish() + &serving::metrics::render(|name| Host::Kubelet.exports(name))
 }
 
@@ -66,7 +66,7 @@ pub(super) fn terminations(counts: &Terminations) -> String {
             ("exit_code", &code),
             ("reason", reason),
         ];
-        family.put(&labels, count, None);
+        family.put(&labels, *count as f64, None);
     }
     text.finish()
 }

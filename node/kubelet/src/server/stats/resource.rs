@@ -1,8 +1,10 @@
 //! The `/metrics/resource` endpoint, which metrics-server scrapes for `kubectl top` and the HPA.
 
+use telemetry::scrape::{Kind, Text};
+
 use super::node::Node;
 use super::pods::{Pod, number};
-use super::text::{Kind, Text, seconds};
+use super::seconds;
 
 /// Renders the metrics; without stats, only the scrape error.
 pub(super) fn write(known: Option<(&Node, &[Pod])>) -> String {
@@ -13,7 +15,7 @@ pub(super) fn write(known: Option<(&Node, &[Pod])>) -> String {
         sums(pods, &mut text);
     }
     let help = "1 if there was an error while getting container metrics, 0 otherwise";
-    let failed = u8::from(known.is_none());
+    let failed = f64::from(known.is_none());
     for (name, stability) in [
         ("resource_scrape_error", "STABLE"),
         ("scrape_error", "ALPHA"),
@@ -59,7 +61,7 @@ fn containers(pods: &[Pod], text: &mut Text) {
         if let Some(usage) = &it.memory
             && let Some(value) = number(&usage.working_set_bytes)
         {
-            memory.put(&labels, value, milliseconds(usage.timestamp));
+            memory.put(&labels, value as f64, milliseconds(usage.timestamp));
         }
     }
     let help = "[STABLE] When the container started, as Unix time.";
@@ -71,7 +73,7 @@ fn containers(pods: &[Pod], text: &mut Text) {
             ("pod", &pod.name),
         ];
         if let Some(time) = it.started {
-            started.put(&labels, time.as_second(), None);
+            started.put(&labels, time.as_second() as f64, None);
         }
     }
     let swapped = |pod: &Pod| pod.containers.iter().any(|it| it.swap.is_some());
@@ -104,7 +106,7 @@ fn containers(pods: &[Pod], text: &mut Text) {
                 (true, available) => available.map(|available| available + used.unwrap_or(0)),
             };
             if let Some(value) = value {
-                family.put(&labels, value, milliseconds(usage.timestamp));
+                family.put(&labels, value as f64, milliseconds(usage.timestamp));
             }
         }
     }
@@ -117,10 +119,10 @@ fn own(node: &Node, text: &mut Text) {
     cpu.put(&[], seconds(node.cpu), at);
     let help = "[STABLE] Memory that the node uses without inactive page cache, in bytes.";
     let mut memory = text.family("node_memory_working_set_bytes", Kind::Gauge, help);
-    memory.put(&[], node.memory.working_set, at);
+    memory.put(&[], node.memory.working_set as f64, at);
     let help = "[ALPHA] Swap that the node uses, in bytes.";
     let mut swap = text.family("node_swap_usage_bytes", Kind::Gauge, help);
-    swap.put(&[], node.memory.swap_used, at);
+    swap.put(&[], node.memory.swap_used as f64, at);
 }
 
 fn sums(pods: &[Pod], text: &mut Text) {
@@ -141,7 +143,7 @@ fn sums(pods: &[Pod], text: &mut Text) {
         if let Some(usage) = &pod.memory
             && let Some(value) = number(&usage.working_set_bytes)
         {
-            memory.put(&labels, value, milliseconds(usage.timestamp));
+            memory.put(&labels, value as f64, milliseconds(usage.timestamp));
         }
     }
 }

@@ -64,6 +64,7 @@ fn pods() -> Vec<Pod> {
 fn metrics_server_finds_its_series() {
     let node = Node {
         cpu: 2_000_000_000,
+        time: jiff::Timestamp::constant(1_700_000_000, 0),
         ..Node::default()
     };
     let text = resource::write(Some((&node, &pods())));
@@ -71,7 +72,7 @@ fn metrics_server_finds_its_series() {
         "# TYPE container_cpu_usage_seconds_total counter",
         "container_cpu_usage_seconds_total{container=\"c\",namespace=\"n\",pod=\"p\"} 1.5 1700000000000",
         "container_memory_working_set_bytes{container=\"c\",namespace=\"n\",pod=\"p\"} 4096 1700000000000",
-        "node_cpu_usage_seconds_total 2 0",
+        "node_cpu_usage_seconds_total 2 1700000000000",
         "pod_memory_working_set_bytes{namespace=\"n\",pod=\"p\"} 4096 1700000000000",
         "resource_scrape_error 0",
         "scrape_error 0",

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use telemetry::scrape::{Kind, Text};
 
 use super::super::Server;
 use super::node::Disk;
-use super::text::{Kind, Text};
 use crate::blocking;
 use crate::pod::PodExt as _;
 use crate::pod_files::PodFiles;
@@ -77,7 +77,7 @@ pub(super) fn metrics(usages: &[Usage]) -> String {
         let mut family = text.family(&name, Kind::Gauge, &help);
         for (&(namespace, name), disk) in &by_claim {
             let labels = [("namespace", namespace), ("persistentvolumeclaim", name)];
-            family.put(&labels, value(disk), None);
+            family.put(&labels, value(disk) as f64, None);
         }
     }
     text.finish()
