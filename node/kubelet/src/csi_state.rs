@@ -1,6 +1,7 @@
 //! The kubelet's CSI state: the registered drivers, and the volumes that pods hold. [`crate::csi`] operates on it.
 
 pub(crate) mod driver;
+mod error;
 pub(crate) mod record;
 
 use std::collections::{BTreeSet, HashMap};
@@ -13,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use driver::Driver;
+pub(crate) use error::Error;
 use record::Record;
 
 /// How long an operation waits for its driver to register, as it does a moment after the kubelet has started.
@@ -66,14 +68,12 @@ impl Csi {
         self.orphans.send_if_modified(|all| all.insert(uid));
     }
 
-    pub(crate) async fn driver(&self, name: &str) -> Result<Arc<Driver>, String> {
+    pub(crate) async fn driver(&self, name: &str) -> Result<Arc<Driver>, Error> {
         let find = |all: &[Arc<Driver>]| all.iter().rfind(|it| it.name == name).cloned();
         let mut drivers = self.drivers.subscribe();
         let registered = drivers.wait_for(|all| find(all).is_some());
         drop(tokio::time::timeout(REGISTRATION_WAIT, registered).await);
-        find(&self.drivers.borrow()).ok_or_else(|| {
-            format!("driver name {name} not found in the list of registered CSI drivers")
-        })
+        find(&self.drivers.borrow()).ok_or_else(|| Error::NotRegistered(name.to_owned()))
     }
 
     /// Counts a record as a user of its volume.
@@ -113,9 +113,6 @@ impl Csi {
 /// Runs file system operations that a driver's mount can block, off the threads that everything else shares.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> Result<T, String> {
-    match containment::blocking(work).await {
-        Ok(result) => result.map_err(|error| error.to_string()),
-        Err(error) => Err(error.to_string()),
-    }
+) -> Result<T, Error> {
+    Ok(containment::blocking(work).await??)
 }

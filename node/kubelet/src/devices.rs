@@ -15,6 +15,7 @@
 mod allocate;
 mod checkpoint;
 mod edits;
+mod error;
 mod inventory;
 mod plugin;
 mod registration;
@@ -30,6 +31,7 @@ use tokio::sync::watch;
 
 use crate::resources::List;
 pub(crate) use edits::Edits;
+pub(crate) use error::Error;
 use inventory::Inventory;
 pub(crate) use registration::serve;
 
@@ -112,14 +114,17 @@ impl DeviceManager {
         self.changed.send_replace(());
     }
 
-    fn save(&self, inventory: &Inventory) -> Result<(), String> {
+    fn save(&self, inventory: &Inventory) -> Result<(), Error> {
         checkpoint::write(&self.checkpoint, &self.boot_id, inventory)
-            .map_err(|error| format!("failed to write {}: {error}", self.checkpoint.display()))
+            .map_err(|error| Error::Checkpoint(self.checkpoint.clone(), error))
     }
 
     fn save_or_warn(&self, inventory: &Inventory) {
         if let Err(error) = self.save(inventory) {
-            tracing::warn!(error, "failed to checkpoint device allocations");
+            tracing::warn!(
+                error = error.to_string(),
+                "failed to checkpoint device allocations"
+            );
         }
     }
 }

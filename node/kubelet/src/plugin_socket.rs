@@ -3,7 +3,7 @@
 use std::error::Error as _;
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
@@ -19,7 +19,8 @@ const MAX_MESSAGE: usize = 768;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A failed call.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub(crate) struct CallError {
     pub(crate) code: Code,
     /// Whether the plugin has refused the request, as opposed to possibly still carrying it out.
@@ -49,14 +50,17 @@ impl From<Status> for CallError {
     }
 }
 
-impl From<CallError> for String {
-    fn from(error: CallError) -> Self {
-        error.message
-    }
+/// A failed connection attempt.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConnectError {
+    #[error("failed to connect to {}: {}", .0.display(), .1.source().unwrap_or(.1))]
+    Transport(PathBuf, #[source] tonic::transport::Error),
+    #[error("failed to connect to {}: {}", .0.display(), .1)]
+    Timeout(PathBuf, #[source] tokio::time::error::Elapsed),
 }
 
 /// Connects to a socket, whose path may be longer than the 107 bytes of a socket address.
-pub(crate) async fn connect(path: &Path) -> Result<Channel, String> {
+pub(crate) async fn connect(path: &Path) -> Result<Channel, ConnectError> {
     let owned = path.to_owned();
     let connector = tower::service_fn(move |_: http::Uri| {
         let opened = rustix::fs::open(&owned, OFlags::PATH | OFlags::CLOEXEC, Mode::empty());
@@ -68,12 +72,11 @@ pub(crate) async fn connect(path: &Path) -> Result<Channel, String> {
     });
     let endpoint = Endpoint::from_static("http://localhost");
     let connecting = endpoint.connect_with_connector(connector);
-    let cause = match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
-        Ok(Ok(channel)) => return Ok(channel),
-        Ok(Err(error)) => error.source().unwrap_or(&error).to_string(),
-        Err(elapsed) => elapsed.to_string(),
-    };
-    Err(format!("failed to connect to {}: {cause}", path.display()))
+    match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
+        Ok(Ok(channel)) => Ok(channel),
+        Ok(Err(error)) => Err(ConnectError::Transport(path.to_owned(), error)),
+        Err(elapsed) => Err(ConnectError::Timeout(path.to_owned(), elapsed)),
+    }
 }
 
 /// Awaits a response for at most `timeout`.

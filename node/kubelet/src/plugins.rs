@@ -20,6 +20,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::csi::{self, Driver};
+use crate::csi_state::Error;
 use crate::plugin_socket;
 use crate::shared::Shared;
 use directory::{Directory, Socket};
@@ -83,7 +84,7 @@ async fn register(
     shared: &Shared,
     path: &Path,
     driver: &mut Option<Arc<Driver>>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let channel = plugin_socket::connect(path).await?;
     let mut client =
         RegistrationClient::new(channel).max_decoding_message_size(plugin_socket::MAX_RESPONSE);
@@ -94,14 +95,18 @@ async fn register(
     }
     let registered = match accept(&shared.settings.root_dir, path, &info) {
         Ok(accepted) => csi::register(shared, driver.insert(Arc::new(accepted))).await,
-        Err(error) => Err(error),
+        Err(message) => Err(Error::Invalid(message)),
     };
     if let Err(error) = &registered {
-        tracing::warn!(socket = %path.display(), error, "failed to register plugin");
+        tracing::warn!(socket = %path.display(), error = error.to_string(), "failed to register plugin");
     }
     let status = RegistrationStatus {
         plugin_registered: registered.is_ok(),
-        error: registered.clone().err().unwrap_or_default(),
+        error: registered
+            .as_ref()
+            .err()
+            .map(Error::to_string)
+            .unwrap_or_default(),
     };
     let notified = plugin_socket::call(TIMEOUT, client.notify_registration_status(status)).await;
     if driver.is_none() {

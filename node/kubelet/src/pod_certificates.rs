@@ -70,6 +70,26 @@ struct Pending {
     since: Timestamp,
 }
 
+/// Why a certificate was not obtained.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Key(#[from] pki::PkiError),
+    #[error("the node is not registered yet")]
+    NodeNotRegistered,
+    #[error("failed to get the service account: {0}")]
+    ServiceAccount(#[source] reconcile::Error),
+    #[error("failed to create a PodCertificateRequest: {0}")]
+    Create(#[source] reconcile::Error),
+    #[error("PodCertificateRequest {name:?} is {condition} ({reason}): {message}")]
+    NotIssued {
+        name: String,
+        condition: String,
+        reason: String,
+        message: String,
+    },
+}
+
 impl fmt::Debug for PodCertificates {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_set().entries(self.slots.keys()).finish()
@@ -113,9 +133,9 @@ impl PodCertificates {
                     .warn("get a pod certificate", pod.full_name(), &cause);
                 if slot.issued.is_some() {
                     let (events, reason) = (&shared.events, "FailedCertificateRefresh");
-                    events.pod(pod, None, EventType::Warning, reason, cause.clone());
+                    events.pod(pod, None, EventType::Warning, reason, cause.to_string());
                 }
-                slot.cause = cause;
+                slot.cause = cause.to_string();
             }
         }
     }
@@ -146,7 +166,7 @@ impl Slot {
         pod: &Pod,
         source: &PodCertificateProjection,
         now: Timestamp,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let is_recent = |it: &Pending| now.duration_since(it.since) < REQUEST_TIMEOUT;
         let Some(pending) = self.pending.take().filter(is_recent) else {
             self.due = add(now, MAX_POLL);
@@ -165,7 +185,7 @@ impl Slot {
     }
 
     /// Takes the outcome from the status of the pending request.
-    fn observe(&mut self, pending: Pending, status: &Value, now: Timestamp) -> Result<(), String> {
+    fn observe(&mut self, pending: Pending, status: &Value, now: Timestamp) -> Result<(), Error> {
         let poll = (now.duration_since(pending.since) / 2).clamp(MIN_POLL, MAX_POLL);
         self.due = add(now, poll);
         let outcome = &status["conditions"][0];
@@ -181,11 +201,12 @@ impl Slot {
             }
             kind @ ("Denied" | "Failed") => {
                 self.due = add(now, DENIAL_BACKOFF);
-                let (reason, message) = (text(outcome, "/reason"), text(outcome, "/message"));
-                return Err(format!(
-                    "PodCertificateRequest {:?} is {kind} ({reason}): {message}",
-                    pending.name
-                ));
+                return Err(Error::NotIssued {
+                    name: pending.name,
+                    condition: kind.to_owned(),
+                    reason: text(outcome, "/reason").to_owned(),
+                    message: text(outcome, "/message").to_owned(),
+                });
             }
             _ => self.pending = Some(pending),
         }
@@ -206,13 +227,13 @@ async fn request(
     pod: &Pod,
     source: &PodCertificateProjection,
     now: Timestamp,
-) -> Result<Pending, String> {
-    let stub = StubRequest::new(&source.key_type).map_err(|error| error.to_string())?;
-    let node = shared.node().ok_or("the node is not registered yet")?;
+) -> Result<Pending, Error> {
+    let stub = StubRequest::new(&source.key_type)?;
+    let node = shared.node().ok_or(Error::NodeNotRegistered)?;
     let accounts = Resource::core("serviceaccounts", "ServiceAccount", true);
     let path = accounts.object(pod.namespace(), references::service_account(pod));
     let account = call::get_metadata(&shared.client, &path).await;
-    let account = account.map_err(|error| format!("failed to get the service account: {error}"))?;
+    let account = account.map_err(Error::ServiceAccount)?;
     let request: Value = json!({
         "apiVersion": "certificates.k8s.io/v1",
         "kind": "PodCertificateRequest",
@@ -234,8 +255,7 @@ async fn request(
         },
     });
     let created = call::create(&shared.client, &requests(pod), &request).await;
-    let created =
-        created.map_err(|error| format!("failed to create a PodCertificateRequest: {error}"))?;
+    let created = created.map_err(Error::Create)?;
     Ok(Pending {
         name: text(&created, "/metadata/name").to_owned(),
         key: stub.key_pem,

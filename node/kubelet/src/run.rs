@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use reconcile::process;
+use reconcile::process::{self, Failure};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -80,7 +80,7 @@ pub fn configure(arguments: Vec<String>) -> Result<(Settings, Warnings), String>
 pub fn configure_all(arguments: Vec<String>) -> Result<(Config, Warnings), String> {
     let parsed = unenforced::parse::<Options>(arguments, &ignored::flags());
     let (options, mut warnings) = parsed.map_err(|error| error.to_string())?;
-    let (config, file) = load(&options, &mut warnings)?;
+    let (config, file) = load(&options, &mut warnings).map_err(|error| error.to_string())?;
     if file.logging.and_then(|it| it.logging_format) == Some(telemetry::log::Format::Json) {
         warnings.add_field("logging.format", "the embedding program sets up the log");
     }
@@ -94,7 +94,7 @@ pub fn configure_all(arguments: Vec<String>) -> Result<(Config, Warnings), Strin
 }
 
 /// Merges the flags over the config file.
-fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), String> {
+fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), Failure> {
     let flags = &options.flags;
     let file = match &flags.config {
         Some(path) => File::read(path)?,
@@ -116,14 +116,13 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), St
     }
     let oom_score_adj = options.oom_score_adj.or(file.oom_score_adj);
     let hardening = options.hardening.resolve(&file, warnings);
-    let tuning = options.tuning.resolve(&file, warnings);
-    let tuning = tuning.map_err(|error| error.to_string())?;
+    let tuning = options.tuning.resolve(&file, warnings)?;
     settings.eviction_hard = tuning.eviction.thresholds();
     let config = Config {
         tuning,
         cert_dir: options.cert_dir.clone(),
         log_links: None,
-        hardening: hardening.map_err(|error| error.to_string())?,
+        hardening: hardening?,
         settings,
         pod_pids_limit,
         oom_score_adj: oom_score_adj.or(Some(OOM_SCORE_ADJ)),
@@ -131,7 +130,7 @@ fn load(options: &Options, warnings: &mut Warnings) -> Result<(Config, File), St
     Ok((config, file))
 }
 
-fn start(options: &Options, mut warnings: Warnings) -> Result<(), String> {
+fn start(options: &Options, mut warnings: Warnings) -> Result<(), Failure> {
     let flags = &options.flags;
     options.logging.apply();
     process::log(flags.v);
@@ -166,19 +165,17 @@ fn start(options: &Options, mut warnings: Warnings) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK)
         .enable_all()
-        .build()
-        .map_err(|error| error.to_string())?;
+        .build()?;
     let ended = runtime.block_on(wait_for_signal(config, sources));
     // Do not wait for blocking tasks such as DNS lookups: their results are no longer needed.
     runtime.shutdown_background();
     ended
 }
 
-async fn wait_for_signal(config: Config, sources: Sources) -> Result<(), String> {
+async fn wait_for_signal(config: Config, sources: Sources) -> Result<(), Failure> {
     let client = credentials::connect(sources).await?;
-    let fail = |error: std::io::Error| error.to_string();
-    let mut terminate = signal(SignalKind::terminate()).map_err(fail)?;
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(fail)?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     let stop = CancellationToken::new();
     let serving = config.serve(
         client,
@@ -188,12 +185,12 @@ async fn wait_for_signal(config: Config, sources: Sources) -> Result<(), String>
     );
     tokio::pin!(serving);
     tokio::select! {
-        ended = &mut serving => return ended.map_err(|error| error.to_string()),
+        ended = &mut serving => return Ok(ended?),
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
     }
     stop.cancel();
-    serving.await.map_err(|error| error.to_string())
+    Ok(serving.await?)
 }
 
 /// Checks the host's prerequisites for running a kubelet.

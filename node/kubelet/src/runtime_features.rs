@@ -5,7 +5,7 @@
 
 mod user_namespace;
 
-use std::fs;
+use std::{fs, io};
 
 use k8s_openapi::api::core::v1::{
     NodeFeatures, NodeRuntimeHandler, NodeRuntimeHandlerFeatures, NodeStatus, Pod,
@@ -16,20 +16,37 @@ use crate::cri::Cri;
 use crate::pod::{Member, PodExt as _};
 use crate::shared::Shared;
 
+/// Why a pod's runtime handler, or one of its features, cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("failed to get sandbox runtime: RuntimeClass {0:?}: {1}")]
+    RuntimeClass(String, #[source] Box<kube::Error>),
+    #[error("failed to get the runtime's features: {}", .0.message())]
+    Features(#[source] tonic::Status),
+    #[error("the container runtime does not support user namespaces (hostUsers: false)")]
+    NoUserNamespaces,
+    #[error("failed to allocate a user namespace: {0}")]
+    AllocateUserNamespace(#[source] io::Error),
+    #[error(transparent)]
+    ReadUserNamespace(io::Error),
+    #[error(
+        "volume {0:?} requested recursive read-only, but the container runtime does not support it"
+    )]
+    NoRecursiveReadOnly(String),
+}
+
 /// Gives the sandbox of a pod with `hostUsers: false` its user namespace.
 pub(crate) async fn configure_sandbox(
     shared: &Shared,
     pod: &Pod,
     handler: &str,
     config: &mut cri::PodSandboxConfig,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     if pod.spec().host_users != Some(false) {
         return Ok(());
     }
     if !of_handler(&shared.cri, handler).await?.user_namespaces {
-        return Err(
-            "the container runtime does not support user namespaces (hostUsers: false)".to_owned(),
-        );
+        return Err(Error::NoUserNamespaces);
     }
     let subordinate =
         ["/etc/subgid", "/etc/subuid"].map(|path| fs::read_to_string(path).unwrap_or_default());
@@ -38,8 +55,7 @@ pub(crate) async fn configure_sandbox(
         pod.uid(),
         &subordinate.join("\n"),
     );
-    let namespace =
-        namespace.map_err(|error| format!("failed to allocate a user namespace: {error}"))?;
+    let namespace = namespace.map_err(Error::AllocateUserNamespace)?;
     set_in_sandbox(config, namespace);
     Ok(())
 }
@@ -51,7 +67,7 @@ pub(crate) async fn configure_container(
     handler: &str,
     config: &mut cri::ContainerConfig,
     sandbox: &mut cri::PodSandboxConfig,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     // The CRI mounts start with the container's volume mounts, in their order.
     for (wanted, mount) in member
         .container
@@ -68,10 +84,7 @@ pub(crate) async fn configure_container(
             .await?
             .recursive_read_only_mounts;
         if mode == Some("Enabled") && !mount.recursive_read_only {
-            return Err(format!(
-                "volume {:?} requested recursive read-only, but the container runtime does not support it",
-                wanted.name
-            ));
+            return Err(Error::NoRecursiveReadOnly(wanted.name.clone()));
         }
     }
     if pod.spec().host_users != Some(false) {
@@ -79,7 +92,7 @@ pub(crate) async fn configure_container(
     }
     let namespace = user_namespace::get(&shared.settings.root_dir, pod.uid());
     // There is none if a release without user namespaces created the sandbox.
-    if let Some(namespace) = namespace.map_err(|error| error.to_string())? {
+    if let Some(namespace) = namespace.map_err(Error::ReadUserNamespace)? {
         for mount in &mut config.mounts {
             mount.uid_mappings.clone_from(&namespace.uids);
             mount.gid_mappings.clone_from(&namespace.gids);
@@ -119,10 +132,9 @@ pub(crate) fn report(runtime: &cri::StatusResponse, status: &mut NodeStatus) {
     });
 }
 
-async fn of_handler(cri: &Cri, name: &str) -> Result<cri::RuntimeHandlerFeatures, String> {
+async fn of_handler(cri: &Cri, name: &str) -> Result<cri::RuntimeHandlerFeatures, Error> {
     let status = cri.status_with_features().await;
-    let status = status
-        .map_err(|error| format!("failed to get the runtime's features: {}", error.message()))?;
+    let status = status.map_err(Error::Features)?;
     let handler = status
         .runtime_handlers
         .into_iter()

@@ -97,7 +97,7 @@ fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
         if is_hidden || !path.is_file() {
             continue;
         }
-        let made = fs::read(&path).map_err(|error| error.to_string());
+        let made = fs::read(&path).map_err(manifest::Error::Read);
         match made.and_then(|bytes| manifest::pod(&bytes, &path, node)) {
             Ok(pod) if !names.insert(Key::of(&pod.metadata)) => {
                 tracing::warn!(path = %path.display(), "skipping a static pod manifest: another one has the same pod name");
@@ -106,7 +106,7 @@ fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
                 pods.insert(pod.uid().to_owned(), Arc::new(pod));
             }
             Err(error) => {
-                tracing::warn!(path = %path.display(), error, "failed to parse static pod manifest");
+                tracing::warn!(path = %path.display(), error = error.to_string(), "failed to parse static pod manifest");
             }
         }
     }

@@ -13,6 +13,7 @@ use reconcile::decode::Lenient;
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::csi_state::Error;
 use crate::csi_state::record::Record;
 use crate::shared::Shared;
 
@@ -51,7 +52,7 @@ pub(super) async fn report_in_use(shared: &Shared) {
 pub(super) async fn wait(
     shared: &Shared,
     record: &Record,
-) -> Result<BTreeMap<String, String>, String> {
+) -> Result<BTreeMap<String, String>, Error> {
     let Some(volume) = record.attached_name() else {
         return Ok(BTreeMap::new());
     };
@@ -60,20 +61,18 @@ pub(super) async fn wait(
         if Instant::now() >= deadline {
             // Another client may have overwritten the status.
             shared.csi.in_use.send_modify(|_| {});
-            return Err(format!(
-                "timed out waiting for VolumeAttachment {name}: is the driver's external-attacher running, or should \
-                 CSIDriver {} have attachRequired: false?",
-                record.driver_name
-            ));
+            return Err(Error::AttachTimeout {
+                name: name.clone(),
+                driver: record.driver_name.clone(),
+            });
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     let path = format!("/apis/storage.k8s.io/v1/volumeattachments/{name}");
     let attachment = call::get(&shared.client, &path).await;
-    let attachment =
-        attachment.map_err(|error| format!("failed to get VolumeAttachment {name}: {error}"))?;
+    let attachment = attachment.map_err(|error| Error::GetAttachment(name.clone(), error))?;
     if attachment["status"]["attached"] != true || call::is_deleting(&attachment) {
-        return Err(format!("VolumeAttachment {name} is not attached"));
+        return Err(Error::NotAttached(name.clone()));
     }
     let metadata = attachment["status"]["attachmentMetadata"].clone();
     Ok(serde_json::from_value(metadata).unwrap_or_default())

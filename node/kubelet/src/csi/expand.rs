@@ -15,6 +15,7 @@ use tonic::Code;
 
 use super::mount::Mount;
 use super::request;
+use crate::csi_state::Error;
 use crate::csi_state::driver::TIMEOUT;
 use crate::csi_state::record::Record;
 use crate::plugin_socket::{self, CallError};
@@ -33,13 +34,12 @@ pub(super) async fn sync(
     mount: &Mount,
     record: &Record,
     known: &mut Option<i64>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let (shared, spec) = (&*mount.shared, &mount.spec);
     let (client, namespace) = (&shared.client, mount.pod.namespace());
     let name = spec.claim.as_deref().unwrap_or_default();
     let path = format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims/{name}");
-    let text = |error: reconcile::Error| error.to_string();
-    let claim = call::get(client, &path).await.map_err(text)?;
+    let claim = call::get(client, &path).await?;
     let capacity = bytes(&claim["status"]["capacity"]["storage"]);
     let is_pending = is_pending(&claim);
     // Another node has completed the status of a shared volume, but each one has to grow its own view of it.
@@ -50,7 +50,7 @@ pub(super) async fn sync(
         return Ok(());
     }
     let volume = format!("/api/v1/persistentvolumes/{}", spec.name);
-    let volume = call::get(client, &volume).await.map_err(text)?;
+    let volume = call::get(client, &volume).await?;
     let size = &volume["spec"]["capacity"]["storage"];
 
     let mut driver = mount.connect().await?;
@@ -70,7 +70,7 @@ pub(super) async fn sync(
         let started = call::edit_at(client, &path, &status, |claim| {
             Ok(set_state(claim, "NodeResizeInProgress"))
         });
-        started.await.map_err(text)?;
+        started.await?;
     }
     let result = plugin_socket::call(TIMEOUT, driver.client.node_expand_volume(request)).await;
     let (name, node) = (&spec.name, &shared.settings.node_name);
@@ -99,7 +99,7 @@ pub(super) async fn sync(
             }
             Ok(claim["status"] != before)
         });
-        finished.await.map_err(text)?;
+        finished.await?;
     }
     result?;
     *known = Some(bytes(size));

@@ -23,7 +23,7 @@ use super::spec::Spec;
 use super::{attach, expand, unmount};
 use crate::csi_state::driver::{Connection, TIMEOUT};
 use crate::csi_state::record::{self, Phase, Record, VolumeMode};
-use crate::csi_state::{VolumeLock, blocking};
+use crate::csi_state::{Error, VolumeLock, blocking};
 use crate::fs_group::FsGroup;
 use crate::plugin_socket;
 use crate::pod::PodExt;
@@ -121,11 +121,11 @@ struct Attached {
 }
 
 /// The operation that failed, by Kubernetes' name for it, and the cause.
-type Failure = (&'static str, String);
+type Failure = (&'static str, Error);
 
 const SET_UP: &str = "SetUp";
 
-fn during(operation: &'static str) -> impl Fn(String) -> Failure {
+fn during(operation: &'static str) -> impl Fn(Error) -> Failure {
     move |cause| (operation, cause)
 }
 
@@ -164,7 +164,7 @@ impl Mount {
             let result = loop {
                 match tokio::time::timeout(OVERDUE, &mut attempt).await {
                     Ok(result) => break result,
-                    Err(_) => self.fail((SET_UP, "timed out waiting for the volume".to_owned())),
+                    Err(_) => self.fail((SET_UP, Error::Overdue)),
                 }
             };
             match result {
@@ -200,15 +200,16 @@ impl Mount {
     }
 
     /// Checks that the volume can be used, and records that this pod holds it.
-    async fn reserve(&self) -> Result<Attached, String> {
+    async fn reserve(&self) -> Result<Attached, Error> {
         let (shared, spec) = (&*self.shared, &self.spec);
         let (root, name) = (&shared.settings.root_dir, &spec.source.driver);
         self.unless_stopped(shared.csi.driver(name)).await?;
         let api: Api<Lenient<CSIDriver>> = Api::all(shared.client.clone());
         let driver = api.get_opt(name).await;
-        let driver = driver.map_err(|error| format!("failed to get CSIDriver {name}: {error}"))?;
+        let driver = driver.map_err(|error| Error::GetDriver(name.clone(), error.into()))?;
         let driver = driver.map(|driver| driver.0.spec);
-        spec.check_lifecycle(driver.as_ref())?;
+        spec.check_lifecycle(driver.as_ref())
+            .map_err(Error::Invalid)?;
         let driver = driver.unwrap_or_default();
         let attaches = spec.claim.is_some() && driver.attach_required != Some(false);
         let node = attaches.then_some(shared.settings.node_name.as_str());
@@ -221,9 +222,7 @@ impl Mount {
             record.phase = earlier.phase;
         } else if is_exclusive && shared.csi.has_other_users(&record) {
             shared.csi.release(&record);
-            let message =
-                "volume uses the ReadWriteOncePod access mode and is already in use by another pod";
-            return Err(message.to_owned());
+            return Err(Error::InUse);
         }
         if let Err(error) = record.write(root).await {
             if record.phase == Phase::Reserved {
@@ -242,7 +241,7 @@ impl Mount {
         })
     }
 
-    async fn stage(&self, volume: &Attached, driver: &mut Connection) -> Result<(), String> {
+    async fn stage(&self, volume: &Attached, driver: &mut Connection) -> Result<(), Error> {
         let (spec, record) = (&self.spec, &volume.record);
         let staging_target_path = request::staging_path(spec, record, driver);
         if staging_target_path.is_empty() {
@@ -282,7 +281,7 @@ impl Mount {
         Ok(staged.map(drop)?)
     }
 
-    async fn publish(&self, volume: &mut Attached, driver: &mut Connection) -> Result<(), String> {
+    async fn publish(&self, volume: &mut Attached, driver: &mut Connection) -> Result<(), Error> {
         let (client, spec, pod) = (&self.shared.client, &self.spec, &*self.pod);
         let secret = spec.source.node_publish_secret_ref.as_ref();
         let record = &mut volume.record;
@@ -328,7 +327,7 @@ impl Mount {
     }
 
     /// Checks that the driver has made the target path, and applies the pod's `fsGroup`.
-    async fn finish(&self, volume: &Attached, driver: &Connection) -> Result<(), String> {
+    async fn finish(&self, volume: &Attached, driver: &Connection) -> Result<(), Error> {
         let target = self.shared.settings.root_dir.join(volume.record.target());
         let applies = self.spec.takes_fs_group(&volume.driver)
             && !driver.supports(Capability::VolumeMountGroup);
@@ -348,7 +347,7 @@ impl Mount {
         .await
     }
 
-    async fn republish(&self, volume: &mut Attached) -> Result<(), String> {
+    async fn republish(&self, volume: &mut Attached) -> Result<(), Error> {
         let mut driver = self.connect().await?;
         let _guard = self.lock(volume).await?;
         self.publish(volume, &mut driver).await
@@ -367,13 +366,13 @@ impl Mount {
         }
     }
 
-    async fn lock(&self, volume: &Attached) -> Result<OwnedMutexGuard<bool>, String> {
+    async fn lock(&self, volume: &Attached) -> Result<OwnedMutexGuard<bool>, Error> {
         let lock = volume.lock.clone();
         self.unless_stopped(async { Ok(lock.lock_owned().await) })
             .await
     }
 
-    pub(super) async fn connect(&self) -> Result<Connection, String> {
+    pub(super) async fn connect(&self) -> Result<Connection, Error> {
         let driver = self.shared.csi.driver(&self.spec.source.driver);
         let driver = self.unless_stopped(driver).await?;
         self.unless_stopped(driver.connect()).await
@@ -381,10 +380,10 @@ impl Mount {
 
     async fn unless_stopped<T>(
         &self,
-        work: impl Future<Output = Result<T, String>>,
-    ) -> Result<T, String> {
+        work: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
         let result = self.signals.stop.run_until_cancelled(work).await;
-        result.unwrap_or_else(|| Err("the pod is terminating".to_owned()))
+        result.unwrap_or(Err(Error::Terminating))
     }
 
     fn fail(&self, (operation, cause): Failure) {

@@ -9,8 +9,8 @@ use reconcile::{Error, call};
 use serde_json::{Value, json};
 
 use crate::csi_state::driver::{Driver, TIMEOUT};
-use crate::plugin_socket;
 use crate::shared::Shared;
+use crate::{csi_state, plugin_socket};
 
 /// A JSON object from driver names to the IDs by which they know the node.
 const NODE_IDS: &str = "csi.volume.kubernetes.io/nodeid";
@@ -22,28 +22,26 @@ const MAX_TOPOLOGY_KEYS: usize = 64;
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Announces a driver in the API, and then uses it.
-pub(crate) async fn register(shared: &Shared, driver: &Arc<Driver>) -> Result<(), String> {
+pub(crate) async fn register(
+    shared: &Shared,
+    driver: &Arc<Driver>,
+) -> Result<(), csi_state::Error> {
     let name = &driver.name;
     let mut client = driver.client().await?;
     let info = plugin_socket::call(TIMEOUT, client.node_get_info(NodeGetInfoRequest {})).await?;
     if !(1..=MAX_NODE_ID).contains(&info.node_id.len()) {
-        return Err(format!(
+        return Err(csi_state::Error::Invalid(format!(
             "the node ID of CSI driver {name} must have 1 to {MAX_NODE_ID} bytes"
-        ));
+        )));
     }
     if topology(&info).count() > MAX_TOPOLOGY_KEYS {
-        return Err(format!(
+        return Err(csi_state::Error::Invalid(format!(
             "CSI driver {name} has more than {MAX_TOPOLOGY_KEYS} topology keys"
-        ));
+        )));
     }
     let _guard = shared.csi.node_info.lock().await;
-    if let Err(error) = announce(shared, name, Some(&info)).await {
-        let error = error.to_string();
-        let error = plugin_socket::truncate(&error);
-        return Err(format!(
-            "failed to add CSI driver {name} to the node: {error}"
-        ));
-    }
+    let announced = announce(shared, name, Some(&info)).await;
+    announced.map_err(|error| csi_state::Error::Register(name.clone(), error))?;
     let drivers = &shared.csi.drivers;
     drivers.send_modify(|all| all.push(driver.clone()));
     tracing::info!(driver = name, "registered CSI driver");

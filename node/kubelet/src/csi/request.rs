@@ -14,6 +14,7 @@ use reconcile::decode::Lenient;
 use serde_json::json;
 
 use super::spec::Spec;
+use crate::csi_state::Error;
 use crate::csi_state::driver::Connection;
 use crate::csi_state::record::{Record, VolumeMode};
 use crate::pod::PodExt;
@@ -82,7 +83,7 @@ pub(super) fn volume_context(spec: &Spec, pod: &Pod, driver: &CSIDriverSpec) -> 
 pub(super) async fn secrets(
     client: &Client,
     reference: Option<&SecretReference>,
-) -> Result<Strings, String> {
+) -> Result<Strings, Error> {
     let Some(reference) = reference else {
         return Ok(Strings::new());
     };
@@ -90,14 +91,13 @@ pub(super) async fn secrets(
     let name = reference.name.as_deref().unwrap_or_default();
     let api: Api<Lenient<Secret>> = Api::namespaced(client.clone(), namespace);
     let secret = api.get(name).await.map_err(reconcile::Error::from);
-    let secret =
-        secret.map_err(|error| format!("failed to get Secret {namespace}/{name}: {error}"))?;
+    let secret = secret.map_err(|error| Error::GetSecret(format!("{namespace}/{name}"), error))?;
     let mut secrets = Strings::new();
     for (key, value) in secret.0.data.unwrap_or_default() {
         let Ok(value) = String::from_utf8(value.0) else {
-            return Err(format!(
+            return Err(Error::Invalid(format!(
                 "key {key:?} of Secret {namespace}/{name} is not UTF-8"
-            ));
+            )));
         };
         secrets.insert(key, value);
     }
@@ -110,12 +110,12 @@ pub(super) async fn tokens(
     pod: &Pod,
     driver: &CSIDriverSpec,
     cache: &mut Tokens,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, Error> {
     let mut all = serde_json::Map::new();
     for request in driver.token_requests.as_deref().unwrap_or_default() {
         let key = (request.audience.clone(), request.expiration_seconds);
         let fetched = cache.fetch_one(client, pod, key, Timestamp::now()).await;
-        let (token, expiry) = fetched.map_err(|error| format!("failed to fetch token: {error}"))?;
+        let (token, expiry) = fetched.map_err(Error::Token)?;
         let status = json!({"token": token, "expirationTimestamp": expiry});
         all.insert(request.audience.clone(), status);
     }

@@ -8,9 +8,9 @@ use std::time::Duration;
 use csiapi::v1::{NodeUnpublishVolumeRequest, NodeUnstageVolumeRequest};
 use futures::future::join_all;
 
-use crate::csi_state::blocking;
 use crate::csi_state::driver::{Connection, TIMEOUT};
 use crate::csi_state::record::{self, Phase, Record, VolumeMode};
+use crate::csi_state::{Error, blocking};
 use crate::plugin_socket;
 use crate::shared::Shared;
 use crate::{cgroup, pod_dir};
@@ -19,9 +19,9 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Unpublishes the volumes of a pod whose containers have stopped, and unstages those that no other pod holds.
 /// Afterwards the pod's directory can be removed.
-pub(crate) async fn tear_down(shared: &Shared, uid: &str) -> Result<(), String> {
+pub(crate) async fn tear_down(shared: &Shared, uid: &str) -> Result<(), Error> {
     let pod = pod_dir::path(&shared.settings.root_dir, uid);
-    let directories = record::directories(&pod).map_err(|error| error.to_string())?;
+    let directories = record::directories(&pod)?;
     if directories.is_empty() {
         return Ok(());
     }
@@ -30,8 +30,7 @@ pub(crate) async fn tear_down(shared: &Shared, uid: &str) -> Result<(), String> 
     let all = directories.into_iter().map(|directory| async move {
         let result = tear_down_one(shared, uid, &directory).await;
         let name = directory.file_name().unwrap_or_default();
-        result
-            .map_err(|cause| format!("UnmountVolume.TearDown failed for volume {name:?} : {cause}"))
+        result.map_err(|cause| Error::TearDown(name.to_owned(), cause.into()))
     });
     join_all(all).await.into_iter().collect()
 }
@@ -72,15 +71,17 @@ async fn remove_orphan(shared: &Shared, uid: String) -> bool {
     true
 }
 
-async fn tear_down_one(shared: &Shared, uid: &str, directory: &Path) -> Result<(), String> {
+async fn tear_down_one(shared: &Shared, uid: &str, directory: &Path) -> Result<(), Error> {
     let root = &shared.settings.root_dir;
     let mut record = match Record::read(directory, uid) {
         Ok(record) => record,
         // After a crash before the record was written, or after it was removed, there is nothing else.
         Err(error) => {
             let removed = remove_mount_point(directory.join("mount")).await;
-            removed
-                .map_err(|cause| format!("failed to read {}: {error}; {cause}", record::FILE))?;
+            removed.map_err(|cause| Error::ReadRecord {
+                source: error,
+                cleanup: cause.into(),
+            })?;
             return remove_tree(directory.to_owned()).await;
         }
     };
@@ -112,12 +113,12 @@ async fn tear_down_one(shared: &Shared, uid: &str, directory: &Path) -> Result<(
         }
     }
     // Without an await in between, since this future may be dropped.
-    sys::fs::remove_tree(directory).map_err(|error| error.to_string())?;
+    sys::fs::remove_tree(directory)?;
     shared.csi.release(&record);
     Ok(())
 }
 
-async fn unstage(shared: &Shared, record: &Record) -> Result<(), String> {
+async fn unstage(shared: &Shared, record: &Record) -> Result<(), Error> {
     let staging = shared.settings.root_dir.join(record.staging());
     let path = staging.clone();
     if blocking(move || Ok(record::exists(&path))).await? {
@@ -131,7 +132,7 @@ async fn unstage(shared: &Shared, record: &Record) -> Result<(), String> {
     remove_staging(staging, record.volume_mode).await
 }
 
-async fn connect(shared: &Shared, record: &Record) -> Result<Connection, String> {
+async fn connect(shared: &Shared, record: &Record) -> Result<Connection, Error> {
     shared
         .csi
         .driver(&record.driver_name)
@@ -141,7 +142,7 @@ async fn connect(shared: &Shared, record: &Record) -> Result<Connection, String>
 }
 
 /// Removes an unused staging path with the directory that was made for it.
-pub(super) async fn remove_staging(path: PathBuf, mode: VolumeMode) -> Result<(), String> {
+pub(super) async fn remove_staging(path: PathBuf, mode: VolumeMode) -> Result<(), Error> {
     remove_mount_point(path.clone()).await?;
     match mode {
         VolumeMode::Filesystem => remove_tree(osutil::fs::parent(&path).to_owned()).await,
@@ -150,7 +151,7 @@ pub(super) async fn remove_staging(path: PathBuf, mode: VolumeMode) -> Result<()
 }
 
 /// Removes an empty directory, or the file or symlink in its place. Fails if it is mounted on or has content.
-pub(super) async fn remove_mount_point(path: PathBuf) -> Result<(), String> {
+pub(super) async fn remove_mount_point(path: PathBuf) -> Result<(), Error> {
     blocking(move || {
         let removed = match fs::remove_dir(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotADirectory => fs::remove_file(&path),
@@ -174,6 +175,6 @@ pub(super) async fn remove_mount_point(path: PathBuf) -> Result<(), String> {
 }
 
 /// Fails at a mount point, without touching what is behind it.
-async fn remove_tree(path: PathBuf) -> Result<(), String> {
+async fn remove_tree(path: PathBuf) -> Result<(), Error> {
     blocking(move || sys::fs::remove_tree(&path)).await
 }

@@ -10,6 +10,7 @@ use csiapi::v1::node_client::NodeClient;
 use csiapi::v1::node_service_capability::rpc::Type as Capability;
 use tonic::transport::Channel;
 
+use super::Error;
 use crate::plugin_socket;
 
 /// The root directory that drivers' manifests assume.
@@ -64,12 +65,12 @@ impl Driver {
         })
     }
 
-    pub(crate) async fn client(&self) -> Result<NodeClient<Channel>, String> {
+    pub(crate) async fn client(&self) -> Result<NodeClient<Channel>, Error> {
         let channel = plugin_socket::connect(&self.socket).await?;
         Ok(NodeClient::new(channel).max_decoding_message_size(plugin_socket::MAX_RESPONSE))
     }
 
-    pub(crate) async fn connect(&self) -> Result<Connection, String> {
+    pub(crate) async fn connect(&self) -> Result<Connection, Error> {
         let mut client = self.client().await?;
         let response = client.node_get_capabilities(NodeGetCapabilitiesRequest {});
         let all = plugin_socket::call(TIMEOUT, response).await?.capabilities;

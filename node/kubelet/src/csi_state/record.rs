@@ -16,6 +16,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use super::Error;
+
 pub(crate) const FILE: &str = "vol_data.json";
 const VOLUMES: &str = "volumes/kubernetes.io~csi";
 const PLUGIN: &str = "plugins/kubernetes.io/csi";
@@ -72,14 +74,14 @@ impl Record {
     }
 
     /// Replaces the record atomically and durably.
-    pub(crate) async fn write(&self, root: &Path) -> Result<(), String> {
+    pub(crate) async fn write(&self, root: &Path) -> Result<(), Error> {
         let (directory, record) = (root.join(self.directory()), self.clone());
         let written = super::blocking(move || {
             fs::create_dir_all(&directory)?;
             osutil::fs::write_private(&directory.join(FILE), &serde_json::to_vec(&record)?)
         });
         let written = written.await;
-        written.map_err(|error| format!("failed to write {FILE}: {error}"))
+        written.map_err(|error| Error::WriteRecord(error.into()))
     }
 
     pub(crate) fn directory(&self) -> PathBuf {

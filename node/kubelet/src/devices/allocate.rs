@@ -8,10 +8,10 @@ use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::DeviceManager;
 use super::edits::Edits;
 use super::inventory::{Allocation, Candidates};
-use super::plugin::CALL_TIMEOUT;
+use super::plugin::{self, CALL_TIMEOUT};
+use super::{DeviceManager, Error};
 use crate::pod::{Kind, Member, PodExt};
 use crate::resources;
 
@@ -33,7 +33,7 @@ impl DeviceManager {
     ///
     /// # Errors
     /// Why a container did not get them. Those of earlier containers stay allocated until they are released.
-    pub(crate) async fn allocate(&self, pod: &Pod, worker: &Arc<Notify>) -> Result<(), String> {
+    pub(crate) async fn allocate(&self, pod: &Pod, worker: &Arc<Notify>) -> Result<(), Error> {
         let members: Vec<Member<'_>> = pod.inits().chain(pod.regulars()).collect();
         for member in &members {
             let limits = member.container.resources.as_ref();
@@ -65,20 +65,26 @@ impl DeviceManager {
     ///
     /// # Errors
     /// Why a plugin that requires it has not prepared them.
-    pub(crate) async fn prepare(&self, uid: &str, container: &str) -> Result<Edits, String> {
+    pub(crate) async fn prepare(&self, uid: &str, container: &str) -> Result<Edits, Error> {
         let mut allocations = self.inventory.lock().allocations(uid).to_vec();
         allocations.retain(|it| it.container == container);
         for Allocation { resource, ids, .. } in allocations.iter().filter(|it| it.needs_pre_start) {
-            let plugin = self.inventory.lock().plugin(resource)?.0.clone();
+            let plugin = self
+                .inventory
+                .lock()
+                .plugin(resource)
+                .map_err(Error::Unavailable)?
+                .0
+                .clone();
             let prepared = plugin.pre_start(ids.clone()).await;
-            prepared.map_err(|cause| failed(resource, "PreStartContainer", &cause))?;
+            prepared.map_err(|cause| failed(resource, "PreStartContainer", cause))?;
         }
         Ok(Edits(
             allocations.into_iter().map(|it| it.response).collect(),
         ))
     }
 
-    async fn satisfy(&self, demand: &Demand<'_>, worker: &Arc<Notify>) -> Result<(), String> {
+    async fn satisfy(&self, demand: &Demand<'_>, worker: &Arc<Notify>) -> Result<(), Error> {
         let (uid, resource, container) = (demand.uid, demand.resource, &demand.member.container);
         let queue = {
             let inventory = self.inventory.lock();
@@ -90,9 +96,9 @@ impl DeviceManager {
             }
         };
         let deadline = Instant::now() + WAIT_TIMEOUT;
-        let _turn = timeout(QUEUE_TIMEOUT, queue.lock()).await.map_err(|_| {
-            format!("device plugin of {resource} was busy with other pods for {QUEUE_TIMEOUT:?}")
-        })?;
+        let _turn = timeout(QUEUE_TIMEOUT, queue.lock())
+            .await
+            .map_err(|_| Error::Busy(resource.to_owned(), QUEUE_TIMEOUT))?;
         let candidates = self.wait_for_candidates(demand, deadline).await?;
         let plugin = candidates.plugin.clone();
         let ids = choose(candidates, demand).await?;
@@ -103,7 +109,7 @@ impl DeviceManager {
             ids,
             is_reusable: demand.member.kind == Kind::Init,
             needs_pre_start: plugin.options.pre_start_required,
-            response: response.map_err(|cause| failed(resource, "Allocate", &cause))?,
+            response: response.map_err(|cause| failed(resource, "Allocate", cause))?,
         };
         self.record(uid, allocation, worker)
     }
@@ -112,7 +118,7 @@ impl DeviceManager {
         &self,
         demand: &Demand<'_>,
         deadline: Instant,
-    ) -> Result<Candidates, String> {
+    ) -> Result<Candidates, Error> {
         let mut changed = self.changed.subscribe();
         let (uid, resource, count) = (demand.uid, demand.resource, demand.count);
         loop {
@@ -122,17 +128,12 @@ impl DeviceManager {
                 Err(shortage) => shortage,
             };
             if !shortage.is_transient || timeout_at(deadline, changed.changed()).await.is_err() {
-                return Err(shortage.message);
+                return Err(Error::Unavailable(shortage.message));
             }
         }
     }
 
-    fn record(
-        &self,
-        uid: &str,
-        allocation: Allocation,
-        worker: &Arc<Notify>,
-    ) -> Result<(), String> {
+    fn record(&self, uid: &str, allocation: Allocation, worker: &Arc<Notify>) -> Result<(), Error> {
         let mut inventory = self.inventory.lock();
         let holder = inventory.pods.entry(uid.to_owned()).or_default();
         holder.worker = Some(worker.clone());
@@ -148,7 +149,7 @@ impl DeviceManager {
 }
 
 /// Picks the devices, following the plugin's preference if it has one.
-async fn choose(candidates: Candidates, demand: &Demand<'_>) -> Result<Vec<String>, String> {
+async fn choose(candidates: Candidates, demand: &Demand<'_>) -> Result<Vec<String>, Error> {
     let Candidates {
         plugin,
         reused,
@@ -162,11 +163,15 @@ async fn choose(candidates: Candidates, demand: &Demand<'_>) -> Result<Vec<Strin
             allocation_size: i32::try_from(demand.count).unwrap_or(i32::MAX),
         };
         preferred = (plugin.preferred(request).await)
-            .map_err(|cause| failed(demand.resource, "GetPreferredAllocation", &cause))?;
+            .map_err(|cause| failed(demand.resource, "GetPreferredAllocation", cause))?;
     }
     Ok(candidates.pick(demand.count, &preferred))
 }
 
-fn failed(resource: &str, method: &str, cause: &str) -> String {
-    format!("device plugin {method} rpc for {resource} failed with err: {cause}")
+fn failed(resource: &str, method: &'static str, source: plugin::Error) -> Error {
+    Error::Call {
+        resource: resource.to_owned(),
+        method,
+        source,
+    }
 }

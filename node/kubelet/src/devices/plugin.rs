@@ -30,6 +30,21 @@ const ID_BYTES_MAX: usize = 256;
 /// The longest text of a plugin in an Event or a pod's status.
 const ERROR_CHARS_MAX: usize = 512;
 
+/// Why a call to a plugin failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error(transparent)]
+    Endpoint(#[from] tonic::transport::Error),
+    #[error("{}", describe(.0))]
+    Rpc(#[source] Status),
+    #[error("no response within {0:?}")]
+    Timeout(Duration),
+    #[error("no containers return in allocation response")]
+    EmptyResponse,
+    #[error("invalid response: {}", shorten(.0))]
+    InvalidResponse(String),
+}
+
 /// A connection to a plugin. Clones share it.
 #[derive(Clone)]
 pub(super) struct Plugin {
@@ -40,9 +55,8 @@ pub(super) struct Plugin {
 }
 
 impl Plugin {
-    pub(super) async fn connect(socket: &Path) -> Result<Self, String> {
-        let endpoint = Endpoint::from_shared(format!("unix://{}", socket.display()));
-        let endpoint = endpoint.map_err(|error| error.to_string())?;
+    pub(super) async fn connect(socket: &Path) -> Result<Self, Error> {
+        let endpoint = Endpoint::from_shared(format!("unix://{}", socket.display()))?;
         let connect = async {
             let channel = loop {
                 match endpoint.connect().await {
@@ -54,13 +68,13 @@ impl Plugin {
                 DevicePluginClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
             let options = client.get_device_plugin_options(Empty {}).await;
             Ok(Self {
-                options: options.map_err(|status| describe(&status))?.into_inner(),
+                options: options.map_err(Error::Rpc)?.into_inner(),
                 client,
                 replaced: CancellationToken::new(),
             })
         };
         let connected = tokio::time::timeout(CONNECT_TIMEOUT, connect).await;
-        connected.unwrap_or_else(|_| Err(format!("no response within {CONNECT_TIMEOUT:?}")))
+        connected.unwrap_or(Err(Error::Timeout(CONNECT_TIMEOUT)))
     }
 
     /// A plugin whose calls never return.
@@ -102,7 +116,7 @@ impl Plugin {
     pub(super) async fn preferred(
         &self,
         request: ContainerPreferredAllocationRequest,
-    ) -> Result<Vec<String>, String> {
+    ) -> Result<Vec<String>, Error> {
         let request = PreferredAllocationRequest {
             container_requests: vec![request],
         };
@@ -115,29 +129,29 @@ impl Plugin {
     pub(super) async fn allocate(
         &self,
         ids: Vec<String>,
-    ) -> Result<ContainerAllocateResponse, String> {
+    ) -> Result<ContainerAllocateResponse, Error> {
         let request = AllocateRequest {
             container_requests: vec![ContainerAllocateRequest { ids }],
         };
         let response = call(self.client.clone().allocate(request)).await?;
         let first = response.container_responses.into_iter().next();
-        let first = first.ok_or("no containers return in allocation response")?;
-        validate(&first).map_err(|cause| format!("invalid response: {}", shorten(&cause)))?;
+        let first = first.ok_or(Error::EmptyResponse)?;
+        validate(&first).map_err(Error::InvalidResponse)?;
         Ok(first)
     }
 
-    pub(super) async fn pre_start(&self, ids: Vec<String>) -> Result<(), String> {
+    pub(super) async fn pre_start(&self, ids: Vec<String>) -> Result<(), Error> {
         let request = PreStartContainerRequest { ids };
         call(self.client.clone().pre_start_container(request)).await?;
         Ok(())
     }
 }
 
-async fn call<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, String> {
+async fn call<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, Error> {
     match tokio::time::timeout(CALL_TIMEOUT, call).await {
         Ok(Ok(response)) => Ok(response.into_inner()),
-        Ok(Err(status)) => Err(describe(&status)),
-        Err(_) => Err(format!("no response within {CALL_TIMEOUT:?}")),
+        Ok(Err(status)) => Err(Error::Rpc(status)),
+        Err(_) => Err(Error::Timeout(CALL_TIMEOUT)),
     }
 }
 

@@ -17,9 +17,9 @@ use tokio::net::UnixListener;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
-use super::DeviceManager;
 use super::inventory::{Devices, Outage, Resource};
 use super::plugin::Plugin;
+use super::{DeviceManager, Error};
 use crate::resources::is_extended;
 
 /// Registrations of further resource names are refused.
@@ -102,19 +102,21 @@ impl Registration for Registrar {
             (self.warn)(format!(
                 "Device plugin of {name} failed to register: {cause}"
             ));
-            Status::unknown(cause)
+            Status::unknown(cause.to_string())
         })?;
         Ok(Response::new(Empty {}))
     }
 }
 
 impl Registrar {
-    async fn connect(&self, request: &RegisterRequest) -> Result<(), String> {
-        validate(request)?;
+    async fn connect(&self, request: &RegisterRequest) -> Result<(), Error> {
+        validate(request).map_err(Error::InvalidRegistration)?;
         let (name, endpoint) = (request.resource_name.clone(), &request.endpoint);
         let plugin = Plugin::connect(&self.directory.socket(endpoint)).await;
-        let plugin = plugin.map_err(|cause| format!("failed to connect to {endpoint}: {cause}"))?;
-        self.manager.attach(&name, &plugin)?;
+        let plugin = plugin.map_err(|cause| Error::Connect(endpoint.clone(), cause))?;
+        self.manager
+            .attach(&name, &plugin)
+            .map_err(Error::InvalidRegistration)?;
         tracing::info!(resource = name, endpoint, "device plugin registered");
         let (manager, warn) = (self.manager.clone(), self.warn.clone());
         let watch = async move {

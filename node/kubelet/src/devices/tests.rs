@@ -108,7 +108,10 @@ async fn pods_of_a_hanging_plugin_time_out_and_others_do_not_wait() {
         assert_eq!(began.elapsed(), Duration::ZERO);
     };
     let (results, ()) = tokio::join!(all, other);
-    let errors: Vec<String> = results.into_iter().map(Result::unwrap_err).collect();
+    let errors: Vec<String> = results
+        .into_iter()
+        .map(|it| it.unwrap_err().to_string())
+        .collect();
     assert_eq!(
         errors[0],
         "device plugin Allocate rpc for example.test/gpu failed with err: no response within 30s"
@@ -134,7 +137,11 @@ async fn the_checkpoint_holds_for_one_boot() {
 
     let rebooted = DeviceManager::load(root.path(), "next boot");
     assert_eq!(
-        rebooted.allocate(&old, &worker).await.unwrap_err(),
+        rebooted
+            .allocate(&old, &worker)
+            .await
+            .unwrap_err()
+            .to_string(),
         "device plugin of example.test/gpu is unavailable: it has not registered since the kubelet started"
     );
 

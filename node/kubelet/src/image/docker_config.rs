@@ -58,6 +58,21 @@ struct HelperResponse {
     secret: String,
 }
 
+/// Why a credential helper failed. No variant may contain a secret.
+#[derive(Debug, thiserror::Error)]
+enum HelperError {
+    #[error("its name is a path")]
+    NameIsPath,
+    #[error("no response within {0:?}")]
+    Timeout(Duration),
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("{0}")]
+    Failed(String),
+    #[error("its output is not a JSON object with Username and Secret")]
+    InvalidOutput,
+}
+
 impl DockerConfig {
     /// The file that the `docker` command uses: `config.json` in `$DOCKER_CONFIG`, or else in `~/.docker`.
     #[must_use]
@@ -131,9 +146,9 @@ impl DockerConfig {
         found
     }
 
-    async fn run_helper(&self, name: &str, host: &str) -> Result<Option<AuthConfig>, String> {
+    async fn run_helper(&self, name: &str, host: &str) -> Result<Option<AuthConfig>, HelperError> {
         if name.contains('/') {
-            return Err("its name is a path".to_owned());
+            return Err(HelperError::NameIsPath);
         }
         let mut command = Command::new(format!("docker-credential-{name}"));
         command.envs(self.helper_path.iter().map(|path| ("PATH", path)));
@@ -146,8 +161,7 @@ impl DockerConfig {
         command.arg("get").stderr(Stdio::null());
         let output = tokio::time::timeout(timeout, exec::run(command, server.as_bytes()))
             .await
-            .map_err(|_| format!("no response within {timeout:?}"))?
-            .map_err(|error| error.to_string())?;
+            .map_err(|_| HelperError::Timeout(timeout))??;
         if !output.status.success() {
             // The protocol has errors on stdout.
             let message = String::from_utf8_lossy(&output.stdout);
@@ -156,15 +170,16 @@ impl DockerConfig {
             }
             let line = message.lines().find(|line| !line.contains(['{', '"']));
             let line = line.unwrap_or("it exited with an error");
-            return Err(line
-                .chars()
-                .filter(|c| !c.is_control())
-                .take(MAX_MESSAGE)
-                .collect());
+            return Err(HelperError::Failed(
+                line.chars()
+                    .filter(|c| !c.is_control())
+                    .take(MAX_MESSAGE)
+                    .collect(),
+            ));
         }
         // A parse error could quote the secret.
-        let HelperResponse { username, secret } = serde_json::from_slice(&output.stdout)
-            .map_err(|_| "its output is not a JSON object with Username and Secret")?;
+        let HelperResponse { username, secret } =
+            serde_json::from_slice(&output.stdout).map_err(|_| HelperError::InvalidOutput)?;
         let mut auth = AuthConfig::default();
         match username.as_str() {
             _ if secret.is_empty() => return Ok(None),

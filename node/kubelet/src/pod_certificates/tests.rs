@@ -52,7 +52,7 @@ fn a_pending_or_denied_refresh_keeps_the_certificate() {
     let pending = slot.pending.take().unwrap();
     let status = json!({"conditions": [{"type": "Denied", "reason": "Policy", "message": "no"}]});
     assert_eq!(
-        slot.observe(pending, &status, NOW).unwrap_err(),
+        slot.observe(pending, &status, NOW).unwrap_err().to_string(),
         r#"PodCertificateRequest "req-1" is Denied (Policy): no"#
     );
     let expected = (["old key", "old"], NOW + DENIAL_BACKOFF);

@@ -12,13 +12,20 @@ use rustix::mount::MountPropagationFlags;
 use crate::pod::{Member, PodExt as _};
 use crate::pod_dir::{VolumeLocation, VolumeLocations};
 
+#[derive(Debug, thiserror::Error)]
+#[error("failed to make volume {volume:?} a shared mount: {source}")]
+pub(crate) struct Error {
+    volume: String,
+    source: io::Error,
+}
+
 /// Prepares the volumes that a container mounts with propagation. Returns a warning for each `HostToContainer` mount
 /// that will receive nothing; the runtime refuses such a `Bidirectional` mount itself.
 pub(crate) fn prepare(
     pod: &Pod,
     member: &Member<'_>,
     locations: &VolumeLocations,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     let mut warnings = Vec::new();
     for mount in member.container.volume_mounts.iter().flatten() {
         let (name, mode) = (&mount.name, mount.mount_propagation.as_deref());
@@ -29,8 +36,9 @@ pub(crate) fn prepare(
         {
             let mut volumes = pod.spec().volumes.iter().flatten();
             if volumes.any(|volume| volume.name == *name && volume.empty_dir.is_some()) {
-                share(path).map_err(|error| {
-                    format!("failed to make volume {name:?} a shared mount: {error}")
+                share(path).map_err(|source| Error {
+                    volume: name.clone(),
+                    source,
                 })?;
             } else if mode == Some("HostToContainer") && !source.is_slave {
                 warnings.push(format!(

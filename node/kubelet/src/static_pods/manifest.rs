@@ -19,6 +19,23 @@ const HASH: &str = "kubernetes.io/config.hash";
 /// The annotation with the time at which the kubelet found a manifest.
 const SEEN: &str = "kubernetes.io/config.seen";
 
+/// Why a manifest is skipped.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error(transparent)]
+    Read(#[from] std::io::Error),
+    #[error(transparent)]
+    Decode(#[from] wire::DecodeError),
+    #[error(transparent)]
+    Convert(#[from] serde_json::Error),
+    #[error("built-in schema has no Pod type")]
+    NoSchema,
+    #[error("manifest kind is not Pod")]
+    NotAPod,
+    #[error("manifest has no metadata.name")]
+    NoName,
+}
+
 /// Whether a pod is a mirror pod.
 #[must_use]
 pub(crate) fn is_mirror(pod: &Pod) -> bool {
@@ -27,19 +44,18 @@ pub(crate) fn is_mirror(pod: &Pod) -> bool {
 }
 
 /// Decodes a static pod's manifest. The UID is a hash of it, so a changed manifest is a new pod.
-pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, String> {
+pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, Error> {
     let id = builtin().named("io.k8s.api.core.v1.Pod");
-    let id = id.ok_or("built-in schema has no Pod type")?;
-    let text = |error: wire::DecodeError| error.to_string();
-    let read = wire::yaml::read(builtin(), id, manifest).map_err(text)?;
+    let id = id.ok_or(Error::NoSchema)?;
+    let read = wire::yaml::read(builtin(), id, manifest)?;
     let mut tree = read.value;
     if tree.get("kind").and_then(serde_json::Value::as_str) != Some("Pod") {
-        return Err("manifest kind is not Pod".to_owned());
+        return Err(Error::NotAPod);
     }
     defaults::apply(id, &mut tree);
-    let mut pod: Pod = serde_json::from_value(tree).map_err(|error| error.to_string())?;
+    let mut pod: Pod = serde_json::from_value(tree)?;
     if pod.name().is_empty() {
-        return Err("manifest has no metadata.name".to_owned());
+        return Err(Error::NoName);
     }
     let uid = uid(manifest, path, node);
     let metadata = &mut pod.metadata;

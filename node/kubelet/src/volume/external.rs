@@ -122,10 +122,10 @@ impl ExternalVolumes {
         self.expanders.clear();
         let mounters = std::mem::take(&mut self.mounters);
         futures::future::join_all(mounters.into_values().map(Mounter::stop)).await;
-        csi::tear_down(shared, pod.uid()).await.map_err(|message| {
-            let events = &shared.events;
-            events.pod(pod, None, EventType::Warning, "FailedUnmount", &message);
-            std::io::Error::other(message)
+        csi::tear_down(shared, pod.uid()).await.map_err(|error| {
+            let (events, message) = (&shared.events, error.to_string());
+            events.pod(pod, None, EventType::Warning, "FailedUnmount", message);
+            std::io::Error::other(error)
         })
     }
 }

@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::Pod;
 use reconcile::events::EventType;
 
 use super::Worker;
-use crate::devices::Edits;
+use crate::devices::{Edits, Error};
 use crate::pod::{Member, PodExt, is_static};
 use crate::status;
 use crate::worker_state::Failure;
@@ -41,7 +41,7 @@ impl Worker {
         member: &Member<'_>,
     ) -> Result<Edits, Failure> {
         let devices = &self.shared.devices;
-        let fail = |cause: String| Failure::new("CreateContainerConfigError", cause);
+        let fail = |error: Error| Failure::new("CreateContainerConfigError", error.to_string());
         devices.allocate(pod, &self.wake).await.map_err(fail)?;
         let prepared = devices.prepare(pod.uid(), &member.container.name);
         prepared.await.map_err(fail)

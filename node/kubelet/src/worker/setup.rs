@@ -100,7 +100,8 @@ impl Worker {
         let (places, variables) = (places.clone(), variables.clone());
         let prepared = self.volumes.change_directory(move || {
             let member = &pod.member(&name).expect("the container is one of this pod");
-            for warning in propagation::prepare(&pod, member, &places).map_err(invalid)? {
+            let warnings = propagation::prepare(&pod, member, &places);
+            for warning in warnings.map_err(|error| invalid(error.to_string()))? {
                 shared.events.pod(
                     &pod,
                     Some(member),

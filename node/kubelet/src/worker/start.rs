@@ -73,12 +73,12 @@ impl Worker {
         let handler = async {
             let handler = self.handler(pod).await?;
             runtime_features::configure_sandbox(&self.shared, pod, &handler, &mut config).await?;
-            Ok::<_, String>(handler)
+            Ok::<_, runtime_features::Error>(handler)
         };
         let handler = handler.await.map_err(|error| {
             fail(
                 "Failed to create pod sandbox",
-                &tonic::Status::internal(error),
+                &tonic::Status::internal(error.to_string()),
             )
         })?;
         let cri = self.shared.cri.clone();
@@ -100,16 +100,16 @@ impl Worker {
     }
 
     /// Resolves the pod's RuntimeClass to a runtime handler.
-    async fn handler(&self, pod: &Pod) -> Result<String, String> {
+    async fn handler(&self, pod: &Pod) -> Result<String, runtime_features::Error> {
         let class = pod.spec().runtime_class_name.as_deref().unwrap_or_default();
         if class.is_empty() {
             return Ok(String::new());
         }
         let classes: Api<RuntimeClass> = Api::all(self.shared.client.clone());
         let found = classes.get(class).await;
-        found.map(|class| class.handler).map_err(|error| {
-            format!("failed to get sandbox runtime: RuntimeClass {class:?}: {error}")
-        })
+        found
+            .map(|class| class.handler)
+            .map_err(|error| runtime_features::Error::RuntimeClass(class.to_owned(), error.into()))
     }
 
     fn sandbox(&self, pod: &Pod, attempt: u32) -> cri::PodSandboxConfig {
@@ -315,7 +315,7 @@ impl Worker {
             &mut sandbox_config,
         )
         .await
-        .map_err(invalid)?;
+        .map_err(|error| invalid(error.to_string()))?;
         let logs = std::path::Path::new(&sandbox_config.log_directory);
         let logs = logs.join(&member.container.name);
         std::fs::create_dir_all(logs).map_err(|error| {

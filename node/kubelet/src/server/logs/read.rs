@@ -25,6 +25,17 @@ const LINE_MAX: u64 = 1024 * 1024;
 const POLL_BACKOFF: Duration = Duration::from_millis(20);
 const POLL_BACKOFF_MAX: Duration = Duration::from_secs(5);
 
+/// Why a log cannot be streamed, with Kubernetes' messages.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("failed to try resolving symlinks in path {0:?}: {1}")]
+    Resolve(String, #[source] io::Error),
+    #[error("failed to open log file {0:?}: {1}")]
+    Open(String, #[source] io::Error),
+    #[error("failed to read log file {0:?}: {1}")]
+    Read(String, #[source] io::Error),
+}
+
 /// Streams a log. Errors are appended to the body, since the response has already started.
 pub(super) async fn show<F: Future<Output = bool> + Send>(
     path: PathBuf,
@@ -40,7 +51,7 @@ pub(super) async fn show<F: Future<Output = bool> + Send>(
     };
     if let Err(why) = read(&path, &options, &mut reading, is_running).await {
         // The client may have disconnected.
-        let _ = to.send(why.into()).await;
+        let _ = to.send(why.to_string().into()).await;
     }
 }
 
@@ -56,13 +67,13 @@ async fn read<F: Future<Output = bool> + Send>(
     options: &Options,
     reading: &mut Reading,
     is_running: impl Fn() -> F + Send + Sync,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let shown = path.display().to_string();
     let path = tokio::fs::canonicalize(path)
         .await
-        .map_err(|why| format!("failed to try resolving symlinks in path {shown:?}: {why}"))?;
-    let unopened = |why: io::Error| format!("failed to open log file {shown:?}: {why}");
-    let failed = |why: io::Error| format!("failed to read log file {shown:?}: {why}");
+        .map_err(|why| Error::Resolve(shown.clone(), why))?;
+    let unopened = |why: io::Error| Error::Open(shown.clone(), why);
+    let failed = |why: io::Error| Error::Read(shown.clone(), why);
     let mut file = open(&path).await.map_err(unopened)?;
     let start = match options.tail {
         Some(lines) => tail::start(&mut file, lines).await.map_err(failed)?,

@@ -44,6 +44,11 @@ pub(super) struct Container {
     pub(super) files: Option<FilesystemUsage>,
 }
 
+/// A failed CRI call, displayed as by grpc-go.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", go_error_text(.0))]
+pub(super) struct Error(#[source] tonic::Status);
+
 /// Unwraps an optional CRI number.
 pub(super) fn number(value: &Option<UInt64Value>) -> Option<u64> {
     value.as_ref().map(|value| value.value)
@@ -81,10 +86,8 @@ async fn fetch_stats(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
 }
 
 /// Returns the stats of all running pods.
-pub(super) async fn list(server: &Server) -> Result<Vec<Pod>, String> {
-    let stats = fetch_stats(server)
-        .await
-        .map_err(|why| go_error_text(&why))?;
+pub(super) async fn list(server: &Server) -> Result<Vec<Pod>, Error> {
+    let stats = fetch_stats(server).await.map_err(Error)?;
     let mut pods = Vec::new();
     for stats in stats {
         let attributes = stats.attributes.unwrap_or_default();
