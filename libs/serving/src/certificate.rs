@@ -9,6 +9,7 @@ use rcgen::{CertificateParams, DnType, KeyPair};
 use reconcile::process::Failure;
 use rustix::fs::{MemfdFlags, memfd_create};
 
+use crate::error::PathFlagError;
 use crate::flags::ServingFlags;
 
 /// A TLS acceptor that requests client certificates.
@@ -34,7 +35,7 @@ impl Acceptor {
                     osutil::fs::create_private_dir(dir)
                         .and_then(|()| osutil::fs::write_private(&key, key_pem.as_bytes()))
                         .and_then(|()| osutil::fs::write_private(&cert, cert_pem.as_bytes()))
-                        .map_err(|error| format!("--cert-dir {}: {error}", dir.display()))?;
+                        .map_err(|error| PathFlagError::new("cert-dir", dir, error))?;
                 }
                 (cert, key)
             }

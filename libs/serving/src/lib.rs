@@ -10,6 +10,7 @@
 
 pub mod auth;
 mod certificate;
+mod error;
 pub mod flags;
 pub mod metrics;
 pub mod secure;

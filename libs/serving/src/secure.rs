@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::auth::trust::{Trust, TrustSource};
 use crate::auth::{Authenticator, Authorizer, Target, User};
 use crate::certificate::Acceptor;
+use crate::error::PathFlagError;
 use crate::flags::ServingFlags;
 use crate::metrics;
 use crate::server::{Chain, Port, Response, not_found, respond, text};
@@ -71,12 +72,16 @@ pub async fn start(
 }
 
 /// The client of `--<purpose>-kubeconfig`, or else of the pod's ServiceAccount, if there is one.
-async fn delegate(purpose: &str, kubeconfig: Option<&Path>) -> Result<Option<Client>, String> {
+async fn delegate(
+    purpose: &str,
+    kubeconfig: Option<&Path>,
+) -> Result<Option<Client>, PathFlagError> {
     match (process::client(kubeconfig, None).await, kubeconfig) {
         (Ok(client), _) => Ok(Some(client)),
-        (Err(error), Some(path)) => Err(format!(
-            "--{purpose}-kubeconfig {}: {error}",
-            path.display()
+        (Err(error), Some(path)) => Err(PathFlagError::new(
+            &format!("{purpose}-kubeconfig"),
+            path,
+            error,
         )),
         (Err(_), None) => {
             tracing::info!(

@@ -13,35 +13,47 @@ const DEFAULT: &str = "pintle-default-1";
 
 const LOADED: &str = "/sys/kernel/security/apparmor/profiles";
 
+/// Why a profile cannot be enforced.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("apparmor is not supported: it is not enabled on this node")]
+    Disabled,
+    #[error("localhost AppArmor profile has no name")]
+    NoName,
+    #[error("apparmor profile not found {0}")]
+    NotFound(String),
+    #[error("failed to read {LOADED}: {0}")]
+    List(#[source] std::io::Error),
+    #[error("failed to load the default AppArmor profile with apparmor_parser: {0}")]
+    LoadDefault(#[source] std::io::Error),
+}
+
 /// The name of the loaded profile that confines a container; `None` if it runs unconfined.
 ///
 /// # Errors
 ///
 /// If the container names a profile that cannot be enforced. It never runs without it.
-pub(crate) fn profile(security: &LinuxContainerSecurityContext) -> Result<Option<String>, String> {
+pub(crate) fn profile(security: &LinuxContainerSecurityContext) -> Result<Option<String>, Error> {
     let Some(name) = requested(security)? else {
         return Ok(None);
     };
     let enabled = fs::read_to_string("/sys/module/apparmor/parameters/enabled");
     if !enabled.is_ok_and(|enabled| enabled.starts_with('Y')) {
-        return Err("apparmor is not supported: it is not enabled on this node".to_owned());
+        return Err(Error::Disabled);
     }
-    let loaded =
-        fs::read_to_string(LOADED).map_err(|error| format!("failed to read {LOADED}: {error}"))?;
+    let loaded = fs::read_to_string(LOADED).map_err(Error::List)?;
     if !is_listed(&loaded, name) {
         if name != DEFAULT {
-            return Err(format!("apparmor profile not found {name}"));
+            return Err(Error::NotFound(name.to_owned()));
         }
-        load_default().map_err(|error| {
-            format!("failed to load the default AppArmor profile with apparmor_parser: {error}")
-        })?;
+        load_default().map_err(Error::LoadDefault)?;
     }
     Ok(Some(name.to_owned()))
 }
 
 /// Reads the current field, or else the deprecated one. As with containerd, `RuntimeDefault` does not confine a
 /// privileged container.
-fn requested(security: &LinuxContainerSecurityContext) -> Result<Option<&str>, String> {
+fn requested(security: &LinuxContainerSecurityContext) -> Result<Option<&str>, Error> {
     let (kind, name) = match (&security.apparmor, security.apparmor_profile.as_str()) {
         (Some(profile), _) => (profile.profile_type(), profile.localhost_ref.as_str()),
         (None, "" | "unconfined") => (ProfileType::Unconfined, ""),
@@ -51,7 +63,7 @@ fn requested(security: &LinuxContainerSecurityContext) -> Result<Option<&str>, S
     match (kind, name.strip_prefix("localhost/").unwrap_or(name)) {
         (ProfileType::Unconfined, _) => Ok(None),
         (ProfileType::RuntimeDefault, _) => Ok((!security.privileged).then_some(DEFAULT)),
-        (ProfileType::Localhost, "") => Err("localhost AppArmor profile has no name".to_owned()),
+        (ProfileType::Localhost, "") => Err(Error::NoName),
         (ProfileType::Localhost, name) => Ok(Some(name)),
     }
 }

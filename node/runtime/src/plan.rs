@@ -41,12 +41,33 @@ pub(crate) struct SpecInputs<'a> {
     pub(crate) filters: Vec<Vec<u64>>,
 }
 
+/// Why a container config is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error(transparent)]
+    Environment(#[from] environment::Error),
+    #[error(transparent)]
+    Id(#[from] id::OutOfRange),
+    #[error("no command specified")]
+    NoCommand,
+    #[error("user group is specified without user")]
+    GroupWithoutUser,
+    #[error("CDI devices are not supported by this runtime: use containerd")]
+    CdiDevices,
+    #[error("recursive read-only mounts must be read-only and private")]
+    RecursiveReadOnly,
+    #[error("mounts of images must be read-only")]
+    WritableImageMount,
+    #[error("{0}")]
+    Invalid(String),
+}
+
 /// Builds the spec for the container's init process.
 ///
 /// # Errors
 ///
 /// If the request is inconsistent, with containerd's message.
-pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
+pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, Error> {
     let security = security(facts.config);
     let unified = facts.groups.iter().any(|group| group.hierarchy.is_none());
     let privileged = security.privileged;
@@ -67,14 +88,15 @@ pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
         read_only: security.readonly_rootfs,
         devices_anywhere: true,
         shm: Some(facts.shm.to_owned()),
-        volumes: mounts::image_volumes(&facts.image.config, facts.config)?,
+        volumes: mounts::image_volumes(&facts.image.config, facts.config)
+            .map_err(Error::Invalid)?,
         mounts,
         devices: facts.devices,
         masked_paths: unless(privileged, &security.masked_paths),
         read_only_paths: unless(privileged, &security.readonly_paths),
         process,
     };
-    if let Some(map) = users::of_pod(facts.pod)? {
+    if let Some(map) = users::of_pod(facts.pod).map_err(Error::Invalid)? {
         users::apply(&mut spec, map);
     }
     Ok(spec)
@@ -85,23 +107,23 @@ pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, String> {
 /// # Errors
 ///
 /// As [`spec`], and if a mount's options are invalid.
-pub(crate) fn check(config: &ContainerConfig, image: &image::Config) -> Result<(), String> {
+pub(crate) fn check(config: &ContainerConfig, image: &image::Config) -> Result<(), Error> {
     let security = security(config);
     arguments(config, image)?;
-    environment::of(config, image, "").map_err(|error| error.to_string())?;
+    environment::of(config, image, "")?;
     user(&security, &image.user)?;
-    capabilities::of(&security)?;
-    mounts::image_volumes(image, config)?;
+    capabilities::of(&security).map_err(Error::Invalid)?;
+    mounts::image_volumes(image, config).map_err(Error::Invalid)?;
     if !config.cdi_devices.is_empty() {
-        return Err("CDI devices are not supported by this runtime: use containerd".to_owned());
+        return Err(Error::CdiDevices);
     }
     for mount in &config.mounts {
         let private = mount.propagation() == MountPropagation::PropagationPrivate;
         if mount.recursive_read_only && !(mount.readonly && private) {
-            return Err("recursive read-only mounts must be read-only and private".to_owned());
+            return Err(Error::RecursiveReadOnly);
         }
         if mount.image.is_some() && !mount.readonly {
-            return Err("mounts of images must be read-only".to_owned());
+            return Err(Error::WritableImageMount);
         }
     }
     Ok(())
@@ -122,7 +144,7 @@ fn unless(privileged: bool, paths: &[String]) -> Vec<String> {
     }
 }
 
-fn process(facts: &SpecInputs<'_>) -> Result<Process, String> {
+fn process(facts: &SpecInputs<'_>) -> Result<Process, Error> {
     let (config, image) = (facts.config, &facts.image.config);
     let security = security(config);
     let resources = config
@@ -133,12 +155,11 @@ fn process(facts: &SpecInputs<'_>) -> Result<Process, String> {
     let directory = directory.into_iter().find(|one| !one.is_empty());
     Ok(Process {
         arguments: arguments(config, image)?,
-        environment: environment::of(config, image, facts.hostname)
-            .map_err(|error| error.to_string())?,
+        environment: environment::of(config, image, facts.hostname)?,
         directory: directory.map_or("/", String::as_str).to_owned(),
         user: user(&security, &image.user)?,
         terminal: config.tty,
-        capabilities: capabilities::of(&security)?,
+        capabilities: capabilities::of(&security).map_err(Error::Invalid)?,
         no_new_privileges: security.no_new_privs,
         filters: Vec::new(),
         oom_score_adj: resources
@@ -150,7 +171,7 @@ fn process(facts: &SpecInputs<'_>) -> Result<Process, String> {
 }
 
 /// The container's argv. A `command` overrides the image's `CMD` too.
-fn arguments(config: &ContainerConfig, image: &image::Config) -> Result<Vec<String>, String> {
+fn arguments(config: &ContainerConfig, image: &image::Config) -> Result<Vec<String>, Error> {
     let (program, rest) = match (config.command.is_empty(), config.args.is_empty()) {
         (true, true) => (&image.entrypoint, &image.cmd),
         (true, false) => (&image.entrypoint, &config.args),
@@ -158,12 +179,12 @@ fn arguments(config: &ContainerConfig, image: &image::Config) -> Result<Vec<Stri
     };
     let all: Vec<String> = program.iter().chain(rest).cloned().collect();
     match all.is_empty() {
-        true => Err("no command specified".to_owned()),
+        true => Err(Error::NoCommand),
         false => Ok(all),
     }
 }
 
-fn user(security: &LinuxContainerSecurityContext, image: &str) -> Result<User, String> {
+fn user(security: &LinuxContainerSecurityContext, image: &str) -> Result<User, Error> {
     let number = |value: &Option<Int64Value>| value.as_ref().map(|value| value.value.to_string());
     let name = match number(&security.run_as_user) {
         Some(uid) => Some(uid),
@@ -171,24 +192,22 @@ fn user(security: &LinuxContainerSecurityContext, image: &str) -> Result<User, S
     };
     let name = match (name, number(&security.run_as_group)) {
         (None, Some(_)) => {
-            return Err("user group is specified without user".to_owned());
+            return Err(Error::GroupWithoutUser);
         }
         (None, None) => image.to_owned(),
         (Some(name), None) => name,
         (Some(name), Some(group)) => format!("{name}:{group}"),
     };
-    id::check_user(&name).map_err(|error| error.to_string())?;
+    id::check_user(&name)?;
     // A kubelet passes on the image's user without its group.
     if image.split(':').next() == Some(name.as_str()) {
-        id::check_user(image).map_err(|error| error.to_string())?;
+        id::check_user(image)?;
     }
     let supplemental = security.supplemental_groups.iter();
     let supplemental = supplemental.map(|gid| id::Kind::Group.check(*gid));
     Ok(User {
         name,
-        supplemental: supplemental
-            .collect::<Result<_, _>>()
-            .map_err(|error| error.to_string())?,
+        supplemental: supplemental.collect::<Result<_, _>>()?,
         merge: security.supplemental_groups_policy() == SupplementalGroupsPolicy::Merge,
     })
 }

@@ -55,12 +55,31 @@ struct Condition {
     op: String,
 }
 
+/// Why a container's profile cannot be enforced.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("failed to load seccomp profile {0}: {1}")]
+    Load(String, #[source] Box<Error>),
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("{0}")]
+    Invalid(String),
+}
+
+impl From<String> for Error {
+    fn from(message: String) -> Self {
+        Self::Invalid(message)
+    }
+}
+
 /// Compiles a container's seccomp filters, with each BPF instruction packed into a `u64`.
 ///
 /// # Errors
 ///
 /// If its profile cannot be read or enforced. A container never runs without a requested filter.
-pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Vec<u64>>, String> {
+pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Vec<u64>>, Error> {
     if security.privileged {
         return Ok(Vec::new());
     }
@@ -81,20 +100,20 @@ pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Ve
 }
 
 /// Fails if a container's `Localhost` profile is missing or unreadable.
-pub(crate) fn check_readable(security: &LinuxContainerSecurityContext) -> Result<(), String> {
+pub(crate) fn check_readable(security: &LinuxContainerSecurityContext) -> Result<(), Error> {
     match wanted(security) {
         (ProfileType::Localhost, path) if !security.privileged => read(path).map(drop),
         _ => Ok(()),
     }
 }
 
-fn read(path: &str) -> Result<Profile, String> {
+fn read(path: &str) -> Result<Profile, Error> {
     let text = fs::read(path).map_err(|error| explain(path, error))?;
     serde_json::from_slice(&text).map_err(|error| explain(path, error))
 }
 
-fn explain(path: &str, error: impl std::fmt::Display) -> String {
-    format!("failed to load seccomp profile {path}: {error}")
+fn explain(path: &str, error: impl Into<Error>) -> Error {
+    Error::Load(path.to_owned(), Box::new(error.into()))
 }
 
 /// A filter that fails all but these calls of the machine's own ABI, whose names are separated by white space.

@@ -15,6 +15,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::{Authorities, User};
+use crate::error::PathFlagError;
 use crate::flags::ServingFlags;
 
 const CONFIG_MAP: &str =
@@ -54,12 +55,12 @@ pub(crate) struct TrustSource {
 
 impl TrustSource {
     /// Reads the CA files of the flags. `client` looks up what they leave open.
-    pub(crate) fn new(flags: &ServingFlags, client: Option<Client>) -> Result<Self, String> {
+    pub(crate) fn new(flags: &ServingFlags, client: Option<Client>) -> Result<Self, PathFlagError> {
         let read = |flag: &str, path: Option<&Path>| {
             let Some(path) = path else { return Ok(None) };
             let read = std::fs::read_to_string(path).and_then(|pem| Authorities::parse(&pem));
             read.map(Some)
-                .map_err(|error| format!("--{flag} {}: {error}", path.display()))
+                .map_err(|error| PathFlagError::new(flag, path, error))
         };
         let clients = read("client-ca-file", flags.client_ca_file.as_deref())?;
         let proxies = flags.requestheader_client_ca_file.as_deref();

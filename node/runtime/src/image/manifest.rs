@@ -65,6 +65,15 @@ pub(crate) struct Manifest {
     pub(crate) layers: Vec<Descriptor>,
 }
 
+/// Why an index, manifest or config is malformed.
+#[derive(Debug, thiserror::Error)]
+enum DecodeError {
+    #[error(transparent)]
+    Json(serde_json::Error),
+    #[error("{0}")]
+    Digest(String),
+}
+
 impl Described {
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, Error> {
         let failed = |error| Error::Unusable(format!("failed to read manifest: {error}"));
@@ -84,14 +93,14 @@ impl Described {
         }
     }
 
-    fn index(mut document: Value) -> Result<Self, String> {
+    fn index(mut document: Value) -> Result<Self, DecodeError> {
         normalize(&mut document, json!({"schemaVersion": 2, "manifests": []}));
         normalize_descriptors(&mut document["manifests"]);
         let index: ImageIndex = decode(document)?;
         Ok(Self::Index(descriptors(index.manifests())?))
     }
 
-    fn manifest(mut document: Value) -> Result<Self, String> {
+    fn manifest(mut document: Value) -> Result<Self, DecodeError> {
         normalize(
             &mut document,
             json!({"schemaVersion": 2, "config": null, "layers": []}),
@@ -100,24 +109,26 @@ impl Described {
         normalize_descriptors(&mut document["layers"]);
         let manifest: ImageManifest = decode(document)?;
         Ok(Self::Manifest(Manifest {
-            config: manifest.config().try_into()?,
+            config: manifest.config().try_into().map_err(DecodeError::Digest)?,
             layers: descriptors(manifest.layers())?,
         }))
     }
 }
 
-fn object(bytes: &[u8]) -> Result<Value, String> {
+fn object(bytes: &[u8]) -> Result<Value, DecodeError> {
     serde_json::from_slice::<Map<String, Value>>(bytes)
         .map(Value::Object)
-        .map_err(|error| error.to_string())
+        .map_err(DecodeError::Json)
 }
 
-fn decode<T: DeserializeOwned>(document: Value) -> Result<T, String> {
-    serde_json::from_value(document).map_err(|error| error.to_string())
+fn decode<T: DeserializeOwned>(document: Value) -> Result<T, DecodeError> {
+    serde_json::from_value(document).map_err(DecodeError::Json)
 }
 
-fn descriptors(all: &[oci::Descriptor]) -> Result<Vec<Descriptor>, String> {
-    all.iter().map(Descriptor::try_from).collect()
+fn descriptors(all: &[oci::Descriptor]) -> Result<Vec<Descriptor>, DecodeError> {
+    all.iter()
+        .map(|it| it.try_into().map_err(DecodeError::Digest))
+        .collect()
 }
 
 /// Keeps only the fields of an object that `defaults` has, and fills in those that are missing or `null`. A value that
@@ -226,7 +237,7 @@ impl ImageConfig {
             .map_err(|error| Error::Unusable(format!("failed to read image config: {error}")))
     }
 
-    fn decode(mut document: Value) -> Result<Self, String> {
+    fn decode(mut document: Value) -> Result<Self, DecodeError> {
         normalize(
             &mut document,
             json!({"architecture": "", "os": "", "config": {}, "rootfs": {}}),

@@ -10,7 +10,7 @@ const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin
 
 /// Why `execve` cannot pass a variable on. Values may be secret, and are not shown.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Error {
+pub(crate) enum Error {
     #[error("invalid environment variable: name cannot be empty")]
     EmptyName,
     #[error("invalid environment variable {0:?}: name contains '='")]

@@ -30,6 +30,7 @@ fn plan(config: &ContainerConfig, image: Config) -> Result<Spec, String> {
         devices: Vec::new(),
         filters: Vec::new(),
     })
+    .map_err(|error| error.to_string())
 }
 
 fn texts(texts: &[&str]) -> Vec<String> {

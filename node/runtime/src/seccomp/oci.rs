@@ -6,7 +6,7 @@ use proto::cri::LinuxContainerSecurityContext;
 use proto::cri::security_profile::ProfileType;
 
 use super::architecture::Architecture;
-use super::{Condition, Profile, Rule, default, read, wanted};
+use super::{Condition, Error, Profile, Rule, default, read, wanted};
 use crate::plan::capabilities;
 
 const ALLOW: &str = "SCMP_ACT_ALLOW";
@@ -26,7 +26,7 @@ const FAMILIES: i32 = 64;
 pub(crate) fn profile(
     security: &LinuxContainerSecurityContext,
     is_gvisor: bool,
-) -> Result<Option<serde_json::Value>, String> {
+) -> Result<Option<serde_json::Value>, Error> {
     let mut profile = match wanted(security) {
         _ if security.privileged => return Ok(None),
         (ProfileType::Unconfined, _) => return Ok(None),
@@ -48,9 +48,7 @@ pub(crate) fn profile(
             (rule.action, rule.errno_ret) = (NOT_IMPLEMENTED.to_owned(), None);
         }
     }
-    serde_json::to_value(profile)
-        .map(Some)
-        .map_err(|error| error.to_string())
+    Ok(Some(serde_json::to_value(profile)?))
 }
 
 /// libseccomp cannot make exceptions from a rule that allows a call, so each allowed address family gets a rule.

@@ -170,7 +170,7 @@ fn a_missing_or_invalid_profile_is_an_error() {
         }),
         ..LinuxContainerSecurityContext::default()
     };
-    let error = filters(&context).unwrap_err();
+    let error = filters(&context).unwrap_err().to_string();
     let prefix = "failed to load seccomp profile /does/not/exist.json";
     assert!(error.starts_with(prefix), "{error}");
     let equal = |index, value| json!({"index": index, "op": "SCMP_CMP_EQ", "value": value});

@@ -1,5 +1,7 @@
 //! Errors of CRI calls, and their gRPC status codes.
 
+use std::fmt::Display;
+
 use tonic::{Code, Status};
 
 use super::shim;
@@ -21,24 +23,24 @@ impl Error {
         }
     }
 
-    pub(super) fn invalid(text: impl Into<String>) -> Self {
+    pub(super) fn invalid(text: impl Display) -> Self {
         Self {
             code: Code::InvalidArgument,
-            text: text.into(),
+            text: text.to_string(),
         }
     }
 
-    pub(super) fn failed(text: impl Into<String>) -> Self {
+    pub(super) fn failed(text: impl Display) -> Self {
         Self {
             code: Code::Unknown,
-            text: text.into(),
+            text: text.to_string(),
         }
     }
 
-    pub(super) fn late(text: impl Into<String>) -> Self {
+    pub(super) fn late(text: impl Display) -> Self {
         Self {
             code: Code::DeadlineExceeded,
-            text: text.into(),
+            text: text.to_string(),
         }
     }
 
@@ -55,30 +57,30 @@ impl From<Error> for Status {
 
 impl From<std::io::Error> for Error {
     fn from(error: std::io::Error) -> Self {
-        Self::failed(error.to_string())
+        Self::failed(error)
     }
 }
 
 impl From<shim::Error> for Error {
     fn from(error: shim::Error) -> Self {
-        Self::failed(error.to_string())
+        Self::failed(error)
     }
 }
 
 impl From<crate::HandlerError> for Error {
     fn from(error: crate::HandlerError) -> Self {
-        Self::failed(error.to_string())
+        Self::failed(error)
     }
 }
 
 impl From<crate::oci::gvisor::Unsupported> for Error {
     fn from(error: crate::oci::gvisor::Unsupported) -> Self {
-        Self::invalid(error.to_string())
+        Self::invalid(error)
     }
 }
 
 impl From<crate::network::Error> for Error {
     fn from(error: crate::network::Error) -> Self {
-        Self::failed(error.to_string())
+        Self::failed(error)
     }
 }

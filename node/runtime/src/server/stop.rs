@@ -166,5 +166,5 @@ async fn remove(directories: Vec<PathBuf>) -> Result<(), Error> {
         Ok(())
     };
     let removed = tokio::task::spawn_blocking(remove).await;
-    removed.map_err(|error| Error::failed(error.to_string()))?
+    removed.map_err(Error::failed)?
 }

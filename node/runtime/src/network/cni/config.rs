@@ -31,6 +31,19 @@ pub(in crate::network) struct List {
 /// The newest supported version of the CNI specification.
 const NEWEST: &str = "1.1.0";
 
+/// Why a config file is skipped.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Read(std::io::Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("no plugins listed")]
+    NoPlugins,
+    #[error("plugin type is missing or is a path")]
+    InvalidType,
+}
+
 /// Finds the active config: the first valid file by name, as in containerd. Fails if there are files but none is valid.
 ///
 /// The built-in bridge ignores the files of other networks, so a chain for it has [`BUILT_IN_PLUGIN`] in its file name.
@@ -54,7 +67,7 @@ pub(super) fn find(directory: &Path, mode: Mode) -> Result<Option<List>, String>
     paths.sort();
     let mut wrong = None;
     for path in paths {
-        let read = fs::read(&path).map_err(|error| error.to_string());
+        let read = fs::read(&path).map_err(Error::Read);
         match read.and_then(|bytes| parse(&bytes)) {
             Ok(list)
                 if mode != Mode::Auto && list.starts_with_bridge() != (mode == Mode::Bridge) => {}
@@ -69,8 +82,8 @@ pub(super) fn find(directory: &Path, mode: Mode) -> Result<Option<List>, String>
     wrong.map_or(Ok(None), Err)
 }
 
-fn parse(bytes: &[u8]) -> Result<List, String> {
-    let file: Map<String, Value> = serde_json::from_slice(bytes).map_err(|e| e.to_string())?;
+fn parse(bytes: &[u8]) -> Result<List, Error> {
+    let file: Map<String, Value> = serde_json::from_slice(bytes)?;
     let file = if file.contains_key("plugins") {
         file
     } else {
@@ -82,12 +95,12 @@ fn parse(bytes: &[u8]) -> Result<List, String> {
         };
         list
     };
-    let mut list: List = serde_json::from_value(file.into()).map_err(|e| e.to_string())?;
+    let mut list: List = serde_json::from_value(file.into())?;
     if list.plugins.is_empty() {
-        return Err("no plugins listed".to_owned());
+        return Err(Error::NoPlugins);
     }
     if list.plugins.iter().any(|plugin| kind(plugin).is_none()) {
-        return Err("plugin type is missing or is a path".to_owned());
+        return Err(Error::InvalidType);
     }
     let newest = list
         .cni_versions
