@@ -88,7 +88,7 @@ impl Thresholds {
 }
 
 #[test]
-fn what_flags_say() {
+fn the_eviction_hard_flag_is_parsed() {
     assert_eq!(
         Thresholds::parse(
             "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,pid.available<5%"

@@ -12,8 +12,8 @@ use std::process::{Command, Stdio};
 use harness::{Containerd, Kubernetes, netns, script};
 
 #[test]
-fn a_pod_runs_says_something_and_goes() {
-    if !netns::alone("a_pod_runs_says_something_and_goes").unwrap() {
+fn a_pod_runs_logs_and_is_deleted() {
+    if !netns::alone("a_pod_runs_logs_and_is_deleted").unwrap() {
         return;
     }
     netns::private_node_paths().unwrap();

@@ -83,7 +83,7 @@ async fn statuses_that_the_server_has_lost_are_written_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pod_runs_restarts_and_goes() {
+async fn a_pod_runs_restarts_and_is_deleted() {
     let cluster = Cluster::start().await;
     cluster
         .create(&json!({ "containers": [{ "name": "a", "image": "nginx:1" }] }))
@@ -147,7 +147,7 @@ async fn a_pod_stays_ready_while_its_image_is_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pod_that_is_removed_by_force_ends_all_the_same() {
+async fn a_force_deleted_pod_is_still_stopped() {
     let cluster = Cluster::start().await;
     let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1" }] });
     cluster.create(&spec).await;
@@ -159,7 +159,7 @@ async fn a_pod_that_is_removed_by_force_ends_all_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pod_that_is_removed_makes_room_at_once() {
+async fn a_removed_pod_frees_its_resources_immediately() {
     let cluster = Cluster::start().await;
     let ports = json!([{ "containerPort": 80, "hostPort": 80 }]);
     let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1", "ports": ports }] });
@@ -179,7 +179,7 @@ async fn a_pod_that_is_removed_makes_room_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pod_that_is_deleted_while_it_is_made_leaves_nothing() {
+async fn a_pod_deleted_during_sandbox_creation_leaks_nothing() {
     let cluster = Cluster::start().await;
     let held = cluster.runtime.hold().await;
     let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1" }] });
@@ -269,7 +269,7 @@ async fn a_missing_config_map_is_waited_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_kubelet_that_starts_again_takes_over_what_runs() {
+async fn a_restarted_kubelet_adopts_running_pods() {
     let mut cluster = Cluster::start().await;
     cluster
         .create(&json!({ "containers": [{ "name": "a", "image": "nginx:1" }] }))

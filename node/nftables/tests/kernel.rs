@@ -95,8 +95,8 @@ fn everything(table: &Table) -> Batch {
 }
 
 #[test]
-fn nft_lists_what_was_meant() {
-    if !netns::alone("nft_lists_what_was_meant").unwrap() {
+fn nft_lists_the_applied_ruleset() {
+    if !netns::alone("nft_lists_the_applied_ruleset").unwrap() {
         return;
     }
     let table = Table::new(Family::Ip, "test");
@@ -128,8 +128,8 @@ fn nft_lists_what_was_meant() {
 }
 
 #[test]
-fn a_refusal_names_its_object_and_nothing_holds() {
-    if !netns::alone("a_refusal_names_its_object_and_nothing_holds").unwrap() {
+fn a_rejected_batch_names_its_object_and_changes_nothing() {
+    if !netns::alone("a_rejected_batch_names_its_object_and_changes_nothing").unwrap() {
         return;
     }
     let table = Table::new(Family::Inet, "test");
@@ -146,8 +146,8 @@ fn a_refusal_names_its_object_and_nothing_holds() {
 }
 
 #[test]
-fn thousands_of_elements_are_one_change() {
-    if !netns::alone("thousands_of_elements_are_one_change").unwrap() {
+fn thousands_of_elements_fit_in_one_batch() {
+    if !netns::alone("thousands_of_elements_fit_in_one_batch").unwrap() {
         return;
     }
     let table = Table::new(Family::Ip6, "test");
@@ -168,8 +168,8 @@ fn thousands_of_elements_are_one_change() {
 }
 
 #[test]
-fn a_port_leads_elsewhere() {
-    if !netns::alone("a_port_leads_elsewhere").unwrap() {
+fn dnat_redirects_a_port() {
+    if !netns::alone("dnat_redirects_a_port").unwrap() {
         return;
     }
     let there = TcpListener::bind("127.0.0.1:0").unwrap();

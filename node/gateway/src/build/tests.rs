@@ -175,7 +175,7 @@ fn password() -> Value {
 }
 
 #[test]
-fn an_ingress_that_asks_for_a_protection_is_refused() {
+fn an_ingress_with_an_unenforceable_protection_is_rejected() {
     let mut objects = with_services(&["web", "other"]);
     objects.secret("tls", &certificate("a.example"));
     let https_only = json!({"haproxy.org/ssl-redirect": "true"});

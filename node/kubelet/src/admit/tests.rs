@@ -40,7 +40,7 @@ fn extended(name: &str, count: &str) -> Pod {
 }
 
 #[test]
-fn reasons_against_a_pod() {
+fn rejected_pods_get_the_reasons_of_kubernetes() {
     let other = tolerant(json!({ "containers": [
         { "name": "a", "resources": { "requests": { "cpu": "1500m" } }, "ports": [{ "containerPort": 1, "hostPort": 80 }] },
     ]}));
@@ -98,7 +98,7 @@ fn reasons_against_a_pod() {
 }
 
 #[test]
-fn a_node_is_full_at_some_number() {
+fn pods_beyond_max_pods_are_rejected() {
     let small = tolerant(json!({ "containers": [] }));
     let (two, three) = ([&small; 2], [&small; 3]);
     assert!(admit(&small, &two, None, &allocatable()).is_ok());

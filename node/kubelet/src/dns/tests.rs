@@ -35,7 +35,7 @@ fn policies() {
 }
 
 #[test]
-fn own_additions_come_last_and_options_replace() {
+fn dns_config_is_appended_and_its_options_override() {
     let own = json!({
         "nameservers": ["192.0.2.1"],
         "searches": ["cluster.local", "own.example"],

@@ -39,7 +39,7 @@ fn made(container: Value, services: &[Service]) -> Result<Variables, Failure> {
 }
 
 #[test]
-fn variables_come_from_everywhere_and_name_earlier_ones() {
+fn variables_are_merged_from_all_sources_and_expand_earlier_ones() {
     let container = json!({
         "name": "a",
         "envFrom": [{ "configMapRef": { "name": "c" }, "prefix": "P_" }, { "secretRef": { "name": "none", "optional": true } }],
@@ -69,7 +69,7 @@ fn variables_come_from_everywhere_and_name_earlier_ones() {
 }
 
 #[test]
-fn what_is_missing_is_told_as_upstream_tells_it() {
+fn missing_references_fail_with_the_messages_of_kubernetes() {
     let from =
         |source: Value| json!({ "name": "a", "env": [{ "name": "X", "valueFrom": source }] });
     for (container, text) in [
@@ -96,7 +96,7 @@ fn what_is_missing_is_told_as_upstream_tells_it() {
 }
 
 #[test]
-fn services_are_told() {
+fn services_become_environment_variables() {
     let service = |namespace: &str, name: &str, ip: &str| -> Service {
         serde_json::from_value(json!({
             "metadata": { "name": name, "namespace": namespace },

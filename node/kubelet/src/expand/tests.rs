@@ -1,7 +1,7 @@
 use super::{Budget, expand};
 
 #[test]
-fn names_are_replaced_and_others_left_alone() {
+fn defined_variables_are_expanded_and_others_kept() {
     let lookup = |name: &str| match name {
         "A" => Some("1"),
         "B" => Some("$(A)"),

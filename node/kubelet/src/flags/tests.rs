@@ -8,7 +8,7 @@ use super::file::duration;
 use super::{File, Flags};
 
 #[test]
-fn flags_count_more_than_the_file() {
+fn flags_override_the_config_file() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("config.yaml");
     let text = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n\
@@ -53,7 +53,7 @@ fn durations_follow_go_and_zero_means_unset() {
 }
 
 #[test]
-fn what_is_wrong_is_named() {
+fn errors_name_the_invalid_setting() {
     let flags = Flags::try_parse_from(["kubelet", "--register-with-taints=a=b"]).unwrap();
     let error = flags.settings(&File::default(), "machine").unwrap_err();
     assert_eq!(error, "--register-with-taints: invalid taint spec: a=b");

@@ -48,7 +48,7 @@ fn the_file_names_the_pod_and_its_aliases() {
 }
 
 #[test]
-fn pods_of_the_nodes_network_see_its_names() {
+fn host_network_pods_get_the_nodes_hosts_file() {
     let pod = pod(json!({ "containers": [], "hostNetwork": true }));
     let text = file(&pod, &[], "cluster.local", "127.0.0.1 localhost\n");
     assert_eq!(

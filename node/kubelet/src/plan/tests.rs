@@ -133,7 +133,7 @@ fn a_new_pod_starts_with_its_first_init_container() {
 }
 
 #[test]
-fn policies_decide_on_what_has_ended() {
+fn the_restart_policy_applies_to_exited_containers() {
     let spec = |policy: &str| json!({ "restartPolicy": policy, "containers": [{ "name": "a" }] });
     for (policy, state, expected) in [
         ("Always", Running, ""),
@@ -160,7 +160,7 @@ fn a_container_may_have_a_policy_and_rules_of_its_own() {
 }
 
 #[test]
-fn a_pod_goes_on_while_one_container_does() {
+fn a_pod_is_not_finished_while_a_container_runs() {
     let spec =
         json!({ "restartPolicy": "Never", "containers": [{ "name": "a" }, { "name": "b" }] });
     check(spec, &[("a", Exited(0)), ("b", Running)], "");
@@ -183,13 +183,13 @@ fn init_containers_run_one_by_one() {
 }
 
 #[test]
-fn a_failed_init_container_ends_a_pod_that_never_restarts() {
+fn a_failed_init_container_fails_a_pod_that_never_restarts() {
     let spec = json!({ "restartPolicy": "Never", "initContainers": [{ "name": "i" }], "containers": [{ "name": "a" }] });
     check(spec, &[("i", Exited(1))], "finished");
 }
 
 #[test]
-fn sidecars_start_in_order_and_are_kept_up() {
+fn sidecars_start_in_order_and_are_restarted() {
     let spec = json!({ "restartPolicy": "Never", "containers": [{ "name": "a" }], "initContainers": [
         { "name": "s", "restartPolicy": "Always" }, { "name": "i" },
     ]});
@@ -211,7 +211,7 @@ fn sidecars_start_in_order_and_are_kept_up() {
 }
 
 #[test]
-fn a_sidecar_that_has_not_come_up_holds_back_the_next() {
+fn an_unstarted_sidecar_blocks_the_next_container() {
     let spec = json!({ "containers": [{ "name": "a" }], "initContainers": [
         { "name": "s", "restartPolicy": "Always", "startupProbe": { "exec": { "command": ["true"] } } },
     ]});
@@ -227,7 +227,7 @@ fn a_sidecar_that_has_not_come_up_holds_back_the_next() {
 }
 
 #[test]
-fn a_dead_sandbox_is_replaced_unless_all_is_done() {
+fn a_dead_sandbox_is_replaced_unless_the_pod_has_completed() {
     for (policy, state, expected) in [
         ("Always", Exited(0), "sandbox:1 start:a:1"),
         ("OnFailure", Exited(1), "sandbox:1 start:a:1"),
@@ -243,7 +243,7 @@ fn a_dead_sandbox_is_replaced_unless_all_is_done() {
 }
 
 #[test]
-fn who_fails_again_waits_longer_each_time() {
+fn the_restart_backoff_grows_with_each_failure() {
     let pod = pod(json!({ "containers": [{ "name": "a", "image": "nginx" }] }));
     let observed = observed(&[("a", Exited(1))]);
     let mut memory = memory();
@@ -265,7 +265,7 @@ fn who_fails_again_waits_longer_each_time() {
 }
 
 #[test]
-fn probes_end_containers() {
+fn failed_probes_kill_containers() {
     let pod = pod(json!({ "containers": [{ "name": "a" }] }));
     let observed = observed(&[("a", Running)]);
     let mut memory = memory();
@@ -301,7 +301,7 @@ fn probes_end_containers() {
 }
 
 #[test]
-fn another_image_means_another_container() {
+fn an_image_change_restarts_the_container() {
     let old = pod(json!({ "containers": [{ "name": "a", "image": "nginx:1" }] }));
     let new = pod(json!({ "containers": [{ "name": "a", "image": "nginx:2" }] }));
     let mut observed = observed(&[("a", Running)]);
@@ -320,7 +320,7 @@ fn ephemeral_containers_start_once_and_beside_others() {
 }
 
 #[test]
-fn other_resources_come_while_a_container_runs_unless_it_wants_a_restart() {
+fn a_resize_is_in_place_unless_its_policy_requires_a_restart() {
     let of = |cpu: &str, memory: &str| {
         pod(json!({ "containers": [{
             "name": "a",

@@ -41,7 +41,7 @@ async fn a_crash_or_garbage_leaves_the_outcome_open() {
 }
 
 #[test]
-fn a_refusal_is_final_and_short() {
+fn a_rejection_is_final_and_its_message_truncated() {
     let error = CallError::from(Status::not_found("é".repeat(5000)));
     assert!(error.is_final);
     assert_eq!(error.message.matches('é').count(), MAX_MESSAGE);

@@ -62,7 +62,7 @@ fn thresholds() {
 }
 
 #[test]
-fn a_shortage_is_told_for_a_while() {
+fn pressure_persists_for_the_transition_period() {
     let at = |second| Timestamp::from_second(second).expect("it is a time");
     let pressures = Pressures::default();
     pressures.note(&[Kind::Disk], at(0));

@@ -36,7 +36,7 @@ fn classes() {
 }
 
 #[test]
-fn numbers_for_the_runtime() {
+fn resources_convert_to_cri_limits() {
     let capacity = 8 << 30;
     for (resources, shares, quota, memory, score) in [
         (json!({}), 2, 0, 0, 1000),
@@ -70,7 +70,7 @@ fn numbers_for_the_runtime() {
 }
 
 #[test]
-fn a_pod_asks_for_what_runs_at_the_same_time() {
+fn pod_requests_cover_the_containers_that_run_concurrently() {
     let asks = |cpu: &str| json!({ "requests": { "cpu": cpu }, "limits": { "cpu": cpu } });
     let pod = pod(json!({
         "initContainers": [

@@ -9,7 +9,7 @@ use super::set_aside;
 const FILES: usize = 5;
 
 #[test]
-fn the_newest_files_stay() {
+fn rotation_keeps_the_newest_files() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("0.log");
     fs::write(folder.path().join("1.log"), "of a later run").unwrap();

@@ -79,7 +79,7 @@ fn a_running_pod() {
 }
 
 #[test]
-fn a_pod_that_comes_up() {
+fn a_starting_pod() {
     let plain = pod(json!({ "containers": [{ "name": "a", "image": "nginx" }] }));
     let status = told(&plain, &RuntimePodStatus::default(), &memory(), false);
     assert_eq!(status.phase.as_deref(), Some("Pending"));
@@ -183,7 +183,7 @@ fn phases() {
 }
 
 #[test]
-fn a_container_that_fails_again_and_again() {
+fn a_crash_looping_container() {
     let pod = pod(json!({ "containers": [{ "name": "a" }] }));
     let observed = observed(&[("a", Exited(2)), ("a", Exited(1))]);
     let status = told(&pod, &observed, &memory(), false);
@@ -208,7 +208,7 @@ fn a_container_that_fails_again_and_again() {
 }
 
 #[test]
-fn readiness_is_what_the_probe_says() {
+fn readiness_follows_the_probe_result() {
     let pod = pod(json!({ "containers": [
         { "name": "a", "readinessProbe": { "exec": { "command": ["true"] } } },
     ]}));
@@ -252,7 +252,7 @@ fn times_of_conditions_change_with_their_status_only() {
 }
 
 #[test]
-fn who_is_over_stays_over() {
+fn a_terminal_phase_never_changes() {
     let mut pod = pod(json!({ "containers": [{ "name": "a" }] }));
     pod.status = Some(PodStatus {
         phase: Some("Succeeded".to_owned()),
@@ -276,7 +276,7 @@ fn lost_containers_have_failed() {
 }
 
 #[test]
-fn readiness_gates_are_others_to_open() {
+fn readiness_gates_depend_on_external_conditions() {
     let mut pod = pod(json!({
         "containers": [{ "name": "a" }],
         "readinessGates": [{ "conditionType": "example.com/open" }],

@@ -212,7 +212,7 @@ fn log(path: &Path, text: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn kubectl_finds_what_it_asks_for() {
+async fn kubectl_reaches_containers_through_the_kubelet() {
     let cluster = start().await;
     let folder = cluster.folder.path();
     let path = folder.join("c.log");
@@ -288,7 +288,7 @@ async fn ports_are_forwarded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_are_shown_to_those_who_may_see_them() {
+async fn endpoints_require_authorization() {
     let cluster = start().await;
     let page = async |path: &str| {
         let request = http::Request::get(format!("/api/v1/nodes/n/proxy{path}"));

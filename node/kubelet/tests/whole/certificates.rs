@@ -50,7 +50,7 @@ async fn delete_pod(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_trust_bundle_is_projected_and_followed() {
+async fn a_trust_bundle_is_projected_and_updated() {
     let cluster = Cluster::start().await;
     let bundle = |pem: &str| json!({"metadata": {"name": "roots"}, "spec": {"trustBundle": pem}});
     let (first, second) = (authority().1, authority().1);

@@ -29,7 +29,7 @@ async fn resize(cluster: &Cluster, millicores: usize, memory: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_resize_waits_for_room_and_spares_memory_in_use() {
+async fn a_resize_waits_for_capacity_and_spares_memory_in_use() {
     let mut cluster = Cluster::start().await;
     cluster.until("/api/v1/nodes/n1", |_| true).await;
     let all = std::thread::available_parallelism().unwrap().get() * 1000;

@@ -41,7 +41,7 @@ fn version_2_at_the_top_wins_over_other_hierarchies() {
 }
 
 #[test]
-fn one_tree_is_version_2() {
+fn a_unified_hierarchy_is_version_2() {
     let tree = read("33 30 0:29 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n");
     assert_eq!(tree, Tree::Two("/sys/fs/cgroup".into()));
     assert_eq!(

@@ -173,7 +173,7 @@ fn directories(root: &Path) -> usize {
 }
 
 #[tokio::test]
-async fn archives_of_all_kinds_are_taken() {
+async fn all_archive_formats_are_imported() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let base = layer(&[("etc/name", "base")]);
@@ -238,7 +238,7 @@ async fn archives_of_all_kinds_are_taken() {
 }
 
 #[tokio::test]
-async fn a_name_makes_an_image_of_a_root_file_system() {
+async fn a_named_root_file_system_is_imported_as_an_image() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let path = root.path().join("root.tar");
@@ -271,7 +271,7 @@ async fn a_name_makes_an_image_of_a_root_file_system() {
 }
 
 #[tokio::test]
-async fn directories_that_an_archive_leaves_out_stay_as_they_are() {
+async fn implied_directories_keep_their_metadata() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let mut builder = tar::Builder::new(Vec::new());
@@ -328,7 +328,7 @@ async fn damaged_archives_leave_nothing() {
 }
 
 #[tokio::test]
-async fn what_a_killed_process_left_half_done_is_cleared_away() {
+async fn leftovers_of_a_crash_are_cleaned_up() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let path = root.path().join("a.tar");
@@ -354,7 +354,7 @@ async fn what_a_killed_process_left_half_done_is_cleared_away() {
 }
 
 #[tokio::test]
-async fn removed_images_stay_for_those_who_use_them() {
+async fn removed_images_are_kept_while_in_use() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let path = root.path().join("a.tar");

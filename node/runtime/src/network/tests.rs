@@ -142,7 +142,7 @@ fn pods_reach_each_other_and_the_node() {
 }
 
 #[test]
-fn another_process_goes_on_where_one_stopped() {
+fn the_network_state_survives_a_restart() {
     on_node(|| async {
         let state = tempfile::tempdir().unwrap();
         let namespaces = [Namespace::new(), Namespace::new(), Namespace::new()];
@@ -183,7 +183,7 @@ fn another_process_goes_on_where_one_stopped() {
 }
 
 #[test]
-fn ports_of_the_node_lead_to_pods_and_pods_to_the_world() {
+fn host_ports_reach_pods_and_egress_is_masqueraded() {
     on_node(|| async {
         let node = Path::new(NODE);
         // An external network with one host.

@@ -91,7 +91,7 @@ fn variables_of_the_pod_win_over_those_of_the_image() {
 }
 
 #[test]
-fn mounts_of_the_pod_replace_the_usual_ones_and_come_in_order() {
+fn requested_mounts_override_the_defaults_and_are_sorted() {
     let mount = |target: &str| Mount {
         container_path: target.to_owned(),
         host_path: "/h".to_owned(),
@@ -154,7 +154,7 @@ fn capabilities_are_dropped_and_added() {
 }
 
 #[test]
-fn mounts_that_cannot_be_kept_are_refused() {
+fn inconsistent_mount_options_are_rejected() {
     let check = |mount: Mount| {
         let mut config = security(LinuxContainerSecurityContext::default());
         config.mounts = vec![mount];

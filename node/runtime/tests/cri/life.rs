@@ -27,7 +27,7 @@ async fn a_container_runs_and_leaves_its_log_and_exit_code() {
 }
 
 #[tokio::test]
-async fn it_sees_its_own_machine() {
+async fn a_container_is_isolated_from_the_host() {
     let mut node = Node::start().await;
     let config = node.pod_config("alone");
     let pod = node.pod(config).await;
@@ -51,7 +51,7 @@ async fn it_sees_its_own_machine() {
 }
 
 #[tokio::test]
-async fn a_program_that_is_not_there_is_an_error_at_the_start() {
+async fn a_missing_executable_fails_the_start() {
     let mut node = Node::start().await;
     let config = node.pod_config("wrong");
     let pod = node.pod(config).await;
@@ -79,7 +79,7 @@ async fn a_program_that_is_not_there_is_an_error_at_the_start() {
 }
 
 #[tokio::test]
-async fn stopping_asks_first_and_kills_then() {
+async fn stopping_sends_the_stop_signal_and_then_sigkill() {
     let mut node = Node::start().await;
     let config = node.pod_config("stop");
     let pod = node.pod(config).await;
@@ -127,7 +127,7 @@ async fn the_children_of_an_exec_end_with_its_timeout_and_do_not_delay_its_resul
 }
 
 #[tokio::test]
-async fn events_tell_of_every_step() {
+async fn each_state_change_emits_an_event() {
     let mut node = Node::start().await;
     let events = node.cri.get_container_events(GetEventsRequest {}).await;
     let mut events = events.unwrap().into_inner();

@@ -11,7 +11,7 @@ fn limited(script: &str, resources: LinuxContainerResources) -> ContainerConfig 
 }
 
 #[tokio::test]
-async fn too_much_memory_is_the_end() {
+async fn exceeding_the_memory_limit_is_an_oom_kill() {
     let mut node = Node::start().await;
     let config = node.pod_config("memory");
     let pod = node.pod(config).await;
@@ -34,7 +34,7 @@ async fn too_much_memory_is_the_end() {
 }
 
 #[tokio::test]
-async fn limits_can_be_changed_and_use_is_told() {
+async fn limits_can_be_updated_and_usage_is_reported() {
     let mut node = Node::start().await;
     let config = node.pod_config("use");
     let pod = node.pod(config).await;

@@ -13,7 +13,7 @@ fn mount(host: &std::path::Path, container: &str) -> Mount {
 }
 
 #[tokio::test]
-async fn directories_and_files_of_the_host_are_there() {
+async fn host_directories_and_files_are_mounted() {
     let mut node = Node::start().await;
     let config = node.pod_config("lend");
     let pod = node.pod(config).await;
@@ -44,7 +44,7 @@ async fn directories_and_files_of_the_host_are_there() {
 }
 
 #[tokio::test]
-async fn containers_of_a_pod_share_memory_and_processes_if_they_shall() {
+async fn containers_share_shm_and_optionally_the_pid_namespace() {
     let mut node = Node::start().await;
     let mut config = node.pod_config("share");
     let options = NamespaceOption {
@@ -88,7 +88,7 @@ async fn containers_of_a_pod_share_memory_and_processes_if_they_shall() {
 }
 
 #[tokio::test]
-async fn programs_have_the_directory_and_arguments_that_were_asked_for() {
+async fn programs_get_the_requested_directory_and_arguments() {
     let mut node = Node::start().await;
     let config = node.pod_config("arguments");
     let pod = node.pod(config).await;

@@ -7,7 +7,7 @@ use proto::cri::{ContainerState, ListPodSandboxRequest, PodSandboxState, StopPod
 use crate::node::{Node, messages, shell};
 
 #[tokio::test]
-async fn containers_outlive_the_server_and_are_found_again() {
+async fn containers_outlive_the_server_and_are_recovered() {
     let mut node = Node::start().await;
     let config = node.pod_config("survivor");
     let pod = node.pod(config).await;

@@ -43,7 +43,7 @@ async fn users_are_those_of_the_image() {
 }
 
 #[tokio::test]
-async fn the_default_filter_is_on_for_everybody_who_asks() {
+async fn the_default_seccomp_profile_applies_to_every_user() {
     let mut node = Node::start().await;
     let config = node.pod_config("filter");
     let pod = node.pod(config).await;
@@ -67,7 +67,7 @@ async fn the_default_filter_is_on_for_everybody_who_asks() {
 }
 
 #[tokio::test]
-async fn capabilities_are_what_was_granted() {
+async fn a_container_has_only_the_granted_capabilities() {
     let mut node = Node::start().await;
     let config = node.pod_config("caps");
     let pod = node.pod(config).await;

@@ -120,7 +120,7 @@ async fn waiting(node: &mut Node, pod: &str, script: &str) -> String {
 }
 
 #[tokio::test]
-async fn whoever_is_attached_speaks_to_the_container_itself() {
+async fn attach_connects_to_the_containers_stdio() {
     let mut node = Node::start().await;
     let script = "while read x; do echo got $x; done; echo end";
     let id = waiting(&mut node, "attach", script).await;
@@ -136,7 +136,7 @@ async fn whoever_is_attached_speaks_to_the_container_itself() {
 }
 
 #[tokio::test]
-async fn who_comes_late_to_a_container_that_waits_for_them_misses_nothing() {
+async fn a_late_first_attach_misses_no_output() {
     let mut node = Node::start().await;
     let script = "echo early; echo wrong >&2; read x; echo late";
     let id = waiting(&mut node, "late", script).await;

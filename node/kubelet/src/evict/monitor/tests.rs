@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn soft_thresholds_wait_and_reclaiming_goes_on_to_the_minimum() {
+fn soft_thresholds_have_a_grace_period_and_minimum_reclaim_applies() {
     let signal = Signal::NodeBytes;
     let policy = Policy {
         hard: [(signal, "100".parse().unwrap())].into(),

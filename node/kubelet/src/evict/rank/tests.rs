@@ -5,7 +5,7 @@ use crate::plan::tests::pod;
 use crate::pod::is_critical;
 
 #[test]
-fn who_exceeds_goes_first_then_who_counts_less_then_who_takes_more() {
+fn pods_rank_by_exceeded_requests_then_priority_then_usage() {
     let of = |priority: i32, asked: &str| {
         pod(json!({ "priority": priority, "containers": [
             { "name": "a", "resources": { "requests": { "memory": asked } } },
@@ -25,7 +25,7 @@ fn who_exceeds_goes_first_then_who_counts_less_then_who_takes_more() {
 }
 
 #[test]
-fn the_system_stays() {
+fn system_priority_makes_a_pod_critical() {
     assert!(is_critical(&pod(
         json!({ "priority": 2_000_001_000, "containers": [] })
     )));

@@ -27,7 +27,7 @@ fn an_image_is_for_the_credentials_that_have_pulled_it() {
 }
 
 #[test]
-fn a_pull_is_noted_until_the_last_one_of_its_image_has_finished() {
+fn a_pull_intent_is_kept_until_the_images_last_pull_finishes() {
     let root = tempfile::tempdir().unwrap();
     let access = Access::new(root.path());
     let [first, second] = [(); 2].map(|()| access.begin("app:1"));
@@ -43,7 +43,7 @@ fn a_pull_is_noted_until_the_last_one_of_its_image_has_finished() {
 }
 
 #[test]
-fn records_go_with_their_images_unless_a_pull_overlaps() {
+fn records_are_pruned_with_their_images_unless_a_pull_overlaps() {
     let root = tempfile::tempdir().unwrap();
     let access = Access::new(root.path());
     let before = access.generation();
@@ -62,7 +62,7 @@ fn records_go_with_their_images_unless_a_pull_overlaps() {
 }
 
 #[test]
-fn the_image_of_an_abandoned_pull_stays_private_without_its_note() {
+fn the_image_of_an_abandoned_pull_stays_private_without_its_intent() {
     let root = tempfile::tempdir().unwrap();
     let access = Access::new(root.path());
     drop([access.begin("old"), access.begin("recent")]);
@@ -77,7 +77,7 @@ fn the_image_of_an_abandoned_pull_stays_private_without_its_note() {
 }
 
 #[test]
-fn what_a_full_disk_does_not_take_holds_and_is_written_later() {
+fn records_apply_on_a_full_disk_and_are_written_later() {
     crate::volume::in_mount_namespace(|root| {
         let flags = rustix::mount::MountFlags::empty();
         rustix::mount::mount("tmpfs", root, "tmpfs", flags, c"size=64k").unwrap();

@@ -13,7 +13,7 @@ fn secret(auths: Value) -> Secret {
 }
 
 #[test]
-fn the_nearest_fit_comes_first() {
+fn the_most_specific_credentials_come_first() {
     let secret = secret(json!({
         "https://index.docker.io/v1/": { "auth": STANDARD.encode("hub:a:b") },
         "quay.io": { "username": "all", "password": "1" },

@@ -1,7 +1,7 @@
 use super::{registry, with_tag};
 
 #[test]
-fn names_get_the_tag_that_is_meant() {
+fn untagged_names_get_the_default_tag() {
     let digest = format!("nginx@sha256:{}", "a".repeat(64));
     for (name, expected) in [
         ("nginx", "nginx:latest"),
@@ -15,7 +15,7 @@ fn names_get_the_tag_that_is_meant() {
 }
 
 #[test]
-fn what_is_no_name_is_refused() {
+fn invalid_names_are_rejected() {
     for name in [
         "",
         "nginx:",

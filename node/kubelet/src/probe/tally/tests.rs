@@ -3,7 +3,7 @@ use k8s_openapi::api::core::v1::Probe;
 use super::ResultCounter;
 
 #[test]
-fn a_verdict_takes_as_many_in_a_row_as_the_probe_says() {
+fn a_result_needs_its_threshold_of_consecutive_probes() {
     let probe = Probe {
         success_threshold: Some(2),
         failure_threshold: Some(3),

@@ -37,7 +37,7 @@ async fn shown(path: &Path, query: &str) -> String {
 }
 
 #[tokio::test]
-async fn lines_are_chosen_and_shown() {
+async fn lines_are_filtered_and_formatted() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("0.log");
     std::fs::write(&path, LOG).unwrap();
@@ -124,7 +124,7 @@ async fn a_log_is_followed_through_rotation_to_its_end() {
 }
 
 #[test]
-fn queries_are_read_as_upstream_reads_them() {
+fn queries_are_parsed_as_in_kubernetes() {
     let read = |query| Options::read(query);
     let options =
         read("sinceTime=2026-01-02T03:04:05Z&follow=1&previous=false&timestamps").unwrap();
@@ -149,7 +149,7 @@ fn queries_are_read_as_upstream_reads_them() {
 }
 
 #[test]
-fn the_container_is_that_which_runs_or_the_last_that_has() {
+fn logs_are_of_the_running_or_last_terminated_instance() {
     let status = |value: serde_json::Value| -> ContainerStatus {
         let mut all = serde_json::json!({"name": "c", "image": "i", "imageID": "", "ready": false,
             "restartCount": 0});

@@ -5,7 +5,7 @@ use http::{Method, StatusCode};
 use super::{Route, target};
 
 #[test]
-fn paths_ask_for_what_they_say() {
+fn paths_map_to_their_routes() {
     let get = |path| Route::of(&Method::GET, path);
     assert_eq!(get("/pods"), Ok(Route::Pods));
     assert_eq!(get("/runningpods/"), Ok(Route::RunningPods));
@@ -23,7 +23,7 @@ fn paths_ask_for_what_they_say() {
 }
 
 #[test]
-fn paths_that_are_none_and_methods_that_are_not_for_them() {
+fn unknown_paths_and_unsupported_methods_are_rejected() {
     let code = |method: &Method, path| Route::of(method, path).unwrap_err().code;
     assert_eq!(code(&Method::GET, "/"), StatusCode::NOT_FOUND);
     assert_eq!(code(&Method::GET, "/exec/n/p"), StatusCode::NOT_FOUND);

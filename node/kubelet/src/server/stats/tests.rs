@@ -7,7 +7,7 @@ use super::pods::{Container, Pod};
 use super::{cadvisor, resource, summary};
 
 #[test]
-fn what_proc_says_is_read() {
+fn proc_files_are_parsed() {
     let stat = "cpu  10 1 20 1000 50 2 3 4 0 0\ncpu0 10 1 20 1000 50 2 3 4 0 0\nbtime 1700000000\n";
     assert_eq!(cpu(stat, 100), 40 * 10_000_000);
     let info = "MemTotal: 1000 kB\nMemFree: 400 kB\nInactive(file): 100 kB\nSwapTotal: 8 kB\nSwapFree: 6 kB\n";
@@ -87,7 +87,7 @@ fn metrics_server_finds_its_series() {
 }
 
 #[test]
-fn the_summary_leaves_out_what_is_not_known() {
+fn the_summary_omits_unknown_values() {
     let made = summary::write("a", &Node::default(), None, &pods(), None, false);
     assert_eq!(made["node"]["nodeName"], "a");
     assert!(made["node"]["cpu"].get("usageNanoCores").is_none());

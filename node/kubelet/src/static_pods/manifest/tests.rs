@@ -28,7 +28,7 @@ fn a_manifest_becomes_a_pod_of_the_node() {
 }
 
 #[test]
-fn what_is_no_pod_is_refused() {
+fn invalid_manifests_are_rejected() {
     for text in ["", "kind: Service\n", "apiVersion: v1\nkind: Pod\n", "{"] {
         assert!(
             pod(text.as_bytes(), Path::new("x"), "n1").is_err(),

@@ -42,7 +42,7 @@ fn both_versions_get_the_same_limits() {
 }
 
 #[test]
-fn nothing_is_written_that_is_not_set() {
+fn unset_limits_are_not_written() {
     assert!(two(&LinuxContainerResources::default()).is_empty());
     assert!(one("cpu", &LinuxContainerResources::default()).is_empty());
 }

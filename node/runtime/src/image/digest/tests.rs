@@ -5,7 +5,7 @@ use super::{Digest, Hashing};
 const EMPTY: &str = "sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 #[test]
-fn only_whole_sha256_digests_are_taken() {
+fn only_full_sha256_digests_are_accepted() {
     assert_eq!(Digest::of(b"").as_str(), EMPTY);
     assert_eq!(Digest::parse(EMPTY), Some(Digest::of(b"")));
     for wrong in [
@@ -21,7 +21,7 @@ fn only_whole_sha256_digests_are_taken() {
 }
 
 #[test]
-fn what_was_not_read_is_hashed_as_well() {
+fn unread_bytes_are_hashed_too() {
     let mut reader = Hashing::new(&b"one and two"[..]);
     reader.read_exact(&mut [0; 3]).unwrap();
     let (digest, read, _) = reader.finish().unwrap();

@@ -53,7 +53,7 @@ fn the_nearest_platform_is_chosen() {
 }
 
 #[test]
-fn what_is_left_out_or_null_is_empty() {
+fn missing_and_null_fields_are_empty() {
     for config in [
         json!({}),
         json!({"config": null, "rootfs": null}),
@@ -67,7 +67,7 @@ fn what_is_left_out_or_null_is_empty() {
 }
 
 #[test]
-fn old_manifests_are_told_apart() {
+fn schema_1_manifests_get_a_specific_error() {
     let error = Described::parse(br#"{"schemaVersion": 1, "fsLayers": []}"#).unwrap_err();
     assert!(error.to_string().contains("no longer supported"), "{error}");
 }

@@ -9,7 +9,7 @@ fn complete(text: &str) -> String {
 }
 
 #[test]
-fn names_are_completed_as_containerd_does() {
+fn names_are_normalized_as_in_containerd() {
     for (given, expected) in [
         ("busybox", "docker.io/library/busybox:latest"),
         ("busybox:1.36", "docker.io/library/busybox:1.36"),
@@ -36,7 +36,7 @@ fn a_digest_outweighs_a_tag() {
 }
 
 #[test]
-fn what_is_no_reference_is_refused() {
+fn invalid_references_are_rejected() {
     for wrong in [
         "",
         ":tag",

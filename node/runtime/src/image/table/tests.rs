@@ -57,7 +57,7 @@ fn a_name_moves_to_the_image_that_got_it_last() {
 }
 
 #[test]
-fn what_is_in_use_outlives_its_removal() {
+fn an_image_in_use_outlives_its_removal() {
     let mut table = table();
     assert!(table.remove(&id("a")));
     assert!(!table.remove(&id("a")));
@@ -75,7 +75,7 @@ fn what_is_in_use_outlives_its_removal() {
 }
 
 #[test]
-fn a_removed_image_comes_back_when_it_is_pulled_again() {
+fn pulling_a_removed_image_restores_it() {
     let mut table = table();
     table.remove(&id("a"));
     table.add(&id("a"), image(&["localhost/a:1"], &["base", "one"]));

@@ -24,7 +24,7 @@ fn large(name: &str) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_kubelet_pulls_looks_and_removes() {
+async fn an_image_is_pulled_inspected_and_removed_through_cri() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;
@@ -135,7 +135,7 @@ async fn two_pulls_share_the_work() {
 }
 
 #[tokio::test]
-async fn a_broken_connection_goes_on_where_it_stopped() {
+async fn an_interrupted_download_resumes() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;
@@ -194,7 +194,7 @@ async fn the_platform_of_the_machine_is_chosen() {
 }
 
 #[tokio::test]
-async fn refusals_are_told_as_containerd_tells_them() {
+async fn pull_errors_have_the_messages_of_containerd() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;
@@ -249,7 +249,7 @@ async fn refusals_are_told_as_containerd_tells_them() {
 }
 
 #[tokio::test]
-async fn tokens_are_fetched_where_the_registry_says() {
+async fn tokens_are_fetched_from_the_challenges_realm() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;
@@ -264,7 +264,7 @@ async fn tokens_are_fetched_where_the_registry_says() {
 }
 
 #[tokio::test]
-async fn mirrors_are_asked_in_place_of_the_registry() {
+async fn mirrors_are_used_instead_of_the_registry() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;

@@ -33,7 +33,7 @@ fn names_and_numbers_are_found_with_their_groups() {
 }
 
 #[test]
-fn groups_of_the_image_count_only_if_they_shall() {
+fn the_images_groups_apply_only_with_the_merge_policy() {
     let found = resolve(&user("web", &[9, 102], false), PASSWD, GROUP).unwrap();
     assert_eq!(found.groups, [102, 9]);
 }

@@ -16,7 +16,7 @@ fn give(addresses: &mut Addresses, id: &str, of: &str) -> Result<Vec<String>, St
 }
 
 #[test]
-fn a_new_process_knows_what_was_given() {
+fn allocations_survive_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let mut addresses = Addresses::open(directory.path()).unwrap();
     let both = "10.0.0.0/24,fd00::/64";
@@ -45,7 +45,7 @@ fn a_new_process_knows_what_was_given() {
 }
 
 #[test]
-fn a_full_range_gives_nothing_and_takes_nothing() {
+fn an_exhausted_cidr_fails_without_a_partial_allocation() {
     let directory = tempfile::tempdir().unwrap();
     let mut addresses = Addresses::open(directory.path()).unwrap();
     assert!(give(&mut addresses, "a", "10.0.0.0/30").is_ok());
@@ -60,7 +60,7 @@ fn a_full_range_gives_nothing_and_takes_nothing() {
 }
 
 #[test]
-fn a_torn_table_is_an_empty_one() {
+fn a_truncated_table_is_treated_as_empty() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("addresses.json"), "{").unwrap();
     assert!(Addresses::open(directory.path()).unwrap().pods().is_empty());

@@ -57,7 +57,7 @@ fn names(told: &[(String, Value)]) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn plugins_are_called_in_turn_and_back() {
+async fn plugins_are_added_in_order_and_deleted_in_reverse() {
     let root = tempfile::tempdir().unwrap();
     let settings = prepare(root.path());
     let network = Network::open(settings.clone()).await.unwrap();
@@ -99,7 +99,7 @@ async fn plugins_are_called_in_turn_and_back() {
 }
 
 #[tokio::test]
-async fn what_failed_halfway_is_taken_back() {
+async fn a_partial_setup_is_torn_down() {
     let root = tempfile::tempdir().unwrap();
     let network = Network::open(prepare(root.path())).await.unwrap();
     let fails = root.path().join("bin/second.fails");
@@ -127,7 +127,7 @@ async fn what_failed_halfway_is_taken_back() {
 }
 
 #[tokio::test]
-async fn a_plugin_that_is_not_there_is_told() {
+async fn a_missing_plugin_is_reported() {
     let root = tempfile::tempdir().unwrap();
     let settings = prepare(root.path());
     fs::remove_file(root.path().join("bin/second")).unwrap();

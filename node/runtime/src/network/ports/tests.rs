@@ -13,7 +13,7 @@ fn port(host_port: u16, host_ip: Option<&str>) -> Port {
 }
 
 #[test]
-fn ports_lead_to_the_address_of_their_family() {
+fn host_ports_map_to_the_pod_ip_of_their_family() {
     let both: [IpAddr; 2] = ["10.0.0.2".parse().unwrap(), "fd00::2".parse().unwrap()];
     let mut rules = Rules::default();
     rules.add(

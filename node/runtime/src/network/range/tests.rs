@@ -13,7 +13,7 @@ fn range(text: &str) -> Prefix {
 }
 
 #[test]
-fn addresses_go_round() {
+fn addresses_are_allocated_round_robin() {
     let range = range("10.0.0.0/29");
     assert_eq!(gateway(&range), ip("10.0.0.1"));
     let mut last = None;
@@ -40,7 +40,7 @@ fn addresses_go_round() {
 }
 
 #[test]
-fn ranges_of_every_size_end_where_they_should() {
+fn allocation_stays_within_cidrs_of_every_size() {
     for (text, first) in [
         ("10.0.0.0/32", None),
         ("10.0.0.0/31", None),

@@ -20,7 +20,7 @@ fn all(mut heard: std::fs::File) -> String {
 }
 
 #[tokio::test]
-async fn the_first_hears_what_was_said_before_and_the_second_what_comes() {
+async fn only_the_first_client_gets_the_backlog() {
     for (is_expected, first_hears) in [(true, "a b c"), (false, "c")] {
         let attached = AttachedClients::new(is_expected);
         attached.broadcast(b"a ", "stdout").await;
@@ -40,7 +40,7 @@ async fn the_first_hears_what_was_said_before_and_the_second_what_comes() {
 }
 
 #[tokio::test]
-async fn what_is_long_is_not_kept_and_nobody_joins_after_the_end() {
+async fn a_long_backlog_is_dropped_and_no_client_attaches_after_exit() {
     let attached = AttachedClients::new(true);
     attached.broadcast(b"begin", "stdout").await;
     attached.broadcast(&[b'x'; KEPT_MAX], "stdout").await;

@@ -11,7 +11,7 @@ fn text(bytes: Vec<u8>) -> String {
 }
 
 #[test]
-fn lines_are_written_once_they_are_whole() {
+fn lines_are_written_once_complete() {
     let mut lines = Lines::new("stdout");
     assert_eq!(
         text(lines.add(b"one\ntw", now())),
@@ -29,7 +29,7 @@ fn lines_are_written_once_they_are_whole() {
 }
 
 #[test]
-fn long_lines_are_cut() {
+fn long_lines_are_split() {
     let mut lines = Lines::new("stderr");
     let mut long = vec![b'x'; 2 * LINE_MAX + 5];
     let mut out = text(lines.add(&long, now()));

@@ -24,7 +24,7 @@ fn a_reserve_stays_free() {
 }
 
 #[test]
-fn all_that_is_taken_counts() {
+fn bytes_and_inodes_are_counted() {
     let directory = tempfile::tempdir().unwrap();
     let mut budget = DiskBudget::of(directory.path()).unwrap();
     budget.inode().unwrap();

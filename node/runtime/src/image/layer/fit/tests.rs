@@ -21,7 +21,7 @@ fn write(root: &Path, path: &str) {
 }
 
 #[test]
-fn what_was_left_out_is_as_below() {
+fn implied_directories_inherit_from_lower_layers() {
     let (_root, [base, layer, fitted]) = layers();
     fs::create_dir_all(base.join("usr/lib")).unwrap();
     symlink("usr/lib", base.join("lib")).unwrap();
@@ -49,7 +49,7 @@ fn what_was_left_out_is_as_below() {
 }
 
 #[test]
-fn nothing_is_copied_without_need() {
+fn a_layer_without_conflicts_needs_no_copy() {
     let (_root, [base, layer, _]) = layers();
     write(&base, "etc/a");
     write(&layer, "etc/b");

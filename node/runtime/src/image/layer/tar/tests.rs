@@ -6,7 +6,7 @@ use rand::{Rng as _, SeedableRng as _};
 use super::{Reader, decimal, number, records, time};
 
 #[test]
-fn numbers_come_in_octal_and_in_base_256() {
+fn octal_and_base_256_numbers_are_parsed() {
     for (field, expected) in [
         (&b"0000644\0"[..], 0o644),
         (b"   644 \0", 0o644),
@@ -35,7 +35,7 @@ fn times_have_fractions() {
 }
 
 #[test]
-fn records_may_hold_anything() {
+fn pax_records_may_contain_any_byte() {
     let read = records(b"9 a=b\nc\n\n6 k=v\n").unwrap();
     assert_eq!(
         read,
@@ -69,7 +69,7 @@ fn headers_take_no_more_memory_than_they_need() {
 }
 
 #[test]
-fn nothing_that_is_read_makes_it_panic_or_go_on_forever() {
+fn corrupt_archives_cause_no_panic_or_hang() {
     let mut builder = tar::Builder::new(Vec::new());
     for name in ["a".repeat(300), "b".to_owned(), "c".repeat(99)] {
         let mut header = tar::Header::new_gnu();

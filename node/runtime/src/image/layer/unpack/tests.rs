@@ -71,7 +71,7 @@ const SYMLINK: EntryType = EntryType::Symlink;
 const LINK: EntryType = EntryType::Link;
 
 #[test]
-fn whiteouts_become_what_overlayfs_knows() {
+fn whiteouts_are_converted_for_overlayfs() {
     let (root, unpacked) = try_unpack(&archive(&[
         ("etc/.wh.gone", FILE, ""),
         ("opt/", DIRECTORY, ""),
@@ -97,7 +97,7 @@ fn whiteouts_become_what_overlayfs_knows() {
 }
 
 #[test]
-fn overlayfs_agrees() {
+fn overlayfs_honours_the_converted_whiteouts() {
     let (lower, _) = try_unpack(&archive(&[
         ("a/gone", FILE, "1"),
         ("a/stays", FILE, "2"),
@@ -129,7 +129,7 @@ fn overlayfs_agrees() {
 }
 
 #[test]
-fn nothing_leads_out() {
+fn entries_cannot_escape_the_layer() {
     let outside = tempfile::tempdir().unwrap();
     let outside = outside.path().to_str().unwrap();
     let (root, _) = try_unpack(&archive(&[
@@ -154,7 +154,7 @@ fn nothing_leads_out() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused() {
+fn invalid_entries_are_rejected() {
     for (entries, expected) in [
         (vec![("x", LINK, "../../etc/passwd")], "No such file"),
         (vec![(".wh.", FILE, "")], "invalid whiteout name"),
@@ -185,7 +185,7 @@ fn what_makes_no_sense_is_refused() {
 }
 
 #[test]
-fn attributes_for_the_kernel_alone_do_not_come_from_images() {
+fn trusted_xattrs_in_images_are_ignored() {
     let mut builder = Builder::new(Vec::new());
     let attributes: [(&str, &[u8]); 3] = [
         ("SCHILY.xattr.trusted.overlay.redirect", b"/etc"),
@@ -314,7 +314,7 @@ fn seen(root: &Path) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn archives_of_the_systems_tar_come_out_as_they_went_in() {
+fn archives_of_the_systems_tar_round_trip() {
     for seed in 0..6 {
         let mut random = StdRng::seed_from_u64(seed);
         let source = tempfile::tempdir().unwrap();

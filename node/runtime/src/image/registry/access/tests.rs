@@ -25,7 +25,7 @@ fn challenges_are_read_with_and_without_quotes() {
 }
 
 #[test]
-fn secrets_go_to_the_host_they_are_for() {
+fn credentials_are_sent_only_to_their_host() {
     let login = |server: &str, host: &str| {
         let auth = AuthConfig {
             username: "u".to_owned(),

@@ -10,7 +10,7 @@ fn urls(endpoints: &[Endpoint]) -> Vec<&str> {
 }
 
 #[test]
-fn without_configuration_a_registry_is_asked_itself() {
+fn an_unconfigured_registry_is_its_own_endpoint() {
     let of = |host: &str| urls(&endpoints(None, host).unwrap()).join(" ");
     assert_eq!(of("registry.k8s.io"), "https://registry.k8s.io/v2");
     assert_eq!(of("docker.io"), "https://registry-1.docker.io/v2");
@@ -85,7 +85,7 @@ fn the_directory_is_that_of_the_host_or_the_default_one() {
 }
 
 #[test]
-fn a_wrong_file_is_told() {
+fn an_invalid_hosts_file_is_an_error() {
     for wrong in ["server =", "[host.\"ftp://x\"]", "server = \"https:///x\""] {
         assert!(read(wrong, Path::new("/"), "x").is_err(), "{wrong}");
     }
@@ -100,7 +100,7 @@ fn top_level_options_without_a_server_apply_to_the_registry_itself() {
 }
 
 #[test]
-fn what_is_not_read_yields_a_warning() {
+fn ignored_settings_yield_a_warning() {
     let root = tempfile::tempdir().unwrap();
     let text = "server = 'https://a'\nskip_verify = 'yes'\nca = ['a.crt']\n\
         [host.'https://m']\nclient = 7\noverride_path = true\nheader = { x = ['1'] }";

@@ -30,7 +30,7 @@ async fn run(script: &str) -> Result<Option<Value>, String> {
 }
 
 #[tokio::test]
-async fn a_plugin_hears_of_the_pod_and_answers() {
+async fn a_plugin_receives_the_pod_and_returns_a_result() {
     let said = run(r#"
         size=$(wc -c)
         echo "{\"said\": \"$CNI_COMMAND $CNI_CONTAINERID $CNI_NETNS $CNI_IFNAME $size $CNI_ARGS\"}""#);
@@ -47,7 +47,7 @@ async fn a_plugin_hears_of_the_pod_and_answers() {
 }
 
 #[tokio::test]
-async fn complaints_reach_the_user() {
+async fn plugin_errors_are_reported() {
     for (script, expected) in [
         (
             r#"echo '{"code": 7, "msg": "no", "details": "why"}'; exit 1"#,

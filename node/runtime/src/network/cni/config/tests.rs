@@ -8,7 +8,7 @@ fn text(value: &Value) -> Vec<u8> {
 }
 
 #[test]
-fn the_first_file_that_can_be_used_counts() {
+fn the_first_valid_file_is_used() {
     let directory = tempfile::tempdir().unwrap();
     assert_eq!(find(directory.path(), Mode::Auto), Ok(None));
     let write = |name: &str, content: &str| {
@@ -38,7 +38,7 @@ fn the_first_file_that_can_be_used_counts() {
 }
 
 #[test]
-fn the_newest_version_that_we_speak_is_chosen() {
+fn the_newest_supported_version_is_chosen() {
     let list = json!({
         "cniVersion": "0.3.1", "cniVersions": ["1.0.0", "9.0.0", "1.1.0", "0.4.0"],
         "name": "x", "plugins": [{"type": "a"}],
@@ -49,7 +49,7 @@ fn the_newest_version_that_we_speak_is_chosen() {
 }
 
 #[test]
-fn what_cannot_be_used_is_told() {
+fn invalid_configs_are_rejected() {
     for wrong in [
         json!({"name": "x", "plugins": []}),
         json!({"name": "x", "plugins": [{"type": "../../bin/sh"}]}),
@@ -61,7 +61,7 @@ fn what_cannot_be_used_is_told() {
 }
 
 #[test]
-fn plugins_hear_of_ports_if_they_ask_for_them() {
+fn plugins_with_the_capability_get_port_mappings() {
     let list = json!({
         "cniVersion": "1.0.0", "name": "x",
         "plugins": [{"type": "bridge"}, {"type": "portmap", "capabilities": {"portMappings": true}}],
