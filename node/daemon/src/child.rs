@@ -62,7 +62,7 @@ struct State<S> {
 }
 
 impl Child {
-    /// Does all that needs files. `arguments` are those of [`crate::Daemon`].
+    /// Does the setup that needs file system access. `arguments` are those of [`crate::Daemon`].
     pub fn new(name: &str, directory: &Directory, arguments: &[String]) -> io::Result<Self> {
         // The signals of the server's terminal are not for it.
         rustix::process::setsid()?;
@@ -99,13 +99,13 @@ impl Child {
                 }
             };
             tokio::select! {
-                ended = self.obey_servers(&state) => ended,
+                ended = self.accept_servers(&state) => ended,
                 () = drained => Ok(()),
             }
         })
     }
 
-    async fn obey_servers<S: Service>(&self, state: &RefCell<State<S>>) -> io::Result<()> {
+    async fn accept_servers<S: Service>(&self, state: &RefCell<State<S>>) -> io::Result<()> {
         self.listener.set_nonblocking(true)?;
         self.first.set_nonblocking(true)?;
         let listener = UnixListener::from_std(self.listener.try_clone()?)?;
@@ -121,7 +121,7 @@ impl Child {
         loop {
             stream = tokio::select! {
                 next = accept() => next,
-                obeyed = self.obey(stream, state) => {
+                obeyed = self.serve_commands(stream, state) => {
                     obeyed?;
                     if state.borrow().is_unused() {
                         return Ok(());
@@ -132,8 +132,8 @@ impl Child {
         }
     }
 
-    /// Returns when the server is gone, and fails if the service does.
-    async fn obey<S: Service>(
+    /// Executes a server's commands until it disconnects. Fails if the service does.
+    async fn serve_commands<S: Service>(
         &self,
         stream: UnixStream,
         state: &RefCell<State<S>>,
@@ -153,9 +153,9 @@ impl Child {
             let mut is_same_build = false;
             loop {
                 let report = match channel.receive().await {
-                    Ok(Some((command, beside))) => {
+                    Ok(Some((command, descriptors))) => {
                         is_same_build |= matches!(command, Command::Update(_));
-                        state.borrow_mut().execute(command, beside)?
+                        state.borrow_mut().execute(command, descriptors)?
                     }
                     Err(error) if error.kind() == io::ErrorKind::InvalidData => return Err(error),
                     Ok(None) | Err(_) => return Ok(()),
@@ -211,12 +211,12 @@ impl<S: Service> State<S> {
     fn execute(
         &mut self,
         command: Command<S::Update>,
-        mut beside: Vec<OwnedFd>,
+        mut descriptors: Vec<OwnedFd>,
     ) -> io::Result<Report> {
         match command {
             Command::Update(update) => self.service.apply(update)?,
             Command::Open => {
-                let descriptor = beside.pop().ok_or(io::ErrorKind::InvalidData)?;
+                let descriptor = descriptors.pop().ok_or(io::ErrorKind::InvalidData)?;
                 let (address, socket) = Socket::new(descriptor)?;
                 self.service.open(address, socket.try_clone()?)?;
                 self.sockets.insert(address, socket);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! <name>.<pid>.sock    where a process accepts servers
-//! <name>.stderr        the last words of the latest process
+//! <name>.stderr        the final output of the latest process
 //! root/                empty: the root directory of all
 //! ```
 
@@ -72,7 +72,7 @@ impl Directory {
                     running.push((stream, pid.and_then(Pid::from_raw)));
                 }
                 Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                    // If it stays, it is tried again.
+                    // A failed removal is retried at the next scan.
                     let _ = fs::remove_file(entry.path());
                 }
                 Err(error) => {

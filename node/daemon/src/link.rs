@@ -111,10 +111,10 @@ impl Link {
     async fn call(
         &self,
         command: Command<impl Serialize>,
-        beside: &[BorrowedFd<'_>],
+        descriptors: &[BorrowedFd<'_>],
     ) -> io::Result<()> {
         let calling = async {
-            self.shared.send(command, beside).await?;
+            self.shared.send(command, descriptors).await?;
             self.shared.done.notified().await;
             Ok(())
         };
@@ -133,10 +133,10 @@ impl Shared {
     async fn send(
         &self,
         command: Command<impl Serialize>,
-        beside: &[BorrowedFd<'_>],
+        descriptors: &[BorrowedFd<'_>],
     ) -> io::Result<()> {
         let _alone = self.sending.lock().await;
-        self.channel.send(&command, beside).await
+        self.channel.send(&command, descriptors).await
     }
 
     async fn watch(self: Arc<Self>, pid: Option<Pid>) {

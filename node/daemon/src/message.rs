@@ -18,10 +18,10 @@ pub(crate) const VERSION: u32 = 1;
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Command<U = ()> {
     Update(U),
-    /// Serve the socket beside this message.
+    /// Serve the attached socket.
     Open,
     Close(Address),
-    /// Close all sockets, finish what has been accepted, and exit.
+    /// Close all sockets, finish the accepted connections, and exit.
     Drain,
     Ping,
 }
@@ -29,7 +29,7 @@ pub(crate) enum Command<U = ()> {
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Report {
     Hello(Hello),
-    /// Beside it comes a socket that the daemon serves.
+    /// Attached is a socket that the daemon serves.
     Socket,
     Done,
     Pong,

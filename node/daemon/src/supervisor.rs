@@ -35,7 +35,7 @@ const MAX_STDERR_BYTES: u64 = 2048;
 pub struct Daemon {
     /// Its name, without a dot.
     pub name: &'static str,
-    /// Where it is found.
+    /// The directory of its control sockets.
     pub directory: Directory,
     /// The arguments with which this executable runs it, by [`crate::Child`].
     pub arguments: Vec<String>,
@@ -134,7 +134,7 @@ impl Supervisor {
         self.drain_predecessors().await;
     }
 
-    /// Makes the next update a whole one, for a caller that starts over.
+    /// Makes the next update a full one, for a caller that starts over.
     pub fn forget_updates(&mut self) {
         self.is_updated = false;
     }

@@ -52,7 +52,7 @@ pub(crate) struct Redirect {
     pub(crate) path: Option<PathChange>,
 }
 
-/// A filter has made something that is no URL, or a path that leaves its prefix.
+/// A filter has produced an invalid URL, or a path that leaves its prefix.
 #[derive(Debug)]
 pub(crate) struct InvalidTarget;
 

@@ -21,9 +21,9 @@ mod status;
 
 // The proxy and its daemon.
 mod metrics;
-mod place;
 mod ports;
 mod proxy;
+mod proxy_host;
 mod update;
 
 // The routing table.
@@ -62,10 +62,10 @@ use tokio_util::sync::CancellationToken;
 use backend::Backends;
 pub use install::{INGRESS_CLASS, install_gateway_api};
 pub use metrics::record_statistics;
-use place::Place;
-pub use place::run_daemon;
 use ports::Ports;
 pub use proxy::workers;
+use proxy_host::ProxyHost;
+pub use proxy_host::run_daemon;
 use source::Source;
 use update::Encoder;
 
@@ -116,14 +116,14 @@ impl Gateway {
 
     async fn run_in(
         &self,
-        (place, owners): (Place<'_>, &HostPorts),
+        (host, owners): (ProxyHost<'_>, &HostPorts),
         client: &Client,
         stop: &CancellationToken,
     ) -> Result<(), Error> {
         let (sender, outcomes) = watch::channel(Arc::default());
         let work = async {
             let writing = status::write(client, outcomes, self.leading.clone());
-            tokio::join!(self.serve(place, owners, client, sender), writing);
+            tokio::join!(self.serve(host, owners, client, sender), writing);
             Ok(())
         };
         until(stop, work).await
@@ -131,7 +131,7 @@ impl Gateway {
 
     async fn serve(
         &self,
-        mut place: Place<'_>,
+        mut host: ProxyHost<'_>,
         owners: &HostPorts,
         client: &Client,
         outcomes: watch::Sender<Arc<build::Outcome>>,
@@ -163,9 +163,8 @@ impl Gateway {
             source.refresh_endpoints(&backends, outcome.is_some());
             let mut retry = None;
             if let Some(annotations) = &self.annotations {
-                let mut report =
-                    ports.sync(&table.ports.keys().copied().collect(), place.sockets());
-                let is_served = place.update(&table, &mut encoder).await;
+                let mut report = ports.sync(&table.ports.keys().copied().collect(), host.sockets());
+                let is_served = host.update(&table, &mut encoder).await;
                 ports.release(&report);
                 for cause in report.values_mut().filter(|it| it.is_empty() && !is_served) {
                     "the gateway does not start; see the node's log".clone_into(cause);
@@ -182,7 +181,7 @@ impl Gateway {
             }
             tokio::select! {
                 () = source.changes.wait(retry) => {}
-                () = place.exited() => {}
+                () = host.exited() => {}
             }
         }
     }
@@ -196,7 +195,8 @@ impl Controller for Gateway {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let owners = HostPorts::default();
-        self.run_in((Place::local(), &owners), &client, &stop).await
+        self.run_in((ProxyHost::local(), &owners), &client, &stop)
+            .await
     }
 }
 
@@ -209,7 +209,7 @@ impl Controller for InDaemon {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let mut daemon = self.daemon.lock().await;
         daemon.forget_updates();
-        let place = (Place::Daemon(&mut daemon), &self.owners);
-        self.gateway.run_in(place, &client, &stop).await
+        let host = (ProxyHost::Daemon(&mut daemon), &self.owners);
+        self.gateway.run_in(host, &client, &stop).await
     }
 }

@@ -13,7 +13,7 @@ use crate::PortReport;
 const BACKLOG: u32 = 4096;
 
 pub(crate) struct Ports<'a> {
-    /// Those of Pintle itself.
+    /// The ports of Pintle itself.
     pub(crate) reserved: &'a [u16],
     pub(crate) owners: &'a HostPorts,
 }

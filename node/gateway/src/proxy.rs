@@ -131,7 +131,7 @@ impl Proxy {
         self.listeners.keys().copied().collect()
     }
 
-    /// Stops accepting on a port. Its connections go on.
+    /// Stops accepting on a port. Its connections stay open.
     pub(crate) fn close(&mut self, port: u16) {
         self.listeners.remove(&port);
         while self.tasks.try_join_next().is_some() {}

@@ -24,7 +24,7 @@ pub(crate) struct Settings {
     pub(crate) invalid: Vec<String>,
 }
 
-/// Those that the daemon needs.
+/// The settings that the daemon needs.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ProxySettings {
     /// The peers whose `X-Forwarded-*` headers count.

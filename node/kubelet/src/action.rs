@@ -51,9 +51,9 @@ impl Outcome {
 const LONGEST: usize = 10 << 10;
 
 /// Runs a command in a container.
-pub async fn exec(cri: &Cri, id: &str, action: &ExecAction, limit: Duration) -> Outcome {
+pub async fn exec(cri: &Cri, id: &str, action: &ExecAction, timeout: Duration) -> Outcome {
     let command = action.command.as_deref().unwrap_or_default();
-    let outcome = try_exec(cri, id, command, limit).await;
+    let outcome = try_exec(cri, id, command, timeout).await;
     outcome.unwrap_or_else(|error| Outcome::bad(error.message()))
 }
 
@@ -62,20 +62,20 @@ pub(crate) async fn try_exec(
     cri: &Cri,
     id: &str,
     command: &[String],
-    limit: Duration,
+    timeout: Duration,
 ) -> Result<Outcome, tonic::Status> {
-    Ok(match cri.exec_sync(id, command, limit).await {
-        Ok(answer) => {
-            let mut output = answer.stdout.to_vec();
-            output.extend_from_slice(&answer.stderr);
+    Ok(match cri.exec_sync(id, command, timeout).await {
+        Ok(response) => {
+            let mut output = response.stdout.to_vec();
+            output.extend_from_slice(&response.stderr);
             output.truncate(LONGEST);
             Outcome {
-                good: answer.exit_code == 0,
+                good: response.exit_code == 0,
                 text: String::from_utf8_lossy(&output).into_owned(),
             }
         }
         Err(error) if error.code() == tonic::Code::DeadlineExceeded => Outcome::bad(format!(
-            "command timed out: {:?} timed out after {limit:?}",
+            "command timed out: {:?} timed out after {timeout:?}",
             command.join(" ")
         )),
         Err(error) => return Err(error),
@@ -83,8 +83,8 @@ pub(crate) async fn try_exec(
 }
 
 /// The TCP socket probe: succeeds if the connection is accepted.
-pub async fn tcp(host: &str, port: u16, limit: Duration) -> Outcome {
-    match tokio::time::timeout(limit, TcpStream::connect((host, port))).await {
+pub async fn tcp(host: &str, port: u16, timeout: Duration) -> Outcome {
+    match tokio::time::timeout(timeout, TcpStream::connect((host, port))).await {
         Ok(Ok(_)) => Outcome::good(""),
         Ok(Err(error)) => Outcome::bad(format!(
             "dial tcp {}: connect: {}",

@@ -43,10 +43,10 @@ pub(crate) fn admit_with(
     pressure(pod, conditions)?;
     sysctls.admit(pod)?;
     operating_system(pod)?;
-    room(pod, others, node, allocatable)?;
+    check_resources(pod, others, node, allocatable)?;
     if let Some(node) = node {
-        selected(pod, node)?;
-        tolerated(pod, node)?;
+        check_node_affinity(pod, node)?;
+        check_taints(pod, node)?;
     }
     ports(pod, others)
 }
@@ -83,26 +83,26 @@ fn operating_system(pod: &Pod) -> Result<(), Failure> {
     }
 }
 
-fn room(
+fn check_resources(
     pod: &Pod,
     others: &[&Pod],
     node: Option<&Node>,
     allocatable: &List,
 ) -> Result<(), Failure> {
-    let lacks = |name: &str, asked: i64, used: i64, all: i64| {
+    let insufficient = |name: &str, requested: i64, used: i64, all: i64| {
         Failure::new(
             &format!("OutOf{name}"),
             format!(
-                "Node didn't have enough resource: {name}, requested: {asked}, used: {used}, capacity: {all}"
+                "Node didn't have enough resource: {name}, requested: {requested}, used: {used}, capacity: {all}"
             ),
         )
     };
     let count = i64::try_from(others.len()).unwrap_or(i64::MAX);
-    let most = resources::whole(Some(allocatable), "pods").unwrap_or(0);
-    if count + 1 > most {
-        return Err(lacks("pods", 1, count, most));
+    let max_pods = resources::whole(Some(allocatable), "pods").unwrap_or(0);
+    if count + 1 > max_pods {
+        return Err(insufficient("pods", 1, count, max_pods));
     }
-    for (name, asked) in resources::requests(pod) {
+    for (name, requested) in resources::requests(pod) {
         let of = |list| match name.as_str() {
             "cpu" => resources::milli(list, &name),
             _ => resources::whole(list, &name),
@@ -118,14 +118,14 @@ fn room(
         let used = others
             .filter_map(|requests| requests.get(&name).copied())
             .sum();
-        if asked + used > all {
-            return Err(lacks(&name, asked, used, all));
+        if requested + used > all {
+            return Err(insufficient(&name, requested, used, all));
         }
     }
     Ok(())
 }
 
-fn selected(pod: &Pod, node: &Node) -> Result<(), Failure> {
+fn check_node_affinity(pod: &Pod, node: &Node) -> Result<(), Failure> {
     if reconcile::node_affinity::allows(pod.spec(), node) {
         return Ok(());
     }
@@ -135,7 +135,7 @@ fn selected(pod: &Pod, node: &Node) -> Result<(), Failure> {
     ))
 }
 
-fn tolerated(pod: &Pod, node: &Node) -> Result<(), Failure> {
+fn check_taints(pod: &Pod, node: &Node) -> Result<(), Failure> {
     let taints = node.spec.as_ref().and_then(|spec| spec.taints.as_deref());
     let mut taints = taints.unwrap_or_default().iter();
     let tolerations = pod.spec().tolerations.as_deref().unwrap_or_default();
@@ -152,12 +152,12 @@ fn tolerated(pod: &Pod, node: &Node) -> Result<(), Failure> {
 
 fn ports(pod: &Pod, others: &[&Pod]) -> Result<(), Failure> {
     let own = host_ports(pod);
-    let taken = others.iter().flat_map(|other| host_ports(other));
+    let used_ports = others.iter().flat_map(|other| host_ports(other));
     let clash = |one: &(String, String, i32), other: &(String, String, i32)| {
         let same_host = one.0 == other.0 || one.0 == "0.0.0.0" || other.0 == "0.0.0.0";
         same_host && one.1 == other.1 && one.2 == other.2
     };
-    for other in taken {
+    for other in used_ports {
         if own.iter().any(|one| clash(one, &other)) {
             return Err(Failure::new(
                 "NodePorts",
@@ -172,15 +172,15 @@ fn host_ports(pod: &Pod) -> BTreeSet<(String, String, i32)> {
     let ports = pod
         .regulars()
         .flat_map(|member| member.container.ports.clone().unwrap_or_default());
-    let given = |text: Option<String>, default: &str| {
+    let or_default = |text: Option<String>, default: &str| {
         text.filter(|text| !text.is_empty())
             .unwrap_or_else(|| default.to_owned())
     };
     ports
         .filter_map(|port| {
             let number = port.host_port.filter(|port| *port > 0)?;
-            let protocol = given(port.protocol, "TCP");
-            Some((given(port.host_ip, "0.0.0.0"), protocol, number))
+            let protocol = or_default(port.protocol, "TCP");
+            Some((or_default(port.host_ip, "0.0.0.0"), protocol, number))
         })
         .collect()
 }

@@ -15,22 +15,22 @@ pub const FIRST: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug)]
 pub struct BackOffs {
     entries: HashMap<String, Entry>,
-    longest: Duration,
+    max_delay: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    pause: Duration,
+    delay: Duration,
     since: Timestamp,
 }
 
 impl BackOffs {
-    /// Backs off from 10 s up to `longest`.
+    /// Backs off from 10 s up to `max_delay`.
     #[must_use]
-    pub fn new(longest: Duration) -> Self {
+    pub fn new(max_delay: Duration) -> Self {
         Self {
             entries: HashMap::new(),
-            longest,
+            max_delay,
         }
     }
 
@@ -43,11 +43,11 @@ impl BackOffs {
         now: Timestamp,
     ) -> Option<(Duration, Timestamp)> {
         let entry = self.entries.get(key)?;
-        if self.is_over(entry, event) {
+        if self.has_expired(entry, event) {
             return None;
         }
-        let until = event.checked_add(entry.pause).ok()?;
-        (now < until).then_some((entry.pause, until))
+        let until = event.checked_add(entry.delay).ok()?;
+        (now < until).then_some((entry.delay, until))
     }
 
     /// As [`BackOffs::waits`], counted from the last failure itself.
@@ -59,12 +59,12 @@ impl BackOffs {
 
     /// Records another attempt for `key`, after the failure at time `event`.
     pub fn count(&mut self, key: &str, event: Timestamp, now: Timestamp) {
-        let pause = match self.entries.get(key) {
-            Some(entry) if !self.is_over(entry, event) => (entry.pause * 2).min(self.longest),
-            _ => FIRST.min(self.longest),
+        let delay = match self.entries.get(key) {
+            Some(entry) if !self.has_expired(entry, event) => (entry.delay * 2).min(self.max_delay),
+            _ => FIRST.min(self.max_delay),
         };
         self.entries
-            .insert(key.to_owned(), Entry { pause, since: now });
+            .insert(key.to_owned(), Entry { delay, since: now });
     }
 
     /// Resets the backoff of `key`.
@@ -73,8 +73,8 @@ impl BackOffs {
     }
 
     /// The backoff resets after twice the maximum has passed without a failure.
-    fn is_over(&self, entry: &Entry, event: Timestamp) -> bool {
-        let longest = SignedDuration::try_from(self.longest * 2).unwrap_or(SignedDuration::MAX);
-        event.duration_since(entry.since) > longest
+    fn has_expired(&self, entry: &Entry, event: Timestamp) -> bool {
+        let max_delay = SignedDuration::try_from(self.max_delay * 2).unwrap_or(SignedDuration::MAX);
+        event.duration_since(entry.since) > max_delay
     }
 }

@@ -94,25 +94,25 @@ pub(crate) fn prepare(settings: &Settings, limits: &NodeLimits, pod: &Pod) -> io
 fn create(path: &str, pod: &Pod) -> io::Result<()> {
     if Path::new(UNIFIED).exists() {
         delegate(Path::new(MOUNT), Path::new(path))?;
-        let place = Path::new(MOUNT).join(path);
-        fs::create_dir_all(&place)?;
+        let cgroup_dir = Path::new(MOUNT).join(path);
+        fs::create_dir_all(&cgroup_dir)?;
         for (file, value) in limits_v2(pod) {
             // The kernel would meet such a limit by killing the pod; cgroup v1 refuses it.
-            if file != "memory.max" || !uses_more_than(&place, &value) {
-                set(&place.join(file), &value);
+            if file != "memory.max" || !uses_more_than(&cgroup_dir, &value) {
+                set(&cgroup_dir.join(file), &value);
             }
         }
         return Ok(());
     }
-    for controller in trees()? {
+    for controller in hierarchies()? {
         if controller.ends_with("unified") {
             continue;
         }
-        let place = controller.join(path);
-        fs::create_dir_all(&place)?;
+        let cgroup_dir = controller.join(path);
+        fs::create_dir_all(&cgroup_dir)?;
         inherit(&controller, Path::new(path));
         for (file, value) in limits_v1(pod) {
-            let file = place.join(file);
+            let file = cgroup_dir.join(file);
             if file.exists() {
                 set(&file, &value);
             }
@@ -124,15 +124,15 @@ fn create(path: &str, pod: &Pod) -> io::Result<()> {
 /// Removes a pod's cgroups under every QoS class, except those in use.
 pub(crate) fn remove(settings: &Settings, uid: &str) {
     let started = Instant::now();
-    let trees = if Path::new(UNIFIED).exists() {
+    let hierarchies = if Path::new(UNIFIED).exists() {
         vec![PathBuf::from(MOUNT)]
     } else {
-        trees().unwrap_or_default()
+        hierarchies().unwrap_or_default()
     };
     for class in [Class::Guaranteed, Class::Burstable, Class::BestEffort] {
         let path = path(settings, class, uid);
-        for tree in &trees {
-            remove_tree(&tree.join(path.trim_start_matches('/')));
+        for hierarchy in &hierarchies {
+            remove_tree(&hierarchy.join(path.trim_start_matches('/')));
         }
     }
     crate::metrics::cgroup_changed("destroy", started);
@@ -146,15 +146,18 @@ fn set_cpu_shares(path: &str, shares: i64) -> io::Result<()> {
         let file = root.join(path).join("cpu.weight");
         return fs::write(file, weight(shares).to_string());
     }
-    let trees = trees()?;
+    let hierarchies = hierarchies()?;
     // A rootless node has none, which it reports at its start.
-    if trees.is_empty() {
+    if hierarchies.is_empty() {
         return Ok(());
     }
-    let tree = trees.iter().find(|tree| tree.join("cpu.shares").exists());
-    let tree = tree.ok_or_else(|| io::Error::other("the cpu controller is not mounted"))?;
-    fs::create_dir_all(tree.join(path))?;
-    fs::write(tree.join(path).join("cpu.shares"), shares.to_string())
+    let hierarchy = hierarchies
+        .iter()
+        .find(|hierarchy| hierarchy.join("cpu.shares").exists());
+    let hierarchy =
+        hierarchy.ok_or_else(|| io::Error::other("the cpu controller is not mounted"))?;
+    fs::create_dir_all(hierarchy.join(path))?;
+    fs::write(hierarchy.join(path).join("cpu.shares"), shares.to_string())
 }
 
 /// Converts cgroup v1 shares to a v2 weight, as Kubernetes does.
@@ -163,8 +166,8 @@ fn weight(shares: i64) -> i64 {
 }
 
 /// Removes a cgroup and its descendants, depth first. Their control files need no unlinking.
-fn remove_tree(place: &Path) {
-    let Ok(entries) = fs::read_dir(place) else {
+fn remove_tree(cgroup_dir: &Path) {
+    let Ok(entries) = fs::read_dir(cgroup_dir) else {
         return;
     };
     for entry in entries.flatten() {
@@ -172,37 +175,37 @@ fn remove_tree(place: &Path) {
             remove_tree(&entry.path());
         }
     }
-    if let Err(error) = fs::remove_dir(place) {
-        tracing::debug!(path = %place.display(), %error, "failed to remove cgroup");
+    if let Err(error) = fs::remove_dir(cgroup_dir) {
+        tracing::debug!(path = %cgroup_dir.display(), %error, "failed to remove cgroup");
     }
 }
 
 /// The cgroup v1 hierarchies, and a hybrid host's v2 hierarchy, which has none of the controllers used here.
-fn trees() -> io::Result<Vec<PathBuf>> {
-    let mut trees = Vec::new();
+fn hierarchies() -> io::Result<Vec<PathBuf>> {
+    let mut hierarchies = Vec::new();
     for entry in fs::read_dir(MOUNT)? {
         let path = entry?.path();
         // Symlinks are aliases of other hierarchies.
         if !path.is_symlink() && path.join("cgroup.procs").exists() {
-            trees.push(path);
+            hierarchies.push(path);
         }
     }
-    Ok(trees)
+    Ok(hierarchies)
 }
 
 /// A new v1 cpuset cgroup has no CPUs until they are copied from its parent.
-fn inherit(tree: &Path, path: &Path) {
-    let mut place = tree.to_owned();
-    for part in path {
-        let above = place.clone();
-        place.push(part);
+fn inherit(hierarchy: &Path, path: &Path) {
+    let mut cgroup_dir = hierarchy.to_owned();
+    for component in path {
+        let parent_dir = cgroup_dir.clone();
+        cgroup_dir.push(component);
         for file in ["cpuset.cpus", "cpuset.mems"] {
-            let Ok(value) = fs::read_to_string(above.join(file)) else {
+            let Ok(value) = fs::read_to_string(parent_dir.join(file)) else {
                 return;
             };
-            let own = fs::read_to_string(place.join(file)).unwrap_or_default();
+            let own = fs::read_to_string(cgroup_dir.join(file)).unwrap_or_default();
             if own.trim().is_empty() {
-                set(&place.join(file), value.trim());
+                set(&cgroup_dir.join(file), value.trim());
             }
         }
     }
@@ -210,16 +213,17 @@ fn inherit(tree: &Path, path: &Path) {
 
 /// Enables the cgroup v2 controllers in the ancestors' `cgroup.subtree_control`.
 fn delegate(root: &Path, path: &Path) -> io::Result<()> {
-    let mut place = root.to_owned();
-    for part in path {
-        let known = fs::read_to_string(place.join("cgroup.controllers"))?;
+    let mut cgroup_dir = root.to_owned();
+    for component in path {
+        let known = fs::read_to_string(cgroup_dir.join("cgroup.controllers"))?;
         for controller in known.split_whitespace() {
-            let file = place.join("cgroup.subtree_control");
+            let file = cgroup_dir.join("cgroup.subtree_control");
             match fs::write(file, format!("+{controller}")) {
                 Err(error) if REQUIRED.contains(&controller) => {
-                    let place = place.display();
-                    let text =
-                        format!("failed to enable the {controller} controller in {place}: {error}");
+                    let cgroup_dir = cgroup_dir.display();
+                    let text = format!(
+                        "failed to enable the {controller} controller in {cgroup_dir}: {error}"
+                    );
                     return Err(io::Error::new(error.kind(), text));
                 }
                 Err(error) => {
@@ -228,8 +232,8 @@ fn delegate(root: &Path, path: &Path) -> io::Result<()> {
                 Ok(()) => {}
             }
         }
-        place.push(part);
-        fs::create_dir_all(&place)?;
+        cgroup_dir.push(component);
+        fs::create_dir_all(&cgroup_dir)?;
     }
     Ok(())
 }

@@ -38,8 +38,12 @@ pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
             shared.csi.add_orphan(uid);
             continue;
         }
-        let folder = pods.join(&uid);
-        if let Err(error) = shared.cleanups.run(move || pod_dir::remove(&folder)).await {
+        let directory = pods.join(&uid);
+        if let Err(error) = shared
+            .cleanups
+            .run(move || pod_dir::remove(&directory))
+            .await
+        {
             tracing::warn!(uid, %error, "failed to remove volumes of orphaned pod");
             continue;
         }
@@ -50,10 +54,10 @@ pub(crate) async fn clean(shared: &Shared, is_known: impl Fn(&str) -> bool) {
         let uid = name.rsplit('_').next().unwrap_or_default();
         let is_pod = name.matches('_').count() == 2;
         if is_pod && !is_known(uid) {
-            let folder = settings.pod_logs_dir.join(&name);
+            let directory = settings.pod_logs_dir.join(&name);
             if let Err(error) = shared
                 .cleanups
-                .run(move || sys::fs::remove_tree(&folder))
+                .run(move || sys::fs::remove_tree(&directory))
                 .await
             {
                 tracing::warn!(uid, %error, "failed to remove the logs of a deleted pod");
@@ -122,8 +126,8 @@ async fn remove_sandboxes(cri: &Cri, selects: impl Fn(&str) -> bool) -> Result<(
     Ok(())
 }
 
-fn names(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+fn names(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries
         .filter_map(|entry| entry.file_name().into_string().ok())
         .collect()

@@ -13,7 +13,8 @@ use crate::settings::Settings;
 use crate::sysctls::Allowlist;
 use crate::thresholds::policy::{Amount, Policy, Signal};
 
-/// [`Settings`], and the options that it has no field for. [`crate::run::configure_all`] makes one of a command line.
+/// [`Settings`], and the options that it has no field for. [`crate::run::configure_all`] builds one from a command
+/// line.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The options that an embedding program may change.

@@ -13,6 +13,9 @@ use crate::pod::{Member, PodExt};
 use crate::security::{self, ImageUser};
 use crate::{resources, sandbox};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_container::*;
+
 /// The CRI label with the container's name.
 pub const NAME: &str = "io.kubernetes.container.name";
 /// The annotation with the path of the termination message.
@@ -26,7 +29,7 @@ pub const GRACE: &str = "io.kubernetes.pod.terminationGracePeriod";
 
 /// The inputs of a container's CRI config, besides the pod.
 #[derive(Clone, Debug)]
-pub struct Parts<'a> {
+pub struct ContainerInputs<'a> {
     /// The restart count.
     pub attempt: u32,
     /// The runtime's reference to the image.
@@ -47,46 +50,46 @@ pub struct Parts<'a> {
 
 /// Builds the CRI config of a container. A command line that would expand beyond its limit stays as it is written.
 #[must_use]
-pub fn config(pod: &Pod, member: &Member<'_>, parts: Parts<'_>) -> cri::ContainerConfig {
+pub fn config(pod: &Pod, member: &Member<'_>, inputs: ContainerInputs<'_>) -> cri::ContainerConfig {
     let container = &member.container;
     let written = || [&container.command, &container.args].map(|it| it.clone().unwrap_or_default());
-    let [command, args] = command_line(member, parts.variables).unwrap_or_else(|_| written());
+    let [command, args] = command_line(member, inputs.variables).unwrap_or_else(|_| written());
     let mut labels = sandbox::labels(pod);
     labels.insert(NAME.to_owned(), container.name.clone());
     cri::ContainerConfig {
         metadata: Some(cri::ContainerMetadata {
             name: container.name.clone(),
-            attempt: parts.attempt,
+            attempt: inputs.attempt,
         }),
         image: Some(cri::ImageSpec {
-            image: parts.image,
+            image: inputs.image,
             user_specified_image: container.image.clone().unwrap_or_default(),
             ..cri::ImageSpec::default()
         }),
         command,
         args,
         working_dir: container.working_dir.clone().unwrap_or_default(),
-        envs: (parts.variables.iter())
+        envs: (inputs.variables.iter())
             .map(|(key, value)| cri::KeyValue {
                 key: key.clone(),
                 value: value.clone().into_bytes().into(),
             })
             .collect(),
-        mounts: parts.mounts,
+        mounts: inputs.mounts,
         labels,
-        annotations: annotations(pod, member, parts.attempt),
-        log_path: format!("{}/{}.log", container.name, parts.attempt),
+        annotations: annotations(pod, member, inputs.attempt),
+        log_path: format!("{}/{}.log", container.name, inputs.attempt),
         stdin: container.stdin == Some(true),
         stdin_once: container.stdin_once == Some(true),
         tty: container.tty == Some(true),
         linux: Some(cri::LinuxContainerConfig {
-            resources: Some(resources::of_container(pod, container, parts.memory)),
+            resources: Some(resources::of_container(pod, container, inputs.memory)),
             security_context: Some(security::of_container(
                 pod,
                 member,
-                parts.user,
-                parts.target,
-                parts.filtered,
+                inputs.user,
+                inputs.target,
+                inputs.filtered,
             )),
         }),
         stop_signal: stop_signal(member).into(),

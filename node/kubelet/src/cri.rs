@@ -13,11 +13,11 @@ use tonic::{Code, Status};
 use crate::metrics;
 
 /// The maximum size of a CRI response, in bytes, as in Kubernetes.
-const LARGEST: usize = 16 << 20;
+const MAX_MESSAGE_BYTES: usize = 16 << 20;
 /// The timeout of calls that do not wait for a container.
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// Added to the grace period for the timeout of `StopContainer`.
-const SLACK: Duration = Duration::from_secs(120);
+const STOP_TIMEOUT_MARGIN: Duration = Duration::from_secs(120);
 
 /// A CRI client. Clones share the connection.
 #[derive(Clone, Debug)]
@@ -41,8 +41,10 @@ impl Cri {
         };
         let channel = Endpoint::from_shared(address)?.connect_lazy();
         Ok(Self {
-            runtime: RuntimeServiceClient::new(channel.clone()).max_decoding_message_size(LARGEST),
-            images: ImageServiceClient::new(channel.clone()).max_decoding_message_size(LARGEST),
+            runtime: RuntimeServiceClient::new(channel.clone())
+                .max_decoding_message_size(MAX_MESSAGE_BYTES),
+            images: ImageServiceClient::new(channel.clone())
+                .max_decoding_message_size(MAX_MESSAGE_BYTES),
             channel,
         })
     }
@@ -72,8 +74,9 @@ impl Cri {
     /// The runtime's gRPC status, as for all calls below.
     pub async fn version(&self) -> Result<cri::VersionResponse, Status> {
         let request = cri::VersionRequest::default();
-        let answer = within("version", LIMIT, self.runtime().version(request)).await?;
-        Ok(answer)
+        let response =
+            call_with_timeout("version", TIMEOUT, self.runtime().version(request)).await?;
+        Ok(response)
     }
 
     /// The `RuntimeReady` and `NetworkReady` conditions.
@@ -84,9 +87,9 @@ impl Cri {
 
     /// The runtime's conditions, with its handlers and their features.
     pub(crate) async fn status_with_features(&self) -> Result<cri::StatusResponse, Status> {
-        within(
+        call_with_timeout(
             "status",
-            LIMIT,
+            TIMEOUT,
             self.runtime().status(cri::StatusRequest::default()),
         )
         .await
@@ -103,13 +106,13 @@ impl Cri {
             runtime_handler: handler,
         };
         // Twice the usual timeout, as in Kubernetes: this call sets up the network.
-        let answer = within(
+        let response = call_with_timeout(
             "run_podsandbox",
-            LIMIT * 2,
+            TIMEOUT * 2,
             self.runtime().run_pod_sandbox(request),
         )
         .await?;
-        Ok(answer.pod_sandbox_id)
+        Ok(response.pod_sandbox_id)
     }
 
     /// Stops a sandbox and all its containers at once. A missing sandbox is not an error.
@@ -117,10 +120,10 @@ impl Cri {
         let request = cri::StopPodSandboxRequest {
             pod_sandbox_id: id.to_owned(),
         };
-        unless_gone(
-            within(
+        ignore_not_found(
+            call_with_timeout(
                 "stop_podsandbox",
-                LIMIT,
+                TIMEOUT,
                 self.runtime().stop_pod_sandbox(request),
             )
             .await,
@@ -132,10 +135,10 @@ impl Cri {
         let request = cri::RemovePodSandboxRequest {
             pod_sandbox_id: id.to_owned(),
         };
-        unless_gone(
-            within(
+        ignore_not_found(
+            call_with_timeout(
                 "remove_podsandbox",
-                LIMIT,
+                TIMEOUT,
                 self.runtime().remove_pod_sandbox(request),
             )
             .await,
@@ -154,13 +157,13 @@ impl Cri {
             config: Some(config),
             sandbox_config: Some(sandbox_config),
         };
-        let answer = within(
+        let response = call_with_timeout(
             "create_container",
-            LIMIT,
+            TIMEOUT,
             self.runtime().create_container(request),
         )
         .await?;
-        Ok(answer.container_id)
+        Ok(response.container_id)
     }
 
     /// Starts a created container.
@@ -168,9 +171,9 @@ impl Cri {
         let request = cri::StartContainerRequest {
             container_id: id.to_owned(),
         };
-        within(
+        call_with_timeout(
             "start_container",
-            LIMIT,
+            TIMEOUT,
             self.runtime().start_container(request),
         )
         .await?;
@@ -183,9 +186,9 @@ impl Cri {
             container_id: id.to_owned(),
             timeout: grace,
         };
-        let limit = SLACK + Duration::from_secs(u64::try_from(grace).unwrap_or(0));
-        unless_gone(
-            within(
+        let limit = STOP_TIMEOUT_MARGIN + Duration::from_secs(u64::try_from(grace).unwrap_or(0));
+        ignore_not_found(
+            call_with_timeout(
                 "stop_container",
                 limit,
                 self.runtime().stop_container(request),
@@ -199,10 +202,10 @@ impl Cri {
         let request = cri::RemoveContainerRequest {
             container_id: id.to_owned(),
         };
-        unless_gone(
-            within(
+        ignore_not_found(
+            call_with_timeout(
                 "remove_container",
-                LIMIT,
+                TIMEOUT,
                 self.runtime().remove_container(request),
             )
             .await,
@@ -220,9 +223,9 @@ impl Cri {
             linux: Some(resources),
             ..cri::UpdateContainerResourcesRequest::default()
         };
-        within(
+        call_with_timeout(
             "update_container",
-            LIMIT,
+            TIMEOUT,
             self.runtime().update_container_resources(request),
         )
         .await?;
@@ -246,7 +249,7 @@ impl Cri {
         if timeout.is_zero() {
             return Ok(call.await?.into_inner());
         }
-        within("exec_sync", timeout + SLACK, call).await
+        call_with_timeout("exec_sync", timeout + STOP_TIMEOUT_MARGIN, call).await
     }
 
     /// The status of an image, or `None` if it is not present.
@@ -255,8 +258,9 @@ impl Cri {
             image: Some(image(name)),
             verbose: false,
         };
-        let answer = within("image_status", LIMIT, self.images().image_status(request)).await?;
-        Ok(answer.image)
+        let response =
+            call_with_timeout("image_status", TIMEOUT, self.images().image_status(request)).await?;
+        Ok(response.image)
     }
 }
 
@@ -269,22 +273,22 @@ pub fn image(name: &str) -> cri::ImageSpec {
     }
 }
 
-async fn within<T>(
+async fn call_with_timeout<T>(
     operation: &str,
     limit: Duration,
     call: impl Future<Output = Result<tonic::Response<T>, Status>>,
 ) -> Result<T, Status> {
     let started = Instant::now();
     let result = match tokio::time::timeout(limit, call).await {
-        Ok(answer) => answer.map(tonic::Response::into_inner),
+        Ok(response) => response.map(tonic::Response::into_inner),
         Err(_) => Err(Status::deadline_exceeded("context deadline exceeded")),
     };
     metrics::runtime_called(operation, started, result.is_err());
     result
 }
 
-fn unless_gone<T>(answer: Result<T, Status>) -> Result<(), Status> {
-    match answer {
+fn ignore_not_found<T>(response: Result<T, Status>) -> Result<(), Status> {
+    match response {
         Err(error) if error.code() != Code::NotFound => Err(error),
         _ => Ok(()),
     }

@@ -2,6 +2,10 @@
 
 #![allow(deprecated, reason = "aliases refer to each other")]
 
+use std::sync::Arc;
+
+use tokio::sync::Notify;
+
 pub(crate) mod in_events {
     #[deprecated(note = "moved to `reconcile::events::EventType`")]
     pub use reconcile::events::EventType as Kind;
@@ -87,6 +91,28 @@ pub(crate) mod in_volume {
     pub type Places = crate::volume::VolumeLocations;
 }
 
+pub(crate) mod in_objects {
+    /// The former name of [`Watched`](crate::objects::Watched).
+    #[deprecated(note = "renamed to `Watched`")]
+    pub type Followed<K> = crate::objects::Watched<K>;
+
+    /// The former name of [`SyncTimeout`](crate::objects::SyncTimeout).
+    #[deprecated(note = "renamed to `SyncTimeout`")]
+    pub use crate::objects::SyncTimeout as Late;
+}
+
+pub(crate) mod in_worker_state {
+    /// The former name of [`ProbeResults`](crate::worker_state::ProbeResults).
+    #[deprecated(note = "renamed to `ProbeResults`")]
+    pub type Verdicts = crate::worker_state::ProbeResults;
+}
+
+pub(crate) mod in_container {
+    /// The former name of [`ContainerInputs`](crate::container::ContainerInputs).
+    #[deprecated(note = "renamed to `ContainerInputs`")]
+    pub type Parts<'a> = crate::container::ContainerInputs<'a>;
+}
+
 impl crate::machine::Machine {
     /// The former name of [`Self::detect`].
     #[deprecated(note = "renamed to `detect`")]
@@ -96,11 +122,43 @@ impl crate::machine::Machine {
     }
 }
 
+impl<K> crate::objects::Objects<K>
+where
+    K: kube::Resource<Scope = k8s_openapi::NamespaceResourceScope, DynamicType = ()>,
+    K: Clone + std::fmt::Debug + serde::de::DeserializeOwned + Send + Sync + 'static,
+{
+    /// The former name of [`Self::watch`].
+    #[deprecated(note = "renamed to `watch`")]
+    pub fn follow(
+        &self,
+        namespace: &str,
+        name: &str,
+        listener: &Arc<Notify>,
+    ) -> Arc<crate::objects::Watched<K>> {
+        self.watch(namespace, name, listener)
+    }
+}
+
 impl crate::pressure::Free {
     /// The former name of [`Self::detect`].
     #[deprecated(note = "renamed to `detect`")]
     #[must_use]
     pub fn look(root: &std::path::Path) -> Self {
         Self::detect(root)
+    }
+
+    /// The former name of [`Self::below_thresholds`].
+    #[deprecated(note = "renamed to `below_thresholds`")]
+    #[must_use]
+    pub fn short(&self, thresholds: &crate::thresholds::Thresholds) -> Vec<crate::pressure::Kind> {
+        self.below_thresholds(thresholds)
+    }
+}
+
+impl crate::pressure::Pressures {
+    /// The former name of [`Self::record`].
+    #[deprecated(note = "renamed to `record`")]
+    pub fn note(&self, exceeded: &[crate::pressure::Kind], now: jiff::Timestamp) {
+        self.record(exceeded, now)
     }
 }

@@ -93,7 +93,7 @@ impl DeviceManager {
         }
     }
 
-    /// Notes that a pod was deleted, so that other pods wait for its devices instead of being rejected.
+    /// Records that a pod was deleted, so that other pods wait for its devices instead of being rejected.
     pub(crate) fn expect_release(&self, uid: &str) {
         if let Some(holder) = self.inventory.lock().pods.get_mut(uid) {
             holder.worker = None;

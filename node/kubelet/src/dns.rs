@@ -16,7 +16,7 @@ use crate::pod::PodExt;
 use crate::settings::Settings;
 
 /// The maximum number of name servers, which is the C library's limit.
-const MOST_SERVERS: usize = 3;
+const MAX_NAMESERVERS: usize = 3;
 /// The limits of the search list, as in Kubernetes: its domains, and its length with separators.
 const MAX_SEARCHES: usize = 32;
 const MAX_SEARCH_LENGTH: usize = 2048;
@@ -92,7 +92,7 @@ pub(crate) fn exceeded_limits(settings: &Settings, pod: &Pod) -> Vec<String> {
 }
 
 fn limited(mut config: DnsConfig) -> DnsConfig {
-    config.servers.truncate(MOST_SERVERS);
+    config.servers.truncate(MAX_NAMESERVERS);
     config.searches.truncate(MAX_SEARCHES);
     while config.searches.join(" ").len() > MAX_SEARCH_LENGTH {
         config.searches.pop();

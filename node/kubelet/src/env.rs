@@ -91,13 +91,15 @@ pub(crate) fn variables_with_files(
     }
     for variable in member.container.env.iter().flatten() {
         let value = match (&variable.value, &variable.value_from) {
-            (_, Some(source)) => match one(pod, member, source, sources, &mut files)? {
-                Some(value) => {
-                    budget.spend(value.len()).map_err(exceeded)?;
-                    value
+            (_, Some(source)) => {
+                match resolve_value_from(pod, member, source, sources, &mut files)? {
+                    Some(value) => {
+                        budget.spend(value.len()).map_err(exceeded)?;
+                        value
+                    }
+                    None => continue,
                 }
-                None => continue,
-            },
+            }
             (value, None) => {
                 let text = value.as_deref().unwrap_or_default();
                 let lookup = |name: &str| all.get(name).map(String::as_str);
@@ -114,7 +116,7 @@ fn fail(message: String) -> Failure {
 }
 
 /// Resolves a `valueFrom`; `None` if its source is optional and missing.
-fn one(
+fn resolve_value_from(
     pod: &Pod,
     member: &Member<'_>,
     source: &EnvVarSource,

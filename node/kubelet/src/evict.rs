@@ -19,7 +19,7 @@ mod usage;
 
 use std::time::Duration;
 
-pub(crate) use manager::follow;
+pub(crate) use manager::run;
 
 /// The interval between checks for node pressure.
 const PERIOD: Duration = Duration::from_secs(10);

@@ -217,9 +217,9 @@ impl Flags {
     }
 }
 
-fn set<T: Clone>(place: &mut T, value: Option<&T>) {
+fn set<T: Clone>(setting: &mut T, value: Option<&T>) {
     if let Some(value) = value {
-        place.clone_from(value);
+        setting.clone_from(value);
     }
 }
 
@@ -235,10 +235,10 @@ fn pairs(list: &[String], flag: &str) -> Result<BTreeMap<String, String>, String
 
 /// `key=value:effect` or `key:effect`.
 fn taint(text: &str) -> Result<Taint, String> {
-    let wrong = || format!("--register-with-taints: invalid taint spec: {text}");
-    let (rest, effect) = text.rsplit_once(':').ok_or_else(wrong)?;
+    let invalid = || format!("--register-with-taints: invalid taint spec: {text}");
+    let (rest, effect) = text.rsplit_once(':').ok_or_else(invalid)?;
     if !["NoSchedule", "PreferNoSchedule", "NoExecute"].contains(&effect) {
-        return Err(wrong());
+        return Err(invalid());
     }
     let (key, value) = match rest.split_once('=') {
         Some((key, value)) => (key, Some(value.to_owned())),

@@ -8,17 +8,17 @@ use crate::action::{self, Outcome};
 use crate::cri::Cri;
 use crate::pod::Member;
 
-/// Runs a container's lifecycle hook, for at most `limit`.
+/// Runs a container's lifecycle hook, for at most `timeout`.
 pub(crate) async fn run(
     cri: &Cri,
     id: &str,
     ip: &str,
     member: &Member<'_>,
     handler: &LifecycleHandler,
-    limit: Duration,
+    timeout: Duration,
 ) -> Outcome {
     if let Some(exec) = &handler.exec {
-        let outcome = action::exec(cri, id, exec, limit).await;
+        let outcome = action::exec(cri, id, exec, timeout).await;
         if !outcome.good {
             let command = exec.command.as_deref().unwrap_or_default().join(" ");
             return Outcome::bad(format!(
@@ -32,11 +32,11 @@ pub(crate) async fn run(
         let Some(port) = action::port(&get.port, member) else {
             return Outcome::bad("the container has no port of that name");
         };
-        return action::http_hook(get, action::host(get, ip), port, limit).await;
+        return action::http_hook(get, action::host(get, ip), port, timeout).await;
     }
     if let Some(sleep) = &handler.sleep {
         let time = Duration::from_secs(u64::try_from(sleep.seconds).unwrap_or(0));
-        tokio::time::sleep(time.min(limit)).await;
+        tokio::time::sleep(time.min(timeout)).await;
         return Outcome::good("");
     }
     Outcome::bad("cannot run handler: no action specified")

@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::Pod;
 use crate::pod::PodExt;
 
 /// The maximum length of a hostname.
-const LONGEST: usize = 63;
+const MAX_HOSTNAME_LENGTH: usize = 63;
 
 /// A pod's hostname, and its cluster domain if it has a subdomain.
 #[must_use]
@@ -23,14 +23,14 @@ pub fn name(pod: &Pod, domain: &str) -> (String, String) {
     }
     let given = spec.hostname.as_deref().filter(|name| !name.is_empty());
     let name = given.unwrap_or_else(|| pod.name());
-    let short: String = name.chars().take(LONGEST).collect();
-    let short = short.trim_end_matches(['-', '.']).to_owned();
+    let truncated: String = name.chars().take(MAX_HOSTNAME_LENGTH).collect();
+    let truncated = truncated.trim_end_matches(['-', '.']).to_owned();
     match spec.subdomain.as_deref() {
         Some(subdomain) if !subdomain.is_empty() => {
             let domain = format!("{subdomain}.{}.svc.{domain}", pod.namespace());
-            (short, domain)
+            (truncated, domain)
         }
-        _ => (short, String::new()),
+        _ => (truncated, String::new()),
     }
 }
 

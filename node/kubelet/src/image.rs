@@ -44,7 +44,7 @@ pub(crate) struct Images {
     logins: DockerConfig,
     plugins: Vec<Plugin>,
     access: Access,
-    pauses: Mutex<PullBackoffs>,
+    backoffs: Mutex<PullBackoffs>,
 }
 
 #[derive(Debug)]
@@ -99,7 +99,7 @@ impl Images {
             access: Access::new(root_dir),
             cri,
             events,
-            pauses: Mutex::new(PullBackoffs {
+            backoffs: Mutex::new(PullBackoffs {
                 back_offs: BackOffs::new(MAX_BACKOFF),
                 causes: HashMap::new(),
             }),
@@ -118,64 +118,70 @@ impl Images {
     /// # Errors
     ///
     /// If the image is absent and cannot be pulled.
-    pub(crate) async fn ensure(&self, need: &ImageRequest<'_>) -> Result<PulledImage, ImageError> {
-        let full = name::with_tag(need.image).map_err(|error| {
+    pub(crate) async fn ensure(
+        &self,
+        request: &ImageRequest<'_>,
+    ) -> Result<PulledImage, ImageError> {
+        let full_name = name::with_tag(request.image).map_err(|error| {
             let message = format!(
                 "Failed to apply default image tag {:?}: {error}",
-                need.image
+                request.image
             );
-            self.record_event(need, EventType::Warning, "InspectFailed", &message);
+            self.record_event(request, EventType::Warning, "InspectFailed", &message);
             missing("InvalidImageName", message)
         })?;
-        let there = self.accessible(need, &full).await.map_err(|error| {
-            let text = text(&error);
-            let message = format!("Failed to inspect image {:?}: {text}", need.image);
-            self.record_event(need, EventType::Warning, "InspectFailed", &message);
-            missing("ImageInspectError", message)
-        })?;
-        let default = if full.ends_with(":latest") {
+        let existing = self
+            .accessible(request, &full_name)
+            .await
+            .map_err(|error| {
+                let text = text(&error);
+                let message = format!("Failed to inspect image {:?}: {text}", request.image);
+                self.record_event(request, EventType::Warning, "InspectFailed", &message);
+                missing("ImageInspectError", message)
+            })?;
+        let default = if full_name.ends_with(":latest") {
             "Always"
         } else {
             "IfNotPresent"
         };
-        let policy = need.policy.unwrap_or(default);
-        match there {
-            Some(there) if policy != "Always" => {
+        let policy = request.policy.unwrap_or(default);
+        match existing {
+            Some(existing) if policy != "Always" => {
                 let message = format!(
                     "Container image {:?} already present on machine and can be accessed by the pod",
-                    need.image
+                    request.image
                 );
-                self.record_event(need, EventType::Normal, "Pulled", &message);
-                Ok(present(&there))
+                self.record_event(request, EventType::Normal, "Pulled", &message);
+                Ok(present(&existing))
             }
             None if policy == "Never" => {
                 let message = format!(
                     "Container image {:?} is not present with pull policy of Never",
-                    need.image
+                    request.image
                 );
-                self.record_event(need, EventType::Warning, "ErrImageNeverPull", &message);
+                self.record_event(request, EventType::Warning, "ErrImageNeverPull", &message);
                 Err(missing("ErrImageNeverPull", message))
             }
-            _ => self.pull(need, &full).await,
+            _ => self.pull(request, &full_name).await,
         }
     }
 
     /// The image on the node, if there is one that the pod may use without pulling it.
     async fn accessible(
         &self,
-        need: &ImageRequest<'_>,
-        full: &str,
+        request: &ImageRequest<'_>,
+        full_name: &str,
     ) -> Result<Option<cri::Image>, Status> {
-        let Some(image) = self.cri.image(full).await? else {
+        let Some(image) = self.cri.image(full_name).await? else {
             return Ok(None);
         };
         // It was imported by an administrator.
         if image.pinned {
             return Ok(Some(image));
         }
-        // In this order, since a pull is recorded before its note is removed.
+        // In this order, since a pull is recorded before its intent is removed.
         let unfinished = self.access.unfinished()?;
-        let credentials = keyring::find(full, need.secrets);
+        let credentials = keyring::find(full_name, request.secrets);
         if let Some(is_allowed) = self.access.allows(&image.id, &credentials)? {
             return Ok(is_allowed.then_some(image));
         }
@@ -192,36 +198,40 @@ impl Images {
         Ok(Some(image))
     }
 
-    async fn pull(&self, need: &ImageRequest<'_>, full: &str) -> Result<PulledImage, ImageError> {
-        let key = format!("{}_{full}", need.pod.uid());
-        if let Some((until, cause)) = self.pause(&key) {
-            let message = format!("Back-off pulling image {:?}", need.image);
-            self.record_event(need, EventType::Normal, "BackOff", &message);
+    async fn pull(
+        &self,
+        request: &ImageRequest<'_>,
+        full_name: &str,
+    ) -> Result<PulledImage, ImageError> {
+        let key = format!("{}_{full_name}", request.pod.uid());
+        if let Some((until, cause)) = self.active_backoff(&key) {
+            let message = format!("Back-off pulling image {:?}", request.image);
+            self.record_event(request, EventType::Normal, "BackOff", &message);
             return Err(ImageError {
                 failure: Failure::new("ImagePullBackOff", format!("{message}: {cause}")),
                 retry: Some(until),
             });
         }
-        let message = format!("Pulling image {:?}", need.image);
-        self.record_event(need, EventType::Normal, "Pulling", &message);
-        let began = Instant::now();
-        match self.try_all(need, full).await {
-            Ok(there) => {
+        let message = format!("Pulling image {:?}", request.image);
+        self.record_event(request, EventType::Normal, "Pulling", &message);
+        let started_at = Instant::now();
+        match self.try_all(request, full_name).await {
+            Ok(existing) => {
                 self.forget(&key);
-                let took = Duration::from_millis(
-                    u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
+                let elapsed = Duration::from_millis(
+                    u64::try_from(started_at.elapsed().as_millis()).unwrap_or(u64::MAX),
                 );
                 let message = format!(
-                    "Successfully pulled image {:?} in {took:?} ({took:?} including waiting). Image size: {} bytes.",
-                    need.image, there.size
+                    "Successfully pulled image {:?} in {elapsed:?} ({elapsed:?} including waiting). Image size: {} bytes.",
+                    request.image, existing.size
                 );
-                self.record_event(need, EventType::Normal, "Pulled", &message);
-                Ok(present(&there))
+                self.record_event(request, EventType::Normal, "Pulled", &message);
+                Ok(present(&existing))
             }
             Err(error) => {
                 let text = text(&error);
-                let message = format!("Failed to pull image {:?}: {text}", need.image);
-                self.record_event(need, EventType::Warning, "Failed", &message);
+                let message = format!("Failed to pull image {:?}: {text}", request.image);
+                self.record_event(request, EventType::Warning, "Failed", &message);
                 self.count(&key, &text);
                 Err(missing("ErrImagePull", text))
             }
@@ -229,15 +239,19 @@ impl Images {
     }
 
     /// Tries the pod's pull secrets, and then the node's logins. Records which credentials give access to the image.
-    async fn try_all(&self, need: &ImageRequest<'_>, full: &str) -> Result<cri::Image, Status> {
+    async fn try_all(
+        &self,
+        request: &ImageRequest<'_>,
+        full_name: &str,
+    ) -> Result<cri::Image, Status> {
         let mut last = None;
-        for auth in keyring::find(full, need.secrets) {
-            match self.try_secret(need, full, &auth).await? {
+        for auth in keyring::find(full_name, request.secrets) {
+            match self.try_secret(request, full_name, &auth).await? {
                 Ok(image) => return Ok(image),
                 Err(error) => last = Some(error),
             }
         }
-        let image = self.try_logins(need, full, last).await?;
+        let image = self.try_logins(request, full_name, last).await?;
         self.access.grant(&image.id, None)?;
         Ok(image)
     }
@@ -245,31 +259,33 @@ impl Images {
     /// Pulls with one pull secret. The inner error is the pull's.
     async fn try_secret(
         &self,
-        need: &ImageRequest<'_>,
-        full: &str,
+        image_request: &ImageRequest<'_>,
+        full_name: &str,
         auth: &cri::AuthConfig,
     ) -> Result<Result<cri::Image, Status>, Status> {
         let anonymous = ImageRequest {
             secrets: &[],
-            ..*need
+            ..*image_request
         };
-        let public = self.accessible(&anonymous, full).await?;
-        let present = self.cri.image(full).await?;
-        let pull = self.access.begin(full);
-        // Without a note on disk, a pull may only confirm the credentials for an image that is already there.
-        if let (Some(error), None) = (&pull.note_error, &present) {
+        let public = self.accessible(&anonymous, full_name).await?;
+        let present = self.cri.image(full_name).await?;
+        let pull = self.access.begin(full_name);
+        // Without a pull intent on disk, a pull may only confirm the credentials for an image that is already present.
+        if let (Some(error), None) = (&pull.intent_error, &present) {
             let status = Status::internal(format!("failed to record the pull: {error}"));
             pull.finish();
             return Err(status);
         }
-        let pulled = self.try_one(need, full, Some(auth.clone())).await;
+        let pulled = self
+            .try_one(image_request, full_name, Some(auth.clone()))
+            .await;
         // An image that all pods could use stays theirs.
         if let Ok(new) = &pulled
             && public.is_none_or(|it| it.id != new.id)
             && let Err(error) = self.access.grant(&new.id, Some(auth))
         {
-            if pull.note_error.is_none() || present.is_some_and(|it| it.id == new.id) {
-                // The note stays, and keeps the image private.
+            if pull.intent_error.is_none() || present.is_some_and(|it| it.id == new.id) {
+                // The pull intent remains, and keeps the image private.
                 return Ok(pulled);
             }
             // The name has moved to another image, which after a restart would be for all pods.
@@ -305,26 +321,26 @@ impl Images {
     /// Pulls as every pod of the node may. `last` is the error of the pod's last pull secret.
     async fn try_logins(
         &self,
-        need: &ImageRequest<'_>,
-        full: &str,
+        request: &ImageRequest<'_>,
+        full_name: &str,
         mut last: Option<Status>,
     ) -> Result<cri::Image, Status> {
         let has_secrets = last.is_some();
-        let mut logins = self.logins.credentials(full).await;
+        let mut logins = self.logins.credentials(full_name).await;
         for plugin in &self.plugins {
-            plugin.add_credentials(full, &mut logins).await;
+            plugin.add_credentials(full_name, &mut logins).await;
         }
         for auth in logins.auths {
-            match self.try_one(need, full, Some(auth)).await {
+            match self.try_one(request, full_name, Some(auth)).await {
                 Ok(image) => return Ok(image),
                 Err(error) => last = Some(error),
             }
         }
         let pulled = match last {
-            None => self.try_one(need, full, None).await,
+            None => self.try_one(request, full_name, None).await,
             // An expired login on the node must not block public images.
             Some(error) if !has_secrets && is_denied(&error) => {
-                self.try_one(need, full, None).await.or(Err(error))
+                self.try_one(request, full_name, None).await.or(Err(error))
             }
             Some(error) => Err(error),
         };
@@ -338,48 +354,54 @@ impl Images {
 
     async fn try_one(
         &self,
-        need: &ImageRequest<'_>,
-        full: &str,
+        image_request: &ImageRequest<'_>,
+        full_name: &str,
         auth: Option<cri::AuthConfig>,
     ) -> Result<cri::Image, Status> {
         let request = cri::PullImageRequest {
-            image: Some(image(full)),
+            image: Some(image(full_name)),
             auth,
-            sandbox_config: Some(need.sandbox.clone()),
+            sandbox_config: Some(image_request.sandbox.clone()),
         };
         let started = std::time::Instant::now();
         let response = self.cri.images().pull_image(request).await;
         crate::metrics::runtime_called("pull_image", started, response.is_err());
         let response = response?;
-        let there = self.cri.image(&response.into_inner().image_ref).await?;
-        there.ok_or_else(|| Status::not_found("image not found after pull"))
+        let existing = self.cri.image(&response.into_inner().image_ref).await?;
+        existing.ok_or_else(|| Status::not_found("image not found after pull"))
     }
 
-    fn pause(&self, key: &str) -> Option<(Timestamp, String)> {
-        let pauses = self.pauses.lock();
-        let (_, until) = pauses
+    fn active_backoff(&self, key: &str) -> Option<(Timestamp, String)> {
+        let backoffs = self.backoffs.lock();
+        let (_, until) = backoffs
             .back_offs
             .waits_since_failure(key, Timestamp::now())?;
-        Some((until, pauses.causes.get(key).cloned().unwrap_or_default()))
+        Some((until, backoffs.causes.get(key).cloned().unwrap_or_default()))
     }
 
     fn count(&self, key: &str, cause: &str) {
         let now = Timestamp::now();
-        let mut pauses = self.pauses.lock();
-        pauses.back_offs.count(key, now, now);
+        let mut backoffs = self.backoffs.lock();
+        backoffs.back_offs.count(key, now, now);
         let cause = format!("ErrImagePull: {cause}");
-        pauses.causes.insert(key.to_owned(), cause);
+        backoffs.causes.insert(key.to_owned(), cause);
     }
 
     fn forget(&self, key: &str) {
-        let mut pauses = self.pauses.lock();
-        pauses.back_offs.forget(key);
-        pauses.causes.remove(key);
+        let mut backoffs = self.backoffs.lock();
+        backoffs.back_offs.forget(key);
+        backoffs.causes.remove(key);
     }
 
-    fn record_event(&self, need: &ImageRequest<'_>, kind: EventType, reason: &str, message: &str) {
+    fn record_event(
+        &self,
+        request: &ImageRequest<'_>,
+        kind: EventType,
+        reason: &str,
+        message: &str,
+    ) {
         self.events
-            .pod(need.pod, need.member, kind, reason, message);
+            .pod(request.pod, request.member, kind, reason, message);
     }
 }
 

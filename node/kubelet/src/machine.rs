@@ -34,9 +34,9 @@ impl Machine {
     #[must_use]
     pub fn detect(settings: &Settings, runtime: &str) -> Self {
         let memory = memory();
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
         let mut capacity = BTreeMap::from([
-            ("cpu".to_owned(), Quantity(processors.to_string())),
+            ("cpu".to_owned(), Quantity(cpus.to_string())),
             ("memory".to_owned(), kibibytes(memory)),
             ("pods".to_owned(), Quantity(settings.max_pods.to_string())),
         ]);
@@ -62,7 +62,7 @@ impl Machine {
 /// The capacity minus the reservations and the hard eviction thresholds.
 fn allocatable(capacity: &List, settings: &Settings) -> List {
     let (reserved, thresholds) = (&settings.reserved, settings.eviction_hard);
-    let left = |(name, all): (&String, &Quantity)| {
+    let subtract_reserved = |(name, all): (&String, &Quantity)| {
         let Ok(mut amount) = Amount::parse(&all.0) else {
             return (name.clone(), all.clone());
         };
@@ -78,12 +78,12 @@ fn allocatable(capacity: &List, settings: &Settings) -> List {
                     .keys()
                     .filter(|name| name.starts_with("hugepages-"));
                 let huge = huge.filter_map(|name| resources::whole(Some(capacity), name));
-                let spared = thresholds.memory.of(total).min(total) + huge.sum::<i64>();
-                amount.sub(&Amount::new(spared, Format::BinarySi));
+                let withheld = thresholds.memory.of(total).min(total) + huge.sum::<i64>();
+                amount.sub(&Amount::new(withheld, Format::BinarySi));
             }
             "ephemeral-storage" => {
-                let spared = thresholds.disk.of(total).min(total);
-                amount.sub(&Amount::new(spared, Format::BinarySi));
+                let withheld = thresholds.disk.of(total).min(total);
+                amount.sub(&Amount::new(withheld, Format::BinarySi));
             }
             _ => {}
         }
@@ -92,7 +92,7 @@ fn allocatable(capacity: &List, settings: &Settings) -> List {
         }
         (name.clone(), Quantity(amount.to_string()))
     };
-    capacity.iter().map(left).collect()
+    capacity.iter().map(subtract_reserved).collect()
 }
 
 fn kibibytes(bytes: i64) -> Quantity {
@@ -112,10 +112,10 @@ fn disk(path: &Path) -> Option<i64> {
 }
 
 fn huge_pages() -> List {
-    let folder = fs::read_dir("/sys/kernel/mm/hugepages")
+    let directory = fs::read_dir("/sys/kernel/mm/hugepages")
         .into_iter()
         .flatten();
-    let sizes = folder.flatten().filter_map(|entry| {
+    let sizes = directory.flatten().filter_map(|entry| {
         let name = entry.file_name().into_string().ok()?;
         let size: i64 = name
             .strip_prefix("hugepages-")?
@@ -126,9 +126,9 @@ fn huge_pages() -> List {
             .trim()
             .parse()
             .ok()?;
-        let short = Amount::new(size * 1024, Format::BinarySi).to_string();
+        let page_size = Amount::new(size * 1024, Format::BinarySi).to_string();
         let all = Amount::new(size * 1024 * count, Format::BinarySi).to_string();
-        Some((format!("hugepages-{short}"), Quantity(all)))
+        Some((format!("hugepages-{page_size}"), Quantity(all)))
     });
     sizes.collect()
 }

@@ -28,9 +28,9 @@ pub(crate) use registration::register;
 use runtime_health::RuntimeHealth;
 
 /// The maximum length of `status.images`, as in Kubernetes.
-const IMAGES: usize = 50;
+const MAX_IMAGES: usize = 50;
 /// The maximum number of names reported per image.
-const NAMES: usize = 5;
+const MAX_NAMES_PER_IMAGE: usize = 5;
 /// The status update interval while the node is not ready.
 const NOT_READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Well below the time after which a silent node counts as unreachable.
@@ -154,17 +154,17 @@ async fn sync_rest(shared: &Shared, api: &Api<Lenient<Node>>) -> Result<(), kube
 
 /// Whether two statuses are equal apart from their heartbeat times.
 fn is_same(one: &NodeStatus, other: &NodeStatus) -> bool {
-    let plain = |status: &NodeStatus| {
-        let mut plain = status.clone();
-        for condition in plain.conditions.iter_mut().flatten() {
+    let normalized = |status: &NodeStatus| {
+        let mut normalized = status.clone();
+        for condition in normalized.conditions.iter_mut().flatten() {
             condition.last_heartbeat_time = None;
         }
         // Other writers own these fields.
-        plain.volumes_attached = None;
-        plain.volumes_in_use = None;
-        plain
+        normalized.volumes_attached = None;
+        normalized.volumes_in_use = None;
+        normalized
     };
-    plain(one) == plain(other)
+    normalized(one) == normalized(other)
 }
 
 /// Builds the status patch. Addresses are merged by type, so removed ones must be named explicitly.
@@ -221,18 +221,18 @@ async fn status(shared: &Shared, stored: &NodeStatus, health: &mut RuntimeHealth
 async fn images(shared: &Shared) -> Option<Vec<ContainerImage>> {
     let mut request = tonic::Request::new(cri::ListImagesRequest::default());
     request.set_timeout(runtime_health::TIMEOUT);
-    let answer = shared.cri.images().list_images(request).await.ok()?;
-    let mut images = answer.into_inner().images;
+    let response = shared.cri.images().list_images(request).await.ok()?;
+    let mut images = response.into_inner().images;
     images.sort_by(|one, other| {
         other
             .size
             .cmp(&one.size)
             .then_with(|| one.id.cmp(&other.id))
     });
-    let images = images.into_iter().take(IMAGES).map(|image| {
+    let images = images.into_iter().take(MAX_IMAGES).map(|image| {
         let names = image.repo_digests.into_iter().chain(image.repo_tags);
         ContainerImage {
-            names: Some(names.take(NAMES).collect()),
+            names: Some(names.take(MAX_NAMES_PER_IMAGE).collect()),
             size_bytes: i64::try_from(image.size).ok(),
         }
     });

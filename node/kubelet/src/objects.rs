@@ -16,18 +16,21 @@ use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_objects::*;
+
 /// How long a pod waits for an object's watch to sync.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The watch-based cache of the referenced objects of one kind.
 pub struct Objects<K> {
     client: Client,
-    followed: Mutex<HashMap<Key, Weak<Followed<K>>>>,
+    watched: Mutex<HashMap<Key, Weak<Watched<K>>>>,
 }
 
 /// A watched object. The watch ends when the last handle is dropped.
 #[derive(Debug)]
-pub struct Followed<K> {
+pub struct Watched<K> {
     key: Key,
     store: Store<K>,
     /// Notified when the object changes.
@@ -35,7 +38,7 @@ pub struct Followed<K> {
     task: JoinHandle<()>,
 }
 
-impl<K> Drop for Followed<K> {
+impl<K> Drop for Watched<K> {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -51,37 +54,37 @@ where
     pub fn new(client: Client) -> Self {
         Self {
             client,
-            followed: Mutex::new(HashMap::new()),
+            watched: Mutex::new(HashMap::new()),
         }
     }
 
     /// Watches an object, and wakes `listener` when it changes.
-    pub fn follow(&self, namespace: &str, name: &str, listener: &Arc<Notify>) -> Arc<Followed<K>> {
+    pub fn watch(&self, namespace: &str, name: &str, listener: &Arc<Notify>) -> Arc<Watched<K>> {
         let key = Key {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
         };
-        let mut all = self.followed.lock();
-        all.retain(|_, followed| followed.strong_count() > 0);
+        let mut all = self.watched.lock();
+        all.retain(|_, watched| watched.strong_count() > 0);
         let known = all.get(&key).and_then(Weak::upgrade);
-        let followed = known.unwrap_or_else(|| {
-            let followed = Arc::new(self.start(key.clone()));
-            all.insert(key, Arc::downgrade(&followed));
-            followed
+        let watched = known.unwrap_or_else(|| {
+            let watched = Arc::new(self.start(key.clone()));
+            all.insert(key, Arc::downgrade(&watched));
+            watched
         });
-        followed.listeners.lock().push(Arc::downgrade(listener));
-        followed
+        watched.listeners.lock().push(Arc::downgrade(listener));
+        watched
     }
 
-    fn start(&self, key: Key) -> Followed<K> {
+    fn start(&self, key: Key) -> Watched<K> {
         let api = Api::namespaced(self.client.clone(), &key.namespace);
         let config = informer::config().fields(&format!("metadata.name={}", key.name));
-        Followed::start(api, config, key)
+        Watched::start(api, config, key)
     }
 }
 
 /// All objects of a cluster-scoped kind, watched only while a pod needs them.
-pub(crate) struct Collection<K>(Mutex<Weak<Followed<K>>>);
+pub(crate) struct Collection<K>(Mutex<Weak<Watched<K>>>);
 
 impl<K> Collection<K>
 where
@@ -91,24 +94,24 @@ where
         Self(Mutex::default())
     }
 
-    /// Follows the collection, and wakes `listener` when it changes.
-    pub(crate) fn follow(&self, client: &Client, listener: &Arc<Notify>) -> Arc<Followed<K>> {
+    /// Watches the collection, and wakes `listener` when it changes.
+    pub(crate) fn watch(&self, client: &Client, listener: &Arc<Notify>) -> Arc<Watched<K>> {
         let mut known = self.0.lock();
-        let followed = known.upgrade().unwrap_or_else(|| {
+        let watched = known.upgrade().unwrap_or_else(|| {
             let api = Api::all(client.clone());
-            Arc::new(Followed::start(
+            Arc::new(Watched::start(
                 api,
                 informer::config(),
                 Key::of(&ObjectMeta::default()),
             ))
         });
-        *known = Arc::downgrade(&followed);
-        followed.listeners.lock().push(Arc::downgrade(listener));
-        followed
+        *known = Arc::downgrade(&watched);
+        watched.listeners.lock().push(Arc::downgrade(listener));
+        watched
     }
 }
 
-impl<K> Followed<K>
+impl<K> Watched<K>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
 {
@@ -136,29 +139,29 @@ where
     }
 }
 
-impl<K> Followed<K> {
+impl<K> Watched<K> {
     /// The current object; `None` if it does not exist.
     ///
     /// # Errors
     ///
     /// If the initial sync times out.
-    pub async fn get(&self) -> Result<Option<Arc<K>>, Late> {
+    pub async fn get(&self) -> Result<Option<Arc<K>>, SyncTimeout> {
         Ok(self.synced().await?.get(&self.key))
     }
 
     /// All objects of a [`Collection`].
-    pub(crate) async fn all(&self) -> Result<Vec<Arc<K>>, Late> {
+    pub(crate) async fn all(&self) -> Result<Vec<Arc<K>>, SyncTimeout> {
         let all = self.synced().await?.all();
         Ok(all.into_iter().map(|(_, object)| object).collect())
     }
 
-    async fn synced(&self) -> Result<&Store<K>, Late> {
+    async fn synced(&self) -> Result<&Store<K>, SyncTimeout> {
         let synced = tokio::time::timeout(SYNC_TIMEOUT, self.store.synced()).await;
-        synced.map(|()| &self.store).map_err(|_| Late)
+        synced.map(|()| &self.store).map_err(|_| SyncTimeout)
     }
 }
 
 /// The object's watch did not sync in time.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 #[error("failed to sync cache: timed out waiting for the condition")]
-pub struct Late;
+pub struct SyncTimeout;

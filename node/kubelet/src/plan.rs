@@ -96,21 +96,21 @@ pub enum Cause {
 pub fn plan(
     pod: &Pod,
     observed: &RuntimePodStatus,
-    memory: &PodWorkerState,
+    state: &PodWorkerState,
     now: Timestamp,
 ) -> Plan {
-    let mut draft = Draft {
+    let mut planner = Planner {
         pod,
         observed,
-        memory,
+        state,
         now,
         plan: Plan::default(),
     };
     match needs_sandbox(pod, observed) {
-        Some(attempt) => draft.anew(attempt),
-        None => draft.go_on(),
+        Some(attempt) => planner.plan_new_sandbox(attempt),
+        None => planner.plan_containers(),
     }
-    draft.plan
+    planner.plan
 }
 
 /// The attempt number of the new sandbox, if the pod needs one.
@@ -133,17 +133,17 @@ pub fn needs_sandbox(pod: &Pod, observed: &RuntimePodStatus) -> Option<u32> {
 }
 
 /// A [`Plan`] under construction.
-struct Draft<'a> {
+struct Planner<'a> {
     pod: &'a Pod,
     observed: &'a RuntimePodStatus,
-    memory: &'a PodWorkerState,
+    state: &'a PodWorkerState,
     now: Timestamp,
     plan: Plan,
 }
 
-impl Draft<'_> {
+impl Planner<'_> {
     /// Restarts the pod in a new sandbox, unless it has run to completion.
-    fn anew(&mut self, attempt: u32) {
+    fn plan_new_sandbox(&mut self, attempt: u32) {
         let policy = restart::policy(self.pod);
         let any_restarts = policy != "Never"
             || (self.pod.regulars()).any(|one| one.container.restart_policy.is_some());
@@ -174,12 +174,12 @@ impl Draft<'_> {
         }
     }
 
-    fn go_on(&mut self) {
-        for found in &self.observed.containers {
-            if found.is_running() && found.is_superseded() {
+    fn plan_containers(&mut self) {
+        for instance in &self.observed.containers {
+            if instance.is_running() && instance.is_superseded() {
                 self.plan.steps.push(Step::Kill {
-                    id: found.status.id.clone(),
-                    name: found.name().to_owned(),
+                    id: instance.status.id.clone(),
+                    name: instance.name().to_owned(),
                     message: "Restarting all containers".to_owned(),
                     cause: Cause::Other,
                 });
@@ -200,10 +200,12 @@ impl Draft<'_> {
         for member in self.pod.regulars() {
             let latest = self.observed.latest(&member.container.name);
             match latest {
-                Some(found) if found.is_running() => match self.verdict(&member, found) {
-                    None => runs = true,
-                    Some(restarts) => starts |= restarts,
-                },
+                Some(instance) if instance.is_running() => {
+                    match self.kill_if_needed(&member, instance) {
+                        None => runs = true,
+                        Some(restarts) => starts |= restarts,
+                    }
+                }
                 _ if restart::is_due(self.pod, &member, self.observed) => {
                     starts = true;
                     self.start(&member);
@@ -221,59 +223,63 @@ impl Draft<'_> {
 
     /// Plans to kill a running container that is outdated or has failed a probe. Returns `None` if it keeps running,
     /// else whether it restarts.
-    fn verdict(&mut self, member: &Member<'_>, found: &RuntimeContainer) -> Option<bool> {
+    fn kill_if_needed(&mut self, member: &Member<'_>, instance: &RuntimeContainer) -> Option<bool> {
         let name = &member.container.name;
-        let what = match member.kind {
+        let subject = match member.kind {
             Kind::Sidecar => "Init container",
             _ => "Container",
         };
-        let verdicts = self.memory.verdicts(&found.status.id);
-        let again = restart::after_failure(&member.container, restart::policy(self.pod));
-        let (message, cause, again) = if has_changed(member, found) {
-            let message = format!("{what} {name} definition changed");
+        let verdicts = self.state.verdicts(&instance.status.id);
+        let should_restart = restart::after_failure(&member.container, restart::policy(self.pod));
+        let (message, cause, should_restart) = if has_changed(member, instance) {
+            let message = format!("{subject} {name} definition changed");
             (message, Cause::Other, true)
         } else if verdicts.liveness == Some(false) {
-            let message = format!("{what} {name} failed liveness probe");
-            (message, Cause::Liveness, again)
+            let message = format!("{subject} {name} failed liveness probe");
+            (message, Cause::Liveness, should_restart)
         } else if verdicts.startup == Some(false) {
-            let message = format!("{what} {name} failed startup probe");
-            (message, Cause::Startup, again)
+            let message = format!("{subject} {name} failed startup probe");
+            (message, Cause::Startup, should_restart)
         } else {
-            match self.resized(member, found) {
+            match self.resize_needs_restart(member, instance) {
                 None => return None,
                 Some(false) => {
                     self.plan.steps.push(Step::Resize {
-                        id: found.status.id.clone(),
+                        id: instance.status.id.clone(),
                         name: name.clone(),
                     });
                     return None;
                 }
                 Some(true) => {
-                    let message = format!("{what} {name} resize requires restart");
+                    let message = format!("{subject} {name} resize requires restart");
                     (message, Cause::Other, true)
                 }
             }
         };
-        let message = if again && member.kind == Kind::Regular {
+        let message = if should_restart && member.kind == Kind::Regular {
             format!("{message}, will be restarted")
         } else {
             message
         };
         // The sync after its exit decides whether it restarts at once or after a backoff.
         self.plan.steps.push(Step::Kill {
-            id: found.status.id.clone(),
+            id: instance.status.id.clone(),
             name: name.clone(),
             message,
             cause,
         });
-        Some(again)
+        Some(should_restart)
     }
 
     /// Whether resizing a container requires a restart; `None` if it needs no resize.
-    fn resized(&self, member: &Member<'_>, found: &RuntimeContainer) -> Option<bool> {
-        let id = &found.status.id;
-        let made = found.status.annotations.get(RESOURCES);
-        let has = self.memory.resized.get(id).or(made)?;
+    fn resize_needs_restart(
+        &self,
+        member: &Member<'_>,
+        instance: &RuntimeContainer,
+    ) -> Option<bool> {
+        let id = &instance.status.id;
+        let recorded = instance.status.annotations.get(RESOURCES);
+        let has = self.state.resized.get(id).or(recorded)?;
         let wanted = amounts_in(self.pod, member);
         if *has == wanted {
             return None;
@@ -300,7 +306,7 @@ impl Draft<'_> {
     fn start(&mut self, member: &Member<'_>) {
         let name = &member.container.name;
         let latest = self.observed.latest(name);
-        if let Some(unknown) = latest.filter(|found| is_unknown(found)) {
+        if let Some(unknown) = latest.filter(|instance| is_unknown(instance)) {
             self.plan.steps.push(Step::Kill {
                 id: unknown.status.id.clone(),
                 name: name.clone(),
@@ -315,33 +321,42 @@ impl Draft<'_> {
                 cause: Cause::Other,
             });
         }
-        let exits = self.observed.all(name).filter(|found| found.has_exited());
+        let exits = self
+            .observed
+            .all(name)
+            .filter(|instance| instance.has_exited());
         let mut exits = exits.map(RuntimeContainer::finished_at);
         let (mut after, before) = (exits.next(), exits.next());
         let key = back_off_key(member);
         // The time that a killed container has run counts towards its backoff.
         if let Some(killed) = after.filter(|_| latest.is_some_and(RuntimeContainer::was_killed))
-            && before.is_none_or(|it| self.memory.back_offs.waits(&key, it, killed).is_none())
+            && before.is_none_or(|it| self.state.back_offs.waits(&key, it, killed).is_none())
         {
             after = before;
         }
-        let waits = after.and_then(|after| self.memory.back_offs.waits(&key, after, self.now));
-        if let Some((pause, until)) = waits {
+        let waits = after.and_then(|after| self.state.back_offs.waits(&key, after, self.now));
+        if let Some((backoff, until)) = waits {
             let name = name.clone();
-            self.plan.steps.push(Step::Wait { name, pause });
+            self.plan.steps.push(Step::Wait {
+                name,
+                pause: backoff,
+            });
             let wake = self.plan.wake.map_or(until, |wake| wake.min(until));
             self.plan.wake = Some(wake);
             return;
         }
         self.plan.steps.push(Step::Start {
             name: name.clone(),
-            attempt: latest.map_or_else(|| self.recorded(name), |found| found.attempt() + 1),
+            attempt: latest.map_or_else(
+                || self.recorded_attempts(name),
+                |instance| instance.attempt() + 1,
+            ),
             after,
         });
     }
 
     /// How often a container has started according to the pod's status, for when the runtime has no instance of it.
-    fn recorded(&self, name: &str) -> u32 {
+    fn recorded_attempts(&self, name: &str) -> u32 {
         let status = self.pod.status();
         let lists = [
             &status.container_statuses,
@@ -422,20 +437,20 @@ pub(crate) fn amounts_in(pod: &Pod, member: &Member<'_>) -> String {
         numbers(of_pod.requests.as_ref()),
         numbers(of_pod.limits.as_ref()),
     );
-    let [cpu, memory] = [0, 1].map(|at| if limits[at] == 0 { pod_limits[at] } else { 0 });
+    let [cpu, state] = [0, 1].map(|at| if limits[at] == 0 { pod_limits[at] } else { 0 });
     let all = [pod_requests, pod_limits]
-        .map(|[cpu, memory]| format!("{cpu},{memory}"))
+        .map(|[cpu, state]| format!("{cpu},{state}"))
         .join(",");
-    format!("{own} inherited.cpu={cpu} inherited.memory={memory} pod={all}")
+    format!("{own} inherited.cpu={cpu} inherited.memory={state} pod={all}")
 }
 
-fn has_changed(member: &Member<'_>, found: &RuntimeContainer) -> bool {
-    let made = found.status.annotations.get(HASH);
-    made.is_some_and(|made| *made != hash(member))
+fn has_changed(member: &Member<'_>, instance: &RuntimeContainer) -> bool {
+    let recorded = instance.status.annotations.get(HASH);
+    recorded.is_some_and(|recorded| *recorded != hash(member))
 }
 
-fn is_unknown(found: &RuntimeContainer) -> bool {
-    found.status.state() == proto::cri::ContainerState::ContainerUnknown
+fn is_unknown(instance: &RuntimeContainer) -> bool {
+    instance.status.state() == proto::cri::ContainerState::ContainerUnknown
 }
 
 /// Whether any regular container of the pod has been created.

@@ -20,7 +20,7 @@ const RUNTIME: &str = "container runtime";
 
 /// Calls `wake` with the UID of each pod that has changed, for as long as it is polled. Does not relist while there are
 /// no pods.
-pub(crate) async fn follow(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -> bool) {
+pub(crate) async fn run(cri: &Cri, wake: impl Fn(&str), has_pods: impl Fn() -> bool) {
     const ACTION: &str = "watch container events";
     let failures = reconcile::FailureLog::default();
     loop {
@@ -80,7 +80,7 @@ async fn relist_every(
 async fn watch_events(cri: &Cri, wake: &impl Fn(&str)) -> Status {
     let request = cri::GetEventsRequest {};
     let mut events = match cri.runtime().get_container_events(request).await {
-        Ok(answer) => answer.into_inner(),
+        Ok(response) => response.into_inner(),
         Err(error) => return error,
     };
     // Containers may have exited while there was no stream.

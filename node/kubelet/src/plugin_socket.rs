@@ -1,4 +1,4 @@
-//! gRPC calls to a plugin's Unix socket, bounded in time and in the size of what comes back.
+//! gRPC calls to a plugin's Unix socket, with a timeout and a limit on the response size.
 
 use std::error::Error as _;
 use std::io;
@@ -23,9 +23,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 #[error("{message}")]
 pub(crate) struct CallError {
     pub(crate) code: Code,
-    /// Whether the plugin has refused the request, as opposed to possibly still carrying it out.
+    /// Whether the plugin has rejected the request, as opposed to possibly still executing it.
     pub(crate) is_final: bool,
-    /// In the words of gRPC for Go, which is what users search for.
+    /// In grpc-go's format, which users search for.
     pub(crate) message: String,
 }
 

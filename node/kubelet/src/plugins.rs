@@ -49,7 +49,7 @@ pub(crate) async fn watch(shared: &Arc<Shared>) {
             let path = socket.path.clone();
             known.entry(socket).or_insert_with(|| {
                 let removed = CancellationToken::new();
-                tasks.spawn(follow(shared.clone(), path, removed.clone()));
+                tasks.spawn(keep_registered(shared.clone(), path, removed.clone()));
                 removed.drop_guard()
             });
         }
@@ -59,7 +59,7 @@ pub(crate) async fn watch(shared: &Arc<Shared>) {
 }
 
 /// Keeps the plugin of one socket registered until the socket is `removed`.
-async fn follow(shared: Arc<Shared>, path: PathBuf, removed: CancellationToken) {
+async fn keep_registered(shared: Arc<Shared>, path: PathBuf, removed: CancellationToken) {
     const ACTION: &str = "register the plugin";
     let mut driver = None;
     let registering = async {

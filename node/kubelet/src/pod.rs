@@ -152,7 +152,7 @@ impl PodExt for Pod {
         let all = self.spec().ephemeral_containers.as_deref();
         all.unwrap_or_default().iter().map(|container| Member {
             kind: Kind::Ephemeral,
-            container: Cow::Owned(plain(container)),
+            container: Cow::Owned(as_container(container)),
             target: container
                 .target_container_name
                 .as_deref()
@@ -184,7 +184,7 @@ pub(crate) fn is_critical(pod: &Pod) -> bool {
 }
 
 /// Converts an ephemeral container to a `Container`, whose fields it shares.
-fn plain(container: &EphemeralContainer) -> Container {
+fn as_container(container: &EphemeralContainer) -> Container {
     let EphemeralContainer {
         args,
         command,

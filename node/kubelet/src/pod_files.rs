@@ -73,7 +73,7 @@ impl Size {
         Self { bytes, inodes }
     }
 
-    /// Nothing for a directory that does not exist, and the maximum for one that is too deep to measure.
+    /// Zero for a directory that does not exist, and the maximum for one that is too deep to measure.
     pub(crate) fn of(directory: &Path) -> io::Result<Self> {
         match beneath::usage(directory) {
             Ok(usage) => Ok(Self::new(usage.bytes, usage.inodes)),

@@ -44,32 +44,33 @@ impl Free {
     /// Measures this machine; `root` is a directory on the node's file system (`nodefs`).
     #[must_use]
     pub fn detect(root: &Path) -> Self {
-        let [disk, files] = file_system(root).unwrap_or_default();
+        let [disk, inodes] = file_system(root).unwrap_or_default();
         Self {
             memory: available_memory(),
             disk,
-            files,
+            files: inodes,
             processes: pids(),
         }
     }
 
     /// The resources that are below their thresholds.
     #[must_use]
-    pub fn short(&self, least: &Thresholds) -> Vec<Kind> {
+    pub fn below_thresholds(&self, threshold: &Thresholds) -> Vec<Kind> {
         // Some file systems report no inode count.
-        let below =
-            |(free, all): (i64, i64), least: ThresholdValue| all > 0 && free < least.of(all);
-        let mut short = Vec::new();
-        if self.memory < least.memory.of(crate::machine::memory()) {
-            short.push(Kind::Memory);
+        let below = |(free, all): (i64, i64), threshold: ThresholdValue| {
+            all > 0 && free < threshold.of(all)
+        };
+        let mut exceeded = Vec::new();
+        if self.memory < threshold.memory.of(crate::machine::memory()) {
+            exceeded.push(Kind::Memory);
         }
-        if below(self.disk, least.disk) || below(self.files, least.files) {
-            short.push(Kind::Disk);
+        if below(self.disk, threshold.disk) || below(self.files, threshold.files) {
+            exceeded.push(Kind::Disk);
         }
-        if below(self.processes, least.processes) {
-            short.push(Kind::Processes);
+        if below(self.processes, threshold.processes) {
+            exceeded.push(Kind::Processes);
         }
-        short
+        exceeded
     }
 }
 
@@ -99,12 +100,12 @@ impl Pressures {
     }
 
     /// Records the resources that are below their thresholds now.
-    pub fn note(&self, short: &[Kind], now: Timestamp) {
+    pub fn record(&self, exceeded: &[Kind], now: Timestamp) {
         let before = self.conditions();
         let is_recent = |at| now.duration_since(at).unsigned_abs() < self.transition_period;
         let mut seen = self.seen.lock();
-        seen.retain(|(kind, at)| !short.contains(kind) && is_recent(*at));
-        seen.extend(short.iter().map(|kind| (*kind, now)));
+        seen.retain(|(kind, at)| !exceeded.contains(kind) && is_recent(*at));
+        seen.extend(exceeded.iter().map(|kind| (*kind, now)));
         drop(seen);
         if self.conditions() != before {
             self.changed.notify_one();

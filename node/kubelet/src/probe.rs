@@ -3,17 +3,17 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/kubelet/prober`.
 
+mod counter;
 pub(crate) mod metrics;
-mod tally;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use counter::ResultCounter;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, ExecAction, Pod, Probe};
 use reconcile::events::EventType;
-use tally::ResultCounter;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
@@ -25,7 +25,7 @@ use crate::events::Recorder;
 use crate::expand::expand;
 use crate::observed::{RuntimeContainer, RuntimePodStatus, time};
 use crate::pod::{Kind, Member, PodExt};
-use crate::worker_state::Verdicts;
+use crate::worker_state::ProbeResults;
 
 /// The type of a probe. Its `Debug` output appears in event messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ enum ProbeError {
 }
 
 /// Probe results by container ID.
-type Results = BTreeMap<String, Verdicts>;
+type Results = BTreeMap<String, ProbeResults>;
 
 /// The probes of a pod.
 #[derive(Debug)]
@@ -96,21 +96,21 @@ impl Probes {
         self.verdicts.subscribe()
     }
 
-    /// Ends the startup and liveness probes of a terminating pod. Its readiness probes go on.
+    /// Stops the startup and liveness probes of a terminating pod. Its readiness probes continue.
     pub(crate) fn terminate(&self) {
         self.terminating.cancel();
     }
 
     /// Starts the probes of running containers, and stops the others.
-    pub(crate) fn follow(&mut self, pod: &Arc<Pod>, observed: &RuntimePodStatus, ip: &str) {
+    pub(crate) fn sync(&mut self, pod: &Arc<Pod>, observed: &RuntimePodStatus, ip: &str) {
         let running = observed.containers.iter().filter(|one| one.is_running());
         let ids: BTreeSet<&str> = running.clone().map(|one| one.status.id.as_str()).collect();
         self.tasks.retain(|id, task| {
-            let stays = ids.contains(id.as_str());
-            if !stays {
+            let is_kept = ids.contains(id.as_str());
+            if !is_kept {
                 task.abort();
             }
-            stays
+            is_kept
         });
         self.verdicts.send_if_modified(|all| {
             all.retain(|id, _| ids.contains(id.as_str()));
@@ -128,10 +128,10 @@ impl Probes {
             if !is_probed || member.kind == Kind::Init || self.tasks.contains_key(id) {
                 continue;
             }
-            let before = earlier(pod, id);
+            let before = initial_results(pod, id);
             self.verdicts
                 .send_modify(|all| _ = all.insert(id.clone(), before));
-            let round = Round {
+            let prober = ContainerProber {
                 cri: self.cri.clone(),
                 events: self.events.clone(),
                 verdicts: self.verdicts.clone(),
@@ -144,7 +144,7 @@ impl Probes {
                 ip: ip.to_owned(),
                 started: started(found),
             };
-            let task = tokio::spawn(round.run(before.startup == Some(true)));
+            let task = tokio::spawn(prober.run(before.startup == Some(true)));
             self.tasks.insert(id.clone(), task.abort_handle());
         }
     }
@@ -155,7 +155,7 @@ fn started(found: &RuntimeContainer) -> Timestamp {
 }
 
 /// The results implied by the pod's stored status, so that a kubelet restart makes no container unready.
-fn earlier(pod: &Pod, id: &str) -> Verdicts {
+fn initial_results(pod: &Pod, id: &str) -> ProbeResults {
     let status = pod.status();
     let lists = [&status.container_statuses, &status.init_container_statuses];
     let mut all = lists.into_iter().flatten().flatten();
@@ -164,17 +164,17 @@ fn earlier(pod: &Pod, id: &str) -> Verdicts {
         known.is_some_and(|known| known.ends_with(id))
     };
     match all.find(is_same) {
-        Some(status) => Verdicts {
+        Some(status) => ProbeResults {
             startup: (status.started == Some(true)).then_some(true),
             liveness: None,
             readiness: status.ready.then_some(true),
         },
-        None => Verdicts::default(),
+        None => ProbeResults::default(),
     }
 }
 
 /// The probes of one container instance.
-struct Round {
+struct ContainerProber {
     cri: Cri,
     events: Recorder,
     verdicts: watch::Sender<Results>,
@@ -188,7 +188,7 @@ struct Round {
     started: Timestamp,
 }
 
-impl Round {
+impl ContainerProber {
     async fn run(self, is_up: bool) {
         let Some(member) = self.pod.member(&self.name) else {
             return;
@@ -225,7 +225,7 @@ impl Round {
         let period = seconds(probe.period_seconds, 10).max(Duration::from_secs(1));
         let mut ticks = tokio::time::interval(period);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut tally = ResultCounter::default();
+        let mut counter = ResultCounter::default();
         loop {
             ticks.tick().await;
             if probe_kind != ProbeKind::Readiness && self.terminating.is_cancelled() {
@@ -257,29 +257,29 @@ impl Round {
             if !outcome.good {
                 warn(format!("{probe_kind:?} probe failed: {}", outcome.text));
             }
-            let Some(verdict) = tally.count(outcome.good, probe) else {
+            let Some(result) = counter.count(outcome.good, probe) else {
                 continue;
             };
-            self.settle(probe_kind, verdict);
+            self.record_result(probe_kind, result);
             match probe_kind {
-                ProbeKind::Startup => return verdict,
-                ProbeKind::Liveness if !verdict => return false,
+                ProbeKind::Startup => return result,
+                ProbeKind::Liveness if !result => return false,
                 ProbeKind::Liveness | ProbeKind::Readiness => {}
             }
         }
     }
 
-    fn settle(&self, probe_kind: ProbeKind, verdict: bool) {
+    fn record_result(&self, probe_kind: ProbeKind, result: bool) {
         let has_changed = self.verdicts.send_if_modified(|all| {
             let Some(verdicts) = all.get_mut(&self.id) else {
                 return false;
             };
-            let place = match probe_kind {
+            let slot = match probe_kind {
                 ProbeKind::Startup => &mut verdicts.startup,
                 ProbeKind::Liveness => &mut verdicts.liveness,
                 ProbeKind::Readiness => &mut verdicts.readiness,
             };
-            place.replace(verdict) != Some(verdict)
+            slot.replace(result) != Some(result)
         });
         if has_changed {
             self.wake.notify_one();
@@ -292,16 +292,16 @@ impl Round {
         probe: &Probe,
         kind: ProbeKind,
     ) -> Result<Outcome, ProbeError> {
-        let limit = probe.timeout_seconds.and_then(|it| u64::try_from(it).ok());
-        let limit = Duration::from_secs(limit.unwrap_or(1).max(1));
+        let timeout = probe.timeout_seconds.and_then(|it| u64::try_from(it).ok());
+        let timeout = Duration::from_secs(timeout.unwrap_or(1).max(1));
         if let Some(exec) = &probe.exec {
             let command = command(member, exec)?;
-            return Ok(action::try_exec(&self.cri, &self.id, &command, limit).await?);
+            return Ok(action::try_exec(&self.cri, &self.id, &command, timeout).await?);
         }
         if let Some(get) = &probe.http_get {
             let port = action::port(&get.port, member).ok_or(ProbeError::Port)?;
             let host = action::host(get, &self.ip);
-            let (outcome, warning) = action::http_probe(get, host, port, limit).await;
+            let (outcome, warning) = action::http_probe(get, host, port, timeout).await;
             if let Some(warning) = warning {
                 let text = format!("{kind:?} probe warning: {warning}");
                 let (pod, level) = (&self.pod, EventType::Warning);
@@ -313,12 +313,12 @@ impl Round {
         if let Some(tcp) = &probe.tcp_socket {
             let host = tcp.host.as_deref().filter(|host| !host.is_empty());
             let port = action::port(&tcp.port, member).ok_or(ProbeError::Port)?;
-            return Ok(action::tcp(host.unwrap_or(&self.ip), port, limit).await);
+            return Ok(action::tcp(host.unwrap_or(&self.ip), port, timeout).await);
         }
         if let Some(grpc) = &probe.grpc {
             let service = grpc.service.as_deref().unwrap_or_default();
             let port = u16::try_from(grpc.port).unwrap_or(0);
-            return Ok(action::grpc(&self.ip, port, service, limit).await);
+            return Ok(action::grpc(&self.ip, port, service, timeout).await);
         }
         Err(ProbeError::Handler)
     }

@@ -21,10 +21,10 @@ pub struct Values {
 pub fn config_maps(pod: &Pod) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for member in pod.members() {
-        let whole = member.container.env_from.iter().flatten();
-        names.extend(whole.filter_map(|from| Some(from.config_map_ref.as_ref()?.name.clone())));
-        let single = member.container.env.iter().flatten();
-        names.extend(single.filter_map(|variable| {
+        let env_from = member.container.env_from.iter().flatten();
+        names.extend(env_from.filter_map(|from| Some(from.config_map_ref.as_ref()?.name.clone())));
+        let value_from = member.container.env.iter().flatten();
+        names.extend(value_from.filter_map(|variable| {
             let source = variable.value_from.as_ref()?;
             Some(source.config_map_key_ref.as_ref()?.name.clone())
         }));
@@ -45,10 +45,10 @@ pub fn config_maps(pod: &Pod) -> BTreeSet<String> {
 pub fn secrets(pod: &Pod) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for member in pod.members() {
-        let whole = member.container.env_from.iter().flatten();
-        names.extend(whole.filter_map(|from| Some(from.secret_ref.as_ref()?.name.clone())));
-        let single = member.container.env.iter().flatten();
-        names.extend(single.filter_map(|variable| {
+        let env_from = member.container.env_from.iter().flatten();
+        names.extend(env_from.filter_map(|from| Some(from.secret_ref.as_ref()?.name.clone())));
+        let value_from = member.container.env.iter().flatten();
+        names.extend(value_from.filter_map(|variable| {
             let source = variable.value_from.as_ref()?;
             Some(source.secret_key_ref.as_ref()?.name.clone())
         }));

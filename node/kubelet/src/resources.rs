@@ -19,9 +19,9 @@ use crate::pod::{Kind, PodExt};
 /// The CFS period, in microseconds.
 const PERIOD: i64 = 100_000;
 /// The minimum CFS quota, in microseconds.
-const LEAST_QUOTA: i64 = 1000;
+const MIN_QUOTA: i64 = 1000;
 /// The minimum CPU shares.
-const LEAST_SHARES: i64 = 2;
+const MIN_SHARES: i64 = 2;
 
 /// Resources by name.
 pub type List = BTreeMap<String, Quantity>;
@@ -66,18 +66,18 @@ pub fn class(pod: &Pod) -> Class {
     } else {
         own
     };
-    let mut asks = false;
+    let mut has_resources = false;
     let mut guaranteed = true;
     for resources in &all {
         for name in ["cpu", "memory"] {
             let request = milli(resources.requests.as_ref(), name);
             let limit = milli(resources.limits.as_ref(), name);
-            asks |= request.is_some() || limit.is_some();
+            has_resources |= request.is_some() || limit.is_some();
             guaranteed &=
                 limit.is_some() && request.unwrap_or(limit.unwrap_or(0)) == limit.unwrap_or(0);
         }
     }
-    match (asks, guaranteed) {
+    match (has_resources, guaranteed) {
         (false, _) => Class::BestEffort,
         (true, true) => Class::Guaranteed,
         (true, false) => Class::Burstable,
@@ -105,13 +105,13 @@ fn amount(list: Option<&List>, name: &str) -> Option<Amount> {
 /// Converts millicores to CPU shares.
 #[must_use]
 pub fn shares(milli: i64) -> i64 {
-    (milli.saturating_mul(1024) / 1000).clamp(LEAST_SHARES, 262_144)
+    (milli.saturating_mul(1024) / 1000).clamp(MIN_SHARES, 262_144)
 }
 
 /// Converts millicores to a CFS quota per [`PERIOD`].
 #[must_use]
 pub fn quota(milli: i64) -> i64 {
-    (milli.saturating_mul(PERIOD) / 1000).max(LEAST_QUOTA)
+    (milli.saturating_mul(PERIOD) / 1000).max(MIN_QUOTA)
 }
 
 /// A container's CRI resources. `capacity` is the node's memory in bytes.
@@ -151,16 +151,16 @@ fn oom_score_adj(pod: &Pod, container: &Container, capacity: i64) -> i64 {
         Class::Guaranteed => -997,
         Class::BestEffort => 1000,
         Class::Burstable => {
-            let part =
+            let fraction =
                 i128::from(protected_memory(pod, container)) * 1000 / i128::from(capacity.max(1));
-            let part = i64::try_from(part).unwrap_or(1000);
-            (1000 - part).clamp(3, 999)
+            let fraction = i64::try_from(fraction).unwrap_or(1000);
+            (1000 - fraction).clamp(3, 999)
         }
     }
 }
 
-/// The memory request by which a container is spared. Containers share what only the pod requests, and a sidecar is not
-/// killed before all the containers that it serves.
+/// The memory request that determines a container's OOM score. Containers share the pod-level remainder, and a sidecar
+/// is not killed before all the containers that it serves.
 fn protected_memory(pod: &Pod, container: &Container) -> i64 {
     let request = |of: Option<&ResourceRequirements>| {
         whole(of.and_then(|it| it.requests.as_ref()), "memory").unwrap_or(0)

@@ -20,7 +20,7 @@ use crate::sandbox;
 use crate::shared::Shared;
 
 /// Rotates container logs for as long as it is polled.
-pub(crate) async fn follow(shared: &Shared) {
+pub(crate) async fn run(shared: &Shared) {
     let policy = &shared.tuning.log_rotation;
     let max_size = u64::try_from(policy.max_size).unwrap_or(u64::MAX).max(1);
     loop {
@@ -32,8 +32,8 @@ pub(crate) async fn follow(shared: &Shared) {
                 .warn("remove stale log links", &shared.settings.node_name, error);
         }
         for pod in shared.table.all() {
-            let folder = sandbox::log_directory(&shared.settings.pod_logs_dir, &pod);
-            for (id, file) in running(&pod, &folder) {
+            let directory = sandbox::log_directory(&shared.settings.pod_logs_dir, &pod);
+            for (id, file) in running(&pod, &directory) {
                 if fs::metadata(&file).is_ok_and(|file| file.len() >= max_size)
                     && let Err(error) = rotate(shared, id, &file).await
                 {
@@ -45,7 +45,7 @@ pub(crate) async fn follow(shared: &Shared) {
 }
 
 /// The IDs and log files of the running containers.
-fn running(pod: &Pod, folder: &Path) -> Vec<(String, PathBuf)> {
+fn running(pod: &Pod, directory: &Path) -> Vec<(String, PathBuf)> {
     let status = pod.status();
     let lists = [
         &status.init_container_statuses,
@@ -61,7 +61,7 @@ fn running(pod: &Pod, folder: &Path) -> Vec<(String, PathBuf)> {
         .filter_map(|status| {
             let (_, id) = status.container_id.as_deref()?.split_once("://")?;
             let file = format!("{}.log", status.restart_count);
-            Some((id.to_owned(), folder.join(&status.name).join(file)))
+            Some((id.to_owned(), directory.join(&status.name).join(file)))
         })
         .collect()
 }
@@ -69,7 +69,8 @@ fn running(pod: &Pod, folder: &Path) -> Vec<(String, PathBuf)> {
 async fn rotate(shared: &Shared, id: String, file: &Path) -> io::Result<()> {
     let (current, max_files) = (file.to_owned(), shared.tuning.log_rotation.max_files);
     let old =
-        containment::blocking(move || set_aside(&current, max_files, Timestamp::now())).await??;
+        containment::blocking(move || rename_with_timestamp(&current, max_files, Timestamp::now()))
+            .await??;
     let request = ReopenContainerLogRequest { container_id: id };
     let opened = shared.cri.runtime().reopen_container_log(request).await;
     if let Err(error) = opened {
@@ -81,10 +82,10 @@ async fn rotate(shared: &Shared, id: String, file: &Path) -> io::Result<()> {
 }
 
 /// Renames a log with a timestamp suffix, and removes the oldest rotated files.
-fn set_aside(file: &Path, max_files: usize, now: Timestamp) -> io::Result<PathBuf> {
+fn rename_with_timestamp(file: &Path, max_files: usize, now: Timestamp) -> io::Result<PathBuf> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
-    let folder = file.parent().unwrap_or(file);
-    let mut old: Vec<PathBuf> = fs::read_dir(folder)?
+    let directory = file.parent().unwrap_or(file);
+    let mut old: Vec<PathBuf> = fs::read_dir(directory)?
         .flatten()
         .filter(|entry| {
             let other = entry.file_name();
@@ -100,7 +101,7 @@ fn set_aside(file: &Path, max_files: usize, now: Timestamp) -> io::Result<PathBu
         fs::remove_file(file)?;
     }
     let time = now.strftime("%Y%m%d-%H%M%S");
-    let aside = folder.join(format!("{name}.{time}"));
-    fs::rename(file, &aside)?;
-    Ok(aside)
+    let rotated = directory.join(format!("{name}.{time}"));
+    fs::rename(file, &rotated)?;
+    Ok(rotated)
 }

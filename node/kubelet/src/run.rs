@@ -158,18 +158,18 @@ fn start(options: &Options, mut warnings: Warnings) -> Result<(), Failure> {
     if options.cert_dir.is_some() && settings.certificate.is_none() {
         let addresses = settings.node_ips.iter().map(ToString::to_string);
         let names: Vec<String> = addresses.chain([settings.node_name.clone()]).collect();
-        let made = tls::self_signed::in_directory(&sources.cert_dir, &names, 1);
-        let made = made.map_err(|error| format!("--cert-dir: {error}"))?;
-        settings.certificate = Some((made.cert, made.key));
+        let generated = tls::self_signed::in_directory(&sources.cert_dir, &names, 1);
+        let generated = generated.map_err(|error| format!("--cert-dir: {error}"))?;
+        settings.certificate = Some((generated.cert, generated.key));
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK)
         .enable_all()
         .build()?;
-    let ended = runtime.block_on(wait_for_signal(config, sources));
+    let result = runtime.block_on(wait_for_signal(config, sources));
     // Do not wait for blocking tasks such as DNS lookups: their results are no longer needed.
     runtime.shutdown_background();
-    ended
+    result
 }
 
 async fn wait_for_signal(config: Config, sources: Sources) -> Result<(), Failure> {
@@ -185,7 +185,7 @@ async fn wait_for_signal(config: Config, sources: Sources) -> Result<(), Failure
     );
     tokio::pin!(serving);
     tokio::select! {
-        ended = &mut serving => return Ok(ended?),
+        result = &mut serving => return Ok(result?),
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
     }

@@ -123,12 +123,12 @@ pub fn of_container(
     let thermal = THERMAL.iter().map(String::as_str);
     let masked: Vec<&str> = MASKED.into_iter().chain(thermal).collect();
     let paths = |paths: &[&str]| {
-        let shown = paths.iter().filter(|_| !unmasked);
-        shown.map(|path| (*path).to_owned()).collect()
+        let applicable = paths.iter().filter(|_| !unmasked);
+        applicable.map(|path| (*path).to_owned()).collect()
     };
     let seccomp = own.seccomp_profile.as_ref();
     let seccomp = seccomp.or(context.seccomp_profile.as_ref());
-    let unsaid = match filtered && !is_privileged {
+    let default_profile = match filtered && !is_privileged {
         true => ProfileType::RuntimeDefault,
         false => ProfileType::Unconfined,
     };
@@ -161,8 +161,8 @@ pub fn of_container(
         no_new_privs: own.allow_privilege_escalation == Some(false),
         masked_paths: paths(&masked),
         readonly_paths: paths(&READ_ONLY),
-        seccomp: Some(seccomp.map_or_else(|| profile(unsaid), secured)),
-        apparmor: apparmor.as_ref().map(confined),
+        seccomp: Some(seccomp.map_or_else(|| profile(default_profile), seccomp_profile)),
+        apparmor: apparmor.as_ref().map(apparmor_profile),
         ..cri::LinuxContainerSecurityContext::default()
     }
 }
@@ -182,25 +182,25 @@ pub fn check_user(pod: &Pod, member: &Member<'_>, image: &ImageUser) -> Result<(
     if own.run_as_non_root.or(context.run_as_non_root) != Some(true) {
         return Ok(());
     }
-    let place = format!(
+    let location = format!(
         "(pod: {:?}, container: {})",
         pod.full_name(),
         member.container.name
     );
     let message = match (own.run_as_user.or(context.run_as_user), image.uid) {
-        (Some(0), _) => format!("container's runAsUser breaks non-root policy {place}"),
+        (Some(0), _) => format!("container's runAsUser breaks non-root policy {location}"),
         // A runtime may truncate such a number to 0, or take it as "leave unchanged".
         (Some(uid), _) | (None, Some(uid)) if !(0..=i64::from(i32::MAX)).contains(&uid) => format!(
-            "container has runAsNonRoot and an invalid user ID ({uid}), which must be between 1 and {} {place}",
+            "container has runAsNonRoot and an invalid user ID ({uid}), which must be between 1 and {} {location}",
             i32::MAX
         ),
         (Some(_), _) => return Ok(()),
         (None, None) if !image.name.is_empty() => format!(
-            "container has runAsNonRoot and image has non-numeric user ({}), cannot verify user is non-root {place}",
+            "container has runAsNonRoot and image has non-numeric user ({}), cannot verify user is non-root {location}",
             image.name
         ),
         (None, Some(0) | None) => {
-            format!("container has runAsNonRoot and image will run as root {place}")
+            format!("container has runAsNonRoot and image will run as root {location}")
         }
         (None, Some(_)) => return Ok(()),
     };
@@ -242,7 +242,7 @@ fn profile(kind: ProfileType) -> cri::SecurityProfile {
 /// The directory of `Localhost` seccomp profiles.
 const PROFILES: &str = "/var/lib/kubelet/seccomp";
 
-fn secured(own: &SeccompProfile) -> cri::SecurityProfile {
+fn seccomp_profile(own: &SeccompProfile) -> cri::SecurityProfile {
     match own.type_.as_str() {
         "RuntimeDefault" => profile(ProfileType::RuntimeDefault),
         "Localhost" => {
@@ -270,7 +270,7 @@ fn annotated_apparmor(pod: &Pod, container: &str) -> Option<AppArmorProfile> {
     })
 }
 
-fn confined(own: &AppArmorProfile) -> cri::SecurityProfile {
+fn apparmor_profile(own: &AppArmorProfile) -> cri::SecurityProfile {
     match own.type_.as_str() {
         "RuntimeDefault" => profile(ProfileType::RuntimeDefault),
         "Localhost" => cri::SecurityProfile {

@@ -1,6 +1,6 @@
 //! Kubelet startup: connects to the runtime, then runs the informers, pod workers, background loops and HTTP server.
 
-mod front;
+mod listeners;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -145,15 +145,15 @@ async fn run(
     hooks: Arc<dyn Hooks>,
 ) -> Result<(), Error> {
     let settings = &mut config.settings;
-    for folder in [
+    for directory in [
         settings.root_dir.join("pods"),
         // Drivers' manifests require these two.
         settings.root_dir.join("plugins"),
         settings.root_dir.join(plugins::REGISTRY),
         settings.pod_logs_dir.clone(),
     ] {
-        std::fs::create_dir_all(&folder).map_err(|source| Error::Folder {
-            path: folder.display().to_string(),
+        std::fs::create_dir_all(&directory).map_err(|source| Error::Folder {
+            path: directory.display().to_string(),
             source,
         })?;
     }
@@ -164,7 +164,7 @@ async fn run(
         path: pods.display().to_string(),
         source,
     })?;
-    let listeners = front::open(settings).await?;
+    let listeners = listeners::open(settings).await?;
     let endpoint = &settings.runtime_endpoint;
     let cri = Cri::new(endpoint).map_err(|source| Error::Endpoint {
         endpoint: endpoint.clone(),
@@ -189,7 +189,7 @@ async fn run(
     let stop = CancellationToken::new();
     let _guard = stop.clone().drop_guard();
     let serving = async {
-        if let Err(error) = front::serve(&shared, listeners, hardening, cert_dir, stop).await {
+        if let Err(error) = listeners::serve(&shared, listeners, hardening, cert_dir, stop).await {
             tracing::error!(%error, "failed to start kubelet server: logs and exec are unavailable");
         }
         std::future::pending().await
@@ -198,24 +198,24 @@ async fn run(
     let node_and_pods = async {
         tokio::select! {
             biased;
-            () = follow_node(&shared, nodes.clone()) => {}
-            () = follow_pods(&shared, &workers, pods.clone(), &mirrors) => {}
+            () = watch_node(&shared, nodes.clone()) => {}
+            () = watch_pods(&shared, &workers, pods.clone(), &mirrors) => {}
         }
     };
     tokio::select! {
         () = serving => {}
         () = registered => {}
-        () = follow_shutdown(&workers, shutdown) => {}
-        () = follow_services(&shared) => {}
+        () = watch_shutdown(&workers, shutdown) => {}
+        () = watch_services(&shared) => {}
         () = node_and_pods => {}
-        () = static_pods::follow(&shared, &workers, &nodes, &pods, &mirrors) => {}
+        () = static_pods::run(&shared, &workers, &nodes, &pods, &mirrors) => {}
         () = status_manager::run(shared.client.clone(), &shared.table, &shared.reports) => {}
-        () = evict::follow(&shared, &workers) => {}
-        () = follow_device_plugins(&shared) => {}
+        () = evict::run(&shared, &workers) => {}
+        () = serve_device_plugins(&shared) => {}
         () = plugins::watch(&shared) => {}
         () = csi::run(&shared) => {}
-        () = rotate::follow(&shared) => {}
-        () = pleg::follow(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}
+        () = rotate::run(&shared) => {}
+        () = pleg::run(&shared.cri, |uid| workers.wake(uid), || !workers.is_empty()) => {}
     }
     Ok(())
 }
@@ -279,36 +279,36 @@ fn share(
 }
 
 /// Watches this Node, and passes its pod CIDR to the runtime.
-async fn follow_node(shared: &Shared, store: Store<Node>) {
+async fn watch_node(shared: &Shared, store: Store<Node>) {
     let api: Api<Node> = Api::all(shared.client.clone());
     let field = format!("metadata.name={}", shared.settings.node_name);
     let cidr = tokio::sync::watch::Sender::new(shared.settings.pod_cidr.clone());
-    let tell = |change: Change<Node>| {
+    let on_change = |change: Change<Node>| {
         if let Change::Applied(_, node) = change {
-            let given = node.spec.as_ref().and_then(|spec| spec.pod_cidr.clone());
-            let given = given.filter(|given| !given.is_empty());
-            if let Some(given) = given {
+            let assigned = node.spec.as_ref().and_then(|spec| spec.pod_cidr.clone());
+            let assigned = assigned.filter(|assigned| !assigned.is_empty());
+            if let Some(assigned) = assigned {
                 cidr.send_if_modified(|known| {
-                    let is_new = *known != given;
-                    *known = given;
+                    let is_new = *known != assigned;
+                    *known = assigned;
                     is_new
                 });
             }
         }
     };
-    let following = informer::follow(
+    let watching = informer::follow(
         api,
         informer::config().fields(&field),
         store,
         |node| node,
-        tell,
+        on_change,
     );
-    let telling = async {
-        let mut given = cidr.subscribe();
-        given.mark_changed();
+    let updating_runtime = async {
+        let mut assigned = cidr.subscribe();
+        assigned.mark_changed();
         let mut backoff = Backoff::default();
-        while given.changed().await.is_ok() {
-            let pod_cidr = given.borrow_and_update().clone();
+        while assigned.changed().await.is_ok() {
+            let pod_cidr = assigned.borrow_and_update().clone();
             if pod_cidr.is_empty() {
                 continue;
             }
@@ -317,23 +317,23 @@ async fn follow_node(shared: &Shared, store: Store<Node>) {
                     network_config: Some(proto::cri::NetworkConfig { pod_cidr }),
                 }),
             };
-            let answer = shared.cri.runtime().update_runtime_config(request).await;
-            if let Err(error) = answer {
+            let response = shared.cri.runtime().update_runtime_config(request).await;
+            if let Err(error) = response {
                 let node = &shared.settings.node_name;
                 shared
                     .failures
                     .warn("pass the pod CIDR to the runtime", node, &error);
                 if error.code() != tonic::Code::Unimplemented {
                     tokio::time::sleep(backoff.next_delay()).await;
-                    given.mark_changed();
+                    assigned.mark_changed();
                 }
             }
         }
     };
-    tokio::join!(following, telling);
+    tokio::join!(watching, updating_runtime);
 }
 
-async fn follow_shutdown(workers: &Workers, mut shutdown: watch::Receiver<Option<Duration>>) {
+async fn watch_shutdown(workers: &Workers, mut shutdown: watch::Receiver<Option<Duration>>) {
     let limit = shutdown
         .wait_for(Option::is_some)
         .await
@@ -346,7 +346,7 @@ async fn follow_shutdown(workers: &Workers, mut shutdown: watch::Receiver<Option
     std::future::pending().await
 }
 
-async fn follow_device_plugins(shared: &Shared) {
+async fn serve_device_plugins(shared: &Shared) {
     let (events, node) = (shared.events.clone(), shared.settings.node_name.clone());
     let warn = move |message: String| {
         tracing::warn!(cause = message, "failed to use a device plugin");
@@ -355,7 +355,7 @@ async fn follow_device_plugins(shared: &Shared) {
     devices::serve(&shared.devices, &shared.settings.root_dir, warn).await;
 }
 
-async fn follow_services(shared: &Shared) {
+async fn watch_services(shared: &Shared) {
     let api: Api<Service> = Api::all(shared.client.clone());
     let store = shared.services.clone();
     informer::follow_without_managed_fields(
@@ -368,14 +368,14 @@ async fn follow_services(shared: &Shared) {
     .await;
 }
 
-async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>, mirrors: &Notify) {
+async fn watch_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>, mirrors: &Notify) {
     // Their variables name services, and their admission depends on the Node.
     shared.services.synced().await;
     shared.nodes.synced().await;
     let api: Api<Pod> = Api::all(shared.client.clone());
     let field = format!("spec.nodeName={}", shared.settings.node_name);
     let known = store.clone();
-    let tell = |change: Change<Pod>| match change {
+    let on_change = |change: Change<Pod>| match change {
         Change::Applied(_, pod) | Change::Deleted(_, pod) if is_mirror(&pod) => {
             mirrors.notify_one();
         }
@@ -398,5 +398,5 @@ async fn follow_pods(shared: &Arc<Shared>, workers: &Workers, store: Store<Pod>,
         }
     };
     let config = informer::config().fields(&field);
-    informer::follow_without_managed_fields(api, config, store, |pod| pod, tell).await;
+    informer::follow_without_managed_fields(api, config, store, |pod| pod, on_change).await;
 }

@@ -13,12 +13,12 @@
 //! - Streams are proxied as they are, except for protocols that container runtimes do not support: `v5` over WebSocket
 //!   is translated to SPDY, and SPDY tunneled over WebSocket is unwrapped.
 
+mod accept;
 mod auth;
 mod container;
 mod exec;
 mod files;
 mod forward;
-mod front;
 mod idle;
 mod info;
 mod logs;
@@ -92,7 +92,7 @@ struct Server {
     system_logs: PathBuf,
     root: PathBuf,
     config: serde_json::Value,
-    figures: stats::StatsState,
+    stats: stats::StatsState,
     stream_idle_timeout: Option<Duration>,
     cgroups: Option<crate::settings::Settings>,
 }
@@ -144,45 +144,45 @@ pub(crate) async fn serve_with(
         system_logs: settings.system_logs,
         root: settings.root,
         config: settings.config,
-        figures: stats::StatsState::default(),
+        stats: stats::StatsState::default(),
         stream_idle_timeout: options.stream_idle_timeout,
         cgroups: options.cgroups,
     });
     if let Some(health) = settings.health {
-        tokio::spawn(front::health(health, stop.clone()));
+        tokio::spawn(accept::health(health, stop.clone()));
     }
     let tls = move || match &*issued.borrow() {
         Some((issued, expiry)) if jiff::Timestamp::now() < *expiry => issued.clone(),
         _ => tls.clone(),
     };
-    front::serve(settings.listener, tls, server, stop).await;
+    accept::serve(settings.listener, tls, server, stop).await;
     Ok(())
 }
 
 impl Server {
     /// Handles a request from a client that presented `certificates`.
-    async fn answer(
+    async fn handle(
         self: &Arc<Self>,
         request: Request<Incoming>,
         certificates: &[rustls::pki_types::CertificateDer<'static>],
     ) -> Response {
         let (mut parts, _) = request.into_parts();
-        if let Err(refused) = self.auth.check(&parts, certificates).await {
-            return refused.into();
+        if let Err(rejection) = self.auth.check(&parts, certificates).await {
+            return rejection.into();
         }
         let path = parts.uri.path().to_owned();
-        let answered = match Route::of(&parts.method, &path) {
-            Err(refused) => Err(refused),
+        let result = match Route::of(&parts.method, &path) {
+            Err(rejection) => Err(rejection),
             Ok(Route::Healthz) => Ok(reply::text(ping())),
             Ok(Route::Pods) => Ok(info::pods(self)),
             Ok(Route::RunningPods) => info::running(self).await,
             Ok(Route::Config) => Ok(info::config(self)),
-            Ok(Route::Files(path)) => files::answer(&self.system_logs, path).await,
-            Ok(Route::Logs(target)) => logs::answer(self, &target, parts.uri.query()).await,
+            Ok(Route::Files(path)) => files::handle(&self.system_logs, path).await,
+            Ok(Route::Logs(target)) => logs::handle(self, &target, parts.uri.query()).await,
             Ok(Route::Exec(target)) => exec::exec(self, &target, &mut parts).await,
             Ok(Route::Attach(target)) => exec::attach(self, &target, &mut parts).await,
-            Ok(Route::Run(target)) => run::answer(self, &target, parts.uri.query()).await,
-            Ok(Route::Forward(target)) => forward::answer(self, &target, &mut parts).await,
+            Ok(Route::Run(target)) => run::handle(self, &target, parts.uri.query()).await,
+            Ok(Route::Forward(target)) => forward::handle(self, &target, &mut parts).await,
             Ok(Route::Checkpoint) => Err(Reply::internal(
                 "checkpointing of containers is not supported",
             )),
@@ -193,7 +193,7 @@ impl Server {
             Ok(Route::Slis) => Ok(reply::metrics(HEALTH.render())),
             Ok(Route::Probes) => Ok(stats::probes(self)),
         };
-        answered.unwrap_or_else(Into::into)
+        result.unwrap_or_else(Into::into)
     }
 }
 

@@ -34,29 +34,29 @@ const REPLACEMENT_PERIOD: Duration = Duration::from_millis(500);
 
 /// Runs the static pods, if a directory is configured, for as long as it is polled. `known` are this node's pods on the
 /// API server; `changed` is notified when mirror pods among them change.
-pub(crate) async fn follow(
+pub(crate) async fn run(
     shared: &Shared,
     workers: &Workers,
     nodes: &Store<Node>,
     known: &Store<Pod>,
     changed: &Notify,
 ) {
-    let Some(folder) = shared.settings.pod_manifest_path.as_deref() else {
+    let Some(directory) = shared.settings.pod_manifest_path.as_deref() else {
         return std::future::pending().await;
     };
-    let watch = watch(folder);
+    let watch = watch(directory);
     let mut running: BTreeMap<String, Arc<Pod>> = BTreeMap::new();
     loop {
-        let wanted = read(folder, &shared.settings.node_name);
+        let desired = read(directory, &shared.settings.node_name);
         running.retain(|uid, pod| {
-            let stays = wanted.contains_key(uid);
+            let stays = desired.contains_key(uid);
             if !stays {
                 workers.remove(pod);
             }
             stays
         });
         let mut period = PERIOD;
-        for (uid, pod) in wanted {
+        for (uid, pod) in desired {
             let Entry::Vacant(entry) = running.entry(uid) else {
                 continue;
             };
@@ -83,9 +83,9 @@ pub(crate) async fn follow(
 }
 
 /// Reads all manifests into pods by UID. Invalid ones, and later ones for the same pod, are logged and skipped.
-fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
+fn read(directory: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
     let (mut pods, mut names) = (BTreeMap::new(), BTreeSet::new());
-    let mut entries: Vec<_> = fs::read_dir(folder)
+    let mut entries: Vec<_> = fs::read_dir(directory)
         .into_iter()
         .flatten()
         .flatten()
@@ -97,8 +97,8 @@ fn read(folder: &Path, node: &str) -> BTreeMap<String, Arc<Pod>> {
         if is_hidden || !path.is_file() {
             continue;
         }
-        let made = fs::read(&path).map_err(manifest::Error::Read);
-        match made.and_then(|bytes| manifest::pod(&bytes, &path, node)) {
+        let contents = fs::read(&path).map_err(manifest::Error::Read);
+        match contents.and_then(|bytes| manifest::pod(&bytes, &path, node)) {
             Ok(pod) if !names.insert(Key::of(&pod.metadata)) => {
                 tracing::warn!(path = %path.display(), "skipping a static pod manifest: another one has the same pod name");
             }
@@ -120,8 +120,8 @@ async fn mirror(
     known: &Store<Pod>,
     running: &BTreeMap<String, Arc<Pod>>,
 ) {
-    for (key, copy) in known.all() {
-        let of = copy
+    for (key, mirror_pod) in known.all() {
+        let of = mirror_pod
             .metadata
             .annotations
             .as_ref()
@@ -129,7 +129,7 @@ async fn mirror(
         if let Some(of) = of
             && !running.contains_key(of)
         {
-            remove(shared, &key, &copy).await;
+            remove(shared, &key, &mirror_pod).await;
         }
     }
     for (uid, pod) in running {
@@ -137,16 +137,16 @@ async fn mirror(
             namespace: pod.namespace().to_owned(),
             name: pod.name().to_owned(),
         };
-        if let Some(copy) = known.get(&key) {
-            if copy.is_deleting() {
+        if let Some(mirror_pod) = known.get(&key) {
+            if mirror_pod.is_deleting() {
                 // Deleting a mirror pod stops no container; it is recreated afterwards.
-                remove(shared, &key, &copy).await;
+                remove(shared, &key, &mirror_pod).await;
             }
             continue;
         }
-        let mut copy = manifest::mirror(pod);
+        let mut mirror_pod = manifest::mirror(pod);
         let node = nodes.all().into_iter().next();
-        copy.metadata.owner_references = node.map(|(_, node)| {
+        mirror_pod.metadata.owner_references = node.map(|(_, node)| {
             vec![OwnerReference {
                 api_version: "v1".to_owned(),
                 kind: "Node".to_owned(),
@@ -157,7 +157,7 @@ async fn mirror(
             }]
         });
         let api: Api<Pod> = Api::namespaced(shared.client.clone(), &key.namespace);
-        let created = api.create(&PostParams::default(), &copy).await;
+        let created = api.create(&PostParams::default(), &mirror_pod).await;
         shared
             .failures
             .track("create the mirror pod", &key, &created);
@@ -167,12 +167,12 @@ async fn mirror(
     }
 }
 
-async fn remove(shared: &Shared, key: &Key, copy: &Pod) {
+async fn remove(shared: &Shared, key: &Key, mirror_pod: &Pod) {
     let api: Api<Pod> = Api::namespaced(shared.client.clone(), &key.namespace);
     let options = DeleteParams {
         grace_period_seconds: Some(0),
         preconditions: Some(Preconditions {
-            uid: copy.metadata.uid.clone(),
+            uid: mirror_pod.metadata.uid.clone(),
             resource_version: None,
         }),
         ..DeleteParams::default()
@@ -188,15 +188,15 @@ async fn remove(shared: &Shared, key: &Key, copy: &Pod) {
     deprecated,
     reason = "the replacement is unsafe; this descriptor is owned, so it stays valid"
 )]
-fn watch(folder: &Path) -> Option<AsyncFd<OwnedFd>> {
+fn watch(directory: &Path) -> Option<AsyncFd<OwnedFd>> {
     let watch = || {
         let flags = CreateFlags::NONBLOCK | CreateFlags::CLOEXEC;
         let watch = rustix::fs::inotify::init(flags)?;
-        let what = WatchFlags::CLOSE_WRITE
+        let events = WatchFlags::CLOSE_WRITE
             | WatchFlags::MOVED_FROM
             | WatchFlags::MOVED_TO
             | WatchFlags::DELETE;
-        rustix::fs::inotify::add_watch(&watch, folder, what)?;
+        rustix::fs::inotify::add_watch(&watch, directory, events)?;
         AsyncFd::new(watch)
     };
     match watch() {

@@ -47,56 +47,56 @@ pub struct StatusInputs<'a> {
 
 /// Computes the pod's status.
 #[must_use]
-pub fn status(facts: &StatusInputs<'_>) -> PodStatus {
-    let (pod, previous) = (facts.pod, facts.previous);
+pub fn status(inputs: &StatusInputs<'_>) -> PodStatus {
+    let (pod, previous) = (inputs.pod, inputs.previous);
     let generation = pod.generation();
     let some = |list: Vec<_>| (!list.is_empty()).then_some(list);
-    let inits = containers::statuses(facts, pod.inits());
-    let mut regulars = containers::statuses(facts, pod.regulars());
-    if facts.is_over && phase::is_initialized(facts, &inits) {
+    let inits = containers::statuses(inputs, pod.inits());
+    let mut regulars = containers::statuses(inputs, pod.regulars());
+    if inputs.is_over && phase::is_initialized(inputs, &inits) {
         regulars.iter_mut().for_each(containers::close);
     }
-    let phase = settled(facts, phase::phase(facts, &inits, &regulars));
+    let phase = keep_terminal_phase(inputs, phase::phase(inputs, &inits, &regulars));
     let same_phase = previous.phase.as_deref() == Some(phase);
-    let (reason, message) = match facts.ended {
+    let (reason, message) = match inputs.ended {
         Some(ended) => (Some(ended.reason.clone()), Some(ended.message.clone())),
         None if same_phase => (previous.reason.clone(), previous.message.clone()),
         None => (None, None),
     };
-    let ips = addresses(facts);
+    let ips = addresses(inputs);
     let mut status = PodStatus {
         phase: Some(phase.to_owned()),
         reason,
         message,
         conditions: None,
-        host_ip: facts.host_ips.first().cloned(),
-        host_ips: some_ips(facts.host_ips, |ip| HostIP { ip }),
+        host_ip: inputs.host_ips.first().cloned(),
+        host_ips: some_ips(inputs.host_ips, |ip| HostIP { ip }),
         pod_ip: ips.first().cloned(),
         pod_ips: some_ips(&ips, |ip| PodIP { ip }),
         start_time: previous
             .start_time
             .clone()
-            .or_else(|| Some(Time(seconds(facts.now)))),
+            .or_else(|| Some(Time(seconds(inputs.now)))),
         qos_class: Some(resources::class(pod).name().to_owned()),
         observed_generation: generation,
-        ephemeral_container_statuses: some(containers::statuses(facts, pod.ephemerals())),
+        ephemeral_container_statuses: some(containers::statuses(inputs, pod.ephemerals())),
         init_container_statuses: some(inits),
         container_statuses: some(regulars),
         resize: None,
         ..previous.clone()
     };
-    status.conditions = Some(conditions::conditions(facts, &status));
+    status.conditions = Some(conditions::conditions(inputs, &status));
     containers::normalize(&mut status);
     status
 }
 
 /// The status of a pod that admission has rejected.
 #[must_use]
-pub fn rejected(pod: &Pod, why: &Failure, now: Timestamp) -> PodStatus {
+pub fn rejected(pod: &Pod, failure: &Failure, now: Timestamp) -> PodStatus {
     PodStatus {
         phase: Some("Failed".to_owned()),
-        reason: Some(why.reason.clone()),
-        message: Some(why.message.clone()),
+        reason: Some(failure.reason.clone()),
+        message: Some(failure.message.clone()),
         qos_class: Some(resources::class(pod).name().to_owned()),
         start_time: Some(Time(seconds(now))),
         observed_generation: pod.generation(),
@@ -111,40 +111,40 @@ pub fn seconds(time: Timestamp) -> Timestamp {
 }
 
 /// Returns `phase`, unless the pod already has a terminal phase, which never changes.
-fn settled(facts: &StatusInputs<'_>, phase: &'static str) -> &'static str {
-    if facts.ended.is_some() {
+fn keep_terminal_phase(inputs: &StatusInputs<'_>, phase: &'static str) -> &'static str {
+    if inputs.ended.is_some() {
         return "Failed";
     }
-    let told = [&facts.pod.status().phase, &facts.previous.phase];
-    let last = told
+    let reported = [&inputs.pod.status().phase, &inputs.previous.phase];
+    let last = reported
         .into_iter()
         .flatten()
         .find(|phase| is_terminal_phase(Some(phase)));
-    let is_running = facts
+    let is_running = inputs
         .observed
         .containers
         .iter()
         .any(RuntimeContainer::is_running)
-        && !has_started(facts);
+        && !has_started(inputs);
     match last.map(String::as_str) {
         Some("Succeeded") => "Succeeded",
         Some(_) => "Failed",
         // The sidecars of a pod whose init container has failed still hold its resources.
-        None if phase == "Failed" && is_running && !facts.is_over => "Pending",
+        None if phase == "Failed" && is_running && !inputs.is_over => "Pending",
         None => phase,
     }
 }
 
 /// The pod's IPs, which are kept after its sandbox has stopped.
-fn addresses(facts: &StatusInputs<'_>) -> Vec<String> {
-    if facts.pod.is_host_network() {
-        return facts.host_ips.to_vec();
+fn addresses(inputs: &StatusInputs<'_>) -> Vec<String> {
+    if inputs.pod.is_host_network() {
+        return inputs.host_ips.to_vec();
     }
-    let ips = facts.observed.ips();
+    let ips = inputs.observed.ips();
     if !ips.is_empty() {
         return ips;
     }
-    let known = facts.previous.pod_ips.iter().flatten();
+    let known = inputs.previous.pod_ips.iter().flatten();
     known.map(|known| known.ip.clone()).collect()
 }
 
@@ -153,16 +153,16 @@ fn some_ips<T>(ips: &[String], make: impl Fn(String) -> T) -> Option<Vec<T>> {
 }
 
 /// Whether a container of the pod has run in its sandbox.
-fn has_started(facts: &StatusInputs<'_>) -> bool {
-    facts.pod.regulars().any(|member| {
-        let active = facts.observed.active(&member.container.name);
-        let latest = facts.observed.latest(&member.container.name);
-        active.is_some_and(|found| found.is_running() || found.has_exited())
+fn has_started(inputs: &StatusInputs<'_>) -> bool {
+    inputs.pod.regulars().any(|member| {
+        let active = inputs.observed.active(&member.container.name);
+        let latest = inputs.observed.latest(&member.container.name);
+        active.is_some_and(|instance| instance.is_running() || instance.has_exited())
             || latest.is_some_and(RuntimeContainer::is_superseded)
     })
 }
 
 /// Whether this is an init container that runs to completion, not a sidecar.
-fn is_once(kind: Kind) -> bool {
+fn is_plain_init(kind: Kind) -> bool {
     kind == Kind::Init
 }

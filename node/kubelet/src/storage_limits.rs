@@ -72,8 +72,8 @@ pub(crate) fn enforce(shared: &Arc<Shared>, pod: &Arc<Pod>, desired: &watch::Sen
             tracing::warn!(pod = pod.full_name(), message, "evicting pod");
             let events = &shared.events;
             events.pod(&pod, None, EventType::Warning, REASON, message.clone());
-            let why = Failure::new(REASON, message);
-            desired.send_modify(|it| (it.ended, it.max_grace) = (Some(why), Some(GRACE)));
+            let failure = Failure::new(REASON, message);
+            desired.send_modify(|it| (it.ended, it.max_grace) = (Some(failure), Some(GRACE)));
         }
     });
 }
@@ -83,7 +83,7 @@ async fn wait_for_excess(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> Op
     let mut interval = INITIAL_INTERVAL;
     loop {
         tokio::time::sleep(interval).await;
-        let began = Instant::now();
+        let started_at = Instant::now();
         let usage = measure(shared, pod, limits).await;
         let (newest, _) = shared.table.newest(pod.uid())?;
         if newest.is_terminal() || newest.is_deleting() {
@@ -99,7 +99,7 @@ async fn wait_for_excess(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> Op
         }
         interval = (interval * 2)
             .min(MAX_INTERVAL)
-            .max(began.elapsed() * IDLE_FACTOR);
+            .max(started_at.elapsed() * IDLE_FACTOR);
     }
 }
 
@@ -113,8 +113,8 @@ async fn measure(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> io::Result
     let names = names.filter(|name| is_total_needed || limits.volumes.contains_key(*name));
     usage.volumes = names.map(|name| (name.clone(), 0)).collect();
     let settings = &shared.settings;
-    let folder = pod_dir::path(&settings.root_dir, pod.uid());
-    let volumes = folder.join(EMPTY_DIRS);
+    let directory = pod_dir::path(&settings.root_dir, pod.uid());
+    let volumes = directory.join(EMPTY_DIRS);
     let logs = sandbox::log_directory(&settings.pod_logs_dir, pod);
     let walk = containment::detached(move || {
         let add = |parent: &Path, used: &mut BTreeMap<String, i64>| {
@@ -125,8 +125,8 @@ async fn measure(shared: &Shared, pod: &Arc<Pod>, limits: &Limits) -> io::Result
         };
         add(&volumes, &mut usage.volumes)?;
         add(&logs, &mut usage.containers)?;
-        add(&folder.join("containers"), &mut usage.containers)?;
-        let hosts = rustix::fs::stat(folder.join("etc-hosts"));
+        add(&directory.join("containers"), &mut usage.containers)?;
+        let hosts = rustix::fs::stat(directory.join("etc-hosts"));
         usage.hosts = hosts.as_ref().map_or(0, allocated);
         Ok(usage)
     });

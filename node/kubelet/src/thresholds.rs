@@ -80,7 +80,7 @@ impl Thresholds {
     pub fn parse(text: &str) -> Result<Self, String> {
         let parts = text.split(',').filter(|part| !part.is_empty());
         let split = |part: &str| match part.split_once('<') {
-            Some((signal, least)) => Ok((signal.to_owned(), least.to_owned())),
+            Some((signal, value)) => Ok((signal.to_owned(), value.to_owned())),
             None => Err(format!("{part:?} is not of the form <signal><<quantity>")),
         };
         Self::read(&parts.map(split).collect::<Result<_, _>>()?)
@@ -101,12 +101,12 @@ fn the_eviction_hard_flag_is_parsed() {
         (ThresholdValue::Amount(0), 0)
     );
     assert_eq!(ThresholdValue::Percent(10).of(255), 25);
-    for wrong in [
+    for invalid in [
         "memory.available",
         "moon.available<1",
         "memory.available<x",
         "nodefs.available<101%",
     ] {
-        assert!(Thresholds::parse(wrong).is_err(), "{wrong}");
+        assert!(Thresholds::parse(invalid).is_err(), "{invalid}");
     }
 }

@@ -18,9 +18,9 @@ use crate::references;
 use crate::retry::Backoff;
 
 /// The default token lifetime, in seconds.
-const SECONDS: i64 = 3600;
+const DEFAULT_EXPIRATION_SECONDS: i64 = 3600;
 /// The maximum age at which a token is refreshed.
-const LONGEST: SignedDuration = SignedDuration::from_hours(24);
+const MAX_AGE: SignedDuration = SignedDuration::from_hours(24);
 /// A running pod waits no longer for an API server that does not respond.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -78,7 +78,7 @@ impl Tokens {
         (audience, seconds): (String, Option<i64>),
         now: Timestamp,
     ) -> Result<(String, Option<String>), reconcile::Error> {
-        let key = (audience, seconds.unwrap_or(SECONDS));
+        let key = (audience, seconds.unwrap_or(DEFAULT_EXPIRATION_SECONDS));
         self.refresh(client, pod, &key, now).await?;
         let token = &self.known[&key];
         Ok((token.text.clone(), token.expiry.map(|it| it.to_string())))
@@ -121,7 +121,12 @@ impl Tokens {
 
 fn key(source: &ServiceAccountTokenProjection) -> Key {
     let audience = source.audience.clone().unwrap_or_default();
-    (audience, source.expiration_seconds.unwrap_or(SECONDS))
+    (
+        audience,
+        source
+            .expiration_seconds
+            .unwrap_or(DEFAULT_EXPIRATION_SECONDS),
+    )
 }
 
 async fn request_token(
@@ -151,16 +156,16 @@ async fn request_token(
             },
         },
     });
-    let answer = call::create(client, &path, &request).await?;
-    let end: Option<Timestamp> = call::text(&answer, "/status/expirationTimestamp")
+    let response = call::create(client, &path, &request).await?;
+    let end: Option<Timestamp> = call::text(&response, "/status/expirationTimestamp")
         .parse()
         .ok();
-    let asked = SignedDuration::from_secs(*seconds);
-    let life = end.map_or(asked, |end| end.duration_since(now));
+    let requested = SignedDuration::from_secs(*seconds);
+    let lifetime = end.map_or(requested, |end| end.duration_since(now));
     // Refresh at 80% of the lifetime, as Kubernetes does.
-    let renew = reconcile::time::add(now, (life / 5 * 4).min(LONGEST));
+    let renew = reconcile::time::add(now, (lifetime / 5 * 4).min(MAX_AGE));
     Ok(Token {
-        text: call::text(&answer, "/status/token").to_owned(),
+        text: call::text(&response, "/status/token").to_owned(),
         expiry: end,
         renew,
         backoff: Backoff::default(),

@@ -8,13 +8,13 @@
 //! ```
 
 mod devices;
-mod end;
 mod garbage;
 mod observe;
 mod resize;
 mod setup;
 mod start;
 mod stop;
+mod terminate;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::pin::pin;
@@ -30,7 +30,7 @@ use reconcile::events::EventType;
 use tokio::sync::{Mutex, Notify, watch};
 use tonic::Status;
 
-use crate::objects::Followed;
+use crate::objects::Watched;
 use crate::observed::RuntimePodStatus;
 use crate::plan::{Cause, Plan, Step, plan};
 use crate::pod::PodExt;
@@ -56,7 +56,7 @@ pub(crate) struct Desired {
     /// The latest version from the API server.
     pub(crate) pod: Arc<Pod>,
     /// The pod was removed from the API server.
-    pub(crate) is_gone: bool,
+    pub(crate) is_removed: bool,
     /// Why the kubelet must terminate it, such as an eviction.
     pub(crate) ended: Option<Failure>,
     /// The limit that an eviction puts on its grace period, in seconds.
@@ -70,13 +70,13 @@ pub(crate) struct Worker {
     shared: Arc<Shared>,
     desired: watch::Receiver<Desired>,
     wake: Arc<Notify>,
-    memory: PodWorkerState,
+    state: PodWorkerState,
     probes: Probes,
     tokens: Tokens,
     certificates: PodCertificates,
-    trust_bundles: Option<Arc<Followed<ClusterTrustBundle>>>,
-    config_maps: BTreeMap<String, Arc<Followed<ConfigMap>>>,
-    secrets: BTreeMap<String, Arc<Followed<Secret>>>,
+    trust_bundles: Option<Arc<Watched<ClusterTrustBundle>>>,
+    config_maps: BTreeMap<String, Arc<Watched<ConfigMap>>>,
+    secrets: BTreeMap<String, Arc<Watched<Secret>>>,
     /// The ConfigMaps and Secrets of the last sync.
     values: Values,
     volumes: VolumeManager,
@@ -94,11 +94,11 @@ pub(crate) struct Worker {
     /// Why the last attempt to resize a container failed.
     resize_error: Option<Failure>,
     /// All containers have stopped, and the volumes are torn down.
-    is_closed: bool,
+    is_torn_down: bool,
     /// The last sync has stopped a container for another reason than a failed probe, such as a new image.
     is_replacing: bool,
     /// Held while the runtime creates a sandbox or container.
-    making: Arc<Mutex<()>>,
+    create_lock: Arc<Mutex<()>>,
     first_seen: Instant,
 }
 
@@ -123,7 +123,7 @@ impl Worker {
         rejected: Option<Failure>,
     ) -> Self {
         Self {
-            memory: PodWorkerState::new(shared.settings.longest_back_off),
+            state: PodWorkerState::new(shared.settings.longest_back_off),
             probes: Probes::new(shared.cri.clone(), shared.events.clone(), wake.clone()),
             shared,
             desired,
@@ -142,9 +142,9 @@ impl Worker {
             exits: HashMap::new(),
             ended: rejected,
             resize_error: None,
-            is_closed: false,
+            is_torn_down: false,
             is_replacing: false,
-            making: Arc::default(),
+            create_lock: Arc::default(),
             first_seen: Instant::now(),
         }
     }
@@ -154,7 +154,7 @@ impl Worker {
         let mut is_first = true;
         loop {
             let started = Instant::now();
-            let next = self.contained_round().await;
+            let next = self.contained_sync().await;
             metrics::pod_synced(std::mem::take(&mut is_first), started);
             tracing::trace!(?next, "pod sync finished");
             let until = match next {
@@ -178,18 +178,18 @@ impl Worker {
     }
 
     /// A sync that panics is retried like one that has failed.
-    async fn contained_round(&mut self) -> Next {
+    async fn contained_sync(&mut self) -> Next {
         let pod = self.desired.borrow().pod.clone();
         let synced = {
             let readiness = self.report_readiness();
-            let round = pin!(async {
+            let syncing = pin!(async {
                 tokio::select! {
                     // Boxed, so that an idle worker is small, and its callers' frames are too.
-                    next = Box::pin(self.round()) => next,
+                    next = Box::pin(self.sync_once()) => next,
                     () = readiness => Next::Again,
                 }
             });
-            containment::catch_async(Unit::PodSync, pod.full_name(), round).await
+            containment::catch_async(Unit::PodSync, pod.full_name(), syncing).await
         };
         synced.unwrap_or_else(|_| {
             let message = "Failed to sync the pod: the kubelet panicked; see its log";
@@ -221,16 +221,16 @@ impl Worker {
         }
     }
 
-    async fn round(&mut self) -> Next {
+    async fn sync_once(&mut self) -> Next {
         let Desired {
             pod,
-            is_gone,
+            is_removed,
             ended,
             ..
         } = self.desired.borrow_and_update().clone();
         self.ended = self.ended.take().or(ended);
-        if is_gone || pod.is_deleting() {
-            return self.end(&pod, is_gone).await;
+        if is_removed || pod.is_deleting() {
+            return self.end(&pod, is_removed).await;
         }
         if pod.is_terminal() || self.ended.is_some() || self.is_terminating {
             return self.finish(&pod).await;
@@ -238,7 +238,7 @@ impl Worker {
         // Termination does not wait for an image pull.
         let mut desired = self.desired.clone();
         let deleted = desired.wait_for(|desired| {
-            desired.is_gone || desired.pod.is_deleting() || desired.ended.is_some()
+            desired.is_removed || desired.pod.is_deleting() || desired.ended.is_some()
         });
         tokio::select! {
             Ok(_) = deleted => Next::Again,
@@ -262,7 +262,7 @@ impl Worker {
         }
         let observed = match self.observe(pod).await {
             Ok(observed) => observed,
-            Err(error) => return self.trouble(pod, &error),
+            Err(error) => return self.retry_after_error(pod, &error),
         };
         if let Some(links) = &self.shared.log_links
             && let Err(error) = observed
@@ -278,8 +278,8 @@ impl Worker {
             steps,
             wake,
             finished,
-        } = plan(pod, &observed, &self.memory, now);
-        self.note_waits(pod, &steps);
+        } = plan(pod, &observed, &self.state, now);
+        self.record_backoffs(pod, &steps);
         // Kubernetes stops and starts a changed container in one sync, so the pod does not become unready in between.
         let starts = steps.iter().any(|it| matches!(it, Step::Start { .. }));
         if !(self.is_replacing && starts) {
@@ -383,18 +383,18 @@ impl Worker {
 
     /// Runs a creating CRI call to completion even if the pod is deleted meanwhile. The next sync waits for it, so that
     /// nothing is left behind for a deleted pod.
-    async fn make<T: Send + 'static>(
+    async fn create_uncancelled<T: Send + 'static>(
         &self,
         call: impl Future<Output = Result<T, Status>> + Send + 'static,
     ) -> Result<T, Status> {
-        let making = self.making.clone().lock_owned().await;
-        let made = tokio::spawn(async move {
-            let made = call.await;
-            drop(making);
-            made
+        let create_lock = self.create_lock.clone().lock_owned().await;
+        let created = tokio::spawn(async move {
+            let created = call.await;
+            drop(create_lock);
+            created
         });
-        let made = made.await;
-        made.unwrap_or_else(|error| Err(Status::internal(error.to_string())))
+        let created = created.await;
+        created.unwrap_or_else(|error| Err(Status::internal(error.to_string())))
     }
 
     /// When the pod's `activeDeadlineSeconds` expires.
@@ -406,23 +406,23 @@ impl Worker {
     }
 
     /// Reports the containers that are in restart backoff.
-    fn note_waits(&mut self, pod: &Pod, steps: &[Step]) {
+    fn record_backoffs(&mut self, pod: &Pod, steps: &[Step]) {
         for step in steps {
-            let Step::Wait { name, pause } = step else {
+            let Step::Wait { name, pause: delay } = step else {
                 continue;
             };
-            let pause = go_seconds(*pause);
+            let delay = go_seconds(*delay);
             let full = pod.full_name();
-            let message = format!("back-off {pause} restarting failed container={name} pod={full}");
+            let message = format!("back-off {delay} restarting failed container={name} pod={full}");
             let failure = Failure::new("CrashLoopBackOff", message);
-            if self.memory.failures.get(name) == Some(&failure) {
+            if self.state.failures.get(name) == Some(&failure) {
                 continue;
             }
             let text = format!("Back-off restarting failed container {name} in pod {full}");
             let member = pod.member(name);
             let events = &self.shared.events;
             events.pod(pod, member.as_ref(), EventType::Warning, "BackOff", text);
-            self.memory.failures.insert(name.clone(), failure);
+            self.state.failures.insert(name.clone(), failure);
         }
     }
 
@@ -434,7 +434,7 @@ impl Worker {
             pod,
             previous,
             observed,
-            memory: &self.memory,
+            memory: &self.state,
             runtime: &self.shared.runtime,
             host_ips: &self.shared.machine.ips,
             ended: self.ended.as_ref(),
@@ -456,7 +456,7 @@ impl Worker {
     }
 
     /// Handles a failed call to the runtime.
-    fn trouble(&self, pod: &Pod, error: &Status) -> Next {
+    fn retry_after_error(&self, pod: &Pod, error: &Status) -> Next {
         self.shared
             .failures
             .warn("sync the pod", pod.full_name(), error);
@@ -464,11 +464,11 @@ impl Worker {
     }
 }
 
-/// The current time plus `pause`.
-fn after(pause: Duration) -> Timestamp {
-    let pause = SignedDuration::try_from(pause).unwrap_or(SignedDuration::MAX);
+/// The current time plus `delay`.
+fn after(delay: Duration) -> Timestamp {
+    let delay = SignedDuration::try_from(delay).unwrap_or(SignedDuration::MAX);
     Timestamp::now()
-        .checked_add(pause)
+        .checked_add(delay)
         .unwrap_or(Timestamp::MAX)
 }
 

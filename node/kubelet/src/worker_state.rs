@@ -8,6 +8,9 @@ use k8s_openapi::api::core::v1::Container;
 
 use crate::back_off::BackOffs;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_worker_state::*;
+
 /// The state that a pod worker keeps between syncs.
 #[derive(Clone, Debug)]
 pub struct PodWorkerState {
@@ -16,7 +19,7 @@ pub struct PodWorkerState {
     /// Why containers could not be started, by name.
     pub failures: BTreeMap<String, Failure>,
     /// Probe results, by container ID.
-    pub verdicts: BTreeMap<String, Verdicts>,
+    pub verdicts: BTreeMap<String, ProbeResults>,
     /// The resources of the containers that were resized in place, by container ID.
     pub resized: BTreeMap<String, String>,
 }
@@ -24,9 +27,9 @@ pub struct PodWorkerState {
 impl PodWorkerState {
     /// Creates an empty state with this maximum backoff.
     #[must_use]
-    pub fn new(longest: Duration) -> Self {
+    pub fn new(max_backoff: Duration) -> Self {
         Self {
-            back_offs: BackOffs::new(longest),
+            back_offs: BackOffs::new(max_backoff),
             failures: BTreeMap::new(),
             verdicts: BTreeMap::new(),
             resized: BTreeMap::new(),
@@ -35,7 +38,7 @@ impl PodWorkerState {
 
     /// The probe results of a container.
     #[must_use]
-    pub fn verdicts(&self, id: &str) -> Verdicts {
+    pub fn verdicts(&self, id: &str) -> ProbeResults {
         self.verdicts.get(id).copied().unwrap_or_default()
     }
 }
@@ -62,7 +65,7 @@ impl Failure {
 
 /// A container's probe results; each is `None` until a threshold is reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Verdicts {
+pub struct ProbeResults {
     /// The startup probe's result.
     pub startup: Option<bool>,
     /// The liveness probe's result.
@@ -71,7 +74,7 @@ pub struct Verdicts {
     pub readiness: Option<bool>,
 }
 
-impl Verdicts {
+impl ProbeResults {
     /// `started` and `ready` in the status of a running container.
     pub(crate) fn started_and_ready(self, container: &Container) -> (bool, bool) {
         let started = container.startup_probe.is_none() || self.startup == Some(true);

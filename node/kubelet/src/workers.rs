@@ -77,18 +77,18 @@ impl Workers {
                 return;
             }
         }
-        let rejected = self.check(pod, &all).map(|why| {
+        let rejected = self.check(pod, &all).map(|failure| {
             let events = &self.shared.events;
             events.pod(
                 pod,
                 None,
                 EventType::Warning,
-                &why.reason,
-                why.message.clone(),
+                &failure.reason,
+                failure.message.clone(),
             );
             Failure {
-                message: format!("Pod was rejected: {}", why.message),
-                ..why
+                message: format!("Pod was rejected: {}", failure.message),
+                ..failure
             }
         });
         let (allocated, pending_resize) = match pod.status().start_time {
@@ -97,13 +97,13 @@ impl Workers {
         };
         let resizing = pending_resize.is_some().then(|| pod.clone());
         self.shared.table.put(&allocated);
-        if let Some(why) = &rejected {
-            let status = status::rejected(pod, why, jiff::Timestamp::now());
+        if let Some(failure) = &rejected {
+            let status = status::rejected(pod, failure, jiff::Timestamp::now());
             self.shared.update_status(pod.uid(), status);
         }
         let (desired, receiver) = watch::channel(Desired {
             pod: allocated,
-            is_gone: false,
+            is_removed: false,
             ended: None,
             max_grace: None,
             pending_resize,
@@ -129,7 +129,7 @@ impl Workers {
         if let Some(handle) = all.remove(pod.uid()) {
             // The worker exits after cleaning up.
             handle.desired.send_modify(|it| {
-                (it.pod, it.is_gone, it.pending_resize) = (pod.clone(), true, None);
+                (it.pod, it.is_removed, it.pending_resize) = (pod.clone(), true, None);
             });
         }
         self.retry_resizes(&mut all);
@@ -141,11 +141,11 @@ impl Workers {
     }
 
     /// Evicts a pod, which gets at most `grace` seconds to stop.
-    pub(crate) fn evict(&self, uid: &str, why: Failure, grace: i64) {
+    pub(crate) fn evict(&self, uid: &str, failure: Failure, grace: i64) {
         if let Some(handle) = self.all.lock().get(uid) {
             handle
                 .desired
-                .send_modify(|it| (it.ended, it.max_grace) = (Some(why), Some(grace)));
+                .send_modify(|it| (it.ended, it.max_grace) = (Some(failure), Some(grace)));
         }
     }
 
@@ -169,12 +169,18 @@ impl Workers {
         };
         let (allocated, pending) = self.allocate(pod, &known.pod, all);
         let reason = |it: &Option<Failure>| it.as_ref().map(|it| it.reason.clone());
-        if let Some(why) = &pending
+        if let Some(failure) = &pending
             && (reason(&pending), pod.generation())
                 != (reason(&known.pending_resize), known.pod.generation())
         {
-            let (events, reason) = (&self.shared.events, format!("Resize{}", why.reason));
-            events.pod(pod, None, EventType::Warning, &reason, why.message.clone());
+            let (events, reason) = (&self.shared.events, format!("Resize{}", failure.reason));
+            events.pod(
+                pod,
+                None,
+                EventType::Warning,
+                &reason,
+                failure.message.clone(),
+            );
         }
         self.shared.table.put(&allocated);
         if self.shared.table.is_outdated(pod.uid()) {
@@ -207,9 +213,9 @@ impl Workers {
         let others: Vec<&Pod> = others.iter().map(AsRef::as_ref).collect();
         match resize::admit(wanted, allocated, &others, &self.shared.machine.allocatable) {
             Ok(()) => (wanted.clone(), None),
-            Err(why) => (
+            Err(failure) => (
                 Arc::new(resize::without_resize(wanted, allocated)),
-                Some(why),
+                Some(failure),
             ),
         }
     }
@@ -267,8 +273,8 @@ fn defer_resize(pod: &Arc<Pod>) -> (Arc<Pod>, Option<Failure>) {
     if !resize::is_requested(pod, &reported) {
         return (pod.clone(), None);
     }
-    let why = Failure::new("Deferred", "The kubelet has restarted");
-    (Arc::new(reported), Some(why))
+    let failure = Failure::new("Deferred", "The kubelet has restarted");
+    (Arc::new(reported), Some(failure))
 }
 
 /// Whether an update needs a sync. The worker's own status updates do not.

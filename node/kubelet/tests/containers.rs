@@ -18,46 +18,49 @@ fn a_pod_runs_logs_and_is_deleted() {
     }
     netns::private_node_paths().unwrap();
     let kubernetes = Kubernetes::start().unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
-    let containerd = Containerd::start(&folder.join("containerd")).unwrap();
-    let image = harness::image::write(folder, "docker.io/library/busybox:latest").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    let containerd = Containerd::start(&directory.join("containerd")).unwrap();
+    let image = harness::image::write(directory, "docker.io/library/busybox:latest").unwrap();
     containerd.import(&image).unwrap();
-    let mut kubelet = kubelet(folder, &kubernetes.kubeconfig(), &containerd.endpoint());
+    let mut kubelet = kubelet(directory, &kubernetes.kubeconfig(), &containerd.endpoint());
     let kubectl = harness::peers::kubectl().unwrap();
     let environment = [
         ("KUBECONFIG", kubernetes.kubeconfig().display().to_string()),
         ("KUBECTL", kubectl.display().to_string()),
-        ("FOLDER", folder.display().to_string()),
+        ("FOLDER", directory.display().to_string()),
     ];
     let environment = environment
         .each_ref()
         .map(|(name, value)| (*name, &**value));
-    let ran = script::run(include_str!("containers.txt"), folder, &environment, "");
+    let result = script::run(include_str!("containers.txt"), directory, &environment, "");
     kubelet.kill().unwrap();
     kubelet.wait().unwrap();
-    let groups = format!("/sys/fs/cgroup -depth -type d -path '*{}*'", groups(folder));
-    netns::script(&format!("find {groups} -exec rmdir {{}} +")).unwrap();
-    if let Err(wrong) = ran {
-        let log = fs::read_to_string(folder.join("kubelet.log")).unwrap();
-        panic!("{wrong}\nthe log:\n{log}");
+    let cgroup_root = format!(
+        "/sys/fs/cgroup -depth -type d -path '*{}*'",
+        cgroup_root(directory)
+    );
+    netns::script(&format!("find {cgroup_root} -exec rmdir {{}} +")).unwrap();
+    if let Err(differences) = result {
+        let log = fs::read_to_string(directory.join("kubelet.log")).unwrap();
+        panic!("{differences}\nthe log:\n{log}");
     }
 }
 
 /// The kubelet's `cgroupRoot`.
-fn groups(folder: &Path) -> String {
-    format!("/kubelet-test{}", folder.file_name().unwrap().display())
+fn cgroup_root(directory: &Path) -> String {
+    format!("/kubelet-test{}", directory.file_name().unwrap().display())
 }
 
 /// Starts the kubelet with standard Kubernetes flags.
-fn kubelet(folder: &Path, kubeconfig: &Path, endpoint: &str) -> std::process::Child {
+fn kubelet(directory: &Path, kubeconfig: &Path, endpoint: &str) -> std::process::Child {
     let flag = |name: &str, path: &Path| format!("--{name}={}", path.display());
-    let config = folder.join("kubelet.yaml");
-    let logs = folder.join("logs").display().to_string();
-    let root = groups(folder);
+    let config = directory.join("kubelet.yaml");
+    let logs = directory.join("logs").display().to_string();
+    let root = cgroup_root(directory);
     let text = format!("kind: KubeletConfiguration\npodLogsDir: {logs}\ncgroupRoot: {root}\n");
     fs::write(&config, text).unwrap();
-    let log = File::create(folder.join("kubelet.log")).unwrap();
+    let log = File::create(directory.join("kubelet.log")).unwrap();
     Command::new(env!("CARGO_BIN_EXE_kubelet"))
         // The disk that tests run on may be nearly full.
         .args(["--hostname-override=n1", "--node-ip=127.0.0.1"])
@@ -67,7 +70,7 @@ fn kubelet(folder: &Path, kubeconfig: &Path, endpoint: &str) -> std::process::Ch
             "client-ca-file",
             &kubeconfig.with_file_name("pki").join("ca.crt"),
         ))
-        .arg(flag("root-dir", &folder.join("kubelet")))
+        .arg(flag("root-dir", &directory.join("kubelet")))
         .arg(flag("config", &config))
         .arg(format!("--container-runtime-endpoint={endpoint}"))
         .stdin(Stdio::null())

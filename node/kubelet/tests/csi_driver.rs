@@ -15,11 +15,11 @@ fn pods_write_to_a_volume_of_the_test_driver() {
     netns::machine().unwrap();
     // In this mount namespace only: shared mounts as under systemd.
     netns::script("mount --make-rshared /").unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
-    harness::image::write(folder, "localhost/busybox:1").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    harness::image::write(directory, "localhost/busybox:1").unwrap();
     let helper = include_str!("../../../tests/node/host/host.sh");
-    fs::write(folder.join("host"), helper).unwrap();
+    fs::write(directory.join("host"), helper).unwrap();
     let kubectl = harness::peers::kubectl().unwrap();
     let tools = kubectl.parent().unwrap().display();
     let path = format!("{tools}:{}", std::env::var("PATH").unwrap());
@@ -27,14 +27,14 @@ fn pods_write_to_a_volume_of_the_test_driver() {
     let driver = harness::binary("csi-test-driver").unwrap();
     let environment = [
         ("PATH", path.as_str()),
-        ("HOME", folder.to_str().unwrap()),
+        ("HOME", directory.to_str().unwrap()),
         ("KUBECONFIG", "kubeconfig"),
         ("PINTLE", pintle.to_str().unwrap()),
         ("PROGRAMS", driver.parent().unwrap().to_str().unwrap()),
     ];
-    let result = script::run(include_str!("csi_driver.txt"), folder, &environment, "");
-    let log = fs::read_to_string(folder.join("log")).unwrap_or_default();
-    let cleaned = script::run("$ sh host clean", folder, &environment, "");
+    let result = script::run(include_str!("csi_driver.txt"), directory, &environment, "");
+    let log = fs::read_to_string(directory.join("log")).unwrap_or_default();
+    let cleaned = script::run("$ sh host clean", directory, &environment, "");
     if let Err(differences) = result.and(cleaned) {
         panic!("{differences}\nthe log:\n{log}");
     }

@@ -12,11 +12,11 @@ fn pods_get_the_devices_of_the_sample_plugin() {
         return;
     }
     netns::machine().unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
-    harness::image::write(folder, "localhost/busybox:1").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    harness::image::write(directory, "localhost/busybox:1").unwrap();
     let helper = include_str!("../../../tests/node/host/host.sh");
-    fs::write(folder.join("host"), helper).unwrap();
+    fs::write(directory.join("host"), helper).unwrap();
     let kubectl = harness::peers::kubectl().unwrap();
     let tools = kubectl.parent().unwrap().display();
     let path = format!("{tools}:{}", std::env::var("PATH").unwrap());
@@ -24,15 +24,20 @@ fn pods_get_the_devices_of_the_sample_plugin() {
     let plugin = harness::binary("sample-device-plugin").unwrap();
     let environment = [
         ("PATH", path.as_str()),
-        ("HOME", folder.to_str().unwrap()),
+        ("HOME", directory.to_str().unwrap()),
         ("KUBECONFIG", "kubeconfig"),
         ("PINTLE", pintle.to_str().unwrap()),
         ("PLUGIN", plugin.to_str().unwrap()),
     ];
-    let result = script::run(include_str!("device_plugin.txt"), folder, &environment, "");
-    let log = fs::read_to_string(folder.join("log")).unwrap_or_default();
+    let result = script::run(
+        include_str!("device_plugin.txt"),
+        directory,
+        &environment,
+        "",
+    );
+    let log = fs::read_to_string(directory.join("log")).unwrap_or_default();
     let clean = "$ sh host clean; rm -f /tmp/Dev-1 /tmp/Dev-2";
-    if let Err(differences) = result.and(script::run(clean, folder, &environment, "")) {
+    if let Err(differences) = result.and(script::run(clean, directory, &environment, "")) {
         panic!("{differences}\nthe log:\n{log}");
     }
 }

@@ -120,7 +120,7 @@ async fn a_pod_runs_restarts_and_is_deleted() {
     cluster.until_gone().await;
     // As in Kubernetes, the pod is deleted once its containers have stopped, and they are removed afterwards.
     assert!(cluster.runtime.is_stopped());
-    let is_removed = harness::eventually(cluster::LIMIT, || cluster.runtime.is_empty());
+    let is_removed = harness::eventually(cluster::TIMEOUT, || cluster.runtime.is_empty());
     assert!(is_removed);
 }
 
@@ -154,7 +154,7 @@ async fn a_force_deleted_pod_is_still_stopped() {
     cluster.until_phase("Running").await;
     cluster.delete(&json!({ "gracePeriodSeconds": 0 })).await;
     cluster.until_gone().await;
-    let ended = harness::eventually(cluster::LIMIT, || cluster.runtime.is_empty());
+    let ended = harness::eventually(cluster::TIMEOUT, || cluster.runtime.is_empty());
     assert!(ended);
 }
 
@@ -164,10 +164,10 @@ async fn a_removed_pod_frees_its_resources_immediately() {
     let ports = json!([{ "containerPort": 80, "hostPort": 80 }]);
     let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1", "ports": ports }] });
     // The runtime blocks on the first pod until the second is created.
-    let held = cluster.runtime.hold().await;
+    let held = cluster.runtime.block_calls().await;
     cluster.create(&spec).await;
-    assert!(harness::eventually(cluster::LIMIT, || {
-        cluster.runtime.asked() == 1
+    assert!(harness::eventually(cluster::TIMEOUT, || {
+        cluster.runtime.sandbox_requests() == 1
     }));
     cluster.delete(&json!({ "gracePeriodSeconds": 0 })).await;
     cluster.until_gone().await;
@@ -181,18 +181,18 @@ async fn a_removed_pod_frees_its_resources_immediately() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pod_deleted_during_sandbox_creation_leaks_nothing() {
     let cluster = Cluster::start().await;
-    let held = cluster.runtime.hold().await;
+    let held = cluster.runtime.block_calls().await;
     let spec = json!({ "containers": [{ "name": "a", "image": "nginx:1" }] });
     cluster.create(&spec).await;
-    assert!(harness::eventually(cluster::LIMIT, || {
-        cluster.runtime.asked() == 1
+    assert!(harness::eventually(cluster::TIMEOUT, || {
+        cluster.runtime.sandbox_requests() == 1
     }));
     cluster.delete(&json!({ "gracePeriodSeconds": 0 })).await;
     cluster.until_gone().await;
     drop(held);
-    let is_made = harness::eventually(cluster::LIMIT, || cluster.runtime.made() == 1);
-    let is_ended = harness::eventually(cluster::LIMIT, || cluster.runtime.is_empty());
-    assert!(is_made && is_ended);
+    let is_created = harness::eventually(cluster::TIMEOUT, || cluster.runtime.created() == 1);
+    let is_ended = harness::eventually(cluster::TIMEOUT, || cluster.runtime.is_empty());
+    assert!(is_created && is_ended);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -262,7 +262,7 @@ async fn a_missing_config_map_is_waited_for() {
     cluster
         .put("/api/v1/namespaces/default/configmaps/settings", &map)
         .await;
-    let changed = harness::eventually(cluster::LIMIT, || {
+    let changed = harness::eventually(cluster::TIMEOUT, || {
         std::fs::read_to_string(&file).is_ok_and(|text| text == "blue")
     });
     assert!(changed);

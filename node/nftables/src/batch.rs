@@ -18,9 +18,9 @@ const ACK: u16 = 4;
 const CREATE: u16 = 0x400;
 const APPEND: u16 = 0x800;
 /// The size limit of one message's element list; an attribute has at most 64 KiB.
-const LIST: usize = 32 << 10;
+const MAX_LIST_BYTES: usize = 32 << 10;
 /// The maximum comment length, including the null byte.
-const COMMENT: usize = 128;
+const MAX_COMMENT_BYTES: usize = 128;
 
 /// Message types (`enum nf_tables_msg_types`).
 #[derive(Clone, Copy)]
@@ -179,7 +179,7 @@ impl Batch {
             out.u32(3, flags(set, inline));
             let (kind, length) = set.key_type();
             out.u32(4, kind);
-            out.u32(5, small(length));
+            out.u32(5, to_u32(length));
             match &set.data {
                 None => {}
                 Some(SetData::Verdict) => {
@@ -189,14 +189,14 @@ impl Batch {
                 Some(SetData::Value(types)) => {
                     let (kind, length) = crate::value::joined(types);
                     out.u32(6, kind);
-                    out.u32(7, small(length));
+                    out.u32(7, to_u32(length));
                 }
             }
-            if set.intervals && set.is_joined() {
+            if set.intervals && set.is_concatenated() {
                 out.nest(9, |out| {
                     out.nest(2, |out| {
                         for part in &set.key {
-                            out.nest(1, |out| out.u32(1, small(part.length())));
+                            out.nest(1, |out| out.u32(1, to_u32(part.length())));
                         }
                     });
                 });
@@ -208,9 +208,9 @@ impl Batch {
             // NFTNL_UDATA_SET_KEYBYTEORDER: only `nft list` reads it.
             let host = matches!(set.key[..], [crate::Type::Number | crate::Type::Mark]);
             let order = if host { 1_u32 } else { 2 };
-            let mut note = vec![0, 4];
-            note.extend_from_slice(&order.to_ne_bytes());
-            out.bytes(13, &note);
+            let mut user_data = vec![0, 4];
+            user_data.extend_from_slice(&order.to_ne_bytes());
+            out.bytes(13, &user_data);
         });
         number
     }
@@ -227,7 +227,7 @@ impl Batch {
         while rest.peek().is_some() {
             let mut list = Writer::default();
             let mut first = None;
-            while let Some(element) = rest.next_if(|_| list.0.len() < LIST) {
+            while let Some(element) = rest.next_if(|_| list.0.len() < MAX_LIST_BYTES) {
                 first.get_or_insert(element);
                 write_element(&mut list, set, element);
             }
@@ -265,7 +265,7 @@ impl Batch {
         let start = self.messages.len();
         self.objects
             .push((format!("{object} of table {}", table.name), start));
-        let place = small(self.objects.len());
+        let sequence = to_u32(self.objects.len());
         let flags = if matches!(kind, Kind::DeleteElement) {
             0
         } else {
@@ -276,7 +276,7 @@ impl Batch {
             &mut self.messages,
             kind,
             flags,
-            place,
+            sequence,
             table.family as u8,
             0,
             out.0.len(),
@@ -299,7 +299,7 @@ impl Batch {
             &mut bytes,
             END,
             0,
-            small(self.objects.len() + 1),
+            to_u32(self.objects.len() + 1),
             0,
             SUBSYSTEM,
             0,
@@ -308,8 +308,8 @@ impl Batch {
     }
 
     /// The object of the message with this sequence number; `None` for the batch itself.
-    pub(crate) fn object(&self, place: u32) -> Option<&str> {
-        let index = usize::try_from(place).ok()?.checked_sub(1)?;
+    pub(crate) fn object(&self, sequence: u32) -> Option<&str> {
+        let index = usize::try_from(sequence).ok()?.checked_sub(1)?;
         self.objects.get(index).map(|(object, _)| object.as_str())
     }
 }
@@ -339,22 +339,22 @@ pub(crate) fn header(
     out: &mut Vec<u8>,
     kind: u16,
     flags: u16,
-    place: u32,
+    sequence: u32,
     family: u8,
     id: u16,
     content: usize,
 ) {
-    out.extend_from_slice(&small(20 + content).to_ne_bytes());
+    out.extend_from_slice(&to_u32(20 + content).to_ne_bytes());
     out.extend_from_slice(&kind.to_ne_bytes());
     out.extend_from_slice(&(flags | REQUEST).to_ne_bytes());
-    out.extend_from_slice(&place.to_ne_bytes());
+    out.extend_from_slice(&sequence.to_ne_bytes());
     out.extend_from_slice(&0_u32.to_ne_bytes());
     out.extend_from_slice(&[family, 0]);
     out.extend_from_slice(&id.to_be_bytes());
 }
 
 fn write_element(out: &mut Writer, set: &Set, element: &Element) {
-    let joined = set.is_joined();
+    let joined = set.is_concatenated();
     out.nest(1, |out| {
         write_value(out, 1, &element.key);
         match &element.data {
@@ -372,9 +372,9 @@ fn write_element(out: &mut Writer, set: &Set, element: &Element) {
     // Without concatenation, an interval is two elements: its start and its exclusive end.
     if set.intervals && !joined {
         let last = element.last.as_ref().unwrap_or(&element.key);
-        if let Some(behind) = last.next() {
+        if let Some(next) = last.next() {
             out.nest(1, |out| {
-                write_value(out, 1, &behind);
+                write_value(out, 1, &next);
                 out.u32(3, 1);
             });
         }
@@ -384,15 +384,15 @@ fn write_element(out: &mut Writer, set: &Set, element: &Element) {
 /// `enum nft_set_flags`
 fn flags(set: &Set, inline: bool) -> u32 {
     let mut flags = 0;
-    for (bit, holds) in [
+    for (bit, is_set) in [
         (0x1 | 0x2, inline),
         (0x4, set.intervals),
         (0x8, set.data.is_some()),
         (0x10, set.timeout.is_some()),
         (0x20, set.dynamic),
-        (0x80, set.intervals && set.is_joined()),
+        (0x80, set.intervals && set.is_concatenated()),
     ] {
-        if holds {
+        if is_set {
             flags |= bit;
         }
     }
@@ -401,11 +401,11 @@ fn flags(set: &Set, inline: bool) -> u32 {
 
 /// Encodes a comment as nft does: type, length, null-terminated text.
 fn comment(text: &str) -> Vec<u8> {
-    let mut end = text.len().min(COMMENT - 1);
+    let mut end = text.len().min(MAX_COMMENT_BYTES - 1);
     while !text.is_char_boundary(end) {
         end -= 1;
     }
-    let length = u8::try_from(end + 1).expect("it has been cut");
+    let length = u8::try_from(end + 1).expect("the comment was truncated");
     let mut bytes = vec![0, length];
     bytes.extend_from_slice(&text.as_bytes()[..end]);
     bytes.push(0);
@@ -416,6 +416,6 @@ fn hexadecimal(value: &Value) -> String {
     value.0.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn small(number: usize) -> u32 {
+fn to_u32(number: usize) -> u32 {
     u32::try_from(number).expect("batches are far below 4 GiB")
 }

@@ -11,6 +11,9 @@ use crate::attribute::{Writer, find};
 use crate::batch::header;
 use crate::socket::{Error, Socket};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_conntrack::*;
+
 const SUBSYSTEM: u16 = 1;
 const GET: u16 = 1;
 const DELETE: u16 = 2;
@@ -75,12 +78,12 @@ pub fn list(protocol: u8, ipv6: bool) -> Result<Vec<Flow>, Error> {
     );
     socket.send(&request)?;
     let mut flows = Vec::new();
-    while let Some(answers) = socket.receive()? {
-        for answer in answers {
-            if let Some(errno) = answer.errno {
+    while let Some(replies) = socket.receive()? {
+        for reply in replies {
+            if let Some(errno) = reply.errno {
                 return Err(Error::Socket(errno));
             }
-            flows.extend(flow(answer.content).filter(|flow| flow.protocol == protocol));
+            flows.extend(flow(reply.content).filter(|flow| flow.protocol == protocol));
         }
     }
     Ok(flows)
@@ -91,7 +94,7 @@ pub fn list(protocol: u8, ipv6: bool) -> Result<Vec<Flow>, Error> {
 /// # Errors
 ///
 /// If the kernel rejects a deletion.
-pub fn forget(flows: &[Flow]) -> Result<(), Error> {
+pub fn delete(flows: &[Flow]) -> Result<(), Error> {
     let mut socket = Socket::open()?;
     for flow in flows {
         let mut tuple = Writer::default();
@@ -109,8 +112,8 @@ pub fn forget(flows: &[Flow]) -> Result<(), Error> {
         );
         request.append(&mut tuple.0);
         socket.send(&request)?;
-        while let Some(answers) = socket.receive()? {
-            for errno in answers.iter().filter_map(|answer| answer.errno) {
+        while let Some(replies) = socket.receive()? {
+            for errno in replies.iter().filter_map(|reply| reply.errno) {
                 if errno != Errno::NOENT {
                     return Err(Error::Socket(errno));
                 }
@@ -126,8 +129,8 @@ fn family(ipv6: bool) -> u8 {
 
 fn flow(content: &[u8]) -> Option<Flow> {
     let original = find(content, ORIGINAL)?;
-    let (protocol, client, destination) = ends(original)?;
-    let (_, server, _) = ends(find(content, REPLY)?)?;
+    let (protocol, client, destination) = parse_tuple(original)?;
+    let (_, server, _) = parse_tuple(find(content, REPLY)?)?;
     Some(Flow {
         protocol,
         client,
@@ -138,7 +141,7 @@ fn flow(content: &[u8]) -> Option<Flow> {
 }
 
 /// Protocol, source and destination of a tuple: `CTA_TUPLE_IP`, `CTA_TUPLE_PROTO`.
-fn ends(tuple: &[u8]) -> Option<(u8, SocketAddr, SocketAddr)> {
+fn parse_tuple(tuple: &[u8]) -> Option<(u8, SocketAddr, SocketAddr)> {
     let (ip, ports) = (find(tuple, 1)?, find(tuple, 2)?);
     let address = |v4, v6| -> Option<IpAddr> {
         if let Some(bytes) = find(ip, v4) {

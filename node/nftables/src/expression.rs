@@ -6,6 +6,9 @@ use crate::attribute::Writer;
 pub use crate::value::Verdict;
 use crate::{Element, Set, Value};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_expression::*;
+
 /// One of the sixteen 4-byte registers, 0 to 15. Longer values continue in the following registers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Register(pub u8);
@@ -118,7 +121,7 @@ pub enum Comparison {
 
 /// How a lookup's result is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum LookupResult {
     /// The rule matches if the element exists.
     Required,
     /// The rule matches if the element does not exist.
@@ -198,7 +201,7 @@ pub enum Expression {
     Lookup {
         key: Register,
         set: SetUse,
-        found: Found,
+        found: LookupResult,
     },
     /// `dynset`: updates a dynamic set. Only maps have data.
     Remember {
@@ -352,10 +355,10 @@ impl Expression {
                 }
                 out.u32(2, key.number());
                 match found {
-                    Found::Required => {}
-                    Found::Forbidden => out.u32(5, 1),
-                    Found::Verdict => out.u32(3, Register::VERDICT),
-                    Found::Data(to) => out.u32(3, to.number()),
+                    LookupResult::Required => {}
+                    LookupResult::Forbidden => out.u32(5, 1),
+                    LookupResult::Verdict => out.u32(3, Register::VERDICT),
+                    LookupResult::Data(to) => out.u32(3, to.number()),
                 }
                 "lookup"
             }

@@ -37,6 +37,9 @@
 
 // Modules by layer, from the top. They have no cycles, and none imports from a layer above its own.
 
+// Aliases of released names.
+mod deprecated;
+
 // Requests to the kernel.
 mod batch;
 pub mod conntrack;
@@ -58,11 +61,14 @@ pub use batch::Batch;
 pub use expression::{Expression, Register, SetUse};
 pub use field::Field;
 pub use list::{FilterChain, filter_chains, generation};
-pub use prefix::{NoPrefix, Prefix};
+pub use prefix::{InvalidPrefix, Prefix};
 pub use rule::Rule;
 pub use socket::{Error, apply, exists};
 pub use table::{Chain, Element, Family, Hook, Set, Table, priority};
 pub use value::{Data, Type, Value, Verdict};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_root::*;
 
 /// The number of TCP in [`Field::Protocol`].
 pub const TCP: u8 = 6;

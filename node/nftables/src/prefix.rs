@@ -13,7 +13,7 @@ pub struct Prefix(IpNet);
 /// An invalid CIDR.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid CIDR {0:?}: expected a value such as 10.0.0.0/8")]
-pub struct NoPrefix(String);
+pub struct InvalidPrefix(String);
 
 impl Prefix {
     /// The network of `address` with `length` bits.
@@ -21,10 +21,10 @@ impl Prefix {
     /// # Errors
     ///
     /// If the length exceeds the address's bits.
-    pub fn new(address: IpAddr, length: u8) -> Result<Self, NoPrefix> {
+    pub fn new(address: IpAddr, length: u8) -> Result<Self, InvalidPrefix> {
         IpNet::new(address, length)
             .map(|network| Self(network.trunc()))
-            .map_err(|_| NoPrefix(format!("{address}/{length}")))
+            .map_err(|_| InvalidPrefix(format!("{address}/{length}")))
     }
 
     /// The network address.
@@ -61,11 +61,11 @@ impl Prefix {
 }
 
 impl FromStr for Prefix {
-    type Err = NoPrefix;
+    type Err = InvalidPrefix;
 
-    fn from_str(text: &str) -> Result<Self, NoPrefix> {
+    fn from_str(text: &str) -> Result<Self, InvalidPrefix> {
         let (address, length) =
-            gocompat::net::parse_cidr(text).ok_or_else(|| NoPrefix(text.to_owned()))?;
+            gocompat::net::parse_cidr(text).ok_or_else(|| InvalidPrefix(text.to_owned()))?;
         Self::new(address, length)
     }
 }

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use crate::expression::{Change, Comparison, Found, Header};
+use crate::expression::{Change, Comparison, Header, LookupResult};
 use crate::{Expression, Field, Prefix, Register, SetUse, Value, Verdict};
 
 /// The register for expressions that need only one.
@@ -151,13 +151,13 @@ impl Rule {
     /// Matches if the concatenated fields are in a set.
     #[must_use]
     pub fn is_in(self, fields: &[Field], set: impl Into<SetUse>) -> Self {
-        self.lookup(fields, set.into(), Found::Required)
+        self.lookup(fields, set.into(), LookupResult::Required)
     }
 
     /// Matches packets whose `fields` are not in `set`.
     #[must_use]
     pub fn is_not_in(self, fields: &[Field], set: impl Into<SetUse>) -> Self {
-        self.lookup(fields, set.into(), Found::Forbidden)
+        self.lookup(fields, set.into(), LookupResult::Forbidden)
     }
 
     /// Matches up to `rate` packets per second, with a burst.
@@ -176,7 +176,7 @@ impl Rule {
         self
     }
 
-    fn lookup(self, fields: &[Field], set: SetUse, found: Found) -> Self {
+    fn lookup(self, fields: &[Field], set: SetUse, found: LookupResult) -> Self {
         self.load(fields, FIRST).step(Expression::Lookup {
             key: FIRST,
             set,
@@ -190,7 +190,7 @@ impl Rule {
     /// Applies a verdict map (`vmap`). Packets without an entry continue with the next rule.
     #[must_use]
     pub fn verdict_by(self, fields: &[Field], map: impl Into<SetUse>) -> Self {
-        self.lookup(fields, map.into(), Found::Verdict)
+        self.lookup(fields, map.into(), LookupResult::Verdict)
     }
 
     /// Adds a packet and byte counter.
@@ -252,7 +252,7 @@ impl Rule {
 
     /// Adds the fields to a dynamic set, or resets their element's timeout.
     #[must_use]
-    pub fn remember(self, fields: &[Field], set: &str, timeout: Option<Duration>) -> Self {
+    pub fn update_set(self, fields: &[Field], set: &str, timeout: Option<Duration>) -> Self {
         self.load(fields, FIRST).step(Expression::Remember {
             change: Change::Update,
             key: FIRST,
@@ -282,7 +282,7 @@ impl Rule {
 
     /// Returns to the calling chain.
     #[must_use]
-    pub fn leave(self) -> Self {
+    pub fn return_(self) -> Self {
         self.then(Verdict::Return)
     }
 
@@ -317,14 +317,14 @@ impl Rule {
     }
 
     fn nat(self, source: bool, address: IpAddr, port: Option<u16>) -> Self {
-        let behind = FIRST.after(address_length(address.is_ipv6()));
+        let next = FIRST.after(address_length(address.is_ipv6()));
         let rule = self.step(Expression::Constant {
             to: FIRST,
             value: address.into(),
         });
         let rule = match port {
             Some(port) => rule.step(Expression::Constant {
-                to: behind,
+                to: next,
                 value: port.into(),
             }),
             None => rule,
@@ -333,14 +333,14 @@ impl Rule {
             source,
             ipv6: address.is_ipv6(),
             address: Some(FIRST),
-            port: port.map(|_| behind),
+            port: port.map(|_| next),
         })
     }
 
     /// DNAT by a map whose data is a concatenated address and port. Without an entry, the rule does not match.
     #[must_use]
     pub fn dnat_by(self, fields: &[Field], map: impl Into<SetUse>, ipv6: bool) -> Self {
-        self.lookup(fields, map.into(), Found::Data(FIRST))
+        self.lookup(fields, map.into(), LookupResult::Data(FIRST))
             .step(Expression::Nat {
                 source: false,
                 ipv6,

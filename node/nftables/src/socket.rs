@@ -16,7 +16,7 @@ const ERROR: u16 = 2;
 const DONE: u16 = 3;
 const HEADER: usize = 16;
 /// The socket's receive buffer size: the kernel reports every error of a batch with a copy of the failed message.
-const ANSWERS: usize = 1 << 20;
+const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 /// The read buffer size, twice the kernel's largest datagram.
 const BUFFER: usize = 64 << 10;
 
@@ -63,13 +63,13 @@ pub fn apply(batch: &Batch) -> Result<(), Error> {
     socket.send(&batch.bytes())?;
     let last = u32::try_from(batch.len()).unwrap_or(u32::MAX);
     let mut done = false;
-    while let Some(answers) = socket.receive()? {
-        for answer in answers {
-            match answer.errno {
-                None => done |= answer.place == last,
+    while let Some(replies) = socket.receive()? {
+        for reply in replies {
+            match reply.errno {
+                None => done |= reply.sequence == last,
                 Some(source) => {
                     let object = batch
-                        .object(answer.place)
+                        .object(reply.sequence)
                         .unwrap_or("the nftables transaction");
                     return Err(Error::Refused {
                         object: object.to_owned(),
@@ -91,12 +91,12 @@ pub fn exists(table: &Table) -> Result<bool, Error> {
     let mut socket = Socket::open()?;
     socket.send(&request_table(table))?;
     let mut found = false;
-    while let Some(answers) = socket.receive()? {
-        for answer in answers {
-            match answer.errno {
+    while let Some(replies) = socket.receive()? {
+        for reply in replies {
+            match reply.errno {
                 Some(Errno::NOENT) => return Ok(false),
                 Some(errno) => return Err(Error::Socket(errno)),
-                None => found |= !answer.content.is_empty(),
+                None => found |= !reply.content.is_empty(),
             }
         }
     }
@@ -110,9 +110,9 @@ pub(crate) struct Socket {
 }
 
 /// One message from the kernel.
-pub(crate) struct Answer<'a> {
+pub(crate) struct Reply<'a> {
     /// The request's sequence number.
-    pub(crate) place: u32,
+    pub(crate) sequence: u32,
     /// The request's error, if any.
     pub(crate) errno: Option<Errno>,
     /// The payload after the two headers; empty for an ACK.
@@ -130,8 +130,8 @@ impl Socket {
         )
         .map_err(Error::Socket)?;
         // In a user namespace `net.core.rmem_max` cannot be exceeded.
-        sockopt::set_socket_recv_buffer_size_force(&socket, ANSWERS)
-            .or_else(|_| sockopt::set_socket_recv_buffer_size(&socket, ANSWERS))
+        sockopt::set_socket_recv_buffer_size_force(&socket, RECEIVE_BUFFER_BYTES)
+            .or_else(|_| sockopt::set_socket_recv_buffer_size(&socket, RECEIVE_BUFFER_BYTES))
             .map_err(Error::Socket)?;
         Ok(Self {
             socket,
@@ -153,7 +153,7 @@ impl Socket {
     }
 
     /// The next replies; `None` if there are no more.
-    pub(crate) fn receive(&mut self) -> Result<Option<Vec<Answer<'_>>>, Error> {
+    pub(crate) fn receive(&mut self) -> Result<Option<Vec<Reply<'_>>>, Error> {
         let length = loop {
             match recv(&self.socket, self.buffer.as_mut_slice(), RecvFlags::empty()) {
                 Ok((length, _)) => break length,
@@ -162,11 +162,11 @@ impl Socket {
                 Err(errno) => return Err(Error::Socket(errno)),
             }
         };
-        Ok(Some(answers(&self.buffer[..length])))
+        Ok(Some(replies(&self.buffer[..length])))
     }
 }
 
-fn answers(mut bytes: &[u8]) -> Vec<Answer<'_>> {
+fn replies(mut bytes: &[u8]) -> Vec<Reply<'_>> {
     let mut found = Vec::new();
     while bytes.len() >= HEADER {
         let length = usize::try_from(number(bytes, 0)).unwrap_or(usize::MAX);
@@ -181,8 +181,8 @@ fn answers(mut bytes: &[u8]) -> Vec<Answer<'_>> {
             ERROR | DONE => number(message, HEADER).cast_signed(),
             _ => 0,
         };
-        found.push(Answer {
-            place: number(message, 8),
+        found.push(Reply {
+            sequence: number(message, 8),
             errno: (code != 0).then(|| Errno::from_raw_os_error(-code)),
             content: match kind {
                 ERROR | DONE => &[],

@@ -172,7 +172,7 @@ impl Set {
     }
 
     /// Whether the key is concatenated, so that an interval is one element with both ends, not two elements.
-    pub(crate) fn is_joined(&self) -> bool {
+    pub(crate) fn is_concatenated(&self) -> bool {
         self.key.len() > 1
     }
 

@@ -53,14 +53,14 @@ fn everything(table: &Table) -> Batch {
         Field::DestinationPort,
     ];
     batch.add_rule(table, "in", &Rule::new().verdict_by(&key, "services"));
-    let by_chance = Set::map("", &[Type::Number], &[Type::Ip4, Type::Port]);
+    let random_map = Set::map("", &[Type::Number], &[Type::Ip4, Type::Port]);
     let targets = [(0_u32, 2_u8), (1, 3)]
-        .map(|(chance, host)| {
+        .map(|(bucket, host)| {
             let pod = Ipv4Addr::new(10, 0, 1, host);
-            Element::new(chance).to((pod, 8080_u16))
+            Element::new(bucket).to((pod, 8080_u16))
         })
         .to_vec();
-    let spread = SetUse::Inline(Box::new(by_chance), targets);
+    let spread = SetUse::Inline(Box::new(random_map), targets);
     let rule = Rule::new()
         .comment("default/web")
         .is(Field::Protocol, TCP)
@@ -75,11 +75,9 @@ fn everything(table: &Table) -> Batch {
             .is_in(&[Field::Ip4Source], "ranges")
             .count()
             .accept(),
-        Rule::new().is_not_in(&[Field::Ip4Source], "seen").remember(
-            &[Field::Ip4Source],
-            "seen",
-            None,
-        ),
+        Rule::new()
+            .is_not_in(&[Field::Ip4Source], "seen")
+            .update_set(&[Field::Ip4Source], "seen", None),
         Rule::new()
             .is(Field::Protocol, UDP)
             .is(Field::DestinationPort, 53_u16)
@@ -87,7 +85,7 @@ fn everything(table: &Table) -> Batch {
         Rule::new().to_this_host().mark(0x4000).limit(5, 10).drop(),
         Rule::new()
             .is(Field::InputInterface, nftables::Value::interface("eth0"))
-            .leave(),
+            .return_(),
     ] {
         batch.add_rule(table, "pass", &rule);
     }
@@ -172,8 +170,8 @@ fn dnat_redirects_a_port() {
     if !netns::alone("dnat_redirects_a_port").unwrap() {
         return;
     }
-    let there = TcpListener::bind("127.0.0.1:0").unwrap();
-    let target = there.local_addr().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let target = listener.local_addr().unwrap();
     let table = Table::new(Family::Ip, "test");
     let mut batch = Batch::default();
     batch.add_table(&table);
@@ -185,7 +183,7 @@ fn dnat_redirects_a_port() {
     batch.add_rule(&table, "out", &rule);
     apply(&batch).unwrap();
     let echo = std::thread::spawn(move || {
-        let (mut stream, _) = there.accept().unwrap();
+        let (mut stream, _) = listener.accept().unwrap();
         let mut byte = [0];
         stream.read_exact(&mut byte).unwrap();
         stream.write_all(&byte).unwrap();

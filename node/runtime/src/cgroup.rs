@@ -15,9 +15,9 @@ use std::time::Duration;
 
 use proto::cri::LinuxContainerResources;
 
-use crate::spec::Group;
+use crate::spec::CgroupDir;
 
-const TOP: &str = "/sys/fs/cgroup";
+const MOUNT_ROOT: &str = "/sys/fs/cgroup";
 /// The v2 controllers that every container of a kubelet has settings for.
 const REQUIRED: [&str; 2] = ["cpu", "memory"];
 
@@ -25,16 +25,16 @@ const REQUIRED: [&str; 2] = ["cpu", "memory"];
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Tree {
     /// The v1 hierarchies: their names below `/sys/fs/cgroup`, and their mount points.
-    One(Vec<(String, PathBuf)>),
-    Two(PathBuf),
+    V1(Vec<(String, PathBuf)>),
+    V2(PathBuf),
 }
 
 impl Tree {
     /// Detects this host's cgroup hierarchies. A user namespace that hides them has none.
     pub(crate) fn find() -> io::Result<Self> {
-        let is_hidden = || fs::read_dir(TOP).is_ok_and(|mut it| it.next().is_none());
+        let is_hidden = || fs::read_dir(MOUNT_ROOT).is_ok_and(|mut it| it.next().is_none());
         if crate::rootless::in_user_namespace() && is_hidden() {
-            return Ok(Self::One(Vec::new()));
+            return Ok(Self::V1(Vec::new()));
         }
         Self::read(sys::mount::table()?)
             .ok_or_else(|| io::Error::other("no cgroup file system is mounted"))
@@ -43,43 +43,43 @@ impl Tree {
     /// A unified tree at the usual place wins, whatever is mounted elsewhere or covered by it. Otherwise controllers of
     /// version 1 win over a unified tree beside them, which then has none that matter.
     fn read(mounts: Vec<sys::mount::Mount>) -> Option<Self> {
-        let top = mounts.iter().rfind(|it| it.point == Path::new(TOP));
+        let top = mounts.iter().rfind(|it| it.point == Path::new(MOUNT_ROOT));
         if top.is_some_and(|it| it.fs_type == "cgroup2") {
-            return Some(Self::Two(TOP.into()));
+            return Some(Self::V2(MOUNT_ROOT.into()));
         }
         let mut seen = BTreeSet::new();
         let (mut one, mut two) = (Vec::new(), None);
         for mount in mounts {
-            let place = mount.point;
+            let mount_point = mount.point;
             match mount.fs_type.as_str() {
                 "cgroup" => {
-                    let name = place.file_name()?.to_string_lossy().into_owned();
+                    let name = mount_point.file_name()?.to_string_lossy().into_owned();
                     if seen.insert(name.clone()) {
-                        one.push((name, place));
+                        one.push((name, mount_point));
                     }
                 }
-                "cgroup2" if two.is_none() => two = Some(place),
+                "cgroup2" if two.is_none() => two = Some(mount_point),
                 _ => {}
             }
         }
         match one.is_empty() {
-            false => Some(Self::One(one)),
-            true => two.map(Self::Two),
+            false => Some(Self::V1(one)),
+            true => two.map(Self::V2),
         }
     }
 
     /// A cgroup's directories, which need not exist.
-    pub(crate) fn group(&self, path: &str) -> Vec<Group> {
+    pub(crate) fn group(&self, path: &str) -> Vec<CgroupDir> {
         let below = |root: &Path| root.join(path.trim_matches('/'));
         match self {
-            Self::One(hierarchies) => {
-                let group = |(name, root): &(String, PathBuf)| Group {
+            Self::V1(hierarchies) => {
+                let group = |(name, root): &(String, PathBuf)| CgroupDir {
                     directory: below(root),
                     hierarchy: Some(name.clone()),
                 };
                 hierarchies.iter().map(group).collect()
             }
-            Self::Two(root) => vec![Group {
+            Self::V2(root) => vec![CgroupDir {
                 directory: below(root),
                 hierarchy: None,
             }],
@@ -91,26 +91,26 @@ impl Tree {
         &self,
         path: &str,
         resources: &LinuxContainerResources,
-    ) -> io::Result<Vec<Group>> {
+    ) -> io::Result<Vec<CgroupDir>> {
         let groups = self.group(path);
         let make = || -> io::Result<()> {
-            for Group { directory, .. } in &groups {
+            for CgroupDir { directory, .. } in &groups {
                 crate::mode::create_directories(directory)?;
             }
             self.prepare(path)?;
             limits::set(&groups, resources)
         };
         make().inspect_err(|_| {
-            for Group { directory, .. } in &groups {
+            for CgroupDir { directory, .. } in &groups {
                 let _ = fs::remove_dir(directory);
             }
         })?;
         Ok(groups)
     }
 
-    /// Removes the group of a pod from the unified hierarchy of a host with version 1. Only OCI runtimes make it there.
+    /// Removes a pod's cgroup from the unified hierarchy of a cgroup v1 host. Only OCI runtimes create it there.
     pub(crate) fn remove_unified(&self, path: &str) {
-        if matches!(self, Self::One(_)) {
+        if matches!(self, Self::V1(_)) {
             // It stays if it is in use.
             let _ = remove_tree(&Path::new("/sys/fs/cgroup/unified").join(path.trim_matches('/')));
         }
@@ -124,7 +124,7 @@ impl Tree {
     /// Makes new cgroups usable: initializes cpusets in v1, and enables controllers in v2.
     fn prepare(&self, path: &str) -> io::Result<()> {
         match self {
-            Self::One(hierarchies) => {
+            Self::V1(hierarchies) => {
                 let cpuset =
                     |(name, _): &&(String, PathBuf)| name.split(',').any(|one| one == "cpuset");
                 for (_, root) in hierarchies.iter().filter(cpuset) {
@@ -136,7 +136,7 @@ impl Tree {
                     }
                 }
             }
-            Self::Two(root) => {
+            Self::V2(root) => {
                 let mut directory = root.clone();
                 for part in path.trim_matches('/').split('/') {
                     enable(&directory)?;
@@ -159,11 +159,11 @@ fn inherit(parent: &Path, directory: &Path) -> io::Result<()> {
 
 /// Enables all of a cgroup's controllers for its children.
 fn enable(directory: &Path) -> io::Result<()> {
-    let there = fs::read_to_string(directory.join("cgroup.controllers"))?;
+    let available = fs::read_to_string(directory.join("cgroup.controllers"))?;
     let file = directory.join("cgroup.subtree_control");
     let on = fs::read_to_string(&file)?;
     let on: BTreeSet<&str> = on.split_whitespace().collect();
-    for controller in there.split_whitespace().filter(|one| !on.contains(one)) {
+    for controller in available.split_whitespace().filter(|one| !on.contains(one)) {
         match fs::write(&file, format!("+{controller}")) {
             Err(error) if REQUIRED.contains(&controller) => {
                 let directory = directory.display();
@@ -179,7 +179,7 @@ fn enable(directory: &Path) -> io::Result<()> {
 }
 
 /// Kills all processes in a cgroup.
-pub(crate) async fn kill(groups: &[Group]) {
+pub(crate) async fn kill(groups: &[CgroupDir]) {
     for _ in 0..100 {
         let processes = processes(groups);
         if processes.is_empty() {
@@ -193,10 +193,10 @@ pub(crate) async fn kill(groups: &[Group]) {
 }
 
 /// Waits up to a second for a process that is exiting to leave a group.
-pub(crate) async fn wait_until_left(groups: &[Group], pid: i32) {
-    let is_it = |other: &rustix::process::Pid| other.as_raw_pid() == pid;
+pub(crate) async fn wait_until_left(groups: &[CgroupDir], pid: i32) {
+    let is_match = |other: &rustix::process::Pid| other.as_raw_pid() == pid;
     for _ in 0..200 {
-        if !processes(groups).iter().any(is_it) {
+        if !processes(groups).iter().any(is_match) {
             return;
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -204,8 +204,8 @@ pub(crate) async fn wait_until_left(groups: &[Group], pid: i32) {
 }
 
 /// The processes in a cgroup. One that has been moved out of some hierarchies is found by the others.
-pub(crate) fn processes(groups: &[Group]) -> HashSet<rustix::process::Pid> {
-    let read = |group: &Group| fs::read_to_string(group.directory.join("cgroup.procs"));
+pub(crate) fn processes(groups: &[CgroupDir]) -> HashSet<rustix::process::Pid> {
+    let read = |group: &CgroupDir| fs::read_to_string(group.directory.join("cgroup.procs"));
     let lists = groups.iter().filter_map(|group| read(group).ok());
     lists
         .flat_map(|list| {
@@ -217,8 +217,8 @@ pub(crate) fn processes(groups: &[Group]) -> HashSet<rustix::process::Pid> {
 }
 
 /// Removes an empty cgroup and its descendants.
-pub(crate) async fn remove(groups: &[Group]) {
-    for Group { directory, .. } in groups {
+pub(crate) async fn remove(groups: &[CgroupDir]) {
+    for CgroupDir { directory, .. } in groups {
         for _ in 0..50 {
             match remove_tree(directory) {
                 // The last process may still be exiting.
@@ -242,9 +242,9 @@ fn remove_tree(directory: &Path) -> io::Result<()> {
 }
 
 /// Whether a process of the cgroup was OOM-killed.
-pub(crate) fn out_of_memory(groups: &[Group]) -> bool {
+pub(crate) fn out_of_memory(groups: &[CgroupDir]) -> bool {
     let files = ["memory.oom_control", "memory.events"];
-    let read = |group: &Group| {
+    let read = |group: &CgroupDir| {
         let mut found = files
             .iter()
             .map(|file| fs::read_to_string(group.directory.join(file)));

@@ -31,7 +31,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use archive::{Archive, Found, Packed};
+use archive::{Archive, ArchivedImage, ArchivedLayer};
 use digest::Digest;
 pub use error::Error;
 use layer::Layer;
@@ -68,13 +68,13 @@ struct Inner {
     store: Store,
     settings: Settings,
     machine: Platform,
-    arriving: Mutex<Arriving>,
+    pending_layers: Mutex<PendingLayer>,
     pulls: Pulls,
 }
 
 /// Layers that are being unpacked, or wait for the rest of their image, by digest and source. Concurrent pulls wait for
 /// the one in flight only if it has the same source: an image that merely claims a layer cannot hold up others.
-type Arriving = HashMap<(Digest, String), Arc<OnceCell<Arc<Layer>>>>;
+type PendingLayer = HashMap<(Digest, String), Arc<OnceCell<Arc<Layer>>>>;
 
 /// The parts of an image that a container needs. Holding one keeps its layers on disk.
 #[derive(Clone, Debug, Default)]
@@ -138,7 +138,7 @@ impl Images {
                 store,
                 settings,
                 machine: manifest::host_platform(),
-                arriving: Mutex::default(),
+                pending_layers: Mutex::default(),
                 pulls: Pulls::default(),
             }),
         })
@@ -195,7 +195,7 @@ impl Images {
     ///
     /// If the archive is invalid or corrupt, or on an I/O error.
     pub async fn import(&self, path: &Path) -> Result<Vec<String>, Error> {
-        self.import_found(path, Archive::images).await
+        self.import_selected(path, Archive::images).await
     }
 
     /// Imports an archive's only image under this name. An archive without an image is imported as a root file system,
@@ -206,17 +206,17 @@ impl Images {
     /// As [`Images::import`], and if the name is invalid or there are several images.
     pub async fn import_as(&self, path: &Path, name: &str) -> Result<Vec<String>, Error> {
         let name = Reference::parse(name)?;
-        self.import_found(path, move |archive, machine| {
+        self.import_selected(path, move |archive, machine| {
             Ok(vec![archive.image(machine, name)?])
         })
         .await
     }
 
     /// Imports the images that `find` selects from an archive.
-    async fn import_found(
+    async fn import_selected(
         &self,
         path: &Path,
-        find: impl FnOnce(&Archive, &Platform) -> Result<Vec<Found>, Error> + Send + 'static,
+        find: impl FnOnce(&Archive, &Platform) -> Result<Vec<ArchivedImage>, Error> + Send + 'static,
     ) -> Result<Vec<String>, Error> {
         let this = self.clone();
         let path = path.to_owned();
@@ -233,7 +233,11 @@ impl Images {
         Ok(names)
     }
 
-    async fn take(&self, archive: &Arc<Archive>, image: Found) -> Result<Vec<String>, Error> {
+    async fn take(
+        &self,
+        archive: &Arc<Archive>,
+        image: ArchivedImage,
+    ) -> Result<Vec<String>, Error> {
         let layers: Vec<Arc<Layer>> = stream::iter(image.layers)
             .map(|packed| {
                 let (this, archive) = (self.clone(), Arc::clone(archive));
@@ -260,24 +264,28 @@ impl Images {
         Ok(names)
     }
 
-    async fn unpack(&self, archive: &Arc<Archive>, packed: &Packed) -> Result<Arc<Layer>, Error> {
+    async fn unpack(
+        &self,
+        archive: &Arc<Archive>,
+        packed: &ArchivedLayer,
+    ) -> Result<Arc<Layer>, Error> {
         let unpack = || {
             let (this, archive, packed) = (self.clone(), Arc::clone(archive), packed.clone());
             blocking(move || {
-                let vacant = this.inner.store.vacant()?;
+                let staged = this.inner.store.stage_layer()?;
                 let source = archive.read(&packed.file)?;
-                vacant.fill(source, packed.packed.as_ref(), &packed.digest)
+                staged.fill(source, packed.packed.as_ref(), &packed.digest)
             })
         };
         self.layer(&packed.digest, String::new(), unpack).await
     }
 
-    /// Returns an existing layer, waits for one in flight, or fetches it with `bring`.
+    /// Returns an existing layer, waits for one in flight, or fetches it with `fetch_layer`.
     async fn layer<F>(
         &self,
         digest: &Digest,
         source: String,
-        bring: impl FnOnce() -> F,
+        fetch_layer: impl FnOnce() -> F,
     ) -> Result<Arc<Layer>, Error>
     where
         F: Future<Output = Result<Layer, Error>>,
@@ -287,13 +295,13 @@ impl Images {
         }
         let cell = Arc::clone(
             self.inner
-                .arriving
+                .pending_layers
                 .lock()
                 .entry((digest.clone(), source))
                 .or_default(),
         );
-        let bring = async || bring().await.map(Arc::new);
-        cell.get_or_try_init(bring).await.cloned()
+        let fetch_layer = async || fetch_layer().await.map(Arc::new);
+        cell.get_or_try_init(fetch_layer).await.cloned()
     }
 
     /// Adds an image of unpacked layers to the store.
@@ -305,13 +313,13 @@ impl Images {
     ) -> Result<Digest, Error> {
         let this = self.clone();
         blocking(move || {
-            let arrived: Vec<Digest> = layers.iter().map(|l| l.digest.clone()).collect();
+            let stored: Vec<Digest> = layers.iter().map(|l| l.digest.clone()).collect();
             let layers = this.inner.store.fit(layers)?;
             record.layers = layers.iter().map(|layer| layer.digest.clone()).collect();
             let id = this.inner.store.add(&config, &layers, record)?;
             // The store now owns the layers.
-            let mut arriving = this.inner.arriving.lock();
-            arriving.retain(|(digest, _), _| !arrived.contains(digest));
+            let mut pending_layers = this.inner.pending_layers.lock();
+            pending_layers.retain(|(digest, _), _| !stored.contains(digest));
             Ok(id)
         })
         .await
@@ -343,7 +351,7 @@ impl Images {
         let this = self.clone();
         blocking(move || {
             // The layers of a failed pull are kept for its retry, but only until this collection.
-            this.inner.arriving.lock().retain(|_, cell| {
+            this.inner.pending_layers.lock().retain(|_, cell| {
                 Arc::strong_count(cell) > 1
                     || cell.get().is_some_and(|layer| Arc::strong_count(layer) > 1)
             });

@@ -29,8 +29,8 @@ use rustix::process::DumpableBehavior;
 
 use self::pid_namespace::Side;
 use self::users::UserNamespace;
-use crate::message::{Answer, Task};
-use crate::spec::Group;
+use crate::message::{InitResponse, Task};
+use crate::spec::CgroupDir;
 use crate::wire;
 
 /// An error message for the shim, in runc's wording where users know it.
@@ -50,7 +50,7 @@ pub(crate) fn run() -> std::io::Result<()> {
     };
     let failure = execute(&socket, &task, descriptors, last, pid_namespace.pop());
     if let Err(text) = failure {
-        wire::send(&socket, &Answer::Failed(text), &[])?;
+        wire::send(&socket, &InitResponse::Failed(text), &[])?;
     }
     Ok(())
 }
@@ -104,8 +104,8 @@ fn confine_on_exec(profile: &str) -> Result<(), Failure> {
 
 /// Joins cgroups. A single-threaded process that moves itself by `tasks` avoids a global kernel lock, which costs
 /// milliseconds.
-fn join(groups: &[Group]) -> Result<(), Failure> {
-    for Group {
+fn join(groups: &[CgroupDir]) -> Result<(), Failure> {
+    for CgroupDir {
         directory,
         hierarchy,
     } in groups
@@ -128,9 +128,9 @@ fn enter(process: OwnedFd) -> Result<(), Failure> {
 }
 
 /// `failed to <what> <which>: <why>`.
-fn explain(what: &str, which: impl std::fmt::Display, error: std::io::Error) -> Failure {
-    let why = crate::text::os(&error);
-    format!("failed to {what} {which}: {why}")
+fn explain(action: &str, object: impl std::fmt::Display, error: std::io::Error) -> Failure {
+    let cause = crate::text::os(&error);
+    format!("failed to {action} {object}: {cause}")
 }
 
 fn borrowed(descriptors: &[OwnedFd]) -> Vec<BorrowedFd<'_>> {

@@ -10,8 +10,9 @@ use crate::stream::Size;
 
 /// The version of these messages. Shims outlive upgrades, so the server records it for each pod.
 ///
-/// Version 1 added [`Request::Unrecorded`] and the mount namespace beside [`Request::Run`]. Version 2 added AppArmor
-/// profiles, image volumes and user namespaces; older shims ignore these fields. Version 3 added external OCI runtimes.
+/// Version 1 added [`Request::Unrecorded`] and the mount namespace attached to [`Request::Run`]. Version 2 added
+/// AppArmor profiles, image volumes and user namespaces; older shims ignore these fields. Version 3 added external OCI
+/// runtimes.
 pub(crate) const PROTOCOL: u32 = 3;
 
 /// A shim's error for a container that it does not run. The server matches on it.
@@ -47,10 +48,10 @@ pub(crate) enum Request {
     StartSandbox {
         id: String,
         hostname: String,
-        groups: Vec<crate::spec::Group>,
+        groups: Vec<crate::spec::CgroupDir>,
     },
-    /// Starts a container; [`Started`] comes back. Beside it comes the server's mount namespace, in
-    /// which the container's volumes are resolved.
+    /// Starts a container. Attached is the server's mount namespace, in which the container's volumes are resolved. The
+    /// response is [`Started`].
     Run(Box<Container>),
     /// Starts a process in a container. Its stdio is attached, unless it gets a terminal, whose master is attached to
     /// [`Started`]. [`Ended`] follows when it exits.
@@ -74,8 +75,7 @@ pub(crate) enum Request {
     Reopen { container: String },
     /// Subscribes to the IDs of containers that exit from now on.
     Watch,
-    /// Requests the containers whose state could not be written to disk; a list of [`Unrecorded`]
-    /// comes back.
+    /// Lists the containers whose state could not be written to disk. The response is a list of [`Unrecorded`].
     Unrecorded,
     /// Connects to a port on the pod's loopback. The response is [`Done`], with the connection attached.
     Connect { port: u16 },
@@ -158,14 +158,14 @@ pub(crate) enum Task {
     /// Join a running container. The last descriptor is a pidfd of one of its processes, since PIDs differ between
     /// namespaces.
     Enter {
-        groups: Vec<crate::spec::Group>,
+        groups: Vec<crate::spec::CgroupDir>,
         process: Box<Process>,
     },
 }
 
-/// The init process's response. If nothing follows [`Answer::Ready`], the program is running.
+/// The init process's response. If nothing follows [`InitResponse::Ready`], the program is running.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub(crate) enum InitResponse {
     /// The process with this PID continues in the PID namespace, once the shim has sent an empty message.
     Forked(i32),
     /// Setup is complete. The terminal's master is attached, if there is one.

@@ -243,24 +243,24 @@ impl Network {
 
     async fn attach_to_bridge(&self, pod: &Pod) -> Result<Vec<IpAddr>, Error> {
         let ranges = self.ranges()?;
-        let given = self
+        let allocation = self
             .inner
             .addresses
             .lock()
-            .give(&pod.id, &ranges, &pod.ports)?;
-        self.inner.bridge.attach(pod, &given, &ranges).await?;
+            .allocate(&pod.id, &ranges, &pod.ports)?;
+        self.inner.bridge.attach(pod, &allocation, &ranges).await?;
         match self.sync_rules(pod.ports.clone()).await {
-            Err(error) if given.ports.is_empty() => {
+            Err(error) if allocation.ports.is_empty() => {
                 tracing::warn!(%error, "failed to apply masquerade rules: pods may have no external connectivity");
             }
             outcome => outcome?,
         }
-        Ok(given.addresses)
+        Ok(allocation.addresses)
     }
 
     async fn sync_rules(&self, changed: Vec<Port>) -> Result<(), nftables::Error> {
         let inner = Arc::clone(&self.inner);
-        blocking(move || inner.rule(&changed)).await
+        blocking(move || inner.apply_rules(&changed)).await
     }
 
     /// Tears down a pod's network. Idempotent.
@@ -275,8 +275,8 @@ impl Network {
             return Ok(());
         }
         self.inner.bridge.detach(&pod.id).await?;
-        let given = self.inner.addresses.lock().take_back(&pod.id)?;
-        let ports = given.unwrap_or_default().ports;
+        let allocation = self.inner.addresses.lock().release(&pod.id)?;
+        let ports = allocation.unwrap_or_default().ports;
         if !ports.is_empty() {
             self.sync_rules(ports).await?;
         }
@@ -287,7 +287,7 @@ impl Network {
     pub(crate) async fn release_plugins(&self, pod: &Pod) -> Result<(), Error> {
         match tokio::time::timeout(FINAL_DELETE_TIMEOUT, self.inner.cni.delete(pod)).await {
             Ok(Ok(_)) => Ok(()),
-            _ => self.inner.cni.forget(&pod.id),
+            _ => self.inner.cni.remove_attachment(&pod.id),
         }
     }
 
@@ -329,8 +329,7 @@ impl Network {
         Ok(ports.len())
     }
 
-    /// Takes the bridge and the rules out of the kernel, for when no pod is left and none will come. Both stay if
-    /// pods of another runtime use them.
+    /// Deletes the bridge and the rules when the node is torn down. Both are kept if pods of another runtime use them.
     ///
     /// # Errors
     ///
@@ -407,11 +406,11 @@ impl Inner {
             return Ok(());
         }
         bridge::enable_forwarding(&ranges)?;
-        Ok(self.rule(&[])?)
+        Ok(self.apply_rules(&[])?)
     }
 
     /// Syncs the nftables rules with the current allocations. `changed` are the added or removed host ports.
-    fn rule(&self, changed: &[Port]) -> Result<(), nftables::Error> {
+    fn apply_rules(&self, changed: &[Port]) -> Result<(), nftables::Error> {
         let mut rules = Rules {
             bridge: self.settings.bridge.clone(),
             pods: self.ranges.lock().clone().unwrap_or_default(),
@@ -428,15 +427,15 @@ impl Inner {
             return Ok(());
         }
         // The lock serializes syncs, so a later one sees newer allocations.
-        let mut followed = self.rules.lock();
-        for given in self.addresses.lock().pods().values() {
-            rules.add(&given.addresses, &given.ports);
+        let mut applied = self.rules.lock();
+        for allocation in self.addresses.lock().pods().values() {
+            rules.add(&allocation.addresses, &allocation.ports);
         }
-        if *followed != rules || !rules.hold()? {
+        if *applied != rules || !rules.are_installed()? {
             rules.apply()?;
-            *followed = rules;
+            *applied = rules;
         }
-        ports::forget(changed)
+        ports::delete_flows(changed)
     }
 }
 

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::spec::{Group, Spec};
+use crate::spec::{CgroupDir, Spec};
 
 /// A program with runc's command line.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -38,8 +38,8 @@ pub(crate) struct Options {
     pub(crate) privileged: bool,
 }
 
-/// The shim's task for the `bundle` role. Beside it comes the host's mount namespace. The response has the container's
-/// [`crate::spec::Identity`], and beside it the mount namespace in which the bundle is complete.
+/// The shim's task for the `bundle` role, with the host's mount namespace attached. The response is the container's
+/// [`crate::spec::Identity`], with the mount namespace of the complete bundle attached.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Bundle {
     pub(crate) directory: PathBuf,
@@ -51,15 +51,15 @@ pub(crate) struct Bundle {
     pub(crate) sandbox: Option<String>,
 }
 
-/// The shim's task for the `oci` role. Beside it come the standard streams, and then the bundle's mount namespace,
-/// unless this starts a gVisor sandbox. Only a failure has a response.
+/// The shim's task for the `oci` role. Attached are the standard streams, and then the bundle's mount namespace, unless
+/// this starts a gVisor sandbox. Only a failure has a response.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Launch {
     pub(crate) runtime: OciRuntime,
     pub(crate) arguments: Vec<String>,
     pub(crate) bundle: PathBuf,
     /// The cgroups that the runtime's own processes are in.
-    pub(crate) groups: Vec<Group>,
+    pub(crate) groups: Vec<CgroupDir>,
 }
 
 impl OciRuntime {

@@ -35,7 +35,7 @@ pub(crate) struct SpecInputs<'a> {
     pub(crate) files: &'a Path,
     /// The pod's `/dev/shm`.
     pub(crate) shm: &'a Path,
-    pub(crate) groups: Vec<crate::spec::Group>,
+    pub(crate) groups: Vec<crate::spec::CgroupDir>,
     /// Host devices: all for privileged containers, otherwise the requested ones.
     pub(crate) devices: Vec<Device>,
     pub(crate) filters: Vec<Vec<u64>>,
@@ -67,36 +67,36 @@ pub(crate) enum Error {
 /// # Errors
 ///
 /// If the request is inconsistent, with containerd's message.
-pub(crate) fn spec(facts: SpecInputs<'_>) -> Result<Spec, Error> {
-    let security = security(facts.config);
-    let unified = facts.groups.iter().any(|group| group.hierarchy.is_none());
+pub(crate) fn spec(inputs: SpecInputs<'_>) -> Result<Spec, Error> {
+    let security = security(inputs.config);
+    let unified = inputs.groups.iter().any(|group| group.hierarchy.is_none());
     let privileged = security.privileged;
-    let mut process = process(&facts)?;
-    process.filters = facts.filters;
+    let mut process = process(&inputs)?;
+    process.filters = inputs.filters;
     let mounts = mounts::all(
-        facts.pod,
-        facts.config,
-        facts.volumes,
-        facts.files,
-        facts.shm,
+        inputs.pod,
+        inputs.config,
+        inputs.volumes,
+        inputs.files,
+        inputs.shm,
     );
     let mut spec = Spec {
         group_namespace: unified && !privileged,
-        groups: facts.groups,
-        layers: facts.image.layers.clone(),
-        directory: facts.directory.to_owned(),
+        groups: inputs.groups,
+        layers: inputs.image.layers.clone(),
+        directory: inputs.directory.to_owned(),
         read_only: security.readonly_rootfs,
         devices_anywhere: true,
-        shm: Some(facts.shm.to_owned()),
-        volumes: mounts::image_volumes(&facts.image.config, facts.config)
+        shm: Some(inputs.shm.to_owned()),
+        volumes: mounts::image_volumes(&inputs.image.config, inputs.config)
             .map_err(Error::Invalid)?,
         mounts,
-        devices: facts.devices,
+        devices: inputs.devices,
         masked_paths: unless(privileged, &security.masked_paths),
         read_only_paths: unless(privileged, &security.readonly_paths),
         process,
     };
-    if let Some(map) = users::of_pod(facts.pod).map_err(Error::Invalid)? {
+    if let Some(map) = users::of_pod(inputs.pod).map_err(Error::Invalid)? {
         users::apply(&mut spec, map);
     }
     Ok(spec)
@@ -144,8 +144,8 @@ fn unless(privileged: bool, paths: &[String]) -> Vec<String> {
     }
 }
 
-fn process(facts: &SpecInputs<'_>) -> Result<Process, Error> {
-    let (config, image) = (facts.config, &facts.image.config);
+fn process(inputs: &SpecInputs<'_>) -> Result<Process, Error> {
+    let (config, image) = (inputs.config, &inputs.image.config);
     let security = security(config);
     let resources = config
         .linux
@@ -155,7 +155,7 @@ fn process(facts: &SpecInputs<'_>) -> Result<Process, Error> {
     let directory = directory.into_iter().find(|one| !one.is_empty());
     Ok(Process {
         arguments: arguments(config, image)?,
-        environment: environment::of(config, image, facts.hostname)?,
+        environment: environment::of(config, image, inputs.hostname)?,
         directory: directory.map_or("/", String::as_str).to_owned(),
         user: user(&security, &image.user)?,
         terminal: config.tty,

@@ -1,15 +1,15 @@
-//! What differs when the runtime itself runs in a user namespace, and so is not the host's root.
+//! Rootless mode: the runtime itself runs in a user namespace, and so is not the host's root.
 
 use std::fs;
 use std::sync::LazyLock;
 
 /// Whether this process is in a user namespace. Init must make the first call while it has the node's `/proc`.
 pub(crate) fn in_user_namespace() -> bool {
-    static ANSWER: LazyLock<bool> = LazyLock::new(|| {
+    static CACHED: LazyLock<bool> = LazyLock::new(|| {
         fs::read_to_string("/proc/self/uid_map")
             .is_ok_and(|map| !map.split_whitespace().eq(["0", "0", "4294967295"]))
     });
-    *ANSWER
+    *CACHED
 }
 
 /// The prefix of overlayfs' extended attributes. Only the host's root may use `trusted` ones.

@@ -105,13 +105,13 @@ async fn serve(
         signal(SignalKind::interrupt())?,
     );
     let stop = CancellationToken::new();
-    let told = stop.clone();
+    let on_signal = stop.clone();
     tokio::spawn(async move {
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        told.cancel();
+        on_signal.cancel();
     });
     Ok(crate::serve_with_network(settings, handlers, network, stop).await?)
 }

@@ -83,7 +83,7 @@ pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Ve
     if security.privileged {
         return Ok(Vec::new());
     }
-    match wanted(security) {
+    match requested_profile(security) {
         (ProfileType::Unconfined, _) => Ok(Vec::new()),
         (ProfileType::RuntimeDefault, _) => {
             let granted = capabilities::of(security)?.granted;
@@ -101,7 +101,7 @@ pub(crate) fn filters(security: &LinuxContainerSecurityContext) -> Result<Vec<Ve
 
 /// Fails if a container's `Localhost` profile is missing or unreadable.
 pub(crate) fn check_readable(security: &LinuxContainerSecurityContext) -> Result<(), Error> {
-    match wanted(security) {
+    match requested_profile(security) {
         (ProfileType::Localhost, path) if !security.privileged => read(path).map(drop),
         _ => Ok(()),
     }
@@ -135,7 +135,7 @@ pub(crate) fn allow_only(names: &str) -> Result<Program, String> {
 }
 
 /// The requested profile, from `seccomp` or the deprecated `seccomp_profile_path`.
-fn wanted(security: &LinuxContainerSecurityContext) -> (ProfileType, &str) {
+fn requested_profile(security: &LinuxContainerSecurityContext) -> (ProfileType, &str) {
     let strip = |path: &'_ str| path.len() - path.trim_start_matches("localhost/").len();
     if let Some(profile) = &security.seccomp {
         let SecurityProfile { localhost_ref, .. } = profile;

@@ -28,7 +28,7 @@ pub const ROLE: &str = "pintle-shim";
 /// with an external runtime. The first argument is the subcommand's name.
 #[must_use]
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
-    let result = match arguments.get(1).and_then(|what| what.to_str()) {
+    let result = match arguments.get(1).and_then(|value| value.to_str()) {
         Some(launcher::NAME) => launcher::run(),
         Some("pod") => pod::run(),
         Some("namespaces") => namespaces::run_helper(),
@@ -60,7 +60,7 @@ fn signal(pid: i32, signal: rustix::process::Signal) {
 }
 
 /// Writes an error to the shim's own log, when there is no request to respond to.
-fn complain(text: &str) {
+fn log_error(text: &str) {
     use std::io::Write as _;
     let _ = writeln!(std::io::stderr(), "{text}");
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Spec {
     /// The cgroup directories to join, one for each hierarchy.
-    pub(crate) groups: Vec<Group>,
+    pub(crate) groups: Vec<CgroupDir>,
     /// Whether the container gets a cgroup namespace; only with cgroup v2.
     pub(crate) group_namespace: bool,
     /// Directories of the image, lowest first.
@@ -36,7 +36,7 @@ pub(crate) struct Spec {
 
 /// A cgroup in one hierarchy.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Group {
+pub(crate) struct CgroupDir {
     pub(crate) directory: PathBuf,
     /// The name of its hierarchy below `/sys/fs/cgroup`; `None` for cgroup v2.
     pub(crate) hierarchy: Option<String>,

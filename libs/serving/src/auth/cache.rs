@@ -32,7 +32,7 @@ impl<K: Eq + Hash, V: Clone> Cache<K, V> {
     }
 
     /// Caches a value, with its TTL counted from `now`.
-    pub(super) fn put(&self, key: K, value: V, now: Instant, holds: Duration) {
-        self.0.lock().put(key, (now + holds, value));
+    pub(super) fn put(&self, key: K, value: V, now: Instant, is_fresh: Duration) {
+        self.0.lock().put(key, (now + is_fresh, value));
     }
 }

@@ -19,8 +19,8 @@ pub struct Authorities {
     certificates: Vec<CertificateDer<'static>>,
 }
 
-fn invalid(why: impl Display) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, why.to_string())
+fn invalid(error: impl Display) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, error.to_string())
 }
 
 impl Authorities {
@@ -47,17 +47,17 @@ impl Authorities {
     ///
     /// # Errors
     /// The chain does not lead to one of these CAs, is expired, or names no user.
-    pub fn user(&self, shown: &[CertificateDer<'static>]) -> io::Result<User> {
-        let Some((own, between)) = shown.split_first() else {
+    pub fn user(&self, chain: &[CertificateDer<'static>]) -> io::Result<User> {
+        let Some((leaf, intermediates)) = chain.split_first() else {
             return Err(invalid("no client certificate presented"));
         };
         let now = UnixTime::now();
-        if let Err(why) = self.verifier.verify_client_cert(own, between, now)
-            && !tls::is_client_of(&self.certificates, own, between, now)
+        if let Err(error) = self.verifier.verify_client_cert(leaf, intermediates, now)
+            && !tls::is_client_of(&self.certificates, leaf, intermediates, now)
         {
-            return Err(invalid(why));
+            return Err(invalid(error));
         }
-        let (_, parsed) = X509Certificate::from_der(own).map_err(invalid)?;
+        let (_, parsed) = X509Certificate::from_der(leaf).map_err(invalid)?;
         let subject = parsed.subject();
         // Of several common names the last counts, as in Go.
         let name = subject.iter_common_name().last();

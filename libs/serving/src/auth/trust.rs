@@ -54,7 +54,7 @@ pub(crate) struct TrustSource {
 }
 
 impl TrustSource {
-    /// Reads the CA files of the flags. `client` looks up what they leave open.
+    /// Reads the CA files of the flags. `client` looks up the CAs that they do not set.
     pub(crate) fn new(flags: &ServingFlags, client: Option<Client>) -> Result<Self, PathFlagError> {
         let read = |flag: &str, path: Option<&Path>| {
             let Some(path) = path else { return Ok(None) };

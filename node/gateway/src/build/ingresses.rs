@@ -266,7 +266,7 @@ impl<'a> Builder<'a> {
 }
 
 impl<'a> Draft<'a> {
-    /// Notes the problem of a result.
+    /// Records a result's problem.
     pub(super) fn report<T>(&mut self, result: Result<T, Problem>) -> Option<T> {
         result.map_err(|it| self.problems.push(it)).ok()
     }

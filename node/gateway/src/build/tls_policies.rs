@@ -85,7 +85,7 @@ impl<'a> Builder<'a> {
         tls.transpose()
     }
 
-    /// Notes a Gateway in the policies of a route's Services.
+    /// Records a Gateway as an ancestor of the policies of a route's Services.
     pub(super) fn add_ancestor(&mut self, gateway: &Key, route: &Route) {
         let backends = route.rules.iter().flatten().flat_map(|it| &it.backends);
         for (_, index) in backends

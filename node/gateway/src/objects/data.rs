@@ -1,4 +1,4 @@
-//! What the gateway keeps of Secrets and ConfigMaps. A daemon gets only the parts that its routes use.
+//! The cached data of Secrets and ConfigMaps. A daemon gets only the keys that its routes use.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

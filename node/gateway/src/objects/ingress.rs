@@ -34,7 +34,7 @@ pub(crate) struct Ingress {
     pub(crate) tls: Vec<(Vec<String>, Option<String>)>,
     pub(crate) options: Arc<Options>,
     pub(crate) guests: Vec<String>,
-    /// The greatest effect of what cannot be applied.
+    /// The most severe effect among the annotations that cannot be applied.
     pub(crate) effect: Effect,
     pub(crate) problems: Vec<Problem>,
 }

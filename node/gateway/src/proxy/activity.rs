@@ -81,7 +81,7 @@ impl Drop for InFlight {
 pub(super) struct Watched<S>(pub(super) S, pub(super) Arc<Activity>);
 
 impl<S> Watched<S> {
-    fn note<T>(&self, poll: Poll<T>) -> Poll<T> {
+    fn record<T>(&self, poll: Poll<T>) -> Poll<T> {
         if poll.is_ready() {
             self.1.stalled_ticks.store(0, Relaxed);
         }
@@ -89,11 +89,11 @@ impl<S> Watched<S> {
     }
 
     /// The end of a response may still be on its way to a slow client.
-    fn note_write<T>(&self, poll: Poll<T>) -> Poll<T> {
+    fn record_write<T>(&self, poll: Poll<T>) -> Poll<T> {
         if poll.is_ready() {
             self.1.idle_ticks.store(0, Relaxed);
         }
-        self.note(poll)
+        self.record(poll)
     }
 }
 
@@ -104,7 +104,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let poll = Pin::new(&mut self.0).poll_read(cx, buf);
-        self.note(poll)
+        self.record(poll)
     }
 }
 
@@ -115,7 +115,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
         let poll = Pin::new(&mut self.0).poll_write(cx, buf);
-        self.note_write(poll)
+        self.record_write(poll)
     }
 
     fn poll_write_vectored(
@@ -124,7 +124,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Watched<S> {
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let poll = Pin::new(&mut self.0).poll_write_vectored(cx, bufs);
-        self.note_write(poll)
+        self.record_write(poll)
     }
 
     fn is_write_vectored(&self) -> bool {

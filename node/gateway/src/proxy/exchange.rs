@@ -57,7 +57,7 @@ impl Exchange<'_> {
             .filter(|_| is_upgrade))
     }
 
-    /// Makes an endpoint's response one for the client.
+    /// Converts an endpoint's response for the client.
     pub(super) fn finish(
         &self,
         response: &mut Response<Body>,

@@ -1,4 +1,4 @@
-//! What a proxy has to change in messages: the target, hop-by-hop headers, and the headers that name the client.
+//! Message rewriting: the target, hop-by-hop headers, and the headers that name the client.
 
 use std::borrow::Cow;
 

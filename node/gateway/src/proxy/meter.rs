@@ -1,4 +1,4 @@
-//! What annotations and the access log measure in a body: its size, and the time between its parts.
+//! Body metering for annotations and the access log: the size, and the time between frames.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ enum Stage {
 }
 
 impl Meter {
-    /// The body has nothing yet.
+    /// Called when the body has no data ready.
     pub(super) fn pending(&mut self, context: &mut Context<'_>) -> Result<(), BoxError> {
         self.enter(Stage::WaitingForClient);
         let timer = self

@@ -85,7 +85,7 @@ async fn plain(rules: serde_json::Value, endpoints: &[SocketAddr]) -> (Proxy, So
     start(&objects).await
 }
 
-/// Sends a request line, further header lines and a body, and returns all that comes back.
+/// Sends a request line, further header lines and a body, and returns the raw response.
 async fn exchange(proxy: SocketAddr, line: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(proxy).await.unwrap();
     let request = format!(

@@ -29,7 +29,7 @@ fn tolerant(mut spec: Value) -> Pod {
     pod(spec)
 }
 
-fn asks(cpu: &str) -> Value {
+fn requesting(cpu: &str) -> Value {
     json!({ "containers": [{ "name": "a", "resources": { "requests": { "cpu": cpu } } }] })
 }
 
@@ -46,7 +46,7 @@ fn rejected_pods_get_the_reasons_of_kubernetes() {
     ]}));
     let port = |ip: &str, port: i32| json!({ "containers": [{ "name": "a", "ports": [{ "containerPort": 1, "hostPort": port, "hostIP": ip }] }] });
     for (pod, reason, message) in [
-        (tolerant(asks("500m")), "", ""),
+        (tolerant(requesting("500m")), "", ""),
         (extended("example.test/gpu", "1"), "", ""),
         (extended("example.test/license", "9"), "", ""),
         (
@@ -60,7 +60,7 @@ fn rejected_pods_get_the_reasons_of_kubernetes() {
             "Failed to admit pod as the OS field doesn't match node OS",
         ),
         (
-            tolerant(asks("501m")),
+            tolerant(requesting("501m")),
             "OutOfcpu",
             "Node didn't have enough resource: cpu, requested: 501, used: 1500, capacity: 2000",
         ),
@@ -70,7 +70,7 @@ fn rejected_pods_get_the_reasons_of_kubernetes() {
             "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
         ),
         (
-            pod(asks("1m")),
+            pod(requesting("1m")),
             "TaintToleration",
             "Predicate TaintToleration failed: node(s) had untolerated taint(s)",
         ),
@@ -91,7 +91,7 @@ fn rejected_pods_get_the_reasons_of_kubernetes() {
         let found = admit(&pod, &[&other], Some(&node()), &allocatable());
         let found = found
             .err()
-            .map(|why| (why.reason, why.message))
+            .map(|error| (error.reason, error.message))
             .unwrap_or_default();
         assert_eq!(found, (reason.to_owned(), message.to_owned()));
     }
@@ -102,8 +102,8 @@ fn pods_beyond_max_pods_are_rejected() {
     let small = tolerant(json!({ "containers": [] }));
     let (two, three) = ([&small; 2], [&small; 3]);
     assert!(admit(&small, &two, None, &allocatable()).is_ok());
-    let why = admit(&small, &three, None, &allocatable()).unwrap_err();
-    assert_eq!(why.reason, "OutOfpods");
+    let error = admit(&small, &three, None, &allocatable()).unwrap_err();
+    assert_eq!(error.reason, "OutOfpods");
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn pressure_rejects_pods_by_their_class() {
     let conditions: [&[&str]; 3] = [&[], &["MemoryPressure"], &["MemoryPressure", "PIDPressure"]];
     for (spec, expected) in [
         (json!({"containers": []}), [true, false, false]),
-        (asks("1"), [true, true, false]),
+        (requesting("1"), [true, true, false]),
         (
             json!({"containers": [], "tolerations": [{"operator": "Exists"}]}),
             [true, true, false],

@@ -31,8 +31,8 @@ impl NodeLimits {
                 .saturating_sub(reserved("memory").unwrap_or(0))
                 .max(0),
             pids: pids.map(|all| {
-                let kept = reserved("pid").unwrap_or(all / DEFAULT_PID_SHARE);
-                all.saturating_sub(kept).max(0)
+                let reserved_pids = reserved("pid").unwrap_or(all / DEFAULT_PID_SHARE);
+                all.saturating_sub(reserved_pids).max(0)
             }),
             pod_pids,
         }

@@ -142,8 +142,8 @@ impl Mount {
         while republishes || volume.can_expand {
             let due = async {
                 sleep(MIN_REFRESH_INTERVAL).await;
-                let asked = self.signals.refresh.notified();
-                let _ = tokio::time::timeout(REFRESH_INTERVAL, asked).await;
+                let requested = self.signals.refresh.notified();
+                let _ = tokio::time::timeout(REFRESH_INTERVAL, requested).await;
             };
             if self.signals.stop.run_until_cancelled(due).await.is_none() {
                 return;
@@ -216,7 +216,7 @@ impl Mount {
         let mut record = spec.record(&self.pod, node);
         let earlier = Record::read(&root.join(record.directory()), self.pod.uid());
         let is_exclusive = spec.has_access_mode("ReadWriteOncePod");
-        // Counted first, so that of two pods that come at once at least one sees the other.
+        // Reserved first, so that of two concurrent pods at least one sees the other.
         let lock = shared.csi.reserve(&record);
         if let Ok(earlier) = earlier {
             record.phase = earlier.phase;
@@ -298,11 +298,11 @@ impl Mount {
         if let Some(tokens) =
             request::tokens(client, pod, &volume.driver, &mut volume.tokens).await?
         {
-            let place = match volume.driver.service_account_token_in_secrets {
+            let destination = match volume.driver.service_account_token_in_secrets {
                 Some(true) => &mut request.secrets,
                 _ => &mut request.volume_context,
             };
-            place.insert(request::TOKENS.to_owned(), tokens);
+            destination.insert(request::TOKENS.to_owned(), tokens);
         }
         let root = &self.shared.settings.root_dir;
         let target = root.join(record.target());
@@ -341,8 +341,8 @@ impl Mount {
                     target.display()
                 )));
             }
-            let given = group.map_or(Ok(()), |group| group.apply(&target));
-            given.map_err(|error| std::io::Error::other(format!("failed to apply fsGroup: {error}")))
+            let applied = group.map_or(Ok(()), |group| group.apply(&target));
+            applied.map_err(|error| std::io::Error::other(format!("failed to apply fsGroup: {error}")))
         })
         .await
     }

@@ -24,7 +24,7 @@ const MAX_NAME: usize = 63;
 pub(crate) struct Driver {
     pub(crate) name: String,
     socket: PathBuf,
-    /// The kubelet's root directory as the driver's container knows it.
+    /// The path of the kubelet's root directory in the driver's container.
     root: PathBuf,
 }
 

@@ -162,7 +162,7 @@ pub(super) fn validate(request: &RegisterRequest) -> Result<(), String> {
 }
 
 impl DeviceManager {
-    /// Makes `plugin` the one of a resource, in place of any earlier one.
+    /// Sets a resource's plugin, replacing any earlier one.
     fn attach(&self, name: &str, plugin: &Plugin) -> Result<(), String> {
         let mut inventory = self.inventory.lock();
         if inventory.resources.len() >= RESOURCES_MAX && !inventory.resources.contains_key(name) {

@@ -103,9 +103,9 @@ async fn pods_of_a_hanging_plugin_time_out_and_others_do_not_wait() {
     let pods: Vec<Pod> = (0..20).map(|index| pod(&index.to_string(), 1)).collect();
     let all = futures::future::join_all(pods.iter().map(|pod| manager.allocate(pod, &worker)));
     let other = async {
-        let (began, pod) = (tokio::time::Instant::now(), pod("other", 0));
+        let (started_at, pod) = (tokio::time::Instant::now(), pod("other", 0));
         manager.allocate(&pod, &worker).await.unwrap();
-        assert_eq!(began.elapsed(), Duration::ZERO);
+        assert_eq!(started_at.elapsed(), Duration::ZERO);
     };
     let (results, ()) = tokio::join!(all, other);
     let errors: Vec<String> = results

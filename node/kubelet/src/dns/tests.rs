@@ -5,7 +5,7 @@ use crate::plan::tests::pod;
 
 const HOST: &str = "# made by hand\nnameserver 192.0.2.53\nsearch example.com lan\noptions edns0\n";
 
-fn told(spec: Value) -> String {
+fn dns_config(spec: Value) -> String {
     let host = read(HOST);
     let servers = ["10.96.0.10".to_owned()];
     let config = config(&pod(spec), &servers, "cluster.local", &host);
@@ -30,7 +30,7 @@ fn policies() {
         (json!({ "containers": [], "dnsPolicy": "Default" }), host),
         (json!({ "containers": [], "dnsPolicy": "None" }), " |  | "),
     ] {
-        assert_eq!(told(spec.clone()), expected, "{spec}");
+        assert_eq!(dns_config(spec.clone()), expected, "{spec}");
     }
 }
 
@@ -43,7 +43,7 @@ fn dns_config_is_appended_and_its_options_override() {
     });
     let spec = json!({ "containers": [], "dnsConfig": own });
     assert_eq!(
-        told(spec),
+        dns_config(spec),
         "10.96.0.10 192.0.2.1 | default.svc.cluster.local svc.cluster.local cluster.local example.com lan own.example | ndots:2 rotate"
     );
 }

@@ -46,7 +46,7 @@ fn resources_of_a_container() {
     let pod =
         pod(json!({ "containers": [{ "name": "a", "resources": resources }, { "name": "b" }] }));
     let node = serde_json::from_value(json!({ "cpu": "2", "memory": "1Gi" })).unwrap();
-    let ask = |name: &str, selector: Value| {
+    let resolve = |name: &str, selector: Value| {
         let selector = serde_json::from_value(selector).unwrap();
         resource(&selector, &pod.member(name).unwrap().container, &node)
     };
@@ -71,11 +71,11 @@ fn resources_of_a_container() {
         ("b", json!({ "resource": "requests.memory" }), "0"),
     ] {
         assert_eq!(
-            ask(name, selector.clone()).unwrap(),
+            resolve(name, selector.clone()).unwrap(),
             expected,
             "{name} {selector}"
         );
     }
-    let wrong = ask("a", json!({ "resource": "cpu" })).unwrap_err();
-    assert_eq!(wrong, "unsupported container resource : cpu");
+    let error = resolve("a", json!({ "resource": "cpu" })).unwrap_err();
+    assert_eq!(error, "unsupported container resource : cpu");
 }

@@ -7,36 +7,36 @@ use k8s_openapi::api::core::v1::{Service, ServicePort};
 use super::Variables;
 
 /// The API server's Service, which every pod gets variables for.
-const MASTER: (&str, &str) = ("default", "kubernetes");
+const API_SERVICE: (&str, &str) = ("default", "kubernetes");
 
 /// The Service environment variables for pods of `namespace`. Without `links` (`enableServiceLinks`), only those of the
 /// API server.
 #[must_use]
 pub fn variables(services: &[Service], namespace: &str, links: bool) -> Variables {
     let mut all = Variables::new();
-    let place = |service: &Service| {
+    let key_of = |service: &Service| {
         let metadata = &service.metadata;
         let namespace = metadata.namespace.clone().unwrap_or_default();
         (namespace, metadata.name.clone().unwrap_or_default())
     };
-    let is_master = |service: &Service| {
-        let (namespace, name) = place(service);
-        (namespace.as_str(), name.as_str()) == MASTER
+    let is_api_service = |service: &Service| {
+        let (namespace, name) = key_of(service);
+        (namespace.as_str(), name.as_str()) == API_SERVICE
     };
     // A Service of the same name in the pod's namespace overrides it.
-    for service in services.iter().filter(|one| is_master(one)) {
-        all.extend(one(service, MASTER.1));
+    for service in services.iter().filter(|one| is_api_service(one)) {
+        all.extend(service_variables(service, API_SERVICE.1));
     }
     for service in services.iter().filter(|_| links) {
-        let (home, name) = place(service);
-        if home == namespace {
-            all.extend(one(service, &name));
+        let (service_namespace, name) = key_of(service);
+        if service_namespace == namespace {
+            all.extend(service_variables(service, &name));
         }
     }
     all
 }
 
-fn one(service: &Service, name: &str) -> Variables {
+fn service_variables(service: &Service, name: &str) -> Variables {
     let mut all = Variables::new();
     let Some(spec) = &service.spec else {
         return all;

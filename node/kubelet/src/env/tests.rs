@@ -11,7 +11,7 @@ use crate::pod::PodExt as _;
 use crate::references::Values;
 use crate::worker_state::Failure;
 
-fn made(container: Value, services: &[Service]) -> Result<Variables, Failure> {
+fn environment(container: Value, services: &[Service]) -> Result<Variables, Failure> {
     let pod = pod(json!({ "containers": [container] }));
     let map = json!({ "data": { "color": "red", "size": "9" } });
     let secret = json!({ "data": { "key": "czNjcjN0" } });
@@ -53,7 +53,7 @@ fn variables_are_merged_from_all_sources_and_expand_earlier_ones() {
             { "name": "GONE", "valueFrom": { "secretKeyRef": { "name": "s", "key": "none", "optional": true } } },
         ],
     });
-    let all = made(container, &[]).unwrap();
+    let all = environment(container, &[]).unwrap();
     let expected = [
         ("BOTH", "x-red-$(LATER)"),
         ("IP", "10.0.0.7"),
@@ -90,7 +90,7 @@ fn missing_references_fail_with_the_messages_of_kubernetes() {
             "couldn't find key k in Secret default/s",
         ),
     ] {
-        let failure = made(container, &[]).unwrap_err();
+        let failure = environment(container, &[]).unwrap_err();
         assert_eq!(failure, Failure::new("CreateContainerConfigError", text));
     }
 }
@@ -109,7 +109,7 @@ fn services_become_environment_variables() {
         service("default", "headless", "None"),
         service("other", "far", "10.96.0.6"),
     ];
-    let all = made(json!({ "name": "a" }), &services).unwrap();
+    let all = environment(json!({ "name": "a" }), &services).unwrap();
     let expected = [
         ("MY_DB_PORT", "tcp://10.96.0.5:80"),
         ("MY_DB_PORT_53_UDP", "udp://10.96.0.5:53"),
@@ -133,7 +133,7 @@ fn variables_that_double_fail_the_container() {
     let doubled = (0..40)
         .map(|it| json!({"name": format!("V{}", it + 1), "value": format!("$(V{it})$(V{it})")}));
     let env: Vec<Value> = doubled.collect();
-    let failure = made(json!({"name": "a", "env": env}), &[]).unwrap_err();
+    let failure = environment(json!({"name": "a", "env": env}), &[]).unwrap_err();
     let expected = "the container's environment variables exceed the limit of 8 MiB";
     assert_eq!(
         failure,

@@ -111,11 +111,11 @@ fn choose(policy: &ImageGc, mut unused: Vec<Unused>, mut wanted: u64) -> Vec<Unu
     unused.sort_by_key(|it| std::cmp::Reverse(it.idle));
     unused.retain(|it| {
         let is_expired = policy.maximum_age.is_some_and(|limit| it.idle > limit);
-        let goes = is_expired || (wanted > 0 && it.age >= policy.minimum_age);
-        if goes {
+        let should_remove = is_expired || (wanted > 0 && it.age >= policy.minimum_age);
+        if should_remove {
             wanted = wanted.saturating_sub(it.image.size);
         }
-        goes
+        should_remove
     });
     unused
 }

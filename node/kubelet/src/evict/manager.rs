@@ -51,7 +51,7 @@ struct Manager<'a> {
 }
 
 /// Relieves node pressure and collects images, for as long as it is polled.
-pub(crate) async fn follow(shared: &Shared, workers: &Workers) {
+pub(crate) async fn run(shared: &Shared, workers: &Workers) {
     let mut manager = Manager {
         shared,
         workers,
@@ -95,7 +95,7 @@ impl Manager<'_> {
         self.monitor
             .update(&self.shared.tuning.eviction, &levels, Instant::now());
         let kinds = Vec::from_iter(self.monitor.breaches().map(|it| condition(it.signal)));
-        self.shared.pressures.note(&kinds, Timestamp::now());
+        self.shared.pressures.record(&kinds, Timestamp::now());
         levels
     }
 
@@ -194,15 +194,15 @@ impl Manager<'_> {
             .events
             .pod(pod, None, EventType::Warning, REASON, message.clone());
         metrics::evicted(breach.signal.name());
-        let why = Failure::new(REASON, message);
-        self.workers.evict(pod.uid(), why.clone(), grace);
-        self.await_cleanup(pod, &why, grace).await;
+        let failure = Failure::new(REASON, message);
+        self.workers.evict(pod.uid(), failure.clone(), grace);
+        self.await_cleanup(pod, &failure, grace).await;
     }
 
     /// Waits until an evicted pod has released what it used. A hard threshold ends a soft eviction's grace period.
-    async fn await_cleanup(&mut self, pod: &Pod, why: &Failure, mut grace: i64) {
-        let (shared, mut began) = (self.shared, Instant::now());
-        while began.elapsed() < Duration::from_secs(grace.unsigned_abs()) + CLEANUP_TIMEOUT {
+    async fn await_cleanup(&mut self, pod: &Pod, failure: &Failure, mut grace: i64) {
+        let (shared, mut started_at) = (self.shared, Instant::now());
+        while started_at.elapsed() < Duration::from_secs(grace.unsigned_abs()) + CLEANUP_TIMEOUT {
             tokio::time::sleep(CLEANUP_POLL_INTERVAL).await;
             self.observe().await;
             let Ok(all) = containers::list(shared).await else {
@@ -212,8 +212,8 @@ impl Manager<'_> {
                 return tokio::time::sleep(SETTLE_TIME).await;
             }
             if grace > GRACE && self.monitor.breaches().any(|it| !it.is_soft) {
-                (grace, began) = (GRACE, Instant::now());
-                self.workers.evict(pod.uid(), why.clone(), grace);
+                (grace, started_at) = (GRACE, Instant::now());
+                self.workers.evict(pod.uid(), failure.clone(), grace);
             }
         }
         tracing::warn!(

@@ -14,14 +14,14 @@ use crate::thresholds::policy::Signal;
 
 /// The eviction order: the pod with the greatest key is evicted first.
 pub(super) fn rank(pod: &Pod, signal: Signal, used: i64) -> (bool, Reverse<i32>, i64) {
-    let asked = resources::requests(pod)
+    let requested = resources::requests(pod)
         .get(signal.resource())
         .copied()
         .unwrap_or(0);
-    let surplus = used - asked;
+    let excess = used - requested;
     (
-        signal.is_bytes() && surplus > 0,
+        signal.is_bytes() && excess > 0,
         Reverse(pod.spec().priority.unwrap_or(0)),
-        surplus,
+        excess,
     )
 }

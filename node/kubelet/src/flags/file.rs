@@ -132,8 +132,8 @@ impl File {
             }
         }
         let mut file = Self::deserialize(&tree).map_err(|error| fail(error.to_string()))?;
-        if let Some(least) = &file.eviction_hard {
-            Thresholds::read(least).map_err(fail)?;
+        if let Some(thresholds) = &file.eviction_hard {
+            Thresholds::read(thresholds).map_err(fail)?;
         }
         file.warnings = file.check(&tree);
         Ok(file)
@@ -185,9 +185,9 @@ impl File {
 
     /// Applies the file's fields to `settings`.
     pub(super) fn apply(&self, settings: &mut Settings) {
-        fn set<T: Clone>(place: &mut T, value: Option<&T>) {
+        fn set<T: Clone>(setting: &mut T, value: Option<&T>) {
             if let Some(value) = value {
-                place.clone_from(value);
+                setting.clone_from(value);
             }
         }
         set(&mut settings.cluster_dns, self.cluster_dns.as_ref());
@@ -196,10 +196,10 @@ impl File {
         set(&mut settings.pod_logs_dir, self.pod_logs_dir.as_ref());
         set(&mut settings.max_pods, self.max_pods.as_ref());
         set(&mut settings.seccomp_default, self.seccomp_default.as_ref());
-        let least = self.eviction_hard.as_ref().map(Thresholds::read);
+        let thresholds = self.eviction_hard.as_ref().map(Thresholds::read);
         set(
             &mut settings.eviction_hard,
-            least.and_then(Result::ok).as_ref(),
+            thresholds.and_then(Result::ok).as_ref(),
         );
         set(&mut settings.register_node, self.register_node.as_ref());
         set(&mut settings.taints, self.register_with_taints.as_ref());
@@ -218,15 +218,21 @@ impl File {
         settings.client_ca_file.clone_from(authorities);
         settings.pod_manifest_path.clone_from(&self.static_pod_path);
         let time = |text: &Option<String>| text.as_deref().and_then(|text| duration(text).ok()?);
-        let often = time(&self.node_status_update_frequency);
-        set(&mut settings.node_status_update_frequency, often.as_ref());
-        let seldom = time(&self.node_status_report_frequency);
-        set(&mut settings.node_status_report_frequency, seldom.as_ref());
+        let update_frequency = time(&self.node_status_update_frequency);
+        set(
+            &mut settings.node_status_update_frequency,
+            update_frequency.as_ref(),
+        );
+        let report_frequency = time(&self.node_status_report_frequency);
+        set(
+            &mut settings.node_status_report_frequency,
+            report_frequency.as_ref(),
+        );
         let lease = self.node_lease_duration_seconds.filter(|it| *it > 0);
         let lease = lease.map(Duration::from_secs);
         set(&mut settings.node_lease_duration, lease.as_ref());
-        let longest = time(&self.crash_loop_back_off.max_container_restart_period);
-        set(&mut settings.longest_back_off, longest.as_ref());
+        let max_backoff = time(&self.crash_loop_back_off.max_container_restart_period);
+        set(&mut settings.longest_back_off, max_backoff.as_ref());
         reserve(&mut settings.reserved, &self.system_reserved);
         reserve(&mut settings.reserved, &self.kube_reserved);
     }

@@ -103,12 +103,14 @@ fn check_kernel(sysctls: &Path) -> Result<(), Error> {
         Ok(value) => value.trim() != *expected,
         Err(error) => error.kind() != std::io::ErrorKind::NotFound,
     };
-    let wrong = KERNEL_PARAMETERS.into_iter().filter(differs);
-    let wrong: Vec<String> = wrong.map(|(name, it)| format!("{name}={it}")).collect();
-    if wrong.is_empty() {
+    let mismatches = KERNEL_PARAMETERS.into_iter().filter(differs);
+    let mismatches: Vec<String> = mismatches
+        .map(|(name, it)| format!("{name}={it}"))
+        .collect();
+    if mismatches.is_empty() {
         Ok(())
     } else {
-        Err(Error::Kernel(wrong))
+        Err(Error::Kernel(mismatches))
     }
 }
 

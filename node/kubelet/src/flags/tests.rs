@@ -9,8 +9,8 @@ use super::{File, Flags};
 
 #[test]
 fn flags_override_the_config_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("config.yaml");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("config.yaml");
     let text = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n\
         clusterDNS: [10.0.0.10]\nclusterDomain: cluster.local\nmaxPods: 20\nunheardOf: 1\n\
         nodeStatusUpdateFrequency: 1m30s\nsystemReserved: {memory: 1Gi}\n";

@@ -7,7 +7,7 @@
 //! <root>/image-access/pulling/<hash of an image's name> that name, while a pull with a secret is in progress
 //! ```
 //!
-//! What a full disk does not take is kept in memory, and written by the next [`Access::prune`].
+//! If the disk is full, records are kept in memory, and written by the next [`Access::prune`].
 
 #[cfg(test)]
 mod tests;
@@ -42,8 +42,8 @@ pub(super) struct Access {
 struct State {
     /// The pulls in progress, by image name.
     pulls: HashMap<String, Pulls>,
-    /// The names of interrupted pulls whose notes could not be written.
-    unnoted: BTreeSet<String>,
+    /// The names of interrupted pulls whose intents could not be written.
+    unwritten_intents: BTreeSet<String>,
     /// The records that could not be written, by image ID.
     unsaved: HashMap<String, Record>,
     generation: Generation,
@@ -52,21 +52,21 @@ struct State {
 #[derive(Debug, Default)]
 struct Pulls {
     count: usize,
-    /// Whether one was interrupted, so that the note must outlast the others.
-    is_note_kept: bool,
+    /// Whether one was interrupted, so that the intent must outlast the others.
+    is_intent_kept: bool,
 }
 
 /// Changes whenever a pull begins, is granted or ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Generation(u64);
 
-/// A pull with a pull secret. Without [`Pull::finish`] its note stays, since the runtime may still complete it.
+/// A pull with a pull secret. Without [`Pull::finish`] its intent stays, since the runtime may still complete it.
 pub(super) struct Pull<'a> {
     access: &'a Access,
     name: &'a str,
     is_finished: bool,
-    /// Why the note is only in memory.
-    pub(super) note_error: Option<io::Error>,
+    /// Why the intent is only in memory.
+    pub(super) intent_error: Option<io::Error>,
 }
 
 impl Access {
@@ -89,20 +89,20 @@ impl Access {
     /// The names of the images whose pulls with a secret are in progress, or were interrupted.
     pub(super) fn unfinished(&self) -> io::Result<Vec<String>> {
         let state = self.state.lock();
-        let notes = files(&self.pulling)?.into_iter().map(fs::read_to_string);
-        let mut names = notes.collect::<io::Result<BTreeSet<String>>>()?;
-        names.extend(state.pulls.keys().chain(&state.unnoted).cloned());
+        let intents = files(&self.pulling)?.into_iter().map(fs::read_to_string);
+        let mut names = intents.collect::<io::Result<BTreeSet<String>>>()?;
+        names.extend(state.pulls.keys().chain(&state.unwritten_intents).cloned());
         Ok(Vec::from_iter(names))
     }
 
-    /// Notes a pull before it starts, so that its image is never taken for one without a record.
+    /// Writes a pull intent before the pull starts, so that its image is never mistaken for one without a record.
     pub(super) fn begin<'a>(&'a self, name: &'a str) -> Pull<'a> {
         let mut state = self.state.lock();
         state.generation.0 += 1;
-        let note = self.pulling.join(hash(name));
+        let intent = self.pulling.join(hash(name));
         let pulls = state.pulls.entry(name.to_owned()).or_insert_with(|| Pulls {
             count: 0,
-            is_note_kept: note.exists(),
+            is_intent_kept: intent.exists(),
         });
         pulls.count += 1;
         let written = write(&self.pulling, name, name);
@@ -110,7 +110,7 @@ impl Access {
             access: self,
             name,
             is_finished: false,
-            note_error: written.err().filter(|_| !note.exists()),
+            intent_error: written.err().filter(|_| !intent.exists()),
         }
     }
 
@@ -147,20 +147,20 @@ impl Access {
         self.state.lock().generation
     }
 
-    /// The names in the notes that no pull can still need.
+    /// The names in the intents that no pull can still need.
     pub(super) fn abandoned(&self) -> io::Result<Vec<String>> {
         let _state = self.state.lock();
         let mut names = Vec::new();
-        for note in files(&self.pulling)? {
-            let age = fs::metadata(&note)?.modified()?.elapsed();
+        for intent in files(&self.pulling)? {
+            let age = fs::metadata(&intent)?.modified()?.elapsed();
             if age.is_ok_and(|age| age > ABANDONED_AFTER) {
-                names.push(fs::read_to_string(note)?);
+                names.push(fs::read_to_string(intent)?);
             }
         }
         Ok(names)
     }
 
-    /// Removes the records of all images but `present`, and the `abandoned` notes, each of which comes with the ID of the
+    /// Removes the records of all images but `present`, and the `abandoned` intents, each of which comes with the ID of the
     /// image that has its name. Does nothing if a pull has overlapped the time since `seen`: the lists may lack its image.
     pub(super) fn prune(
         &self,
@@ -184,10 +184,10 @@ impl Access {
             self.save(id, record)?;
         }
         state.unsaved.clear();
-        for name in &state.unnoted {
+        for name in &state.unwritten_intents {
             write(&self.pulling, name, name)?;
         }
-        state.unnoted.clear();
+        state.unwritten_intents.clear();
         for (name, id) in abandoned {
             if let Some(id) = id.as_ref().filter(|id| !path(id).exists()) {
                 self.save(id, &Record::new())?;
@@ -224,19 +224,19 @@ impl Drop for Pull<'_> {
     fn drop(&mut self) {
         let mut state = self.access.state.lock();
         state.generation.0 += 1;
-        if !self.is_finished && self.note_error.is_some() {
-            state.unnoted.insert(self.name.to_owned());
+        if !self.is_finished && self.intent_error.is_some() {
+            state.unwritten_intents.insert(self.name.to_owned());
         }
         let Some(pulls) = state.pulls.get_mut(self.name) else {
             return;
         };
         pulls.count -= 1;
-        pulls.is_note_kept |= !self.is_finished;
+        pulls.is_intent_kept |= !self.is_finished;
         if pulls.count > 0 {
             return;
         }
-        if !pulls.is_note_kept {
-            // A note that stays only costs a further pull.
+        if !pulls.is_intent_kept {
+            // An intent that stays only costs a further pull.
             let _ = fs::remove_file(self.access.pulling.join(hash(self.name)));
         }
         state.pulls.remove(self.name);

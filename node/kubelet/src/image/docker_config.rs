@@ -111,7 +111,7 @@ impl DockerConfig {
 
     /// The credentials in the first file that has any for an image's registry.
     pub async fn credentials(&self, image: &str) -> Credentials {
-        let host = keyring::plain(registry(image));
+        let host = keyring::normalize_registry(registry(image));
         let mut found = Credentials::default();
         for path in &self.files {
             let config = match read(path) {
@@ -201,7 +201,7 @@ pub fn is_denied(error: &tonic::Status) -> bool {
 /// The helper for a registry: its own in `credHelpers`, or else `credsStore`.
 fn helper_name<'a>(config: &'a Value, host: &str) -> Option<&'a str> {
     let mut helpers = config["credHelpers"].as_object().into_iter().flatten();
-    let own = helpers.find(|(server, _)| keyring::plain(server) == host);
+    let own = helpers.find(|(server, _)| keyring::normalize_registry(server) == host);
     let name = own.map_or(&config["credsStore"], |(_, name)| name);
     name.as_str().filter(|name| !name.is_empty())
 }

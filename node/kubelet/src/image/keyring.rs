@@ -24,10 +24,10 @@ pub(super) fn matching(
     entries: impl Iterator<Item = (String, Value)>,
 ) -> Vec<AuthConfig> {
     let mut found: Vec<(usize, AuthConfig)> = Vec::new();
-    for (place, entry) in entries {
-        let place = plain(&place);
-        if fits(&place, image) {
-            found.extend(auth(&entry).map(|auth| (place.len(), auth)));
+    for (location, entry) in entries {
+        let location = normalize_registry(&location);
+        if matches_image(&location, image) {
+            found.extend(auth(&entry).map(|auth| (location.len(), auth)));
         }
     }
     found.sort_by_key(|(length, _)| std::cmp::Reverse(*length));
@@ -51,30 +51,30 @@ fn entries(secret: &Secret) -> Vec<(String, Value)> {
 }
 
 /// Normalizes a registry key: `https://index.docker.io/v1/` becomes `docker.io`.
-pub(super) fn plain(place: &str) -> String {
-    let place = place.strip_prefix("https://").unwrap_or(place);
-    let place = place.strip_prefix("http://").unwrap_or(place);
-    let place = place.trim_end_matches('/');
-    let place = place.strip_suffix("/v1").unwrap_or(place);
-    let place = place.strip_suffix("/v2").unwrap_or(place);
-    match place {
+pub(super) fn normalize_registry(location: &str) -> String {
+    let location = location.strip_prefix("https://").unwrap_or(location);
+    let location = location.strip_prefix("http://").unwrap_or(location);
+    let location = location.trim_end_matches('/');
+    let location = location.strip_suffix("/v1").unwrap_or(location);
+    let location = location.strip_suffix("/v2").unwrap_or(location);
+    match location {
         "index.docker.io" => "docker.io".to_owned(),
-        place => place.to_owned(),
+        location => location.to_owned(),
     }
 }
 
 /// Whether an image matches `HOST[:PORT][/PATH]`. A `*` stands for any part of one label of the host.
-pub(super) fn fits(place: &str, image: &str) -> bool {
+pub(super) fn matches_image(location: &str, image: &str) -> bool {
     let host = registry(image);
-    let (wanted, path) = place.split_once('/').unwrap_or((place, ""));
+    let (wanted, path) = location.split_once('/').unwrap_or((location, ""));
     let same_host = {
-        let host = plain(host);
+        let host = normalize_registry(host);
         let [wanted, host] = [wanted, &host].map(|it| it.rsplit_once(':').unwrap_or((it, "")));
         let (mut left, mut right) = (wanted.0.split('.'), host.0.split('.'));
         loop {
             match (left.next(), right.next()) {
                 (None, None) => break wanted.1 == host.1,
-                (Some(left), Some(right)) if label_fits(left, right) => {}
+                (Some(left), Some(right)) if label_matches(left, right) => {}
                 _ => break false,
             }
         }
@@ -83,7 +83,7 @@ pub(super) fn fits(place: &str, image: &str) -> bool {
     same_host && own.trim_start_matches('/').starts_with(path)
 }
 
-fn label_fits(pattern: &str, label: &str) -> bool {
+fn label_matches(pattern: &str, label: &str) -> bool {
     let mut parts = pattern.split('*');
     let (Some(first), Some(last)) = (parts.next(), parts.next_back()) else {
         return pattern == label;

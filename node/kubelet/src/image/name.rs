@@ -29,7 +29,7 @@ pub(super) fn with_tag(name: &str) -> Result<String, String> {
     if path.chars().any(|letter| letter.is_ascii_uppercase()) {
         return fail("invalid reference format: repository name must be lowercase");
     }
-    if !path.split('/').all(is_part) {
+    if !path.split('/').all(is_path_component) {
         return fail("invalid reference format");
     }
     if tag.is_none() && digest.is_none() {
@@ -64,8 +64,11 @@ fn is_host(part: &str) -> bool {
 }
 
 fn is_tag(tag: &str) -> bool {
-    let fits = |letter: char| letter.is_ascii_alphanumeric() || "_.-".contains(letter);
-    !tag.is_empty() && tag.len() <= 128 && tag.chars().all(fits) && !tag.starts_with(['.', '-'])
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_.-".contains(letter);
+    !tag.is_empty()
+        && tag.len() <= 128
+        && tag.chars().all(is_allowed)
+        && !tag.starts_with(['.', '-'])
 }
 
 fn is_digest(digest: &str) -> bool {
@@ -75,10 +78,13 @@ fn is_digest(digest: &str) -> bool {
     !algorithm.is_empty() && hex.len() >= 32 && hex.chars().all(|it| it.is_ascii_hexdigit())
 }
 
-fn is_part(part: &str) -> bool {
-    let fits = |letter: char| {
+fn is_path_component(part: &str) -> bool {
+    let is_allowed = |letter: char| {
         letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_.-".contains(letter)
     };
     let edges = ['_', '.', '-'];
-    !part.is_empty() && part.chars().all(fits) && !part.starts_with(edges) && !part.ends_with(edges)
+    !part.is_empty()
+        && part.chars().all(is_allowed)
+        && !part.starts_with(edges)
+        && !part.ends_with(edges)
 }

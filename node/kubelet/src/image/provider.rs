@@ -86,7 +86,7 @@ impl Plugin {
             .provider
             .match_images
             .iter()
-            .any(|it| keyring::fits(it, &repository))
+            .any(|it| keyring::matches_image(it, &repository))
         {
             return;
         }

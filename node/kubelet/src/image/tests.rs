@@ -21,7 +21,7 @@ struct Runtime {
     remote: Mutex<String>,
 }
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
 impl Runtime {
     fn image(&self) -> Option<cri::Image> {
@@ -37,7 +37,7 @@ impl ImageService for Runtime {
     async fn list_images(
         &self,
         _: Request<cri::ListImagesRequest>,
-    ) -> Answer<cri::ListImagesResponse> {
+    ) -> RpcResult<cri::ListImagesResponse> {
         let images = Vec::from_iter(self.image());
         Ok(Response::new(cri::ListImagesResponse { images }))
     }
@@ -45,7 +45,7 @@ impl ImageService for Runtime {
     async fn image_status(
         &self,
         _: Request<cri::ImageStatusRequest>,
-    ) -> Answer<cri::ImageStatusResponse> {
+    ) -> RpcResult<cri::ImageStatusResponse> {
         Ok(Response::new(cri::ImageStatusResponse {
             image: self.image(),
             ..cri::ImageStatusResponse::default()
@@ -55,7 +55,7 @@ impl ImageService for Runtime {
     async fn pull_image(
         &self,
         _: Request<cri::PullImageRequest>,
-    ) -> Answer<cri::PullImageResponse> {
+    ) -> RpcResult<cri::PullImageResponse> {
         let image_ref = self.remote.lock().clone();
         *self.present.lock() = Some(image_ref.clone());
         Ok(Response::new(cri::PullImageResponse { image_ref }))
@@ -64,7 +64,7 @@ impl ImageService for Runtime {
     async fn remove_image(
         &self,
         _: Request<cri::RemoveImageRequest>,
-    ) -> Answer<cri::RemoveImageResponse> {
+    ) -> RpcResult<cri::RemoveImageResponse> {
         *self.present.lock() = None;
         Ok(Response::new(cri::RemoveImageResponse::default()))
     }
@@ -72,7 +72,7 @@ impl ImageService for Runtime {
     async fn image_fs_info(
         &self,
         _: Request<cri::ImageFsInfoRequest>,
-    ) -> Answer<cri::ImageFsInfoResponse> {
+    ) -> RpcResult<cri::ImageFsInfoResponse> {
         Ok(Response::new(cri::ImageFsInfoResponse::default()))
     }
 }

@@ -16,27 +16,27 @@ pub(super) fn conditions(
     before: &[NodeCondition],
     now: Timestamp,
 ) -> Vec<NodeCondition> {
-    let trouble = trouble(runtime);
-    let ready = if trouble.is_empty() {
+    let not_ready_reason = not_ready_reason(runtime);
+    let ready = if not_ready_reason.is_empty() {
         (
             "True",
             "KubeletReady",
             "kubelet is posting ready status".to_owned(),
         )
     } else {
-        ("False", "KubeletNotReady", trouble)
+        ("False", "KubeletNotReady", not_ready_reason)
     };
-    let pressure = |kind: Kind, [bad, good]: [&'static str; 2], what: &str| {
+    let pressure = |kind: Kind, [bad, good]: [&'static str; 2], resource: &str| {
         if pressures.has(kind) {
             let text = match kind {
                 Kind::Disk => "kubelet has disk pressure".to_owned(),
-                _ => format!("kubelet has insufficient {what} available"),
+                _ => format!("kubelet has insufficient {resource} available"),
             };
             ("True", bad, text)
         } else {
             let text = match kind {
                 Kind::Disk => "kubelet has no disk pressure".to_owned(),
-                _ => format!("kubelet has sufficient {what} available"),
+                _ => format!("kubelet has sufficient {resource} available"),
             };
             ("False", good, text)
         }
@@ -87,7 +87,7 @@ pub(super) fn transitions(before: &NodeStatus, now: &NodeStatus) -> Vec<String> 
 }
 
 /// Why the node is not ready, with the same messages as Kubernetes; empty if it is ready.
-fn trouble(runtime: Result<&RuntimeStatus, &Status>) -> String {
+fn not_ready_reason(runtime: Result<&RuntimeStatus, &Status>) -> String {
     let status = match runtime {
         Ok(status) => status,
         Err(error) => return format!("container runtime is down: {}", error.message()),
@@ -97,12 +97,12 @@ fn trouble(runtime: Result<&RuntimeStatus, &Status>) -> String {
         .iter()
         .filter(|condition| !condition.status);
     let texts = bad.map(|condition| {
-        let what = match condition.r#type.as_str() {
+        let prefix = match condition.r#type.as_str() {
             "NetworkReady" => "container runtime network not ready",
             _ => "container runtime not ready",
         };
         format!(
-            "{what}: {}=false reason:{} message:{}",
+            "{prefix}: {}=false reason:{} message:{}",
             condition.r#type, condition.reason, condition.message
         )
     });

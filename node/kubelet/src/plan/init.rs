@@ -1,6 +1,6 @@
 //! Init container sequencing: each runs once, in order. Sidecar containers keep running and are restarted.
 
-use super::{Draft, Step};
+use super::{Planner, Step};
 use crate::observed::RuntimeContainer;
 use crate::pod::{Kind, Member, PodExt};
 use crate::restart;
@@ -17,7 +17,7 @@ enum Progress {
     Failed,
 }
 
-impl Draft<'_> {
+impl Planner<'_> {
     /// Plans the init containers and sidecars. Returns whether the regular containers may run.
     pub(super) fn initialize(&mut self) -> bool {
         let members: Vec<_> = self.pod.inits().collect();
@@ -25,7 +25,7 @@ impl Draft<'_> {
         let initialized = (self.pod.regulars()).any(|member| self.started(&member.container.name));
         if initialized {
             for member in members.iter().filter(|one| one.kind == Kind::Sidecar) {
-                self.keep_up(member);
+                self.keep_sidecar_running(member);
             }
             return true;
         }
@@ -43,7 +43,7 @@ impl Draft<'_> {
             .iter()
             .filter(|m| m.kind == Kind::Sidecar)
         {
-            self.keep_up(member);
+            self.keep_sidecar_running(member);
         }
         match self.progress(&members[current]) {
             Progress::Done => match members.get(current + 1) {
@@ -69,46 +69,46 @@ impl Draft<'_> {
 
     fn started(&self, name: &str) -> bool {
         let active = self.observed.active(name);
-        active.is_some_and(|found| found.is_running() || found.has_exited())
+        active.is_some_and(|instance| instance.is_running() || instance.has_exited())
     }
 
     /// Keeps a started sidecar running until the pod terminates.
-    fn keep_up(&mut self, member: &Member<'_>) {
+    fn keep_sidecar_running(&mut self, member: &Member<'_>) {
         match self.observed.active(&member.container.name) {
-            Some(found) if found.is_running() => {
-                self.verdict(member, found);
+            Some(instance) if instance.is_running() => {
+                self.kill_if_needed(member, instance);
             }
             _ => self.start(member),
         }
     }
 
     fn progress(&mut self, member: &Member<'_>) -> Progress {
-        let Some(found) = self.observed.active(&member.container.name) else {
+        let Some(instance) = self.observed.active(&member.container.name) else {
             return Progress::Start;
         };
         match member.kind {
-            Kind::Sidecar => self.sidecar(member, found),
-            _ if found.is_running() => {
-                if self.resized(member, found).is_some() {
-                    let (id, name) = (found.status.id.clone(), member.container.name.clone());
+            Kind::Sidecar => self.sidecar(member, instance),
+            _ if instance.is_running() => {
+                if self.resize_needs_restart(member, instance).is_some() {
+                    let (id, name) = (instance.status.id.clone(), member.container.name.clone());
                     self.plan.steps.push(Step::Resize { id, name });
                 }
                 Progress::Wait
             }
-            _ if found.has_succeeded() => Progress::Done,
+            _ if instance.has_succeeded() => Progress::Done,
             _ if restart::is_due(self.pod, member, self.observed) => Progress::Start,
             _ => Progress::Failed,
         }
     }
 
-    fn sidecar(&mut self, member: &Member<'_>, found: &RuntimeContainer) -> Progress {
-        if !found.is_running() {
+    fn sidecar(&mut self, member: &Member<'_>, instance: &RuntimeContainer) -> Progress {
+        if !instance.is_running() {
             return Progress::Start;
         }
-        if self.verdict(member, found).is_some() {
+        if self.kill_if_needed(member, instance).is_some() {
             return Progress::Wait;
         }
-        let started = self.memory.verdicts(&found.status.id).startup == Some(true);
+        let started = self.state.verdicts(&instance.status.id).startup == Some(true);
         if member.container.startup_probe.is_some() && !started {
             return Progress::Wait;
         }

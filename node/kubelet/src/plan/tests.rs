@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{Cause, Plan, Step, back_off_key, plan};
 use crate::observed::{RuntimeContainer, RuntimePodStatus};
 use crate::pod::PodExt as _;
-use crate::worker_state::{PodWorkerState, Verdicts};
+use crate::worker_state::{PodWorkerState, ProbeResults};
 
 /// A pod with this spec.
 pub(crate) fn pod(spec: Value) -> Pod {
@@ -89,13 +89,13 @@ pub(crate) fn at(seconds: i64) -> Timestamp {
     Timestamp::from_second(seconds).unwrap()
 }
 
-fn memory() -> PodWorkerState {
+fn worker_state() -> PodWorkerState {
     PodWorkerState::new(Duration::from_secs(300))
 }
 
 /// Summarizes the plan's steps.
 fn steps(plan: &Plan) -> String {
-    let mut words: Vec<String> = plan
+    let mut labels: Vec<String> = plan
         .steps
         .iter()
         .map(|step| match step {
@@ -107,28 +107,38 @@ fn steps(plan: &Plan) -> String {
         })
         .collect();
     if plan.finished {
-        words.push("finished".to_owned());
+        labels.push("finished".to_owned());
     }
-    words.join(" ")
+    labels.join(" ")
 }
 
 #[track_caller]
 fn check(spec: Value, containers: &[(&str, State)], expected: &str) {
-    let plan = plan(&pod(spec), &observed(containers), &memory(), at(11));
+    let plan = plan(&pod(spec), &observed(containers), &worker_state(), at(11));
     assert_eq!(steps(&plan), expected);
 }
 
 #[test]
 fn a_new_pod_gets_a_sandbox_and_all_containers() {
     let spec = json!({ "containers": [{ "name": "a" }, { "name": "b" }] });
-    let plan = plan(&pod(spec), &RuntimePodStatus::default(), &memory(), at(1));
+    let plan = plan(
+        &pod(spec),
+        &RuntimePodStatus::default(),
+        &worker_state(),
+        at(1),
+    );
     assert_eq!(steps(&plan), "sandbox:0 start:a:0 start:b:0");
 }
 
 #[test]
 fn a_new_pod_starts_with_its_first_init_container() {
     let spec = json!({ "initContainers": [{ "name": "i" }, { "name": "j" }], "containers": [{ "name": "a" }] });
-    let plan = plan(&pod(spec), &RuntimePodStatus::default(), &memory(), at(1));
+    let plan = plan(
+        &pod(spec),
+        &RuntimePodStatus::default(),
+        &worker_state(),
+        at(1),
+    );
     assert_eq!(steps(&plan), "sandbox:0 start:i:0");
 }
 
@@ -216,14 +226,17 @@ fn an_unstarted_sidecar_blocks_the_next_container() {
         { "name": "s", "restartPolicy": "Always", "startupProbe": { "exec": { "command": ["true"] } } },
     ]});
     let (pod, observed) = (pod(spec), observed(&[("s", Running)]));
-    let mut memory = memory();
-    assert_eq!(steps(&plan(&pod, &observed, &memory, at(11))), "");
-    let up = Verdicts {
+    let mut worker_state = worker_state();
+    assert_eq!(steps(&plan(&pod, &observed, &worker_state, at(11))), "");
+    let up = ProbeResults {
         startup: Some(true),
-        ..Verdicts::default()
+        ..ProbeResults::default()
     };
-    memory.verdicts.insert("s-0".to_owned(), up);
-    assert_eq!(steps(&plan(&pod, &observed, &memory, at(11))), "start:a:0");
+    worker_state.verdicts.insert("s-0".to_owned(), up);
+    assert_eq!(
+        steps(&plan(&pod, &observed, &worker_state, at(11))),
+        "start:a:0"
+    );
 }
 
 #[test]
@@ -237,7 +250,7 @@ fn a_dead_sandbox_is_replaced_unless_the_pod_has_completed() {
         let spec = json!({ "restartPolicy": policy, "containers": [{ "name": "a" }] });
         let mut observed = observed(&[("a", state)]);
         observed.sandboxes[0].set_state(cri::PodSandboxState::SandboxNotready);
-        let plan = plan(&pod(spec), &observed, &memory(), at(11));
+        let plan = plan(&pod(spec), &observed, &worker_state(), at(11));
         assert_eq!(steps(&plan), expected, "{policy} {state:?}");
     }
 }
@@ -246,19 +259,25 @@ fn a_dead_sandbox_is_replaced_unless_the_pod_has_completed() {
 fn the_restart_backoff_grows_with_each_failure() {
     let pod = pod(json!({ "containers": [{ "name": "a", "image": "nginx" }] }));
     let observed = observed(&[("a", Exited(1))]);
-    let mut memory = memory();
+    let mut worker_state = worker_state();
     let key = back_off_key(&pod.member("a").unwrap());
     for seconds in [10, 20, 40, 80, 160, 300, 300] {
         // It failed at 10 and was started at once.
-        memory.back_offs.count(&key, at(10), at(10));
-        let plan = plan(&pod, &observed, &memory, at(11));
-        let pause = Duration::from_secs(seconds);
+        worker_state.back_offs.count(&key, at(10), at(10));
+        let plan = plan(&pod, &observed, &worker_state, at(11));
+        let backoff = Duration::from_secs(seconds);
         let name = "a".to_owned();
-        assert_eq!(plan.steps, [Step::Wait { name, pause }]);
-        let end = at(10) + SignedDuration::try_from(pause).unwrap();
+        assert_eq!(
+            plan.steps,
+            [Step::Wait {
+                name,
+                pause: backoff
+            }]
+        );
+        let end = at(10) + SignedDuration::try_from(backoff).unwrap();
         assert_eq!(plan.wake, Some(end));
         assert_eq!(
-            steps(&super::plan(&pod, &observed, &memory, end)),
+            steps(&super::plan(&pod, &observed, &worker_state, end)),
             "start:a:1"
         );
     }
@@ -268,27 +287,27 @@ fn the_restart_backoff_grows_with_each_failure() {
 fn failed_probes_kill_containers() {
     let pod = pod(json!({ "containers": [{ "name": "a" }] }));
     let observed = observed(&[("a", Running)]);
-    let mut memory = memory();
+    let mut worker_state = worker_state();
     for (verdicts, text, cause) in [
         (
-            Verdicts {
+            ProbeResults {
                 liveness: Some(false),
-                ..Verdicts::default()
+                ..ProbeResults::default()
             },
             "Container a failed liveness probe, will be restarted",
             Cause::Liveness,
         ),
         (
-            Verdicts {
+            ProbeResults {
                 startup: Some(false),
-                ..Verdicts::default()
+                ..ProbeResults::default()
             },
             "Container a failed startup probe, will be restarted",
             Cause::Startup,
         ),
     ] {
-        memory.verdicts.insert("a-0".to_owned(), verdicts);
-        let plan = plan(&pod, &observed, &memory, at(11));
+        worker_state.verdicts.insert("a-0".to_owned(), verdicts);
+        let plan = plan(&pod, &observed, &worker_state, at(11));
         let expected = Step::Kill {
             id: "a-0".to_owned(),
             name: "a".to_owned(),
@@ -305,11 +324,14 @@ fn an_image_change_restarts_the_container() {
     let old = pod(json!({ "containers": [{ "name": "a", "image": "nginx:1" }] }));
     let new = pod(json!({ "containers": [{ "name": "a", "image": "nginx:2" }] }));
     let mut observed = observed(&[("a", Running)]);
-    let made = super::hash(&old.member("a").unwrap());
+    let recorded = super::hash(&old.member("a").unwrap());
     let annotations = &mut observed.containers[0].status.annotations;
-    annotations.insert(super::HASH.to_owned(), made);
-    assert_eq!(steps(&plan(&old, &observed, &memory(), at(11))), "");
-    assert_eq!(steps(&plan(&new, &observed, &memory(), at(11))), "kill:a");
+    annotations.insert(super::HASH.to_owned(), recorded);
+    assert_eq!(steps(&plan(&old, &observed, &worker_state(), at(11))), "");
+    assert_eq!(
+        steps(&plan(&new, &observed, &worker_state(), at(11))),
+        "kill:a"
+    );
 }
 
 #[test]
@@ -321,48 +343,48 @@ fn ephemeral_containers_start_once_and_beside_others() {
 
 #[test]
 fn a_resize_is_in_place_unless_its_policy_requires_a_restart() {
-    let of = |cpu: &str, memory: &str| {
+    let of = |cpu: &str, worker_state: &str| {
         pod(json!({ "containers": [{
             "name": "a",
-            "resources": { "limits": { "cpu": cpu, "memory": memory } },
+            "resources": { "limits": { "cpu": cpu, "memory": worker_state } },
             "resizePolicy": [{ "resourceName": "memory", "restartPolicy": "RestartContainer" }],
         }]}))
     };
     let mut observed = observed(&[("a", Running)]);
-    let made = super::amounts(&of("1", "1Gi").member("a").unwrap());
+    let recorded = super::amounts(&of("1", "1Gi").member("a").unwrap());
     let annotations = &mut observed.containers[0].status.annotations;
-    annotations.insert(super::RESOURCES.to_owned(), made);
+    annotations.insert(super::RESOURCES.to_owned(), recorded);
     for (cpu, amount, expected) in [
         ("1", "1Gi", ""),
         ("2", "1Gi", "resize:a"),
         ("1", "2Gi", "kill:a"),
         ("2", "2Gi", "kill:a"),
     ] {
-        let plan = plan(&of(cpu, amount), &observed, &memory(), at(11));
+        let plan = plan(&of(cpu, amount), &observed, &worker_state(), at(11));
         assert_eq!(steps(&plan), expected, "{cpu} {amount}");
     }
 }
 
 #[test]
 fn a_pod_level_resize_restarts_only_for_an_inherited_limit() {
-    let of = |cpu: &str, memory: &str| {
+    let of = |cpu: &str, worker_state: &str| {
         let policy = ["cpu", "memory"]
             .map(|it| json!({ "resourceName": it, "restartPolicy": "RestartContainer" }));
         pod(json!({
-            "resources": { "limits": { "cpu": cpu, "memory": memory } },
+            "resources": { "limits": { "cpu": cpu, "memory": worker_state } },
             "containers": [{ "name": "a", "resources": { "limits": { "cpu": "1" } }, "resizePolicy": policy }],
         }))
     };
     let (mut observed, before) = (observed(&[("a", Running)]), of("2", "1Gi"));
-    let made = super::amounts_in(&before, &before.member("a").unwrap());
+    let recorded = super::amounts_in(&before, &before.member("a").unwrap());
     let annotations = &mut observed.containers[0].status.annotations;
-    annotations.insert(super::RESOURCES.to_owned(), made);
+    annotations.insert(super::RESOURCES.to_owned(), recorded);
     for (cpu, amount, expected) in [
         ("2", "1Gi", ""),
         ("3", "1Gi", "resize:a"),
         ("2", "2Gi", "kill:a"),
     ] {
-        let plan = plan(&of(cpu, amount), &observed, &memory(), at(11));
+        let plan = plan(&of(cpu, amount), &observed, &worker_state(), at(11));
         assert_eq!(steps(&plan), expected, "{cpu} {amount}");
     }
 }

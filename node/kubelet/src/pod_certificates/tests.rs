@@ -27,12 +27,12 @@ fn held(slot: &Slot) -> [&str; 2] {
 #[test]
 fn a_refresh_replaces_key_and_chain_and_is_due_when_the_signer_says() {
     let hour = SignedDuration::from_hours(1);
-    for (asked, due) in [(hour, hour), (-hour, MIN_REFRESH)] {
+    for (requested, due) in [(hour, hour), (-hour, MIN_REFRESH)] {
         let (mut slot, pending) = refreshing();
         let status = json!({
             "conditions": [{"type": "Issued"}],
             "certificateChain": "new",
-            "beginRefreshAt": (NOW + asked).to_string(),
+            "beginRefreshAt": (NOW + requested).to_string(),
         });
         slot.observe(pending, &status, NOW).unwrap();
         assert_eq!((held(&slot), slot.due), (["new key", "new"], NOW + due));

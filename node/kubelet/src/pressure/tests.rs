@@ -57,7 +57,11 @@ fn thresholds() {
             &[Kind::Processes],
         ),
     ] {
-        assert_eq!(free.short(&Thresholds::default()), expected, "{free:?}");
+        assert_eq!(
+            free.below_thresholds(&Thresholds::default()),
+            expected,
+            "{free:?}"
+        );
     }
 }
 
@@ -65,10 +69,10 @@ fn thresholds() {
 fn pressure_persists_for_the_transition_period() {
     let at = |second| Timestamp::from_second(second).expect("it is a time");
     let pressures = Pressures::default();
-    pressures.note(&[Kind::Disk], at(0));
+    pressures.record(&[Kind::Disk], at(0));
     assert!(pressures.has(Kind::Disk) && !pressures.has(Kind::Memory));
-    pressures.note(&[], at(299));
+    pressures.record(&[], at(299));
     assert!(pressures.has(Kind::Disk));
-    pressures.note(&[], at(300));
+    pressures.record(&[], at(300));
     assert!(!pressures.has(Kind::Disk));
 }

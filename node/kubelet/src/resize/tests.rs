@@ -13,8 +13,8 @@ fn only_raised_requests_have_to_fit() {
     // Memory is overcommitted already.
     let (allocated, other) = (pod("500m", "600"), pod("1", "600"));
     let admit = |cpu, memory| {
-        let refusal = admit(&pod(cpu, memory), &allocated, &[&other], &allocatable).err();
-        refusal.map(|it| format!("{}: {}", it.reason, it.message))
+        let rejection = admit(&pod(cpu, memory), &allocated, &[&other], &allocatable).err();
+        rejection.map(|it| format!("{}: {}", it.reason, it.message))
     };
     assert_eq!(admit("1", "500"), None);
     assert_eq!(

@@ -71,15 +71,15 @@ fn resources_convert_to_cri_limits() {
 
 #[test]
 fn pod_requests_cover_the_containers_that_run_concurrently() {
-    let asks = |cpu: &str| json!({ "requests": { "cpu": cpu }, "limits": { "cpu": cpu } });
+    let requesting = |cpu: &str| json!({ "requests": { "cpu": cpu }, "limits": { "cpu": cpu } });
     let pod = pod(json!({
         "initContainers": [
-            { "name": "s", "restartPolicy": "Always", "resources": asks("100m") },
-            { "name": "i", "resources": asks("1") },
+            { "name": "s", "restartPolicy": "Always", "resources": requesting("100m") },
+            { "name": "i", "resources": requesting("1") },
         ],
         "containers": [
-            { "name": "a", "resources": asks("200m") },
-            { "name": "b", "resources": asks("300m") },
+            { "name": "a", "resources": requesting("200m") },
+            { "name": "b", "resources": requesting("300m") },
         ],
         "overhead": { "cpu": "10m" },
     }));

@@ -4,20 +4,20 @@ use std::fs;
 
 use jiff::Timestamp;
 
-use super::set_aside;
+use super::rename_with_timestamp;
 
 const FILES: usize = 5;
 
 #[test]
 fn rotation_keeps_the_newest_files() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("0.log");
-    fs::write(folder.path().join("1.log"), "of a later run").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("0.log");
+    fs::write(directory.path().join("1.log"), "of a later run").unwrap();
     for second in 0..7 {
         fs::write(&file, second.to_string()).unwrap();
-        set_aside(&file, FILES, Timestamp::from_second(second).unwrap()).unwrap();
+        rename_with_timestamp(&file, FILES, Timestamp::from_second(second).unwrap()).unwrap();
     }
-    let mut names: Vec<String> = fs::read_dir(folder.path())
+    let mut names: Vec<String> = fs::read_dir(directory.path())
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();

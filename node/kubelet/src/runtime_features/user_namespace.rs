@@ -57,8 +57,8 @@ pub(crate) fn allocate(
     if let Some(namespace) = get(root, uid)? {
         return Ok(namespace);
     }
-    let folder = pod_dir::path(root, uid);
-    fs::create_dir_all(&folder)?;
+    let directory = pod_dir::path(root, uid);
+    fs::create_dir_all(&directory)?;
     let (mut pool, mut taken) = (ALL, Vec::new());
     for (user, range) in subordinate.lines().filter_map(parse_subordinate) {
         match user {
@@ -86,11 +86,11 @@ pub(crate) fn allocate(
         gid_mappings: vec![mapping],
     };
     // Synced before it gets its name, since a damaged record would block all allocations.
-    let temporary = folder.join("userns.new");
+    let temporary = directory.join("userns.new");
     let mut file = fs::File::create(&temporary)?;
     file.write_all(&serde_json::to_vec(&record)?)?;
     file.sync_data()?;
-    fs::rename(temporary, folder.join(FILE))?;
+    fs::rename(temporary, directory.join(FILE))?;
     Ok(record.into_cri())
 }
 
@@ -109,9 +109,9 @@ impl Record {
     }
 }
 
-fn read(folder: &Path) -> io::Result<Option<Record>> {
+fn read(directory: &Path) -> io::Result<Option<Record>> {
     use io::ErrorKind::{NotADirectory, NotFound};
-    let path = folder.join(FILE);
+    let path = directory.join(FILE);
     let record = match fs::read(&path) {
         Err(error) if matches!(error.kind(), NotFound | NotADirectory) => return Ok(None),
         text => text.and_then(|text| Ok(serde_json::from_slice(&text)?)),
@@ -129,7 +129,7 @@ fn parse_subordinate(line: &str) -> Option<(&str, Range<u64>)> {
     Some((user, first..first + number()?))
 }
 
-/// The search starts at a place that depends on the pod, so a range is rarely reused right after it was freed.
+/// The search starts at an offset that depends on the pod, so a range is rarely reused right after it was freed.
 fn find_free(pool: Range<u64>, taken: &[Range<u64>], uid: &str) -> Option<u32> {
     let length = u64::from(IDS_PER_POD);
     let is_free = |start: &u64| {

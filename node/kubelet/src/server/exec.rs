@@ -10,10 +10,10 @@ use super::route::Target;
 use super::{Server, stream};
 
 /// The WebSocket protocol that can close a single stream. Runtimes do not support it.
-const WITH_ENDS: &str = "v5.channel.k8s.io";
+const PROTOCOL_V5: &str = "v5.channel.k8s.io";
 
 /// Parses the stream options of a query.
-fn wanted(query: &str) -> Result<Wanted, Reply> {
+fn stream_options(query: &str) -> Result<Wanted, Reply> {
     let is_set = |name: &str| first(query, name).as_deref() == Some("1");
     let tty = is_set("tty");
     let wanted = Wanted {
@@ -57,14 +57,14 @@ pub(super) async fn exec(
     parts: &mut Parts,
 ) -> Result<Response, Reply> {
     let query = parts.uri.query().unwrap_or_default();
-    let wanted = wanted(query)?;
+    let wanted = stream_options(query)?;
     let cmd = all(query, "command");
     let pod = server.pod(target)?;
     let name = &target.container;
     let Some(id) = running(&pod, name) else {
         return Err(Reply::internal(format!("container not found ({name:?})")));
     };
-    needs_upgrade(parts)?;
+    require_upgrade(parts)?;
     let request = ExecRequest {
         container_id: id.to_owned(),
         cmd,
@@ -73,9 +73,11 @@ pub(super) async fn exec(
         stdout: wanted.stdout,
         stderr: wanted.stderr,
     };
-    let answer = server.runtime.clone().exec(request).await;
-    let answer = answer.map_err(|why| Reply::runtime(&why))?.into_inner();
-    join(server, parts, &answer.url, wanted).await
+    let response = server.runtime.clone().exec(request).await;
+    let response = response
+        .map_err(|error| Reply::runtime(&error))?
+        .into_inner();
+    join(server, parts, &response.url, wanted).await
 }
 
 /// Attaches a client to a running container.
@@ -84,7 +86,7 @@ pub(super) async fn attach(
     target: &Target,
     parts: &mut Parts,
 ) -> Result<Response, Reply> {
-    let mut wanted = wanted(parts.uri.query().unwrap_or_default())?;
+    let mut wanted = stream_options(parts.uri.query().unwrap_or_default())?;
     let pod = server.pod(target)?;
     let name = &target.container;
     let (Some(id), Some(tty)) = (running(&pod, name), has_terminal(&pod, name)) else {
@@ -93,7 +95,7 @@ pub(super) async fn attach(
             "container {name} not found in pod {full}"
         )));
     };
-    needs_upgrade(parts)?;
+    require_upgrade(parts)?;
     // The container's spec decides, not the request.
     wanted.tty = tty;
     let request = AttachRequest {
@@ -103,13 +105,15 @@ pub(super) async fn attach(
         stdout: wanted.stdout,
         stderr: wanted.stderr,
     };
-    let answer = server.runtime.clone().attach(request).await;
-    let answer = answer.map_err(|why| Reply::runtime(&why))?.into_inner();
-    join(server, parts, &answer.url, wanted).await
+    let response = server.runtime.clone().attach(request).await;
+    let response = response
+        .map_err(|error| Reply::runtime(&error))?
+        .into_inner();
+    join(server, parts, &response.url, wanted).await
 }
 
 /// Rejects a request without an upgrade, before the runtime is called.
-pub(super) fn needs_upgrade(parts: &Parts) -> Result<(), Reply> {
+pub(super) fn require_upgrade(parts: &Parts) -> Result<(), Reply> {
     match is_upgrade(&parts.headers) {
         true => Ok(()),
         false => Err(Reply::internal("Upgrade request required")),
@@ -125,12 +129,12 @@ async fn join(
 ) -> Result<Response, Reply> {
     let (url, idle_timeout) = (stream::url(url)?, server.stream_idle_timeout);
     let headers = &parts.headers;
-    if !is_websocket(headers) || !subprotocols(headers).any(|it| it == WITH_ENDS) {
+    if !is_websocket(headers) || !subprotocols(headers).any(|it| it == PROTOCOL_V5) {
         return stream::pass(parts, &url, idle_timeout).await;
     }
     let (response, session) = match streams::server::exec(parts, wanted) {
-        Ok(taken) => taken,
-        Err(refused) => return Ok(refused.response().map(super::reply::boxed)),
+        Ok(upgraded) => upgraded,
+        Err(rejection) => return Ok(rejection.response().map(super::reply::boxed)),
     };
     tokio::spawn(async move {
         let session = match session.await {
@@ -145,8 +149,8 @@ async fn join(
         };
         match command {
             Ok(command) => streams::relay(session, command).await,
-            Err(why) => {
-                let end = streams::server::End::Failed(why.to_string());
+            Err(cause) => {
+                let end = streams::server::End::Failed(cause.to_string());
                 session.ending.finish(end).await;
             }
         }

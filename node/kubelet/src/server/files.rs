@@ -10,13 +10,13 @@ use percent_encoding::percent_decode_str;
 use tokio::io::AsyncReadExt as _;
 use tokio::task::spawn_blocking;
 
-use super::reply::{Reply, Response, full, pieces};
+use super::reply::{Reply, Response, full, streaming};
 
 /// The read buffer size.
-const PIECE: usize = 64 * 1024;
+const CHUNK_SIZE: usize = 64 * 1024;
 
 /// Serves a file or a directory listing.
-pub(super) async fn answer(root: &Path, path: &str) -> Result<Response, Reply> {
+pub(super) async fn handle(root: &Path, path: &str) -> Result<Response, Reply> {
     let missing = || Reply::missing("404 page not found\n");
     let decoded = percent_decode_str(path)
         .decode_utf8()
@@ -36,64 +36,71 @@ pub(super) async fn answer(root: &Path, path: &str) -> Result<Response, Reply> {
     if found.is_directory() {
         // The listing's relative links need the trailing slash.
         return match path.ends_with('/') {
-            true => folder(&beneath::path_of(&found)).await,
-            false => Ok(moved(path)),
+            true => list_directory(&beneath::path_of(&found)).await,
+            false => Ok(redirect(path)),
         };
     }
     let open = move || beneath::open_regular(&beneath::path_of(&found));
     let file = spawn_blocking(open).await.map_err(Reply::internal)?;
     let file = tokio::fs::File::from(file.map_err(|_| missing())?);
     let read = futures::stream::unfold(file, |mut file| async move {
-        let mut piece = Vec::with_capacity(PIECE);
+        let mut chunk = Vec::with_capacity(CHUNK_SIZE);
         // A read error ends the body.
-        match file.read_buf(&mut piece).await {
+        match file.read_buf(&mut chunk).await {
             Ok(0) | Err(_) => None,
-            Ok(_) => Some((piece.into(), file)),
+            Ok(_) => Some((chunk.into(), file)),
         }
     });
-    Ok(typed(pieces(read), "text/plain; charset=utf-8"))
+    Ok(with_content_type(
+        streaming(read),
+        "text/plain; charset=utf-8",
+    ))
 }
 
-async fn folder(path: &Path) -> Result<Response, Reply> {
+async fn list_directory(path: &Path) -> Result<Response, Reply> {
     let mut entries = tokio::fs::read_dir(path).await.map_err(Reply::internal)?;
     let mut names = Vec::new();
     while let Some(entry) = entries.next_entry().await.map_err(Reply::internal)? {
-        let is_folder = entry.metadata().await.is_ok_and(|it| it.is_dir());
+        let is_directory = entry.metadata().await.is_ok_and(|it| it.is_dir());
         let name = entry.file_name().to_string_lossy().into_owned();
-        names.push(if is_folder { format!("{name}/") } else { name });
+        names.push(if is_directory {
+            format!("{name}/")
+        } else {
+            name
+        });
     }
     names.sort();
     let lines = names.iter().map(|name| {
-        let link = percent_encoding::utf8_percent_encode(name, LINK);
-        let shown = name
+        let link = percent_encoding::utf8_percent_encode(name, LINK_ESCAPES);
+        let escaped = name
             .replace('&', "&amp;")
             .replace('<', "&lt;")
             .replace('>', "&gt;");
-        format!("<a href=\"{link}\">{shown}</a>\n")
+        format!("<a href=\"{link}\">{escaped}</a>\n")
     });
     let page = format!(
         "<!doctype html>\n<meta name=\"viewport\" content=\"width=device-width\">\n<pre>\n{}</pre>\n",
         lines.collect::<String>()
     );
-    Ok(typed(full(page), "text/html; charset=utf-8"))
+    Ok(with_content_type(full(page), "text/html; charset=utf-8"))
 }
 
 /// The characters to percent-encode in a link.
-const LINK: &percent_encoding::AsciiSet = &percent_encoding::NON_ALPHANUMERIC
+const LINK_ESCAPES: &percent_encoding::AsciiSet = &percent_encoding::NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
     .remove(b'_')
     .remove(b'~')
     .remove(b'/');
 
-fn typed(body: super::reply::Body, media: &'static str) -> Response {
+fn with_content_type(body: super::reply::Body, media: &'static str) -> Response {
     let mut response = Response::new(body);
     let media = HeaderValue::from_static(media);
     response.headers_mut().insert(CONTENT_TYPE, media);
     response
 }
 
-fn moved(path: &str) -> Response {
+fn redirect(path: &str) -> Response {
     let mut response = Response::new(full(""));
     *response.status_mut() = http::StatusCode::MOVED_PERMANENTLY;
     let name = path.rsplit('/').next().unwrap_or_default();

@@ -8,7 +8,7 @@ use proto::cri::{
 };
 use streams::server::{TUNNEL, is_websocket, subprotocols, tunnel};
 
-use super::exec::{all, needs_upgrade};
+use super::exec::{all, require_upgrade};
 use super::reply::{Reply, Response, boxed};
 use super::route::Target;
 use super::{Server, stream};
@@ -17,7 +17,7 @@ use super::{Server, stream};
 const PROTOCOL: &str = "portforward.k8s.io";
 
 /// Serves a port-forward request.
-pub(super) async fn answer(
+pub(super) async fn handle(
     server: &Server,
     target: &Target,
     parts: &mut Parts,
@@ -30,14 +30,14 @@ pub(super) async fn answer(
         false => Vec::new(),
     };
     let pod = server.pod(target)?;
-    needs_upgrade(parts)?;
+    require_upgrade(parts)?;
     let request = PortForwardRequest {
         pod_sandbox_id: sandbox(server, &pod).await?,
         port,
     };
-    let answer = server.runtime.clone().port_forward(request).await;
-    let answer = answer.map_err(|why| Reply::runtime(&why))?.into_inner();
-    let url = stream::url(&answer.url)?;
+    let reply = server.runtime.clone().port_forward(request).await;
+    let reply = reply.map_err(|cause| Reply::runtime(&cause))?.into_inner();
+    let url = stream::url(&reply.url)?;
     if !is_tunnel {
         return stream::pass(parts, &url, server.stream_idle_timeout).await;
     }
@@ -45,11 +45,11 @@ pub(super) async fn answer(
     let mut runtime = match streams::client::upgrade(io, &url, &[PROTOCOL]).await {
         Ok(io) => io,
         Err(streams::client::Error::Refused { code, text }) => return Err(Reply::new(code, text)),
-        Err(why) => return Err(Reply::internal(why)),
+        Err(cause) => return Err(Reply::internal(cause)),
     };
     let (response, client) = match tunnel(parts) {
-        Ok(taken) => taken,
-        Err(refused) => return Ok(refused.response().map(boxed)),
+        Ok(upgraded) => upgraded,
+        Err(rejection) => return Ok(rejection.response().map(boxed)),
     };
     tokio::spawn(async move {
         match client.await {
@@ -77,8 +77,8 @@ fn ports(values: &[String]) -> Result<Vec<i32>, Reply> {
             match port.parse::<u16>() {
                 Ok(0) => return Err(Reply::bad(format!("port {value:?} must be > 0"))),
                 Ok(port) => ports.push(i32::from(port)),
-                Err(why) => {
-                    let text = format!("unable to parse {value:?} as a port: {why}");
+                Err(error) => {
+                    let text = format!("unable to parse {value:?} as a port: {error}");
                     return Err(Reply::bad(text));
                 }
             }
@@ -100,9 +100,9 @@ async fn sandbox(server: &Server, pod: &Pod) -> Result<String, Reply> {
             label_selector: [label].into_iter().collect(),
         }),
     };
-    let answer = server.runtime.clone().list_pod_sandbox(request).await;
-    let found = answer
-        .map_err(|why| Reply::runtime(&why))?
+    let response = server.runtime.clone().list_pod_sandbox(request).await;
+    let found = response
+        .map_err(|error| Reply::runtime(&error))?
         .into_inner()
         .items;
     let newest = found.into_iter().max_by_key(|sandbox| sandbox.created_at);

@@ -8,10 +8,10 @@ use proto::cri::{ContainerFilter, ContainerState, ContainerStateValue, ListConta
 use serde_json::json;
 
 use super::Server;
-use super::reply::{Reply, Response, json as answer};
+use super::reply::{Reply, Response, json as handle};
 
 fn list(items: &impl serde::Serialize) -> Response {
-    answer(&json!({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}))
+    handle(&json!({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}))
 }
 
 /// Serves `/pods`: the pods assigned to this node.
@@ -30,7 +30,7 @@ pub(super) async fn running(server: &Server) -> Result<Response, Reply> {
         }),
     };
     let found = server.runtime.clone().list_containers(request).await;
-    let found = found.map_err(|why| Reply::internal(super::reply::go_error_text(&why)))?;
+    let found = found.map_err(|error| Reply::internal(super::reply::go_error_text(&error)))?;
     let mut pods = BTreeMap::<_, Pod>::new();
     for container in found.into_inner().containers {
         let label = |name: &str| container.labels.get(name).cloned();
@@ -59,5 +59,5 @@ pub(super) async fn running(server: &Server) -> Result<Response, Reply> {
 
 /// Handles `/configz`: returns the kubelet's settings.
 pub(super) fn config(server: &Server) -> Response {
-    answer(&json!({"kubeletconfig": server.config}))
+    handle(&json!({"kubeletconfig": server.config}))
 }

@@ -24,15 +24,15 @@ use tokio::sync::mpsc;
 
 use super::Server;
 use super::container::{bare, has_terminal, statuses};
-use super::reply::{Reply, Response, pieces};
+use super::reply::{Reply, Response, streaming};
 use super::route::Target;
 use options::Options;
 
 /// The number of log chunks buffered for a client.
-const WAITING: usize = 4;
+const BUFFERED_CHUNKS: usize = 4;
 
 /// Handles `/containerLogs`: streams a container's log.
-pub(super) async fn answer(
+pub(super) async fn handle(
     server: &Server,
     target: &Target,
     query: Option<&str>,
@@ -52,13 +52,15 @@ pub(super) async fn answer(
         verbose: false,
     };
     let status = server.runtime.clone().container_status(request).await;
-    let status = status.ok().and_then(|answer| answer.into_inner().status);
+    let status = status.ok().and_then(|reply| reply.into_inner().status);
     let status =
         status.ok_or_else(|| Reply::bad(format!("unable to retrieve container logs for {id}")))?;
     let path = match status.log_path.as_str() {
         "" => {
             let attempt = status.metadata.map_or(0, |metadata| metadata.attempt);
-            server.pod_logs.join(layout(&found, container, attempt))
+            server
+                .pod_logs
+                .join(relative_log_path(&found, container, attempt))
         }
         path => PathBuf::from(path),
     };
@@ -71,23 +73,23 @@ pub(super) async fn answer(
                 verbose: false,
             };
             match runtime.container_status(request).await {
-                Ok(answer) => answer
+                Ok(reply) => reply
                     .into_inner()
                     .status
                     .is_some_and(|it| it.state() == ContainerState::ContainerRunning),
                 // Containers keep running while the runtime is unavailable.
-                Err(why) => why.code() == tonic::Code::Unavailable,
+                Err(error) => error.code() == tonic::Code::Unavailable,
             }
         }
     };
-    let (sender, mut receiver) = mpsc::channel(WAITING);
+    let (sender, mut receiver) = mpsc::channel(BUFFERED_CHUNKS);
     tokio::spawn(async move {
         let name = path.display().to_string();
         let now = Timestamp::now();
-        let showing = std::pin::pin!(read::show(path, options, now, sender, is_running));
-        let _ = containment::catch_async(containment::Unit::Request, name, showing).await;
+        let sending = std::pin::pin!(read::send_output(path, options, now, sender, is_running));
+        let _ = containment::catch_async(containment::Unit::Request, name, sending).await;
     });
-    let mut response = Response::new(pieces(futures::stream::poll_fn(move |cx| {
+    let mut response = Response::new(streaming(futures::stream::poll_fn(move |cx| {
         receiver.poll_recv(cx)
     })));
     let plain = http::HeaderValue::from_static("text/plain; charset=utf-8");
@@ -98,7 +100,7 @@ pub(super) async fn answer(
 }
 
 /// The path of a container's log, relative to the pod logs directory.
-fn layout(pod: &Pod, container: &str, attempt: u32) -> String {
+fn relative_log_path(pod: &Pod, container: &str, attempt: u32) -> String {
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     let metadata = &pod.metadata;
     let [namespace, name, uid] = [&metadata.namespace, &metadata.name, &metadata.uid].map(text);

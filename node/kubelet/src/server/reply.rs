@@ -41,24 +41,24 @@ impl Reply {
     }
 
     /// The response for a failed CRI call, with grpc-go's message.
-    pub(super) fn runtime(why: &tonic::Status) -> Self {
-        let code = match why.code() {
+    pub(super) fn runtime(error: &tonic::Status) -> Self {
+        let code = match error.code() {
             tonic::Code::NotFound => StatusCode::NOT_FOUND,
             tonic::Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
             _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        Self::new(code, go_error_text(why))
+        Self::new(code, go_error_text(error))
     }
 }
 
 /// Formats a gRPC error as grpc-go does.
-pub(super) fn go_error_text(why: &tonic::Status) -> String {
+pub(super) fn go_error_text(error: &tonic::Status) -> String {
     // Go spells this code differently.
-    let code = match why.code() {
+    let code = match error.code() {
         tonic::Code::Cancelled => "Canceled".to_owned(),
         code => format!("{code:?}"),
     };
-    format!("rpc error: code = {code} desc = {}", why.message())
+    format!("rpc error: code = {code} desc = {}", error.message())
 }
 
 impl From<Reply> for Response {
@@ -80,11 +80,11 @@ pub(super) fn boxed(body: Full<Bytes>) -> Body {
 }
 
 /// A streaming body.
-pub(super) fn pieces(stream: impl Stream<Item = Bytes> + Send + 'static) -> Body {
-    StreamBody::new(stream.map(|piece| Ok(Frame::data(piece)))).boxed_unsync()
+pub(super) fn streaming(stream: impl Stream<Item = Bytes> + Send + 'static) -> Body {
+    StreamBody::new(stream.map(|chunk| Ok(Frame::data(chunk)))).boxed_unsync()
 }
 
-fn typed(media: &'static str, body: Body) -> Response {
+fn with_content_type(media: &'static str, body: Body) -> Response {
     let mut response = Response::new(body);
     let media = HeaderValue::from_static(media);
     response.headers_mut().insert(CONTENT_TYPE, media);
@@ -92,7 +92,7 @@ fn typed(media: &'static str, body: Body) -> Response {
 }
 
 fn plain(text: String) -> Response {
-    let mut response = typed("text/plain; charset=utf-8", full(text));
+    let mut response = with_content_type("text/plain; charset=utf-8", full(text));
     let nosniff = HeaderValue::from_static("nosniff");
     response
         .headers_mut()
@@ -108,16 +108,16 @@ pub(super) fn text(text: impl Into<String>) -> Response {
 /// A JSON response.
 pub(super) fn json(value: &impl serde::Serialize) -> Response {
     let bytes = serde_json::to_vec(value).expect("map keys are strings");
-    typed("application/json", full(bytes))
+    with_content_type("application/json", full(bytes))
 }
 
 /// A response in the Prometheus text format.
 pub(super) fn metrics(text: String) -> Response {
-    typed("text/plain; version=0.0.4; charset=utf-8", full(text))
+    with_content_type("text/plain; version=0.0.4; charset=utf-8", full(text))
 }
 
 /// Rejects any method but the allowed ones.
-pub(super) fn only(method: &Method, allowed: &[Method]) -> Result<(), Reply> {
+pub(super) fn require_method(method: &Method, allowed: &[Method]) -> Result<(), Reply> {
     match allowed.contains(method) {
         true => Ok(()),
         false => Err(Reply::new(

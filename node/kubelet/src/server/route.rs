@@ -2,7 +2,7 @@
 
 use http::Method;
 
-use super::reply::{Reply, only};
+use super::reply::{Reply, require_method};
 
 /// A container, or a pod where `container` is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -83,7 +83,7 @@ impl<'a> Route<'a> {
             }
             _ => return Err(unknown()),
         };
-        only(method, allowed)?;
+        require_method(method, allowed)?;
         Ok(route)
     }
 }

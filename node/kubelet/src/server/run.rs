@@ -9,7 +9,7 @@ use super::reply::{Reply, Response, full};
 use super::route::Target;
 
 /// Runs a command and waits for it.
-pub(super) async fn answer(
+pub(super) async fn handle(
     server: &Server,
     target: &Target,
     query: Option<&str>,
@@ -25,15 +25,18 @@ pub(super) async fn answer(
         cmd: command.split(' ').map(str::to_owned).collect(),
         timeout: 0,
     };
-    let answer = server.runtime.clone().exec_sync(request).await;
-    let answer = answer.map_err(|why| Reply::internal(super::reply::go_error_text(&why)))?;
-    let answer = answer.into_inner();
-    if answer.exit_code != 0 {
+    let response = server.runtime.clone().exec_sync(request).await;
+    let response =
+        response.map_err(|error| Reply::internal(super::reply::go_error_text(&error)))?;
+    let response = response.into_inner();
+    if response.exit_code != 0 {
         return Err(Reply::internal(format!(
             "command '{command}' exited with {}: {}",
-            answer.exit_code,
-            String::from_utf8_lossy(&answer.stderr)
+            response.exit_code,
+            String::from_utf8_lossy(&response.stderr)
         )));
     }
-    Ok(Response::new(full([answer.stdout, answer.stderr].concat())))
+    Ok(Response::new(full(
+        [response.stdout, response.stderr].concat(),
+    )))
 }

@@ -62,18 +62,18 @@ impl StatsState {
 
 /// Serves `/stats/summary`, optionally with only CPU and memory.
 pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Response, Reply> {
-    let asked = first(query.unwrap_or_default(), "only_cpu_and_memory");
-    let is_short = asked.as_deref() == Some("true");
-    let failed = |why: String| Reply::internal(format!("Internal Error: {why}"));
+    let parameter = first(query.unwrap_or_default(), "only_cpu_and_memory");
+    let is_short = parameter.as_deref() == Some("true");
+    let failed = |error: String| Reply::internal(format!("Internal Error: {error}"));
     let node = Node::read(&server.root)
-        .map_err(|why| failed(format!("failed to get node info: {why}")))?;
+        .map_err(|error| failed(format!("failed to get node info: {error}")))?;
     let pods = pods::list(server).await;
-    let pods = pods.map_err(|why| failed(format!("failed to list pod stats: {why}")))?;
+    let pods = pods.map_err(|error| failed(format!("failed to list pod stats: {error}")))?;
     let images = match is_short {
         true => None,
         false => pods::images(server).await,
     };
-    let rate = server.figures.rate(node.cpu);
+    let rate = server.stats.rate(node.cpu);
     let mut summary = summary::write(&server.node, &node, rate, &pods, images.as_ref(), is_short);
     if !is_short {
         summary::add_volumes(&mut summary, node.time, &volumes::measure(server).await);
@@ -109,7 +109,7 @@ pub(super) async fn cadvisor(server: &Server) -> Result<Response, Reply> {
         tracing::warn!(%error, "failed to get pod stats from container runtime");
         Vec::new()
     });
-    let sandboxes = server.figures.sandboxes.of(&server.runtime, &pods).await;
+    let sandboxes = server.stats.sandboxes.of(&server.runtime, &pods).await;
     let classes = Vec::from_iter(server.cgroups.iter().flat_map(crate::cgroup::classes));
     let writing =
         tokio::task::spawn_blocking(move || cadvisor::write(&node, &classes, &pods, &sandboxes));
@@ -132,7 +132,7 @@ pub(super) async fn own(server: &Server, query: Option<&str>) -> Result<Response
 
 /// Handles `/metrics/probes`.
 pub(super) fn probes(server: &Server) -> Response {
-    metrics(crate::probe::metrics::render() + &kubelet::started(server.figures.started))
+    metrics(crate::probe::metrics::render() + &kubelet::started(server.stats.started))
 }
 
 fn seconds(nanoseconds: u64) -> f64 {

@@ -85,12 +85,12 @@ pub(super) fn pod(manifest: &[u8], path: &Path, node: &str) -> Result<Pod, Error
 
 /// The mirror pod, without its owner reference.
 pub(super) fn mirror(pod: &Pod) -> Pod {
-    let mut copy = pod.clone();
-    let uid = copy.metadata.uid.take().unwrap_or_default();
-    let annotations = copy.metadata.annotations.get_or_insert_default();
+    let mut mirror_pod = pod.clone();
+    let uid = mirror_pod.metadata.uid.take().unwrap_or_default();
+    let annotations = mirror_pod.metadata.annotations.get_or_insert_default();
     annotations.insert(MIRROR.to_owned(), uid);
-    copy.status = None;
-    copy
+    mirror_pod.status = None;
+    mirror_pod
 }
 
 /// 32 hex digits, like the UIDs of static pods in Kubernetes.

@@ -10,7 +10,7 @@ use super::{StatusInputs, has_started, seconds};
 use crate::plan::needs_sandbox;
 use crate::pod::{Kind, PodExt};
 use crate::restart::forced;
-use crate::worker_state::Verdicts;
+use crate::worker_state::ProbeResults;
 
 /// The condition types that the kubelet owns; all others are left alone.
 pub const OWN: [&str; 5] = [
@@ -24,7 +24,7 @@ pub const OWN: [&str; 5] = [
 /// The status, reason and message of a condition.
 #[derive(Clone, Default)]
 struct ConditionValue {
-    holds: bool,
+    is_true: bool,
     reason: &'static str,
     message: String,
 }
@@ -32,7 +32,7 @@ struct ConditionValue {
 impl ConditionValue {
     fn yes(reason: &'static str) -> Self {
         Self {
-            holds: true,
+            is_true: true,
             reason,
             message: String::new(),
         }
@@ -40,7 +40,7 @@ impl ConditionValue {
 
     fn no(reason: &'static str, message: impl Into<String>) -> Self {
         Self {
-            holds: false,
+            is_true: false,
             reason,
             message: message.into(),
         }
@@ -48,29 +48,29 @@ impl ConditionValue {
 }
 
 /// The pod's conditions: those of other writers unchanged, then the kubelet's.
-pub(super) fn conditions(facts: &StatusInputs<'_>, status: &PodStatus) -> Vec<PodCondition> {
-    let current = facts.pod.status().conditions.iter().flatten();
+pub(super) fn conditions(inputs: &StatusInputs<'_>, status: &PodStatus) -> Vec<PodCondition> {
+    let current = inputs.pod.status().conditions.iter().flatten();
     let others: Vec<PodCondition> = current
         .filter(|condition| !OWN.contains(&condition.type_.as_str()))
         .filter(|condition| condition.type_ != forced::CONDITION)
         .cloned()
         .collect();
-    let sandbox = if needs_sandbox(facts.pod, facts.observed).is_none() {
+    let sandbox = if needs_sandbox(inputs.pod, inputs.observed).is_none() {
         ConditionValue::yes("")
     } else {
         ConditionValue::no("", "")
     };
-    let containers = containers_ready(facts.pod, status);
-    let ready = ready(facts.pod, &containers, &others);
+    let containers = containers_ready(inputs.pod, status);
+    let ready = ready(inputs.pod, &containers, &others);
     let own = [
         sandbox,
-        initialized(facts, status),
+        initialized(inputs, status),
         ready,
         containers,
         ConditionValue::yes(""),
     ];
     let restarting =
-        forced::is_restarting_all(facts.pod, facts.observed).map(|holds| match holds {
+        forced::is_restarting_all(inputs.pod, inputs.observed).map(|is_true| match is_true {
             true => ConditionValue::yes("RestartAllContainersStarted"),
             false => ConditionValue::no("", ""),
         });
@@ -78,7 +78,7 @@ pub(super) fn conditions(facts: &StatusInputs<'_>, status: &PodStatus) -> Vec<Po
         .into_iter()
         .zip(own)
         .chain(restarting.map(|value| (forced::CONDITION, value)))
-        .map(|(kind, said)| condition(facts.pod, facts.previous, kind, said, facts.now));
+        .map(|(kind, computed)| condition(inputs.pod, inputs.previous, kind, computed, inputs.now));
     others.iter().cloned().chain(own).collect()
 }
 
@@ -86,7 +86,7 @@ pub(super) fn conditions(facts: &StatusInputs<'_>, status: &PodStatus) -> Vec<Po
 pub(crate) fn update_readiness(
     pod: &Pod,
     previous: &PodStatus,
-    results: &BTreeMap<String, Verdicts>,
+    results: &BTreeMap<String, ProbeResults>,
     now: Timestamp,
 ) -> PodStatus {
     let mut status = previous.clone();
@@ -120,13 +120,13 @@ pub(crate) fn update_readiness(
         pod.status().conditions.as_deref().unwrap_or_default(),
     );
     for (kind, value) in [("ContainersReady", containers), ("Ready", ready)] {
-        if let Some(found) = status
+        if let Some(instance) = status
             .conditions
             .iter_mut()
             .flatten()
             .find(|it| it.type_ == kind)
         {
-            *found = condition(pod, previous, kind, value, now);
+            *instance = condition(pod, previous, kind, value, now);
         }
     }
     status
@@ -136,12 +136,12 @@ fn condition(
     pod: &Pod,
     previous: &PodStatus,
     kind: &str,
-    said: ConditionValue,
+    computed: ConditionValue,
     now: Timestamp,
 ) -> PodCondition {
-    let value = if said.holds { "True" } else { "False" };
-    let told = [&previous.conditions, &pod.status().conditions];
-    let mut before = told.into_iter().flatten().flatten();
+    let value = if computed.is_true { "True" } else { "False" };
+    let reported = [&previous.conditions, &pod.status().conditions];
+    let mut before = reported.into_iter().flatten().flatten();
     let same = before
         .find(|condition| condition.type_ == kind)
         .filter(|condition| condition.status == value)
@@ -150,20 +150,20 @@ fn condition(
     PodCondition {
         type_: kind.to_owned(),
         status: value.to_owned(),
-        reason: some(said.reason),
-        message: some(&said.message),
+        reason: some(computed.reason),
+        message: some(&computed.message),
         last_probe_time: None,
         last_transition_time: Some(same.unwrap_or_else(|| Time(seconds(now)))),
         observed_generation: pod.generation(),
     }
 }
 
-fn initialized(facts: &StatusInputs<'_>, status: &PodStatus) -> ConditionValue {
+fn initialized(inputs: &StatusInputs<'_>, status: &PodStatus) -> ConditionValue {
     let inits = status
         .init_container_statuses
         .as_deref()
         .unwrap_or_default();
-    let incomplete: Vec<&str> = (facts.pod.inits().zip(inits))
+    let incomplete: Vec<&str> = (inputs.pod.inits().zip(inits))
         .filter(|(member, status)| match member.kind {
             Kind::Sidecar => status.started != Some(true),
             _ => !status.ready,
@@ -173,7 +173,7 @@ fn initialized(facts: &StatusInputs<'_>, status: &PodStatus) -> ConditionValue {
     if status.phase.as_deref() == Some("Succeeded") {
         return ConditionValue::yes("PodCompleted");
     }
-    if incomplete.is_empty() || has_started(facts) {
+    if incomplete.is_empty() || has_started(inputs) {
         return ConditionValue::yes("");
     }
     let message = format!("containers with incomplete status: {}", list(&incomplete));
@@ -201,7 +201,7 @@ fn containers_ready(pod: &Pod, status: &PodStatus) -> ConditionValue {
 }
 
 fn ready(pod: &Pod, containers: &ConditionValue, others: &[PodCondition]) -> ConditionValue {
-    if !containers.holds {
+    if !containers.is_true {
         return containers.clone();
     }
     let gates = pod.spec().readiness_gates.as_deref();

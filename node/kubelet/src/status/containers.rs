@@ -20,10 +20,12 @@ const POD_MESSAGES: usize = 12 << 10;
 
 /// The statuses of the given containers, in spec order.
 pub(super) fn statuses<'a>(
-    facts: &StatusInputs<'_>,
+    inputs: &StatusInputs<'_>,
     members: impl Iterator<Item = Member<'a>>,
 ) -> Vec<ContainerStatus> {
-    members.map(|member| one(facts, &member)).collect()
+    members
+        .map(|member| container_status(inputs, &member))
+        .collect()
 }
 
 /// Sorts all but the init containers by name, and cuts each termination message to its share.
@@ -47,49 +49,49 @@ pub(super) fn normalize(status: &mut PodStatus) {
     }
 }
 
-fn one(facts: &StatusInputs<'_>, member: &Member<'_>) -> ContainerStatus {
+fn container_status(inputs: &StatusInputs<'_>, member: &Member<'_>) -> ContainerStatus {
     let name = &member.container.name;
     let lists = match member.kind {
-        Kind::Init | Kind::Sidecar => &facts.previous.init_container_statuses,
-        Kind::Regular => &facts.previous.container_statuses,
-        Kind::Ephemeral => &facts.previous.ephemeral_container_statuses,
+        Kind::Init | Kind::Sidecar => &inputs.previous.init_container_statuses,
+        Kind::Regular => &inputs.previous.container_statuses,
+        Kind::Ephemeral => &inputs.previous.ephemeral_container_statuses,
     };
     let previous = lists.iter().flatten().find(|status| status.name == *name);
-    let mut all = facts.observed.all(name);
+    let mut all = inputs.observed.all(name);
     let latest = all.next();
     let mut status = match latest {
-        Some(found) => {
-            let mut status = known(facts, member, found);
+        Some(instance) => {
+            let mut status = from_runtime(inputs, member, instance);
             status.last_state = match all.next() {
-                Some(earlier) => Some(state(facts, earlier)),
+                Some(earlier) => Some(state(inputs, earlier)),
                 // The runtime no longer has the previous instance.
                 None => previous.and_then(|previous| earlier_state(previous, &status)),
             };
             status
         }
-        None => unknown(facts, member, previous),
+        None => without_instance(inputs, member, previous),
     };
-    waiting(facts, member, latest, &mut status);
-    readiness(facts, member, latest, &mut status);
+    waiting(inputs, member, latest, &mut status);
+    readiness(inputs, member, latest, &mut status);
     status
 }
 
 /// The status of a container that the runtime has an instance of.
-fn known(
-    facts: &StatusInputs<'_>,
+fn from_runtime(
+    inputs: &StatusInputs<'_>,
     member: &Member<'_>,
-    found: &RuntimeContainer,
+    instance: &RuntimeContainer,
 ) -> ContainerStatus {
-    let status = &found.status;
+    let status = &instance.status;
     let container = &member.container;
     let image = status.image.as_ref().map(|image| image.image.clone());
     ContainerStatus {
         name: container.name.clone(),
-        container_id: Some(id(facts, found)),
+        container_id: Some(id(inputs, instance)),
         image: image.unwrap_or_default(),
         image_id: status.image_ref.clone(),
-        restart_count: i32::try_from(found.attempt()).unwrap_or(i32::MAX),
-        state: Some(state(facts, found)),
+        restart_count: i32::try_from(instance.attempt()).unwrap_or(i32::MAX),
+        state: Some(state(inputs, instance)),
         allocated_resources: container
             .resources
             .as_ref()
@@ -102,8 +104,8 @@ fn known(
 }
 
 /// The status of a container that is not created yet, or that the runtime has lost.
-fn unknown(
-    facts: &StatusInputs<'_>,
+fn without_instance(
+    inputs: &StatusInputs<'_>,
     member: &Member<'_>,
     previous: Option<&ContainerStatus>,
 ) -> ContainerStatus {
@@ -115,7 +117,7 @@ fn unknown(
     {
         return previous.clone();
     }
-    let reason = if facts.pod.inits().len() > 0 {
+    let reason = if inputs.pod.inits().len() > 0 {
         "PodInitializing"
     } else {
         "ContainerCreating"
@@ -146,7 +148,7 @@ fn unknown(
             terminated: Some(lost),
             ..ContainerState::default()
         });
-        if !facts.pod.is_deleting() {
+        if !inputs.pod.is_deleting() {
             status.restart_count += 1;
         }
     }
@@ -178,23 +180,23 @@ pub(super) fn close(status: &mut ContainerStatus) {
 
 /// Gives a container that cannot start its waiting reason.
 fn waiting(
-    facts: &StatusInputs<'_>,
+    inputs: &StatusInputs<'_>,
     member: &Member<'_>,
     latest: Option<&RuntimeContainer>,
     status: &mut ContainerStatus,
 ) {
-    let ended_well = latest.is_some_and(RuntimeContainer::has_succeeded);
-    if facts.is_over
-        || (member.kind == Kind::Init && ended_well)
-        || !restart::is_due(facts.pod, member, facts.observed)
+    let has_succeeded = latest.is_some_and(RuntimeContainer::has_succeeded);
+    if inputs.is_over
+        || (member.kind == Kind::Init && has_succeeded)
+        || !restart::is_due(inputs.pod, member, inputs.observed)
     {
         return;
     }
-    let state = match (facts.memory.failures.get(&member.container.name), latest) {
+    let state = match (inputs.memory.failures.get(&member.container.name), latest) {
         (Some(failure), _) => wait(&failure.reason, &failure.message),
-        (None, Some(found)) if found.is_superseded() => wait("RestartingAllContainers", ""),
+        (None, Some(instance)) if instance.is_superseded() => wait("RestartingAllContainers", ""),
         // The API server may not let a container that is reported as terminated run again.
-        (None, Some(found)) if found.was_killed() => wait("ContainerCreating", ""),
+        (None, Some(instance)) if instance.was_killed() => wait("ContainerCreating", ""),
         _ => return,
     };
     let ended = status
@@ -208,7 +210,7 @@ fn waiting(
 }
 
 fn readiness(
-    facts: &StatusInputs<'_>,
+    inputs: &StatusInputs<'_>,
     member: &Member<'_>,
     latest: Option<&RuntimeContainer>,
     status: &mut ContainerStatus,
@@ -218,18 +220,18 @@ fn readiness(
         .as_ref()
         .is_some_and(|state| state.running.is_some());
     let verdicts = latest
-        .map(|found| facts.memory.verdicts(&found.status.id))
+        .map(|instance| inputs.memory.verdicts(&instance.status.id))
         .unwrap_or_default();
     let (started, ready) = verdicts.started_and_ready(&member.container);
     status.started = (member.kind != Kind::Ephemeral).then_some(running && started);
     status.ready = match member.kind {
-        Kind::Init => latest.is_some_and(RuntimeContainer::has_succeeded) || ended_well(status),
+        Kind::Init => latest.is_some_and(RuntimeContainer::has_succeeded) || has_succeeded(status),
         Kind::Ephemeral => false,
         Kind::Regular | Kind::Sidecar => running && ready,
     };
 }
 
-fn ended_well(status: &ContainerStatus) -> bool {
+fn has_succeeded(status: &ContainerStatus) -> bool {
     let state = status.state.as_ref();
     let ended = state.and_then(|state| state.terminated.as_ref());
     ended.is_some_and(|ended| ended.exit_code == 0)
@@ -246,8 +248,8 @@ fn earlier_state(previous: &ContainerStatus, now: &ContainerStatus) -> Option<Co
     ended(&previous.last_state)
 }
 
-fn state(facts: &StatusInputs<'_>, found: &RuntimeContainer) -> ContainerState {
-    let status = &found.status;
+fn state(inputs: &StatusInputs<'_>, instance: &RuntimeContainer) -> ContainerState {
+    let status = &instance.status;
     let at = |nanoseconds| time(nanoseconds).map(|time| Time(seconds(time)));
     let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     match status.state() {
@@ -259,7 +261,7 @@ fn state(facts: &StatusInputs<'_>, found: &RuntimeContainer) -> ContainerState {
         },
         cri::ContainerState::ContainerExited => ContainerState {
             terminated: Some(ContainerStateTerminated {
-                container_id: Some(id(facts, found)),
+                container_id: Some(id(inputs, instance)),
                 exit_code: status.exit_code,
                 reason: some(&status.reason),
                 message: some(&status.message),
@@ -287,8 +289,8 @@ fn wait(reason: &str, message: &str) -> ContainerState {
     }
 }
 
-fn id(facts: &StatusInputs<'_>, found: &RuntimeContainer) -> String {
-    format!("{}://{}", facts.runtime, found.status.id)
+fn id(inputs: &StatusInputs<'_>, instance: &RuntimeContainer) -> String {
+    format!("{}://{}", inputs.runtime, instance.status.id)
 }
 
 fn user(user: &cri::ContainerUser) -> Option<ContainerUser> {
@@ -306,20 +308,20 @@ fn user(user: &cri::ContainerUser) -> Option<ContainerUser> {
 fn mounts(member: &Member<'_>, actual: &[cri::Mount]) -> Option<Vec<VolumeMountStatus>> {
     let mounts = member.container.volume_mounts.as_deref()?;
     let recursive = |path: &str| {
-        let is_same = |found: &&cri::Mount| {
-            found.container_path.trim_start_matches('/') == path.trim_start_matches('/')
+        let is_same = |instance: &&cri::Mount| {
+            instance.container_path.trim_start_matches('/') == path.trim_start_matches('/')
         };
         match actual.iter().find(is_same) {
-            Some(found) if found.recursive_read_only => "Enabled".to_owned(),
+            Some(instance) if instance.recursive_read_only => "Enabled".to_owned(),
             _ => "Disabled".to_owned(),
         }
     };
-    let told = mounts.iter().map(|mount| VolumeMountStatus {
+    let statuses = mounts.iter().map(|mount| VolumeMountStatus {
         name: mount.name.clone(),
         mount_path: mount.mount_path.clone(),
         read_only: mount.read_only,
         recursive_read_only: (mount.read_only == Some(true)).then(|| recursive(&mount.mount_path)),
         volume_status: None,
     });
-    Some(told.collect())
+    Some(statuses.collect())
 }

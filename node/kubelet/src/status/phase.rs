@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus};
 
-use super::{StatusInputs, has_started, is_once};
+use super::{StatusInputs, has_started, is_plain_init};
 use crate::observed::RuntimeContainer;
 use crate::pod::{Kind, PodExt};
 use crate::restart;
@@ -19,18 +19,18 @@ struct Count {
 }
 
 pub(super) fn phase(
-    facts: &StatusInputs<'_>,
+    inputs: &StatusInputs<'_>,
     inits: &[ContainerStatus],
     regulars: &[ContainerStatus],
 ) -> &'static str {
-    let policy = restart::policy(facts.pod);
+    let policy = restart::policy(inputs.pod);
     let (mut pending, mut starting) = (false, false);
     let mut count = Count::default();
-    for (member, status) in facts.pod.inits().zip(inits) {
+    for (member, status) in inputs.pod.inits().zip(inits) {
         let state = status.state.clone().unwrap_or_default();
-        if is_once(member.kind) {
+        if is_plain_init(member.kind) {
             match last_exit(status) {
-                _ if must_restart(facts, status) => pending = true,
+                _ if must_restart(inputs, status) => pending = true,
                 Some(0) => {}
                 Some(code) if !restart::after_exit(&member.container, policy, code) => {
                     return "Failed";
@@ -45,7 +45,7 @@ pub(super) fn phase(
             count.waiting += 1;
         }
     }
-    for (member, status) in facts.pod.regulars().zip(regulars) {
+    for (member, status) in inputs.pod.regulars().zip(regulars) {
         debug_assert!(member.kind == Kind::Regular, "the list holds no others");
         let running = status
             .state
@@ -56,38 +56,38 @@ pub(super) fn phase(
             Some(code) => {
                 count.ended += 1;
                 count.succeeded += usize::from(code == 0);
-                let again = restart::after_exit(&member.container, policy, code);
-                count.restarting += usize::from(again || must_restart(facts, status));
+                let will_restart = restart::after_exit(&member.container, policy, code);
+                count.restarting += usize::from(will_restart || must_restart(inputs, status));
             }
             None => count.waiting += 1,
         }
     }
     decide(
-        facts.is_over,
-        (pending || starting) && !has_started(facts),
+        inputs.is_over,
+        (pending || starting) && !has_started(inputs),
         &count,
     )
 }
 
 /// Whether the pod's initialization is complete.
-pub(super) fn is_initialized(facts: &StatusInputs<'_>, inits: &[ContainerStatus]) -> bool {
-    let mut once = facts
+pub(super) fn is_initialized(inputs: &StatusInputs<'_>, inits: &[ContainerStatus]) -> bool {
+    let mut once = inputs
         .pod
         .inits()
         .zip(inits)
-        .filter(|(member, _)| is_once(member.kind));
-    has_started(facts) || once.all(|(_, status)| last_exit(status) == Some(0))
+        .filter(|(member, _)| is_plain_init(member.kind));
+    has_started(inputs) || once.all(|(_, status)| last_exit(status) == Some(0))
 }
 
-fn must_restart(facts: &StatusInputs<'_>, status: &ContainerStatus) -> bool {
-    let latest = facts.observed.latest(&status.name);
+fn must_restart(inputs: &StatusInputs<'_>, status: &ContainerStatus) -> bool {
+    let latest = inputs.observed.latest(&status.name);
     latest.is_some_and(RuntimeContainer::must_restart)
 }
 
 fn decide(is_over: bool, pending: bool, count: &Count) -> &'static str {
     if is_over {
-        let did_well = count.ended > 0 && count.ended == count.succeeded && !pending;
-        return if did_well && count.waiting == 0 {
+        let has_succeeded = count.ended > 0 && count.ended == count.succeeded && !pending;
+        return if has_succeeded && count.waiting == 0 {
             "Succeeded"
         } else {
             "Failed"

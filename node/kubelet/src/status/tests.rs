@@ -11,20 +11,20 @@ use super::{StatusInputs, status};
 use crate::observed::RuntimePodStatus;
 use crate::plan::tests::State::{self, Exited, Running};
 use crate::plan::tests::{at, observed, pod};
-use crate::worker_state::{Failure, PodWorkerState, Verdicts};
+use crate::worker_state::{Failure, PodWorkerState, ProbeResults};
 
 /// Computes the status, given the previous one.
-fn told(
+fn compute_status(
     pod: &Pod,
     observed: &RuntimePodStatus,
-    memory: &PodWorkerState,
+    worker_state: &PodWorkerState,
     is_over: bool,
 ) -> PodStatus {
     status(&StatusInputs {
         pod,
         previous: pod.status.as_ref().unwrap_or(&PodStatus::default()),
         observed,
-        memory,
+        memory: worker_state,
         runtime: "containerd",
         host_ips: &["192.0.2.1".to_owned()],
         ended: None,
@@ -33,7 +33,7 @@ fn told(
     })
 }
 
-fn memory() -> PodWorkerState {
+fn worker_state() -> PodWorkerState {
     PodWorkerState::new(Duration::from_secs(300))
 }
 
@@ -56,7 +56,7 @@ fn json_of(value: impl serde::Serialize) -> Value {
 #[test]
 fn a_running_pod() {
     let pod = pod(json!({ "containers": [{ "name": "a", "image": "nginx:1" }] }));
-    let status = told(&pod, &observed(&[("a", Running)]), &memory(), false);
+    let status = compute_status(&pod, &observed(&[("a", Running)]), &worker_state(), false);
     assert_eq!(status.phase.as_deref(), Some("Running"));
     assert_eq!(status.pod_ip.as_deref(), Some("10.0.0.7"));
     assert_eq!(status.host_ip.as_deref(), Some("192.0.2.1"));
@@ -81,7 +81,7 @@ fn a_running_pod() {
 #[test]
 fn a_starting_pod() {
     let plain = pod(json!({ "containers": [{ "name": "a", "image": "nginx" }] }));
-    let status = told(&plain, &RuntimePodStatus::default(), &memory(), false);
+    let status = compute_status(&plain, &RuntimePodStatus::default(), &worker_state(), false);
     assert_eq!(status.phase.as_deref(), Some("Pending"));
     assert_eq!(condition(&status, "PodReadyToStartContainers"), "False");
     let text = "False ContainersNotReady containers with unready status: [a]";
@@ -93,7 +93,7 @@ fn a_starting_pod() {
     assert_eq!(json_of(state), waiting);
 
     let init = pod(json!({ "initContainers": [{ "name": "i" }], "containers": [{ "name": "a" }] }));
-    let status = told(&init, &observed(&[("i", Running)]), &memory(), false);
+    let status = compute_status(&init, &observed(&[("i", Running)]), &worker_state(), false);
     assert_eq!(status.phase.as_deref(), Some("Pending"));
     let text = "False ContainersNotInitialized containers with incomplete status: [i]";
     assert_eq!(condition(&status, "Initialized"), text);
@@ -168,10 +168,10 @@ fn phases() {
         ("Always", &[], true, "Failed"),
     ];
     for (policy, containers, is_over, expected) in table {
-        let status = told(
+        let status = compute_status(
             &pod(spec(policy)),
             &observed(containers),
-            &memory(),
+            &worker_state(),
             is_over,
         );
         assert_eq!(
@@ -186,20 +186,20 @@ fn phases() {
 fn a_crash_looping_container() {
     let pod = pod(json!({ "containers": [{ "name": "a" }] }));
     let observed = observed(&[("a", Exited(2)), ("a", Exited(1))]);
-    let status = told(&pod, &observed, &memory(), false);
+    let status = compute_status(&pod, &observed, &worker_state(), false);
     let container = &status.container_statuses.unwrap()[0];
     assert_eq!(container.restart_count, 1);
     let ended = |state: &Value| state["terminated"]["exitCode"].clone();
     assert_eq!(ended(&json_of(&container.state)), 1);
     assert_eq!(ended(&json_of(&container.last_state)), 2);
 
-    let mut memory = memory();
+    let mut worker_state = worker_state();
     let waits = Failure::new(
         "CrashLoopBackOff",
         "back-off 10s restarting failed container=a",
     );
-    memory.failures.insert("a".to_owned(), waits);
-    let status = told(&pod, &observed, &memory, false);
+    worker_state.failures.insert("a".to_owned(), waits);
+    let status = compute_status(&pod, &observed, &worker_state, false);
     assert_eq!(status.phase.as_deref(), Some("Running"));
     let container = &status.container_statuses.unwrap()[0];
     let state = json_of(&container.state);
@@ -213,14 +213,14 @@ fn readiness_follows_the_probe_result() {
         { "name": "a", "readinessProbe": { "exec": { "command": ["true"] } } },
     ]}));
     let observed = observed(&[("a", Running)]);
-    let mut memory = memory();
+    let mut worker_state = worker_state();
     for (readiness, expected) in [(None, false), (Some(false), false), (Some(true), true)] {
-        let verdicts = Verdicts {
+        let verdicts = ProbeResults {
             readiness,
-            ..Verdicts::default()
+            ..ProbeResults::default()
         };
-        memory.verdicts.insert("a-0".to_owned(), verdicts);
-        let status = told(&pod, &observed, &memory, false);
+        worker_state.verdicts.insert("a-0".to_owned(), verdicts);
+        let status = compute_status(&pod, &observed, &worker_state, false);
         assert_eq!(status.container_statuses.unwrap()[0].ready, expected);
     }
 }
@@ -228,7 +228,7 @@ fn readiness_follows_the_probe_result() {
 #[test]
 fn times_of_conditions_change_with_their_status_only() {
     let mut pod = pod(json!({ "containers": [{ "name": "a" }] }));
-    let first = told(&pod, &observed(&[]), &memory(), false);
+    let first = compute_status(&pod, &observed(&[]), &worker_state(), false);
     pod.status = Some(first.clone());
     let time = |status: &PodStatus, kind: &str| {
         let all = status.conditions.as_ref().unwrap();
@@ -239,7 +239,7 @@ fn times_of_conditions_change_with_their_status_only() {
         pod: &pod,
         previous: &first,
         observed: &observed(&[("a", Running)]),
-        memory: &memory(),
+        memory: &worker_state(),
         runtime: "containerd",
         host_ips: &[],
         ended: None,
@@ -258,7 +258,7 @@ fn a_terminal_phase_never_changes() {
         phase: Some("Succeeded".to_owned()),
         ..PodStatus::default()
     });
-    let status = told(&pod, &observed(&[("a", Running)]), &memory(), false);
+    let status = compute_status(&pod, &observed(&[("a", Running)]), &worker_state(), false);
     assert_eq!(status.phase.as_deref(), Some("Succeeded"));
     assert_eq!(condition(&status, "Ready"), "False PodCompleted");
 }
@@ -266,8 +266,13 @@ fn a_terminal_phase_never_changes() {
 #[test]
 fn lost_containers_have_failed() {
     let mut pod = pod(json!({ "containers": [{ "name": "a" }] }));
-    pod.status = Some(told(&pod, &observed(&[("a", Running)]), &memory(), false));
-    let status = told(&pod, &observed(&[]), &memory(), false);
+    pod.status = Some(compute_status(
+        &pod,
+        &observed(&[("a", Running)]),
+        &worker_state(),
+        false,
+    ));
+    let status = compute_status(&pod, &observed(&[]), &worker_state(), false);
     let container = json_of(&status.container_statuses.unwrap()[0]);
     assert_eq!(container["restartCount"], 1);
     let ended = &container["lastState"]["terminated"];
@@ -282,12 +287,12 @@ fn readiness_gates_depend_on_external_conditions() {
         "readinessGates": [{ "conditionType": "example.com/open" }],
     }));
     let running = observed(&[("a", Running)]);
-    let status = told(&pod, &running, &memory(), false);
+    let status = compute_status(&pod, &running, &worker_state(), false);
     let text = "False ReadinessGatesNotReady corresponding condition of pod readiness gate \"example.com/open\" does not exist.";
     assert_eq!(condition(&status, "Ready"), text);
     let open = json!({ "conditions": [{ "type": "example.com/open", "status": "True" }] });
     pod.status = Some(serde_json::from_value(open).unwrap());
-    let status = told(&pod, &running, &memory(), false);
+    let status = compute_status(&pod, &running, &worker_state(), false);
     assert_eq!(condition(&status, "Ready"), "True");
     assert_eq!(condition(&status, "example.com/open"), "True");
 }

@@ -189,7 +189,7 @@ impl Policy {
         }
     }
 
-    /// Takes over what an embedding program has changed of [`Policy::thresholds`].
+    /// Applies an embedding program's changes to [`Policy::thresholds`].
     pub(crate) fn set_thresholds(&mut self, given: Thresholds) {
         for (signal, value) in [
             (Signal::Memory, given.memory),

@@ -20,16 +20,16 @@ use crate::restart::forced;
 use crate::sandbox::UID;
 
 /// The maximum size of a termination message, in bytes.
-const MESSAGE: u64 = 4096;
+const MAX_MESSAGE_BYTES: u64 = 4096;
 /// The limits of `FallbackToLogsOnError`, in bytes and lines.
-const LOG: u64 = 2048;
-/// The maximum number of log lines in a termination message; see [`LOG`].
-const LINES: usize = 80;
+const MAX_LOG_BYTES: u64 = 2048;
+/// The maximum number of log lines in a termination message; see [`MAX_LOG_BYTES`].
+const MAX_LOG_LINES: usize = 80;
 
 impl Worker {
     /// Fetches the pod's runtime status, and starts or stops probes to match.
     pub(super) async fn observe(&mut self, pod: &Arc<Pod>) -> Result<RuntimePodStatus, Status> {
-        drop(self.making.lock().await);
+        drop(self.create_lock.lock().await);
         let label = HashMap::from([(UID.to_owned(), pod.uid().to_owned())]);
         let mut runtime = self.shared.cri.runtime();
         let request = cri::ListPodSandboxRequest {
@@ -46,7 +46,7 @@ impl Worker {
                 verbose: false,
             };
             match runtime.pod_sandbox_status(request).await {
-                Ok(answer) => observed.sandboxes.extend(answer.into_inner().status),
+                Ok(response) => observed.sandboxes.extend(response.into_inner().status),
                 Err(error) if error.code() == Code::NotFound => {}
                 Err(error) => return Err(error),
             }
@@ -79,21 +79,21 @@ impl Worker {
         } else {
             forced::mark(pod, &mut observed, &self.killed);
         }
-        self.follow(pod, &observed);
+        self.sync_probes(pod, &observed);
         Ok(observed)
     }
 
     /// Updates the probes, and clears the start failures of containers that are now running.
-    fn follow(&mut self, pod: &Arc<Pod>, observed: &RuntimePodStatus) {
+    fn sync_probes(&mut self, pod: &Arc<Pod>, observed: &RuntimePodStatus) {
         let ips = if pod.is_host_network() {
             self.shared.machine.ips.clone()
         } else {
             observed.ips()
         };
         let ip = ips.first().map_or("", String::as_str);
-        self.probes.follow(pod, observed, ip);
-        self.memory.verdicts = self.probes.verdicts();
-        self.memory.failures.retain(|name, _| {
+        self.probes.sync(pod, observed, ip);
+        self.state.verdicts = self.probes.verdicts();
+        self.state.failures.retain(|name, _| {
             let latest = observed.latest(name);
             latest.is_none_or(|found| !found.is_running())
         });
@@ -107,21 +107,21 @@ impl Worker {
             container_id: id.to_owned(),
             verbose: false,
         };
-        let answer = match self.shared.cri.runtime().container_status(request).await {
-            Ok(answer) => answer.into_inner().status,
+        let response = match self.shared.cri.runtime().container_status(request).await {
+            Ok(response) => response.into_inner().status,
             Err(error) if error.code() == Code::NotFound => None,
             Err(error) => return Err(error),
         };
-        let Some(mut status) = answer else {
+        let Some(mut status) = response else {
             return Ok(None);
         };
         if status.state() == cri::ContainerState::ContainerExited {
-            let left = message(&status);
-            if !left.is_empty() {
+            let written = message(&status);
+            if !written.is_empty() {
                 if !status.message.is_empty() {
                     status.message.push_str(": ");
                 }
-                status.message.push_str(&left);
+                status.message.push_str(&written);
             }
             self.exits.insert(id.to_owned(), status.clone());
         }
@@ -131,18 +131,18 @@ impl Worker {
 
 /// A container's termination message or, with `FallbackToLogsOnError`, the end of its log.
 fn message(status: &cri::ContainerStatus) -> String {
-    let left = message_file(status).and_then(|path| tail(path, MESSAGE));
-    let left = left.unwrap_or_default();
+    let written = message_file(status).and_then(|path| tail(path, MAX_MESSAGE_BYTES));
+    let written = written.unwrap_or_default();
     let may_fall_back = status
         .annotations
         .get(MESSAGE_POLICY)
         .is_some_and(|it| it == "FallbackToLogsOnError")
         && status.exit_code != 0
         && status.reason != "ContainerCannotRun";
-    if left.is_empty() && may_fall_back {
+    if written.is_empty() && may_fall_back {
         return last_lines(&status.log_path);
     }
-    left
+    written
 }
 
 /// The host's path of a container's termination message.
@@ -160,41 +160,41 @@ pub(super) fn message_file(status: &cri::ContainerStatus) -> Option<&Path> {
 }
 
 /// The end of a file.
-fn tail(path: impl AsRef<Path>, most: u64) -> Option<String> {
+fn tail(path: impl AsRef<Path>, max_bytes: u64) -> Option<String> {
     let mut file = beneath::open_regular(path.as_ref()).ok()?;
     let length = file.metadata().ok()?.len();
-    if length > most {
-        file.seek(SeekFrom::Start(length - most)).ok()?;
+    if length > max_bytes {
+        file.seek(SeekFrom::Start(length - max_bytes)).ok()?;
     }
     let mut bytes = Vec::new();
-    file.take(most).read_to_end(&mut bytes).ok()?;
+    file.take(max_bytes).read_to_end(&mut bytes).ok()?;
     Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// The last lines of a CRI log, without their prefixes of time, stream and tag.
 fn last_lines(path: &str) -> String {
     // Read extra bytes to allow for the prefixes.
-    let text = tail(path, LOG * 4).unwrap_or_default();
+    let text = tail(path, MAX_LOG_BYTES * 4).unwrap_or_default();
     let mut lines: Vec<&str> = text.lines().collect();
-    if lines.len() > LINES {
-        lines.drain(..lines.len() - LINES);
+    if lines.len() > MAX_LOG_LINES {
+        lines.drain(..lines.len() - MAX_LOG_LINES);
     }
-    let mut said = String::new();
+    let mut output = String::new();
     for line in lines {
         let mut parts = line.splitn(4, ' ');
         let (tag, rest) = (parts.nth(2), parts.next());
         if let (Some(tag), Some(rest)) = (tag, rest) {
-            said.push_str(rest);
+            output.push_str(rest);
             // `P` marks a partial line.
             if !tag.starts_with('P') {
-                said.push('\n');
+                output.push('\n');
             }
         }
     }
-    let most = usize::try_from(LOG).unwrap_or(usize::MAX);
-    let mut from = said.len().saturating_sub(most);
-    while !said.is_char_boundary(from) {
+    let max_bytes = usize::try_from(MAX_LOG_BYTES).unwrap_or(usize::MAX);
+    let mut from = output.len().saturating_sub(max_bytes);
+    while !output.is_char_boundary(from) {
         from += 1;
     }
-    said.split_off(from)
+    output.split_off(from)
 }

@@ -33,7 +33,7 @@ impl Worker {
             return Err(after(RETRY_INTERVAL));
         }
         self.resize_error = None;
-        self.memory
+        self.state
             .resized
             .insert(id.to_owned(), amounts_in(pod, &member));
         // Setup has raised the pod's limits. On cgroup v1, its CPU quota can be lowered only after its containers'.
@@ -112,7 +112,7 @@ impl Worker {
         let member = pod.member(name);
         let running = observed.latest(name).filter(|it| it.is_running());
         member.zip(running).is_some_and(|(member, running)| {
-            let actuated = self.memory.resized.get(&running.status.id);
+            let actuated = self.state.resized.get(&running.status.id);
             let actuated = actuated.or(running.status.annotations.get(RESOURCES));
             actuated.is_some_and(|actuated| *actuated != amounts_in(pod, &member))
         })

@@ -25,7 +25,7 @@ use crate::worker_state::Failure;
 #[derive(Debug)]
 pub(super) struct Setup {
     pub(super) values: Values,
-    pub(super) places: VolumeLocations,
+    pub(super) locations: VolumeLocations,
 }
 
 impl Worker {
@@ -64,11 +64,11 @@ impl Worker {
         for failure in failures.iter().take(MAX_FAILURES) {
             self.warn(pod, "FailedMount", &failure.message);
         }
-        let places = self.volumes.mounted().clone();
+        let locations = self.volumes.mounted().clone();
         let is_blocked = starts
             && manager::volumes(pod)
                 .iter()
-                .any(|it| !places.contains_key(&it.name));
+                .any(|it| !locations.contains_key(&it.name));
         let retry = (is_blocked || !failures.is_empty()).then(|| self.setup_backoff.next_attempt());
         let times = [self.tokens.renew(), self.certificates.due(), retry];
         self.next_refresh = times.into_iter().flatten().min();
@@ -77,7 +77,7 @@ impl Worker {
             Some(_) => {}
             None => self.setup_backoff = Backoff::default(),
         }
-        Ok(Setup { values, places })
+        Ok(Setup { values, locations })
     }
 
     /// Prepares a container's mounts: their propagation, subpaths, `/etc/hosts` and the termination message.
@@ -85,7 +85,7 @@ impl Worker {
         &self,
         pod: &Arc<Pod>,
         member: &Member<'_>,
-        places: &VolumeLocations,
+        locations: &VolumeLocations,
         variables: &Variables,
         hosts: String,
     ) -> Result<Vec<cri::Mount>, Failure> {
@@ -97,10 +97,10 @@ impl Worker {
             pod.clone(),
             member.container.name.clone(),
         );
-        let (places, variables) = (places.clone(), variables.clone());
+        let (locations, variables) = (locations.clone(), variables.clone());
         let prepared = self.volumes.change_directory(move || {
             let member = &pod.member(&name).expect("the container is one of this pod");
-            let warnings = propagation::prepare(&pod, member, &places);
+            let warnings = propagation::prepare(&pod, member, &locations);
             for warning in warnings.map_err(|error| invalid(error.to_string()))? {
                 shared.events.pod(
                     &pod,
@@ -110,8 +110,8 @@ impl Worker {
                     warning,
                 );
             }
-            let folder = pod_dir::path(&shared.settings.root_dir, pod.uid());
-            volume::mounts::mounts(&folder, &pod, member, &places, &variables, &hosts)
+            let directory = pod_dir::path(&shared.settings.root_dir, pod.uid());
+            volume::mounts::mounts(&directory, &pod, member, &locations, &variables, &hosts)
         });
         prepared.await.map_err(|error| invalid(error.to_string()))?
     }
@@ -120,7 +120,7 @@ impl Worker {
         &mut self,
         pod: &Pod,
         observed: &RuntimePodStatus,
-    ) -> Result<Contents, crate::objects::Late> {
+    ) -> Result<Contents, crate::objects::SyncTimeout> {
         let now = Timestamp::now();
         self.tokens.fetch(&self.shared.client, pod, now).await;
         self.certificates.sync(&self.shared, pod, now).await;
@@ -148,28 +148,28 @@ impl Worker {
         &mut self,
         pod: &Pod,
         has_started: bool,
-    ) -> Result<Values, crate::objects::Late> {
+    ) -> Result<Values, crate::objects::SyncTimeout> {
         let namespace = pod.namespace();
         for name in references::config_maps(pod) {
-            let follow = || self.shared.config_maps.follow(namespace, &name, &self.wake);
-            self.config_maps.entry(name.clone()).or_insert_with(follow);
+            let watch = || self.shared.config_maps.watch(namespace, &name, &self.wake);
+            self.config_maps.entry(name.clone()).or_insert_with(watch);
         }
         for name in references::secrets(pod) {
-            let follow = || self.shared.secrets.follow(namespace, &name, &self.wake);
-            self.secrets.entry(name.clone()).or_insert_with(follow);
+            let watch = || self.shared.secrets.watch(namespace, &name, &self.wake);
+            self.secrets.entry(name.clone()).or_insert_with(watch);
         }
         // A pod that has started keeps an immutable object, also if that is deleted or recreated.
         let is_kept = |immutable| has_started && immutable == Some(true);
-        for (name, followed) in &self.config_maps {
+        for (name, watched) in &self.config_maps {
             let known = self.values.config_maps.entry(name.clone()).or_default();
             if !known.as_ref().is_some_and(|it| is_kept(it.immutable)) {
-                *known = followed.get().await?;
+                *known = watched.get().await?;
             }
         }
-        for (name, followed) in &self.secrets {
+        for (name, watched) in &self.secrets {
             let known = self.values.secrets.entry(name.clone()).or_default();
             if !known.as_ref().is_some_and(|it| is_kept(it.immutable)) {
-                *known = followed.get().await?;
+                *known = watched.get().await?;
             }
         }
         Ok(self.values.clone())
@@ -179,15 +179,15 @@ impl Worker {
     async fn trust_bundles(
         &mut self,
         pod: &Pod,
-    ) -> Result<Vec<Arc<ClusterTrustBundle>>, crate::objects::Late> {
+    ) -> Result<Vec<Arc<ClusterTrustBundle>>, crate::objects::SyncTimeout> {
         if references::projections(pod).all(|(.., source)| source.cluster_trust_bundle.is_none()) {
             return Ok(Vec::new());
         }
-        let follow = || {
+        let watch = || {
             self.shared
                 .trust_bundles
-                .follow(&self.shared.client, &self.wake)
+                .watch(&self.shared.client, &self.wake)
         };
-        self.trust_bundles.get_or_insert_with(follow).all().await
+        self.trust_bundles.get_or_insert_with(watch).all().await
     }
 }

@@ -12,7 +12,7 @@ use reconcile::events::EventType;
 
 use super::setup::Setup;
 use super::{RETRY_INTERVAL, Worker, after};
-use crate::container::{self, Parts};
+use crate::container::{self, ContainerInputs};
 use crate::env::{self, Sources};
 use crate::image::{ImageError, ImageRequest};
 use crate::observed::{RuntimePodStatus, attempt};
@@ -48,14 +48,14 @@ impl Worker {
                 tracing::warn!(pod = pod.full_name(), %error, "failed to stop old sandbox");
                 return Err(after(RETRY_INTERVAL));
             }
-            self.forget_inits(pod, observed).await;
+            self.remove_init_containers(pod, observed).await;
         }
         for message in dns::exceeded_limits(&self.shared.settings, pod) {
             self.warn(pod, "DNSConfigForming", &message);
         }
         let mut config = self.sandbox(pod, attempt);
-        let fail = |what: &str, error: &tonic::Status| {
-            let message = format!("{what}: {}", error.message());
+        let fail = |action: &str, error: &tonic::Status| {
+            let message = format!("{action}: {}", error.message());
             events.pod(
                 pod,
                 None,
@@ -65,8 +65,8 @@ impl Worker {
             );
             after(RETRY_INTERVAL)
         };
-        let folder = std::path::PathBuf::from(&config.log_directory);
-        if let Err(error) = std::fs::create_dir_all(&folder) {
+        let directory = std::path::PathBuf::from(&config.log_directory);
+        if let Err(error) = std::fs::create_dir_all(&directory) {
             let error = tonic::Status::internal(error.to_string());
             return Err(fail("Failed to create pod sandbox", &error));
         }
@@ -83,8 +83,9 @@ impl Worker {
         })?;
         let cri = self.shared.cri.clone();
         metrics::starting_pod();
-        let made = self.make(async move { cri.run_sandbox(config, handler).await });
-        let id = made.await;
+        let created =
+            self.create_uncancelled(async move { cri.run_sandbox(config, handler).await });
+        let id = created.await;
         let id = id.map_err(|error| fail("Failed to create pod sandbox", &error))?;
         let request = cri::PodSandboxStatusRequest {
             pod_sandbox_id: id,
@@ -118,7 +119,7 @@ impl Worker {
     }
 
     /// Init containers run again in a new sandbox.
-    async fn forget_inits(&self, pod: &Pod, observed: &mut RuntimePodStatus) {
+    async fn remove_init_containers(&self, pod: &Pod, observed: &mut RuntimePodStatus) {
         for member in pod.inits() {
             for found in observed.all(&member.container.name) {
                 self.remove_container(pod, found).await;
@@ -144,11 +145,11 @@ impl Worker {
         self.prepare_network(pod, observed).await?;
         if let Some(exit) = after_exit {
             let key = back_off_key(&member);
-            self.memory.back_offs.count(&key, exit, Timestamp::now());
+            self.state.back_offs.count(&key, exit, Timestamp::now());
         }
         match self.try_start(pod, &member, observed, setup, attempt).await {
             Ok(()) => {
-                self.memory.failures.remove(name);
+                self.state.failures.remove(name);
                 Ok(())
             }
             Err(ImageError { failure, retry }) => {
@@ -163,13 +164,13 @@ impl Worker {
                 if !text.is_empty() {
                     self.container_event(pod, &member, EventType::Warning, "Failed", &text);
                 }
-                let pause = if reason == "ErrImagePull" {
+                let delay = if reason == "ErrImagePull" {
                     INITIAL_BACKOFF
                 } else {
                     RETRY_INTERVAL
                 };
-                self.memory.failures.insert(name.to_owned(), failure);
-                Err(retry.unwrap_or_else(|| after(pause)))
+                self.state.failures.insert(name.to_owned(), failure);
+                Err(retry.unwrap_or_else(|| after(delay)))
             }
         }
     }
@@ -210,7 +211,7 @@ impl Worker {
             failure,
             retry: None,
         };
-        let refused =
+        let rejected =
             |reason: &str, error: tonic::Status| fail(Failure::new(reason, error.message()));
         let Some(sandbox) = observed.sandboxes.first() else {
             return Ok(());
@@ -231,7 +232,7 @@ impl Worker {
             );
             self.warn(pod, "FailedToRetrieveImagePullSecret", &message);
         }
-        let need = ImageRequest {
+        let image_request = ImageRequest {
             pod,
             member: Some(member),
             image: member.container.image.as_deref().unwrap_or_default(),
@@ -239,20 +240,20 @@ impl Worker {
             secrets: &secrets,
             sandbox: &sandbox_config,
         };
-        let image = self.shared.images.ensure(&need).await?;
-        let mut places = setup.places.clone();
+        let image = self.shared.images.ensure(&image_request).await?;
+        let mut locations = setup.locations.clone();
         for volume in pod.spec().volumes.iter().flatten() {
             let mut mounts = member.container.volume_mounts.iter().flatten();
             if let Some(source) = &volume.image
                 && mounts.any(|mount| mount.name == volume.name)
             {
-                let need = ImageRequest {
+                let image_request = ImageRequest {
                     image: source.reference.as_deref().unwrap_or_default(),
                     policy: source.pull_policy.as_deref(),
-                    ..need
+                    ..image_request
                 };
-                let pulled = self.shared.images.ensure(&need).await?;
-                places.insert(volume.name.clone(), VolumeLocation::Image(pulled.id));
+                let pulled = self.shared.images.ensure(&image_request).await?;
+                locations.insert(volume.name.clone(), VolumeLocation::Image(pulled.id));
             }
         }
         security::check_user(pod, member, &image.user).map_err(fail)?;
@@ -266,21 +267,21 @@ impl Worker {
             allocatable: &machine.allocatable,
         };
         let mut variables =
-            env::variables_with_files(pod, member, &sources, &places).map_err(fail)?;
+            env::variables_with_files(pod, member, &sources, &locations).map_err(fail)?;
         let devices = self.prepare_devices(pod, member).await.map_err(fail)?;
         devices.add_variables(&mut variables);
         let hosts = self.hosts(pod, &ips);
         let invalid = |message: String| fail(Failure::new("CreateContainerConfigError", message));
         container::command_line(member, &variables).map_err(|error| invalid(error.to_string()))?;
         let mounts = self
-            .mounts(pod, member, &places, &variables, hosts)
+            .mounts(pod, member, &locations, &variables, hosts)
             .await
             .map_err(fail)?;
         let target = member.target.and_then(|target| observed.active(target));
         let mut config = container::config(
             pod,
             member,
-            Parts {
+            ContainerInputs {
                 attempt: number,
                 image: image.id,
                 user: &image.user,
@@ -297,7 +298,9 @@ impl Worker {
                 .insert(forced::GENERATION.to_owned(), generation.to_string());
         }
         devices.apply(&mut config);
-        config.devices.extend(mounts::devices(pod, member, &places));
+        config
+            .devices
+            .extend(mounts::devices(pod, member, &locations));
         let linux = config.linux.get_or_insert_default();
         linux.resources = Some(self.resources(pod, member));
         self.volumes.add_groups(
@@ -325,13 +328,13 @@ impl Worker {
             ))
         })?;
         let (cri, sandbox) = (self.shared.cri.clone(), sandbox.id.clone());
-        let created = self.make(async move {
+        let created = self.create_uncancelled(async move {
             let created = cri.create_container(&sandbox, config, sandbox_config);
             created.await
         });
         let id = created
             .await
-            .map_err(|error| refused("CreateContainerError", error))?;
+            .map_err(|error| rejected("CreateContainerError", error))?;
         self.container_event(
             pod,
             member,
@@ -340,11 +343,11 @@ impl Worker {
             "Container created",
         );
         metrics::starting_container(member.kind);
-        let (cri, made) = (self.shared.cri.clone(), id.clone());
-        let started = self.make(async move { cri.start_container(&made).await });
+        let (cri, result) = (self.shared.cri.clone(), id.clone());
+        let started = self.create_uncancelled(async move { cri.start_container(&result).await });
         started
             .await
-            .map_err(|error| refused("RunContainerError", error))?;
+            .map_err(|error| rejected("RunContainerError", error))?;
         self.container_event(
             pod,
             member,

@@ -17,7 +17,7 @@ use crate::pod::{Kind, PodExt};
 use crate::{hook, restart};
 
 /// The minimum grace period, in seconds.
-const LEAST: i64 = 2;
+const MIN_GRACE_SECONDS: i64 = 2;
 /// The default termination grace period, in seconds.
 const GRACE: i64 = 30;
 
@@ -148,7 +148,7 @@ impl Worker {
         grace: i64,
         turn: impl Future<Output = ()>,
     ) -> Result<(), Status> {
-        let began = Instant::now();
+        let started_at = Instant::now();
         let limit = Duration::from_secs(u64::try_from(grace).unwrap_or(0));
         if let Some(member) = pod.member(name) {
             self.container_event(pod, &member, EventType::Normal, "Killing", message);
@@ -172,11 +172,11 @@ impl Worker {
                 }
             }
         }
-        _ = tokio::time::timeout(limit.saturating_sub(began.elapsed()), turn).await;
-        let spent = i64::try_from(began.elapsed().as_secs()).unwrap_or(0);
+        _ = tokio::time::timeout(limit.saturating_sub(started_at.elapsed()), turn).await;
+        let spent = i64::try_from(started_at.elapsed().as_secs()).unwrap_or(0);
         self.shared
             .cri
-            .stop_container(id, grace.saturating_sub(spent).max(LEAST))
+            .stop_container(id, grace.saturating_sub(spent).max(MIN_GRACE_SECONDS))
             .await
     }
 }
@@ -184,8 +184,8 @@ impl Worker {
 /// A pod's grace period, in seconds.
 pub(super) fn grace(pod: &Pod) -> i64 {
     let own = pod.spec().termination_grace_period_seconds.unwrap_or(GRACE);
-    let asked = pod.metadata.deletion_grace_period_seconds;
-    asked.unwrap_or(own)
+    let requested = pod.metadata.deletion_grace_period_seconds;
+    requested.unwrap_or(own)
 }
 
 fn retry_time(pod: &Pod, name: &str, error: &Status) -> Timestamp {

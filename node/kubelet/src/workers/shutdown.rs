@@ -21,7 +21,7 @@ impl Workers {
     /// Stops all pods, and starts none afterwards. Critical pods, such as network and storage plugins, stop last; the
     /// last third of `limit` is kept for them.
     pub(crate) async fn shut_down(&self, limit: Duration) {
-        let began = Instant::now();
+        let started_at = Instant::now();
         self.is_shut_down.store(true, Ordering::Relaxed);
         let handles: Vec<Handle> = self.all.lock().drain().map(|(_, handle)| handle).collect();
         for handle in &handles {
@@ -42,7 +42,7 @@ impl Workers {
                 .map(|handle| self.stop(handle, limit - reserved)),
         )
         .await;
-        let left = limit.saturating_sub(began.elapsed()).max(reserved);
+        let left = limit.saturating_sub(started_at.elapsed()).max(reserved);
         join_all(critical.iter().map(|handle| self.stop(handle, left))).await;
     }
 

@@ -28,28 +28,28 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
 /// A generous timeout for every wait.
-const LIMIT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A pod source with a single pod.
-struct One(Arc<Pod>);
+struct SinglePod(Arc<Pod>);
 
-impl Pods for One {
+impl Pods for SinglePod {
     fn all(&self) -> Vec<Arc<Pod>> {
         vec![self.0.clone()]
     }
 
     fn get(&self, namespace: &str, name: &str) -> Option<Arc<Pod>> {
-        let meant = (Some(namespace), Some(name));
+        let expected_key = (Some(namespace), Some(name));
         let metadata = &self.0.metadata;
-        let is_meant = (metadata.namespace.as_deref(), metadata.name.as_deref()) == meant;
-        is_meant.then(|| self.0.clone())
+        let is_match = (metadata.namespace.as_deref(), metadata.name.as_deref()) == expected_key;
+        is_match.then(|| self.0.clone())
     }
 }
 
 /// A single-node cluster, which stops when dropped.
 struct Cluster {
     up: Child,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     client: Client,
     stop: CancellationToken,
     /// The kubelet's address.
@@ -66,8 +66,8 @@ impl Drop for Cluster {
 }
 
 async fn start() -> Cluster {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
     let up = Command::new(harness::binary("pintle").unwrap())
         .args([
             "up",
@@ -83,20 +83,20 @@ async fn start() -> Cluster {
         .unwrap();
     let path = data.join("admin.kubeconfig");
     assert!(
-        harness::eventually(LIMIT, || path.exists()),
+        harness::eventually(TIMEOUT, || path.exists()),
         "the cluster does not come up"
     );
     let config = Kubeconfig::read_from(&path).unwrap();
     let config = Config::from_custom_kubeconfig(config, &KubeConfigOptions::default()).await;
     let client = Client::try_from(config.unwrap()).unwrap();
     let account = "/api/v1/namespaces/default/serviceaccounts/default";
-    let is_there = async || call::get(&client, account).await.is_ok();
-    assert!(harness::eventually_async(LIMIT, is_there).await);
+    let exists = async || call::get(&client, account).await.is_ok();
+    assert!(harness::eventually_async(TIMEOUT, exists).await);
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let health = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let told = health.local_addr().unwrap().to_string();
+    let reported = health.local_addr().unwrap().to_string();
     let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}});
     call::create(&client, "/api/v1/nodes", &node).await.unwrap();
     let status = json!({"status": {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
@@ -126,17 +126,17 @@ async fn start() -> Cluster {
         },
         client_authorities: std::fs::read_to_string(pki.join("ca.crt")).unwrap(),
         anonymous: false,
-        pod_logs: folder.path().to_owned(),
-        system_logs: folder.path().to_owned(),
-        root: folder.path().to_owned(),
+        pod_logs: directory.path().to_owned(),
+        system_logs: directory.path().to_owned(),
+        root: directory.path().to_owned(),
         config: json!({"kind": "KubeletConfiguration"}),
     };
     let uid = pod.metadata.uid.clone().unwrap();
-    let channel = runtime::start(folder.path().join("c.log"), uid).await;
+    let channel = runtime::start(directory.path().join("c.log"), uid).await;
     let stop = CancellationToken::new();
     let serving = serve(
         settings,
-        Arc::new(One(Arc::new(pod))),
+        Arc::new(SinglePod(Arc::new(pod))),
         channel,
         client.clone(),
         stop.clone(),
@@ -144,11 +144,11 @@ async fn start() -> Cluster {
     tokio::spawn(async move { serving.await.unwrap() });
     Cluster {
         up,
-        folder,
+        directory,
         client,
         stop,
         kubelet: address.to_string(),
-        health: told,
+        health: reported,
     }
 }
 
@@ -163,22 +163,22 @@ async fn patch(client: &Client, path: &str, change: serde_json::Value) {
 impl Cluster {
     fn kubectl(&self) -> Command {
         let mut command = Command::new(harness::peers::kubectl().unwrap());
-        let config = self.folder.path().join("data/admin.kubeconfig");
+        let config = self.directory.path().join("data/admin.kubeconfig");
         command.arg("--kubeconfig").arg(config);
         command
     }
 
     /// Runs kubectl, and returns its stdout and stderr, and its exit code.
     async fn run(&self, line: &str, input: &'static [u8]) -> (String, i32) {
-        let mut told = self.once(line, input).await;
+        let mut reported = self.once(line, input).await;
         for _ in 0..9 {
             // kubectl discards data that arrives before it has opened its streams, which happens under load.
-            if !told.0.contains("Unknown stream id") {
+            if !reported.0.contains("Unknown stream id") {
                 break;
             }
-            told = self.once(line, input).await;
+            reported = self.once(line, input).await;
         }
-        told
+        reported
     }
 
     async fn once(&self, line: &str, input: &'static [u8]) -> (String, i32) {
@@ -214,38 +214,42 @@ fn log(path: &Path, text: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_reaches_containers_through_the_kubelet() {
     let cluster = start().await;
-    let folder = cluster.folder.path();
-    let path = folder.join("c.log");
+    let directory = cluster.directory.path();
+    let path = directory.join("c.log");
     log(&path, "hello");
 
-    let said = async |line: &str, input| cluster.run(line, input).await;
-    assert_eq!(said("logs web", b"").await, ("hello\n".to_owned(), 0));
+    let kubectl_output = async |line: &str, input| cluster.run(line, input).await;
+    assert_eq!(
+        kubectl_output("logs web", b"").await,
+        ("hello\n".to_owned(), 0)
+    );
     let stamped = "2026-01-02T03:04:05.500000000Z hello\n".to_owned();
     assert_eq!(
-        said("logs web --timestamps --tail=1", b"").await,
+        kubectl_output("logs web --timestamps --tail=1", b"").await,
         (stamped, 0)
     );
-    let (text, code) = said("logs web --previous", b"").await;
-    let refusal = "previous terminated container \"c\" in pod \"web\" not found";
-    assert!(code == 1 && text.contains(refusal), "{text}");
+    let (text, code) = kubectl_output("logs web --previous", b"").await;
+    let expected_error = "previous terminated container \"c\" in pod \"web\" not found";
+    assert!(code == 1 && text.contains(expected_error), "{text}");
 
     assert_eq!(
-        said("exec -i web -- tr a-z A-Z", b"shout").await,
+        kubectl_output("exec -i web -- tr a-z A-Z", b"shout").await,
         ("SHOUT".to_owned(), 0)
     );
-    let (text, code) = said("exec web -- sh -c exit\\ 3", b"").await;
+    let (text, code) = kubectl_output("exec web -- sh -c exit\\ 3", b"").await;
     assert!(code != 0, "{text}");
-    let (text, code) = said("exec web -- false", b"").await;
+    let (text, code) = kubectl_output("exec web -- false", b"").await;
     assert_eq!((&*text, code), ("command terminated with exit code 1\n", 1));
-    let (text, code) = said("attach -i web", b"who is there").await;
+    let (text, code) = kubectl_output("attach -i web", b"who is there").await;
     assert!(
         code == 0 && text.contains("attached\nwho is there"),
         "{text}"
     );
 
-    std::fs::write(folder.join("from"), "some\0bytes").unwrap();
-    let (from, to) = (folder.join("from"), folder.join("to"));
-    let (text, code) = said(&format!("cp {} web:{}", from.display(), to.display()), b"").await;
+    std::fs::write(directory.join("from"), "some\0bytes").unwrap();
+    let (from, to) = (directory.join("from"), directory.join("to"));
+    let (text, code) =
+        kubectl_output(&format!("cp {} web:{}", from.display(), to.display()), b"").await;
     assert_eq!(code, 0, "{text}");
     assert_eq!(std::fs::read(&to).unwrap(), b"some\0bytes");
 
@@ -282,9 +286,9 @@ async fn ports_are_forwarded() {
         .write_all(b"GET /healthz HTTP/1.0\r\n\r\n")
         .await
         .unwrap();
-    let mut answer = String::new();
-    socket.read_to_string(&mut answer).await.unwrap();
-    assert!(answer.ends_with("ok"), "{answer}");
+    let mut response = String::new();
+    socket.read_to_string(&mut response).await.unwrap();
+    assert!(response.ends_with("ok"), "{response}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -324,10 +328,10 @@ async fn endpoints_require_authorization() {
         let request =
             json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}});
         let path = format!("{accounts}/{name}/token");
-        let made = call::create(&cluster.client, &path, &request)
+        let created = call::create(&cluster.client, &path, &request)
             .await
             .unwrap();
-        made["status"]["token"].as_str().unwrap().to_owned()
+        created["status"]["token"].as_str().unwrap().to_owned()
     };
     let binding = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding",
         "metadata": {"name": "metrics"},
@@ -356,45 +360,45 @@ async fn endpoints_require_authorization() {
         let reviewed = call::create(&cluster.client, reviews, &review).await;
         reviewed.unwrap()["status"]["allowed"] == true
     };
-    assert!(harness::eventually_async(LIMIT, is_allowed).await);
+    assert!(harness::eventually_async(TIMEOUT, is_allowed).await);
     let (metrics, other) = (token("metrics").await, token("other").await);
-    let ask = async |path: &str, token: &str| {
+    let get = async |path: &str, token: &str| {
         let settings = tls::Settings::default();
         let client = tls::Client::new(&settings, tls::Trust::Anybody).unwrap();
         let socket = TcpStream::connect(&cluster.kubelet).await.unwrap();
         let mut stream = client.connect_http1("127.0.0.1", socket).await.unwrap();
         let text = format!("GET {path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n{token}\r\n");
         stream.write_all(text.as_bytes()).await.unwrap();
-        let mut answer = String::new();
+        let mut response = String::new();
         // The connection may close without a TLS close_notify.
-        let _ = stream.read_to_string(&mut answer).await;
-        answer
+        let _ = stream.read_to_string(&mut response).await;
+        response
     };
     let bearer = |token: &str| format!("Authorization: Bearer {token}\r\n");
-    let answer = ask("/pods", "").await;
+    let response = get("/pods", "").await;
     assert!(
-        answer.starts_with("HTTP/1.1 401 ") && answer.ends_with("Unauthorized"),
-        "{answer}"
+        response.starts_with("HTTP/1.1 401 ") && response.ends_with("Unauthorized"),
+        "{response}"
     );
     assert!(
-        ask("/pods", &bearer("wrong"))
+        get("/pods", &bearer("wrong"))
             .await
             .starts_with("HTTP/1.1 401 ")
     );
     assert!(
-        ask("/metrics/resource", &bearer(&metrics))
+        get("/metrics/resource", &bearer(&metrics))
             .await
             .starts_with("HTTP/1.1 200 ")
     );
-    let answer = ask("/pods", &bearer(&metrics)).await;
-    let refusal = "Forbidden (user=system:serviceaccount:default:metrics, verb=get, resource=nodes, \
+    let response = get("/pods", &bearer(&metrics)).await;
+    let expected_error = "Forbidden (user=system:serviceaccount:default:metrics, verb=get, resource=nodes, \
                    subresource(s)=[pods proxy])\n";
     assert!(
-        answer.starts_with("HTTP/1.1 403 ") && answer.ends_with(refusal),
-        "{answer}"
+        response.starts_with("HTTP/1.1 403 ") && response.ends_with(expected_error),
+        "{response}"
     );
     assert!(
-        ask("/metrics", &bearer(&other))
+        get("/metrics", &bearer(&other))
             .await
             .starts_with("HTTP/1.1 403 ")
     );

@@ -42,7 +42,7 @@ struct Fake {
     log: PathBuf,
     uid: String,
     address: String,
-    asked: Arc<Mutex<HashMap<String, RecordedCall>>>,
+    recorded: Arc<Mutex<HashMap<String, RecordedCall>>>,
 }
 
 /// Starts the runtime; `uid` is its pod's UID.
@@ -52,15 +52,15 @@ pub(crate) async fn start(log: PathBuf, uid: String) -> Channel {
         log,
         uid,
         address: streaming.local_addr().unwrap().to_string(),
-        asked: Arc::default(),
+        recorded: Arc::default(),
     };
     let serving = fake.clone();
     tokio::spawn(async move {
         while let Ok((socket, _)) = streaming.accept().await {
             let fake = serving.clone();
             let service = service_fn(move |request| {
-                let answer = fake.stream(request);
-                async move { Ok::<_, Infallible>(answer) }
+                let response = fake.stream(request);
+                async move { Ok::<_, Infallible>(response) }
             });
             let connection = http1::Builder::new().serve_connection(TokioIo::new(socket), service);
             tokio::spawn(connection.with_upgrades());
@@ -77,17 +77,17 @@ pub(crate) async fn start(log: PathBuf, uid: String) -> Channel {
 
 impl Fake {
     /// Stores a request, and returns its streaming URL.
-    fn url(&self, asked: RecordedCall) -> String {
-        let mut all = self.asked.lock();
+    fn url(&self, recorded: RecordedCall) -> String {
+        let mut all = self.recorded.lock();
         let path = format!("/{}", all.len());
-        all.insert(path.clone(), asked);
+        all.insert(path.clone(), recorded);
         format!("http://{}{path}", self.address)
     }
 
     fn stream(&self, request: http::Request<Incoming>) -> http::Response<Full<Bytes>> {
         let (mut parts, _) = request.into_parts();
-        let asked = self.asked.lock().get(parts.uri.path()).cloned();
-        let (command, wanted) = match asked.unwrap() {
+        let recorded = self.recorded.lock().get(parts.uri.path()).cloned();
+        let (command, wanted) = match recorded.unwrap() {
             RecordedCall::Exec(it) => (
                 it.cmd,
                 Wanted {
@@ -111,7 +111,7 @@ impl Fake {
                     tokio::spawn(async move { forward(forwards.await.unwrap()).await });
                     return response;
                 }
-                Err(refused) => return refused.response(),
+                Err(rejection) => return rejection.response(),
             },
         };
         match server::exec(&mut parts, wanted) {
@@ -119,7 +119,7 @@ impl Fake {
                 tokio::spawn(async move { run(session.await.unwrap(), &command).await });
                 response
             }
-            Err(refused) => refused.response(),
+            Err(rejection) => rejection.response(),
         }
     }
 }
@@ -164,8 +164,8 @@ async fn forward(mut forwards: Forwards) {
                 Ok(mut socket) => {
                     let _ = tokio::io::copy_bidirectional(&mut forward.data, &mut socket).await;
                 }
-                Err(why) => {
-                    let _ = forward.errors.write_all(why.to_string().as_bytes()).await;
+                Err(error) => {
+                    let _ = forward.errors.write_all(error.to_string().as_bytes()).await;
                 }
             }
         });
@@ -242,12 +242,12 @@ service! {
             request: Request<ListPodSandboxRequest>,
         ) -> Result<Response<ListPodSandboxResponse>, Status> {
             let labels = request.into_inner().filter.unwrap().label_selector;
-            let is_meant = labels["io.kubernetes.pod.uid"] == self.uid;
+            let is_match = labels["io.kubernetes.pod.uid"] == self.uid;
             let sandbox = PodSandbox {
                 id: SANDBOX.to_owned(),
                 ..PodSandbox::default()
             };
-            let items = is_meant.then_some(sandbox).into_iter().collect();
+            let items = is_match.then_some(sandbox).into_iter().collect();
             Ok(Response::new(ListPodSandboxResponse { items }))
         }
 

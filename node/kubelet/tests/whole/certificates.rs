@@ -11,7 +11,7 @@ use rcgen::{
 };
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, LIMIT, POD};
+use crate::cluster::{Cluster, POD, TIMEOUT};
 
 const BUNDLES: &str = "/apis/certificates.k8s.io/v1/clustertrustbundles";
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests";
@@ -46,7 +46,7 @@ async fn delete_pod(cluster: &Cluster) {
     let config = cluster.runtime.config("a");
     cluster.delete(&json!({})).await;
     let is_gone = || !Path::new(&config.mounts[0].host_path).exists();
-    assert!(harness::eventually(LIMIT, is_gone));
+    assert!(harness::eventually(TIMEOUT, is_gone));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,7 +65,7 @@ async fn a_trust_bundle_is_projected_and_updated() {
     cluster
         .patch(&format!("{BUNDLES}/roots"), &bundle(&second))
         .await;
-    assert!(harness::eventually(LIMIT, || read(&cluster, "ca.pem") == second));
+    assert!(harness::eventually(TIMEOUT, || read(&cluster, "ca.pem") == second));
     delete_pod(&cluster).await;
 }
 
@@ -129,7 +129,7 @@ async fn issue(cluster: &Cluster) {
 
     cluster.until_phase("Running").await;
     let has_chain = || read(cluster, "bundle.pem").ends_with(&chain);
-    assert!(harness::eventually(LIMIT, has_chain));
+    assert!(harness::eventually(TIMEOUT, has_chain));
     let bundle = read(cluster, "bundle.pem");
     let key = KeyPair::from_pem(bundle.strip_suffix(&chain).unwrap()).unwrap();
     assert_eq!(key.der_bytes(), stub.public_key.der_bytes());
@@ -140,7 +140,7 @@ async fn a_pod_starts_when_its_certificate_is_issued_and_keeps_it_until_the_next
     let mut cluster = start_with_certificate().await;
     let annotations = &pending_request(&cluster).await["spec"]["unverifiedUserAnnotations"];
     assert_eq!(*annotations, json!({"example.test/a": "b"}));
-    assert_eq!(cluster.runtime.asked(), 0);
+    assert_eq!(cluster.runtime.sandbox_requests(), 0);
     issue(&cluster).await;
     let first = read(&cluster, "bundle.pem");
 
@@ -167,5 +167,5 @@ async fn a_pod_whose_certificate_is_denied_does_not_start() {
     conclude(&cluster, &request, "Denied", json!({})).await;
     let denial = "is Denied (Policy): by the test";
     cluster.until_event("FailedMount", denial).await;
-    assert_eq!(cluster.runtime.asked(), 0);
+    assert_eq!(cluster.runtime.sandbox_requests(), 0);
 }

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use crate::runtime::Runtime;
 
 /// A generous timeout for every wait.
-pub(crate) const LIMIT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 /// The API path of the test pod.
 pub(crate) const POD: &str = "/api/v1/namespaces/default/pods/web";
 
@@ -23,7 +23,7 @@ pub(crate) struct Cluster {
     config: kubelet::Config,
     stop: CancellationToken,
     kubelet: tokio::task::JoinHandle<()>,
-    _folder: tempfile::TempDir,
+    _directory: tempfile::TempDir,
     _store: Server,
 }
 
@@ -44,15 +44,15 @@ impl Cluster {
     /// The same with these flags for the kubelet, separated by spaces.
     pub(crate) async fn with_flags(flags: &str) -> Self {
         let binary = harness::binary("pintle").unwrap();
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         // The binary selects its role by the name it is invoked with.
-        let etcd = folder.path().join("etcd");
+        let etcd = directory.path().join("etcd");
         std::os::unix::fs::symlink(&binary, &etcd).unwrap();
         let store = Server::start_with(Options::new(etcd)).unwrap();
         let port = harness::free_port().unwrap();
-        let tokens = folder.path().join("tokens.csv");
+        let tokens = directory.path().join("tokens.csv");
         std::fs::write(&tokens, "admin,admin,1\n").unwrap();
-        let key = folder.path().join("sa.key");
+        let key = directory.path().join("sa.key");
         std::fs::write(&key, rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
         let api = Command::new(binary)
             .arg("kube-apiserver")
@@ -60,7 +60,7 @@ impl Cluster {
             .arg(format!("--secure-port={port}"))
             .arg("--bind-address=127.0.0.1")
             .arg(format!("--token-auth-file={}", tokens.display()))
-            .arg(format!("--cert-dir={}", folder.path().display()))
+            .arg(format!("--cert-dir={}", directory.path().display()))
             .arg(format!("--service-account-key-file={}", key.display()))
             .arg(format!(
                 "--service-account-signing-key-file={}",
@@ -79,7 +79,7 @@ impl Cluster {
         config.accept_invalid_certs = true;
         config.auth_info.token = Some("admin".to_owned().into());
         let client = Client::try_from(config).unwrap();
-        let runtime = Runtime::start(&folder.path().join("cri.sock"));
+        let runtime = Runtime::start(&directory.path().join("cri.sock"));
         // How full this machine is must not matter.
         let line =
             format!("kubelet --hostname-override=n1 --oom-score-adj=0 --eviction-hard= {flags}");
@@ -88,8 +88,8 @@ impl Cluster {
                 .unwrap();
         let settings = &mut config.settings;
         settings.runtime_endpoint = runtime.endpoint().to_owned();
-        settings.root_dir = folder.path().join("kubelet");
-        settings.pod_logs_dir = folder.path().join("logs");
+        settings.root_dir = directory.path().join("kubelet");
+        settings.pod_logs_dir = directory.path().join("logs");
         settings.cgroups_per_qos = false;
         (settings.port, settings.healthz_port) = (0, 0);
         settings.node_ips = vec!["192.0.2.1".parse().unwrap()];
@@ -101,7 +101,7 @@ impl Cluster {
             config,
             stop,
             kubelet,
-            _folder: folder,
+            _directory: directory,
             _store: store,
         };
         cluster.until("/api/v1/namespaces/default", |_| true).await;
@@ -158,13 +158,13 @@ impl Cluster {
     }
 
     /// Waits until an object exists and satisfies the predicate.
-    pub(crate) async fn until(&self, path: &str, is_right: impl Fn(&Value) -> bool) -> Value {
+    pub(crate) async fn until(&self, path: &str, predicate: impl Fn(&Value) -> bool) -> Value {
         let last = std::sync::Mutex::new(Value::Null);
-        let right = eventually_async(LIMIT, async || {
+        let right = eventually_async(TIMEOUT, async || {
             let Ok(object) = call::get(&self.client, path).await else {
                 return false;
             };
-            let right = is_right(&object);
+            let right = predicate(&object);
             *last.lock().unwrap() = object;
             right
         });
@@ -192,12 +192,12 @@ impl Cluster {
         let matches = |event: &Value| {
             event["reason"] == reason && call::text(event, "/message").contains(text)
         };
-        let has_it = |list: &Value| list["items"].as_array().unwrap().iter().any(matches);
-        self.until("/api/v1/events", has_it).await;
+        let has_event = |list: &Value| list["items"].as_array().unwrap().iter().any(matches);
+        self.until("/api/v1/events", has_event).await;
     }
 
     pub(crate) async fn until_gone(&self) {
-        let gone = eventually_async(LIMIT, async || {
+        let gone = eventually_async(TIMEOUT, async || {
             let found = call::get(&self.client, POD).await;
             found.is_err_and(|error| error.is_not_found())
         });

@@ -11,7 +11,7 @@ use reconcile::call;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::cluster::{Cluster, LIMIT, POD};
+use crate::cluster::{Cluster, POD, TIMEOUT};
 use crate::csi_driver::{Driver, NAME};
 
 const DEFAULT: &str = "/api/v1/namespaces/default";
@@ -248,7 +248,7 @@ async fn a_restarted_kubelet_releases_the_block_volume_of_a_deleted_pod() {
     cluster.delete(&json!({"gracePeriodSeconds": 0})).await;
     cluster.start_kubelet();
     let directory = cluster.root_dir().join("pods").join(uid);
-    assert!(harness::eventually(LIMIT, || !directory.exists()));
+    assert!(harness::eventually(TIMEOUT, || !directory.exists()));
     assert_eq!(
         driver.state().calls,
         ["stage", "publish", "unpublish", "unstage"]
@@ -332,12 +332,12 @@ async fn a_broken_driver_fails_only_its_own_pods() {
     delete_named(&cluster, "huge").await;
     driver.state().capabilities.clear();
 
-    let door = driver.door.lock().await;
+    let call_lock = driver.call_lock.lock().await;
     let hanging = create_named(&cluster, "hanging", inline("hang")).await;
     driver.until(|state| state.published.volume_context.contains_key("hang"));
     cluster.create(&inline("plain")).await;
     let web = cluster.until_phase("Running").await;
-    drop(door);
+    drop(call_lock);
     cluster.until(&hanging, is_running).await;
     delete_named(&cluster, "hanging").await;
 
@@ -358,6 +358,6 @@ async fn a_broken_driver_fails_only_its_own_pods() {
     driver.state().lies = false;
     // A shorter grace period wakes the worker before its retry.
     cluster.delete(&json!({"gracePeriodSeconds": 0})).await;
-    assert!(harness::eventually(LIMIT, || !target.exists()));
+    assert!(harness::eventually(TIMEOUT, || !target.exists()));
     assert!(driver.data.join("file").exists());
 }

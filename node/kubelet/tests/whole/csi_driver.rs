@@ -18,7 +18,7 @@ use tokio::net::UnixListener;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::{Request, Response, Status};
 
-use crate::cluster::LIMIT;
+use crate::cluster::TIMEOUT;
 
 pub(crate) const NAME: &str = "csi.example";
 
@@ -30,7 +30,7 @@ pub(crate) struct Driver {
     info: PluginInfo,
     state: Arc<Mutex<State>>,
     /// `NodePublishVolume` of a volume with the attribute `hang` waits for this.
-    pub(crate) door: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) call_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl Driver {
             },
             socket,
             state: Arc::default(),
-            door: Arc::default(),
+            call_lock: Arc::default(),
         };
         driver.state().capabilities = capabilities.to_vec();
         fs::create_dir_all(&driver.data).unwrap();
@@ -79,9 +79,9 @@ impl Driver {
         self.state.lock().unwrap()
     }
 
-    pub(crate) fn until(&self, is_right: impl Fn(&State) -> bool) {
-        let is_right = harness::eventually(LIMIT, || is_right(&self.state()));
-        assert!(is_right, "{:?}", self.state().calls);
+    pub(crate) fn until(&self, predicate: impl Fn(&State) -> bool) {
+        let predicate = harness::eventually(TIMEOUT, || predicate(&self.state()));
+        assert!(predicate, "{:?}", self.state().calls);
     }
 
     fn record(&self, call: &'static str) -> MutexGuard<'_, State> {
@@ -164,7 +164,7 @@ impl Node for Driver {
         let request = request.into_inner();
         self.record("publish").published = request.clone();
         if request.volume_context.contains_key("hang") {
-            drop(self.door.lock().await);
+            drop(self.call_lock.lock().await);
         }
         if request.volume_context.contains_key("refuse") {
             return Err(Status::not_found("no such volume"));

@@ -134,5 +134,5 @@ async fn a_pod_with_a_resource_claim_does_not_start_without_its_devices() {
     });
     cluster.create(&spec).await;
     (cluster.until_event("FailedPrepareDynamicResources", "does not support")).await;
-    assert_eq!(cluster.runtime.asked(), 0);
+    assert_eq!(cluster.runtime.sandbox_requests(), 0);
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tonic::Status;
 
-use crate::cluster::{Cluster, LIMIT, POD};
+use crate::cluster::{Cluster, POD, TIMEOUT};
 
 fn probe(command: &str) -> Value {
     json!({"exec": {"command": [command]}, "periodSeconds": 1, "failureThreshold": 1})
@@ -43,7 +43,7 @@ fn wait_for_calls(cluster: &Cluster, call: &str, count: usize) {
             >= count
     };
     assert!(
-        harness::eventually(LIMIT, is_reached),
+        harness::eventually(TIMEOUT, is_reached),
         "{:?}",
         cluster.runtime.calls()
     );
@@ -57,7 +57,7 @@ async fn a_container_that_is_killed_for_its_probe_turns_unready_and_restarts_aft
         .create(&json!({"restartPolicy": "OnFailure", "containers": [container]}))
         .await;
     cluster.until(POD, has("Ready", "True")).await;
-    let stopping = cluster.runtime.hold().await;
+    let stopping = cluster.runtime.block_calls().await;
     cluster.runtime.set_result("live", Ok(1));
     wait_for_calls(&cluster, "stop a", 1);
     cluster.runtime.set_result("live", Ok(0));
@@ -112,7 +112,7 @@ async fn a_new_image_restarts_a_container_whatever_its_policy_and_old_logs_are_r
         cluster.patch(POD, &json!({"spec": pod["spec"]})).await;
         cluster.until(POD, runs("a", restarts)).await;
     }
-    assert!(harness::eventually(LIMIT, || files
+    assert!(harness::eventually(TIMEOUT, || files
         .each_ref()
         .map(|it| it.exists())
         == [false, false, true]));
@@ -133,7 +133,7 @@ async fn sidecars_run_their_hooks_at_once_and_stop_last_in_reverse() {
     });
     cluster.create(&spec).await;
     cluster.until(POD, runs("a", 0)).await;
-    let stopping = cluster.runtime.hold().await;
+    let stopping = cluster.runtime.block_calls().await;
     cluster.delete(&json!({})).await;
     wait_for_calls(&cluster, "drain", 2);
     drop(stopping);
@@ -159,7 +159,7 @@ async fn a_rule_restarts_all_containers_from_the_first_init_container() {
     cluster.until(POD, runs("i", 0)).await;
     cluster.runtime.exit("i", 0);
     let before = cluster.until(POD, runs("b", 0)).await;
-    let stopping = cluster.runtime.hold().await;
+    let stopping = cluster.runtime.block_calls().await;
     cluster.runtime.exit("a", 42);
     cluster
         .until(POD, has("AllContainersRestarting", "True"))
@@ -203,13 +203,13 @@ async fn a_static_pod_waits_for_the_one_that_it_replaces() {
     write("web.json", "web", "old");
     write("web.json.bak", "web", "copy");
     cluster.until(&mirror("web"), runs("old", 0)).await;
-    let stopping = cluster.runtime.hold().await;
+    let stopping = cluster.runtime.block_calls().await;
     write("web.json", "web", "new");
     write("other.json", "other", "a");
     cluster.until(&mirror("other"), |_| true).await;
     wait_for_calls(&cluster, "stop old", 1);
     assert!(
-        cluster.runtime.asked() <= 2,
+        cluster.runtime.sandbox_requests() <= 2,
         "only the old and the other pod have sandboxes"
     );
     drop(stopping);

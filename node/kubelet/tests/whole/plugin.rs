@@ -13,7 +13,7 @@ use tokio_stream::wrappers::{UnixListenerStream, WatchStream};
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::{Request, Response, Status};
 
-use crate::cluster::LIMIT;
+use crate::cluster::TIMEOUT;
 
 pub(crate) const RESOURCE: &str = "example.test/gpu";
 
@@ -54,7 +54,7 @@ impl Plugin {
         let socket = self.directory.join(KUBELET_SOCKET);
         let address = format!("unix://{}", socket.display());
         let connect = async || RegistrationClient::connect(address.clone()).await;
-        assert!(harness::eventually_async(LIMIT, async || connect().await.is_ok()).await);
+        assert!(harness::eventually_async(TIMEOUT, async || connect().await.is_ok()).await);
         let listener = UnixListener::bind(self.directory.join(endpoint)).unwrap();
         let serving = tonic::transport::Server::builder()
             .add_service(DevicePluginServer::new(self.clone()))

@@ -17,17 +17,17 @@ use tonic::{Request, Response, Status};
 
 #[derive(Clone)]
 pub(crate) struct Runtime {
-    books: Arc<Mutex<Books>>,
+    state: Arc<Mutex<State>>,
     events: broadcast::Sender<cri::ContainerEventResponse>,
     endpoint: String,
     /// Held while a sandbox is created or a container is stopped.
-    door: Arc<tokio::sync::Mutex<()>>,
+    call_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Default)]
-struct Books {
-    made: usize,
-    asked: usize,
+struct State {
+    created: usize,
+    sandbox_requests: usize,
     /// The results of execs, by command. Others succeed.
     results: BTreeMap<String, Result<i32, Status>>,
     /// The commands of execs, and `stop <name>` for each request to stop a container.
@@ -50,10 +50,10 @@ fn now() -> i64 {
 impl Runtime {
     pub(crate) fn start(socket: &Path) -> Self {
         let runtime = Self {
-            books: Arc::default(),
+            state: Arc::default(),
             events: broadcast::Sender::new(100),
             endpoint: format!("unix://{}", socket.display()),
-            door: Arc::default(),
+            call_lock: Arc::default(),
         };
         let incoming = UnixListenerStream::new(UnixListener::bind(socket).unwrap());
         let serving = tonic::transport::Server::builder()
@@ -70,36 +70,36 @@ impl Runtime {
 
     /// Whether no pod and no container is left.
     pub(crate) fn is_empty(&self) -> bool {
-        let books = self.books.lock().unwrap();
-        books.sandboxes.is_empty() && books.containers.is_empty()
+        let state = self.state.lock().unwrap();
+        state.sandboxes.is_empty() && state.containers.is_empty()
     }
 
     /// Whether all sandboxes, and with them their containers, are stopped.
     pub(crate) fn is_stopped(&self) -> bool {
-        let books = self.books.lock().unwrap();
-        let mut all = books.sandboxes.values();
+        let state = self.state.lock().unwrap();
+        let mut all = state.sandboxes.values();
         all.all(|one| one.state() == cri::PodSandboxState::SandboxNotready)
     }
 
     /// Blocks `RunPodSandbox` and `StopContainer` until the guard is dropped.
-    pub(crate) async fn hold(&self) -> tokio::sync::OwnedMutexGuard<()> {
-        self.door.clone().lock_owned().await
+    pub(crate) async fn block_calls(&self) -> tokio::sync::OwnedMutexGuard<()> {
+        self.call_lock.clone().lock_owned().await
     }
 
     /// The number of `RunPodSandbox` calls.
-    pub(crate) fn asked(&self) -> usize {
-        self.books.lock().unwrap().asked
+    pub(crate) fn sandbox_requests(&self) -> usize {
+        self.state.lock().unwrap().sandbox_requests
     }
 
     /// The number of sandboxes and containers created.
-    pub(crate) fn made(&self) -> usize {
-        self.books.lock().unwrap().made
+    pub(crate) fn created(&self) -> usize {
+        self.state.lock().unwrap().created
     }
 
     /// The config of the named container's newest instance.
     pub(crate) fn config(&self, name: &str) -> cri::ContainerConfig {
-        let books = self.books.lock().unwrap();
-        let mut all = books.containers.values().rev();
+        let state = self.state.lock().unwrap();
+        let mut all = state.containers.values().rev();
         all.find(|one| one.config.metadata.as_ref().unwrap().name == name)
             .unwrap()
             .config
@@ -107,7 +107,7 @@ impl Runtime {
     }
 
     pub(crate) fn set_result(&self, command: &str, result: Result<i32, Status>) {
-        self.books
+        self.state
             .lock()
             .unwrap()
             .results
@@ -115,14 +115,14 @@ impl Runtime {
     }
 
     pub(crate) fn calls(&self) -> Vec<String> {
-        self.books.lock().unwrap().calls.clone()
+        self.state.lock().unwrap().calls.clone()
     }
 
     /// Makes the named container exit.
     pub(crate) fn exit(&self, name: &str, code: i32) {
         let id = {
-            let books = self.books.lock().unwrap();
-            let mut all = books.containers.iter();
+            let state = self.state.lock().unwrap();
+            let mut all = state.containers.iter();
             let found = all.find(|(_, one)| {
                 let is_named = one.config.metadata.as_ref().unwrap().name == name;
                 is_named && one.status.state() == cri::ContainerState::ContainerRunning
@@ -132,29 +132,29 @@ impl Runtime {
         self.end(&id, code);
     }
 
-    async fn make(&self, config: cri::PodSandboxConfig) -> Answer<cri::RunPodSandboxResponse> {
-        let _door = self.door.lock().await;
-        let mut books = self.books.lock().unwrap();
-        books.made += 1;
-        let id = format!("sandbox{}", books.made);
+    async fn make(&self, config: cri::PodSandboxConfig) -> RpcResult<cri::RunPodSandboxResponse> {
+        let _guard = self.call_lock.lock().await;
+        let mut state = self.state.lock().unwrap();
+        state.created += 1;
+        let id = format!("sandbox{}", state.created);
         let status = cri::PodSandboxStatus {
             id: id.clone(),
             metadata: config.metadata,
             created_at: now(),
             network: Some(cri::PodSandboxNetworkStatus {
-                ip: format!("10.0.0.{}", books.made),
+                ip: format!("10.0.0.{}", state.created),
                 additional_ips: Vec::new(),
             }),
             labels: config.labels,
             ..cri::PodSandboxStatus::default()
         };
-        books.sandboxes.insert(id.clone(), status);
+        state.sandboxes.insert(id.clone(), status);
         ok(cri::RunPodSandboxResponse { pod_sandbox_id: id })
     }
 
     fn end(&self, id: &str, code: i32) {
-        let mut books = self.books.lock().unwrap();
-        let Some(container) = books.containers.get_mut(id) else {
+        let mut state = self.state.lock().unwrap();
+        let Some(container) = state.containers.get_mut(id) else {
             return;
         };
         let status = &mut container.status;
@@ -168,7 +168,7 @@ impl Runtime {
         let sandbox = container.sandbox.clone();
         let event = cri::ContainerEventResponse {
             container_id: id.to_owned(),
-            pod_sandbox_status: books.sandboxes.get(&sandbox).cloned(),
+            pod_sandbox_status: state.sandboxes.get(&sandbox).cloned(),
             ..cri::ContainerEventResponse::default()
         };
         // There may be no subscriber.
@@ -176,10 +176,10 @@ impl Runtime {
     }
 }
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
-fn ok<T>(answer: T) -> Answer<T> {
-    Ok(Response::new(answer))
+fn ok<T>(response: T) -> RpcResult<T> {
+    Ok(Response::new(response))
 }
 
 fn has(
@@ -193,11 +193,11 @@ fn has(
 
 /// Stubs for the methods that the kubelet does not call here, in the form that `async_trait` generates.
 macro_rules! absent {
-    ($($name:ident($request:ident) -> $answer:ident;)*) => {
+    ($($name:ident($request:ident) -> $response:ident;)*) => {
         $(fn $name<'a, 'b>(
             &'a self,
             _: Request<cri::$request>,
-        ) -> Pin<Box<dyn Future<Output = Answer<cri::$answer>> + Send + 'b>>
+        ) -> Pin<Box<dyn Future<Output = RpcResult<cri::$response>> + Send + 'b>>
         where
             'a: 'b,
             Self: 'b,
@@ -209,7 +209,7 @@ macro_rules! absent {
 
 #[tonic::async_trait]
 impl RuntimeService for Runtime {
-    async fn version(&self, _: Request<cri::VersionRequest>) -> Answer<cri::VersionResponse> {
+    async fn version(&self, _: Request<cri::VersionRequest>) -> RpcResult<cri::VersionResponse> {
         ok(cri::VersionResponse {
             runtime_name: "fake".to_owned(),
             runtime_version: "1".to_owned(),
@@ -217,7 +217,7 @@ impl RuntimeService for Runtime {
         })
     }
 
-    async fn status(&self, _: Request<cri::StatusRequest>) -> Answer<cri::StatusResponse> {
+    async fn status(&self, _: Request<cri::StatusRequest>) -> RpcResult<cri::StatusResponse> {
         let conditions = ["RuntimeReady", "NetworkReady"].map(|kind| cri::RuntimeCondition {
             r#type: kind.to_owned(),
             status: true,
@@ -234,9 +234,9 @@ impl RuntimeService for Runtime {
     async fn run_pod_sandbox(
         &self,
         request: Request<cri::RunPodSandboxRequest>,
-    ) -> Answer<cri::RunPodSandboxResponse> {
+    ) -> RpcResult<cri::RunPodSandboxResponse> {
         let config = request.into_inner().config.unwrap();
-        self.books.lock().unwrap().asked += 1;
+        self.state.lock().unwrap().sandbox_requests += 1;
         // Like a real runtime, complete the call even if the kubelet cancels it.
         let runtime = self.clone();
         tokio::spawn(async move { runtime.make(config).await })
@@ -247,14 +247,14 @@ impl RuntimeService for Runtime {
     async fn stop_pod_sandbox(
         &self,
         request: Request<cri::StopPodSandboxRequest>,
-    ) -> Answer<cri::StopPodSandboxResponse> {
+    ) -> RpcResult<cri::StopPodSandboxResponse> {
         let id = request.into_inner().pod_sandbox_id;
         let inside: Vec<String> = {
-            let mut books = self.books.lock().unwrap();
-            if let Some(sandbox) = books.sandboxes.get_mut(&id) {
+            let mut state = self.state.lock().unwrap();
+            if let Some(sandbox) = state.sandboxes.get_mut(&id) {
                 sandbox.set_state(cri::PodSandboxState::SandboxNotready);
             }
-            let containers = books.containers.iter();
+            let containers = state.containers.iter();
             let inside = containers.filter(|(_, one)| one.sandbox == id);
             inside.map(|(id, _)| id.clone()).collect()
         };
@@ -265,21 +265,21 @@ impl RuntimeService for Runtime {
     async fn remove_pod_sandbox(
         &self,
         request: Request<cri::RemovePodSandboxRequest>,
-    ) -> Answer<cri::RemovePodSandboxResponse> {
+    ) -> RpcResult<cri::RemovePodSandboxResponse> {
         let id = request.into_inner().pod_sandbox_id;
-        let mut books = self.books.lock().unwrap();
-        books.sandboxes.remove(&id);
-        books.containers.retain(|_, one| one.sandbox != id);
+        let mut state = self.state.lock().unwrap();
+        state.sandboxes.remove(&id);
+        state.containers.retain(|_, one| one.sandbox != id);
         ok(cri::RemovePodSandboxResponse {})
     }
 
     async fn pod_sandbox_status(
         &self,
         request: Request<cri::PodSandboxStatusRequest>,
-    ) -> Answer<cri::PodSandboxStatusResponse> {
+    ) -> RpcResult<cri::PodSandboxStatusResponse> {
         let id = request.into_inner().pod_sandbox_id;
-        let books = self.books.lock().unwrap();
-        let status = books.sandboxes.get(&id).cloned();
+        let state = self.state.lock().unwrap();
+        let status = state.sandboxes.get(&id).cloned();
         ok(cri::PodSandboxStatusResponse {
             status: Some(status.ok_or_else(|| Status::not_found(id))?),
             ..cri::PodSandboxStatusResponse::default()
@@ -289,14 +289,14 @@ impl RuntimeService for Runtime {
     async fn list_pod_sandbox(
         &self,
         request: Request<cri::ListPodSandboxRequest>,
-    ) -> Answer<cri::ListPodSandboxResponse> {
+    ) -> RpcResult<cri::ListPodSandboxResponse> {
         let selector = request
             .into_inner()
             .filter
             .unwrap_or_default()
             .label_selector;
-        let books = self.books.lock().unwrap();
-        let all = books
+        let state = self.state.lock().unwrap();
+        let all = state
             .sandboxes
             .values()
             .filter(|one| has(&one.labels, &selector));
@@ -315,12 +315,12 @@ impl RuntimeService for Runtime {
     async fn create_container(
         &self,
         request: Request<cri::CreateContainerRequest>,
-    ) -> Answer<cri::CreateContainerResponse> {
+    ) -> RpcResult<cri::CreateContainerResponse> {
         let request = request.into_inner();
         let config = request.config.unwrap();
-        let mut books = self.books.lock().unwrap();
-        books.made += 1;
-        let id = format!("container{:03}", books.made);
+        let mut state = self.state.lock().unwrap();
+        state.created += 1;
+        let id = format!("container{:03}", state.created);
         let status = cri::ContainerStatus {
             id: id.clone(),
             metadata: config.metadata.clone(),
@@ -337,17 +337,17 @@ impl RuntimeService for Runtime {
             config,
             status,
         };
-        books.containers.insert(id.clone(), container);
+        state.containers.insert(id.clone(), container);
         ok(cri::CreateContainerResponse { container_id: id })
     }
 
     async fn start_container(
         &self,
         request: Request<cri::StartContainerRequest>,
-    ) -> Answer<cri::StartContainerResponse> {
+    ) -> RpcResult<cri::StartContainerResponse> {
         let id = request.into_inner().container_id;
-        let mut books = self.books.lock().unwrap();
-        let container = books.containers.get_mut(&id);
+        let mut state = self.state.lock().unwrap();
+        let container = state.containers.get_mut(&id);
         let status = &mut container.ok_or_else(|| Status::not_found(id))?.status;
         status.set_state(cri::ContainerState::ContainerRunning);
         status.started_at = now();
@@ -357,19 +357,19 @@ impl RuntimeService for Runtime {
     async fn stop_container(
         &self,
         request: Request<cri::StopContainerRequest>,
-    ) -> Answer<cri::StopContainerResponse> {
+    ) -> RpcResult<cri::StopContainerResponse> {
         let id = request.into_inner().container_id;
         {
-            let mut books = self.books.lock().unwrap();
-            let metadata = books
+            let mut state = self.state.lock().unwrap();
+            let metadata = state
                 .containers
                 .get(&id)
                 .and_then(|it| it.config.metadata.clone());
-            books
+            state
                 .calls
                 .extend(metadata.map(|it| format!("stop {}", it.name)));
         }
-        let _door = self.door.lock().await;
+        let _guard = self.call_lock.lock().await;
         self.end(&id, 143);
         ok(cri::StopContainerResponse {})
     }
@@ -377,23 +377,23 @@ impl RuntimeService for Runtime {
     async fn remove_container(
         &self,
         request: Request<cri::RemoveContainerRequest>,
-    ) -> Answer<cri::RemoveContainerResponse> {
+    ) -> RpcResult<cri::RemoveContainerResponse> {
         let id = request.into_inner().container_id;
-        self.books.lock().unwrap().containers.remove(&id);
+        self.state.lock().unwrap().containers.remove(&id);
         ok(cri::RemoveContainerResponse {})
     }
 
     async fn list_containers(
         &self,
         request: Request<cri::ListContainersRequest>,
-    ) -> Answer<cri::ListContainersResponse> {
+    ) -> RpcResult<cri::ListContainersResponse> {
         let selector = request
             .into_inner()
             .filter
             .unwrap_or_default()
             .label_selector;
-        let books = self.books.lock().unwrap();
-        let all = books.containers.values();
+        let state = self.state.lock().unwrap();
+        let all = state.containers.values();
         let all = all.filter(|one| has(&one.status.labels, &selector));
         ok(cri::ListContainersResponse {
             containers: all
@@ -411,10 +411,10 @@ impl RuntimeService for Runtime {
     async fn container_status(
         &self,
         request: Request<cri::ContainerStatusRequest>,
-    ) -> Answer<cri::ContainerStatusResponse> {
+    ) -> RpcResult<cri::ContainerStatusResponse> {
         let id = request.into_inner().container_id;
-        let books = self.books.lock().unwrap();
-        let container = books.containers.get(&id);
+        let state = self.state.lock().unwrap();
+        let container = state.containers.get(&id);
         let container = container.ok_or_else(|| Status::not_found(id))?;
         ok(cri::ContainerStatusResponse {
             status: Some(container.status.clone()),
@@ -428,7 +428,7 @@ impl RuntimeService for Runtime {
     async fn get_container_events(
         &self,
         _: Request<cri::GetEventsRequest>,
-    ) -> Answer<Self::GetContainerEventsStream> {
+    ) -> RpcResult<Self::GetContainerEventsStream> {
         let events = BroadcastStream::new(self.events.subscribe());
         ok(Box::pin(events.filter_map(Result::ok).map(Ok)))
     }
@@ -436,11 +436,11 @@ impl RuntimeService for Runtime {
     async fn exec_sync(
         &self,
         request: Request<cri::ExecSyncRequest>,
-    ) -> Answer<cri::ExecSyncResponse> {
+    ) -> RpcResult<cri::ExecSyncResponse> {
         let command = request.into_inner().cmd.join(" ");
-        let mut books = self.books.lock().unwrap();
-        let result = books.results.get(&command).cloned();
-        books.calls.push(command);
+        let mut state = self.state.lock().unwrap();
+        let result = state.results.get(&command).cloned();
+        state.calls.push(command);
         ok(cri::ExecSyncResponse {
             exit_code: result.unwrap_or(Ok(0))?,
             ..cri::ExecSyncResponse::default()
@@ -450,17 +450,17 @@ impl RuntimeService for Runtime {
     async fn update_runtime_config(
         &self,
         _: Request<cri::UpdateRuntimeConfigRequest>,
-    ) -> Answer<cri::UpdateRuntimeConfigResponse> {
+    ) -> RpcResult<cri::UpdateRuntimeConfigResponse> {
         ok(cri::UpdateRuntimeConfigResponse {})
     }
 
     async fn update_container_resources(
         &self,
         request: Request<cri::UpdateContainerResourcesRequest>,
-    ) -> Answer<cri::UpdateContainerResourcesResponse> {
+    ) -> RpcResult<cri::UpdateContainerResourcesResponse> {
         let request = request.into_inner();
-        let mut books = self.books.lock().unwrap();
-        let container = books.containers.get_mut(&request.container_id).unwrap();
+        let mut state = self.state.lock().unwrap();
+        let container = state.containers.get_mut(&request.container_id).unwrap();
         container.config.linux.as_mut().unwrap().resources = request.linux;
         ok(cri::UpdateContainerResourcesResponse {})
     }
@@ -469,7 +469,7 @@ impl RuntimeService for Runtime {
     async fn container_stats(
         &self,
         _: Request<cri::ContainerStatsRequest>,
-    ) -> Answer<cri::ContainerStatsResponse> {
+    ) -> RpcResult<cri::ContainerStatsResponse> {
         let memory = Some(cri::MemoryUsage {
             working_set_bytes: Some(cri::UInt64Value { value: 10 << 20 }),
             ..cri::MemoryUsage::default()
@@ -509,7 +509,7 @@ impl ImageService for Runtime {
     async fn list_images(
         &self,
         _: Request<cri::ListImagesRequest>,
-    ) -> Answer<cri::ListImagesResponse> {
+    ) -> RpcResult<cri::ListImagesResponse> {
         ok(cri::ListImagesResponse {
             images: vec![image()],
         })
@@ -518,7 +518,7 @@ impl ImageService for Runtime {
     async fn image_status(
         &self,
         _: Request<cri::ImageStatusRequest>,
-    ) -> Answer<cri::ImageStatusResponse> {
+    ) -> RpcResult<cri::ImageStatusResponse> {
         ok(cri::ImageStatusResponse {
             image: Some(image()),
             ..cri::ImageStatusResponse::default()

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use sys::device_filter::{self, Kind, MKNOD, READ, Rule, WRITE};
 
-use crate::spec::{Device, Group};
+use crate::spec::{CgroupDir, Device};
 
 const ACCESS: [(char, u8); 3] = [('r', READ), ('w', WRITE), ('m', MKNOD)];
 
@@ -16,7 +16,7 @@ const ACCESS: [(char, u8); 3] = [('r', READ), ('w', WRITE), ('m', MKNOD)];
 /// # Errors
 ///
 /// [`io::ErrorKind::Unsupported`] if this host cannot filter devices.
-pub(crate) fn allow_only(groups: &[Group], devices: &[Device]) -> io::Result<()> {
+pub(crate) fn allow_only(groups: &[CgroupDir], devices: &[Device]) -> io::Result<()> {
     let rules = rules(devices)?;
     let unsupported = |text: String| io::Error::new(io::ErrorKind::Unsupported, text);
     for group in groups {

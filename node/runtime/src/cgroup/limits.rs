@@ -6,12 +6,12 @@ use std::path::Path;
 
 use proto::cri::LinuxContainerResources;
 
-use crate::spec::Group;
+use crate::spec::CgroupDir;
 
 const SWAP_LIMITS: [&str; 2] = ["memory.memsw.limit_in_bytes", "memory.swap.max"];
 
 /// Writes the limits; zero means unset.
-pub(super) fn set(groups: &[Group], resources: &LinuxContainerResources) -> io::Result<()> {
+pub(super) fn set(groups: &[CgroupDir], resources: &LinuxContainerResources) -> io::Result<()> {
     if let Some(key) = resources.unified.keys().find(|key| key.contains('/')) {
         return Err(io::Error::other(format!(
             "invalid cgroup v2 setting {key:?}"
@@ -27,10 +27,10 @@ pub(super) fn set(groups: &[Group], resources: &LinuxContainerResources) -> io::
             Some(name) => {
                 let controllers = name.split(',');
                 controllers
-                    .flat_map(|controller| one(controller, resources))
+                    .flat_map(|controller| v1_files(controller, resources))
                     .collect()
             }
-            None => two(resources),
+            None => v2_files(resources),
         };
         for (file, value) in files {
             write(&group.directory, &file, &value)?;
@@ -47,7 +47,7 @@ fn write(directory: &Path, file: &str, value: &str) -> io::Result<()> {
     };
     // A kernel without swap accounting lacks these files.
     if SWAP_LIMITS.contains(&file) && !path.exists() {
-        if swaps() {
+        if has_swap() {
             tracing::warn!(path = %path.display(), "failed to limit swap: the kernel has no swap accounting");
         }
         return Ok(());
@@ -68,7 +68,7 @@ fn write(directory: &Path, file: &str, value: &str) -> io::Result<()> {
 type Files = Vec<(String, String)>;
 
 /// The files and values for a v1 controller.
-fn one(controller: &str, resources: &LinuxContainerResources) -> Files {
+fn v1_files(controller: &str, resources: &LinuxContainerResources) -> Files {
     let number =
         |file: &str, value: i64| (value != 0).then(|| (file.to_owned(), value.to_string()));
     let text =
@@ -105,12 +105,12 @@ fn one(controller: &str, resources: &LinuxContainerResources) -> Files {
 }
 
 /// Whether the host has swap to limit.
-fn swaps() -> bool {
+fn has_swap() -> bool {
     fs::read_to_string("/proc/swaps").is_ok_and(|table| table.lines().count() > 1)
 }
 
 /// The files and values for cgroup v2.
-fn two(resources: &LinuxContainerResources) -> Files {
+fn v2_files(resources: &LinuxContainerResources) -> Files {
     let mut files: Files = Vec::new();
     let mut add = |file: &str, value: String| files.push((file.to_owned(), value));
     let limit = |value: i64| match value {

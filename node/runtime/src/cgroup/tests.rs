@@ -36,14 +36,14 @@ fn version_2_at_the_top_wins_over_other_hierarchies() {
         format!("{HYBRID}{unified}"),
         format!("{unified}{elsewhere}"),
     ] {
-        assert_eq!(read(&table), Tree::Two("/sys/fs/cgroup".into()));
+        assert_eq!(read(&table), Tree::V2("/sys/fs/cgroup".into()));
     }
 }
 
 #[test]
 fn a_unified_hierarchy_is_version_2() {
     let tree = read("33 30 0:29 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n");
-    assert_eq!(tree, Tree::Two("/sys/fs/cgroup".into()));
+    assert_eq!(tree, Tree::V2("/sys/fs/cgroup".into()));
     assert_eq!(
         tree.group("/a")[0].directory,
         PathBuf::from("/sys/fs/cgroup/a")

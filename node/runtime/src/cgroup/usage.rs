@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::spec::Group;
+use crate::spec::CgroupDir;
 
 /// A cgroup's cumulative counters and current usage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(crate) struct Usage {
 }
 
 /// Reads a cgroup's usage. Unreadable values count as zero.
-pub(crate) fn read(groups: &[Group]) -> Usage {
+pub(crate) fn read(groups: &[CgroupDir]) -> Usage {
     let mut usage = Usage::default();
     for group in groups {
         let file = |name: &str| Text::read(&group.directory, name);
@@ -49,8 +49,8 @@ pub(crate) fn read(groups: &[Group]) -> Usage {
 }
 
 /// Whether the group's own CPU time is limited.
-pub(crate) fn has_cpu_quota(groups: &[Group]) -> bool {
-    let is_set = |group: &Group, name: &str| {
+pub(crate) fn has_cpu_quota(groups: &[CgroupDir]) -> bool {
+    let is_set = |group: &CgroupDir, name: &str| {
         let text = Text::read(&group.directory, name);
         text.0.starts_with(|first: char| first.is_ascii_digit())
     };

@@ -15,7 +15,7 @@ use super::Error;
 use super::digest::{Digest, Hashing};
 use super::layer::Plain;
 use super::layer::tar::{Kind, Reader};
-use super::manifest::{Described, Descriptor, ImageConfig, Manifest, Platform, suitable};
+use super::manifest::{Descriptor, Document, ImageConfig, Manifest, Platform, suitable};
 use super::reference::Reference;
 
 /// The entry point of an OCI layout.
@@ -23,13 +23,13 @@ const INDEX: &str = "index.json";
 /// The entry point of Docker's legacy format.
 const MANIFEST: &str = "manifest.json";
 /// The pseudo file name of the archive itself.
-const WHOLE: &str = "";
+const WHOLE_ARCHIVE: &str = "";
 /// The maximum size of an index, manifest or config.
-const DOCUMENT: u64 = 8 << 20;
+const MAX_DOCUMENT_BYTES: u64 = 8 << 20;
 /// The annotation in which builders put the fully qualified name.
 const IMAGE_NAME: &str = "io.containerd.image.name";
 /// The maximum length of a chain of links. Docker writes a duplicate layer as a link.
-const LINKS: usize = 8;
+const MAX_LINKS: usize = 8;
 
 /// An open archive with an index of its files.
 #[derive(Debug)]
@@ -57,19 +57,19 @@ enum Member {
 
 /// An image in an archive.
 #[derive(Debug)]
-pub(crate) struct Found {
+pub(crate) struct ArchivedImage {
     pub(crate) names: Vec<Reference>,
     /// The digest of its manifest or index, if the archive has it.
     pub(crate) target: Option<Digest>,
     /// The unmodified config.
     pub(crate) config: Vec<u8>,
-    pub(crate) layers: Vec<Packed>,
+    pub(crate) layers: Vec<ArchivedLayer>,
     pub(crate) size: u64,
 }
 
 /// A layer in an archive.
 #[derive(Clone, Debug)]
-pub(crate) struct Packed {
+pub(crate) struct ArchivedLayer {
     /// Its name in the archive.
     pub(crate) file: String,
     /// The digest of the file, if the archive has it.
@@ -80,7 +80,7 @@ pub(crate) struct Packed {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Saved {
+struct DockerManifest {
     config: String,
     #[serde(default)]
     repo_tags: Option<Vec<String>>,
@@ -102,12 +102,12 @@ impl Archive {
             });
         }
         let mut file = File::open(path).map_err(failed)?;
-        let plain = file.metadata().map_err(failed)?.is_file() && {
+        let decompressed = file.metadata().map_err(failed)?.is_file() && {
             let mut start = [0; 4];
             let read = file.read_at(&mut start, 0).map_err(failed)?;
             matches!(Plain::of(&start[..read]), Ok(Plain::As(_)))
         };
-        if !plain {
+        if !decompressed {
             let mut copy = tempfile::tempfile_in(spool).map_err(failed)?;
             let mut source = Plain::of(file).map_err(failed)?;
             io::copy(&mut source, &mut copy).map_err(failed)?;
@@ -122,54 +122,63 @@ impl Archive {
     }
 
     /// The archive's images for this platform.
-    pub(crate) fn images(&self, machine: &Platform) -> Result<Vec<Found>, Error> {
+    pub(crate) fn images(&self, machine: &Platform) -> Result<Vec<ArchivedImage>, Error> {
         if let Ok(bytes) = self.document(INDEX) {
             return self.layout(&bytes, machine);
         }
         let Ok(bytes) = self.document(MANIFEST) else {
-            return Err(self.wrong(
+            return Err(self.invalid(
                 "archive has neither index.json nor manifest.json; to import a root file system, specify an image name",
             ));
         };
-        let saved: Vec<Saved> = serde_json::from_slice(&bytes)
-            .map_err(|error| self.wrong(format!("manifest.json: {error}")))?;
-        saved.into_iter().map(|saved| self.saved(saved)).collect()
+        let saved: Vec<DockerManifest> = serde_json::from_slice(&bytes)
+            .map_err(|error| self.invalid(format!("manifest.json: {error}")))?;
+        saved
+            .into_iter()
+            .map(|saved| self.docker_images(saved))
+            .collect()
     }
 
     /// The archive's only image, or an image built from the archive as a root file system.
-    pub(crate) fn image(&self, machine: &Platform, name: Reference) -> Result<Found, Error> {
+    pub(crate) fn image(
+        &self,
+        machine: &Platform,
+        name: Reference,
+    ) -> Result<ArchivedImage, Error> {
         let mut found = match [INDEX, MANIFEST].iter().any(|file| self.read(file).is_ok()) {
             true => self.images(machine)?,
             false => vec![self.root(machine)?],
         };
         let (Some(image), true) = (found.pop(), found.is_empty()) else {
-            return Err(self.wrong("an image name requires an archive with exactly one image"));
+            return Err(self.invalid("an image name requires an archive with exactly one image"));
         };
-        Ok(Found {
+        Ok(ArchivedImage {
             names: vec![name],
             ..image
         })
     }
 
     /// An image whose only layer is the archive itself.
-    fn root(&self, machine: &Platform) -> Result<Found, Error> {
+    fn root(&self, machine: &Platform) -> Result<ArchivedImage, Error> {
         let Files::Tar { .. } = self.files else {
-            return Err(self.wrong("a root file system must be a tar archive"));
+            return Err(self.invalid("a root file system must be a tar archive"));
         };
-        let failed = |error: io::Error| self.wrong(error.to_string());
-        let (digest, size, _) = Hashing::new(self.read(WHOLE)?).finish().map_err(failed)?;
+        let failed = |error: io::Error| self.invalid(error.to_string());
+        let (digest, size, _) = Hashing::new(self.read(WHOLE_ARCHIVE)?)
+            .finish()
+            .map_err(failed)?;
         let config = json!({
             "architecture": machine.architecture(),
             "os": machine.os(),
             "config": {},
             "rootfs": {"type": "layers", "diff_ids": [digest]},
         });
-        Ok(Found {
+        Ok(ArchivedImage {
             names: Vec::new(),
             target: None,
             config: config.to_string().into_bytes(),
-            layers: vec![Packed {
-                file: WHOLE.to_owned(),
+            layers: vec![ArchivedLayer {
+                file: WHOLE_ARCHIVE.to_owned(),
                 packed: None,
                 digest,
             }],
@@ -186,20 +195,20 @@ impl Archive {
                 let file = file.flatten().ok_or_else(|| self.missing(name))?;
                 Ok(Box::new(file))
             }
-            Files::Tar { file, .. } if name == WHOLE => Ok(Box::new(Section {
+            Files::Tar { file, .. } if name == WHOLE_ARCHIVE => Ok(Box::new(Section {
                 file,
                 offset: 0,
-                left: u64::MAX,
+                remaining: u64::MAX,
             })),
             Files::Tar { file, index } => {
                 let mut name = name.to_owned();
-                for _ in 0..LINKS {
+                for _ in 0..MAX_LINKS {
                     match index.get(&name) {
                         Some(Member::File(offset, size)) => {
                             return Ok(Box::new(Section {
                                 file,
                                 offset: *offset,
-                                left: *size,
+                                remaining: *size,
                             }));
                         }
                         Some(Member::Link(target)) => name.clone_from(target),
@@ -214,9 +223,9 @@ impl Archive {
     fn document(&self, name: &str) -> Result<Vec<u8>, Error> {
         let mut bytes = Vec::new();
         let file = self.read(name)?;
-        file.take(DOCUMENT)
+        file.take(MAX_DOCUMENT_BYTES)
             .read_to_end(&mut bytes)
-            .map_err(|error| self.wrong(format!("{name}: {error}")))?;
+            .map_err(|error| self.invalid(format!("{name}: {error}")))?;
         Ok(bytes)
     }
 
@@ -226,11 +235,11 @@ impl Archive {
         Ok(bytes)
     }
 
-    fn layout(&self, index: &[u8], machine: &Platform) -> Result<Vec<Found>, Error> {
-        let Described::Index(entries) = Described::parse(index)? else {
-            return Err(self.wrong("index.json is not an image index"));
+    fn layout(&self, index: &[u8], machine: &Platform) -> Result<Vec<ArchivedImage>, Error> {
+        let Document::Index(entries) = Document::parse(index)? else {
+            return Err(self.invalid("index.json is not an image index"));
         };
-        let mut images: Vec<Found> = Vec::new();
+        let mut images: Vec<ArchivedImage> = Vec::new();
         let mut foreign = false;
         for entry in &entries {
             let Some((manifest, size)) = self.choose(entry, machine)? else {
@@ -246,7 +255,7 @@ impl Archive {
                 continue;
             }
             let layers = manifest.layers.iter().zip(digests);
-            images.push(Found {
+            images.push(ArchivedImage {
                 names: names.into_iter().collect(),
                 target: Some(entry.digest.clone()),
                 size: size
@@ -254,7 +263,7 @@ impl Archive {
                     + manifest.layers.iter().map(|l| l.size).sum::<u64>(),
                 config,
                 layers: layers
-                    .map(|(layer, digest)| Packed {
+                    .map(|(layer, digest)| ArchivedLayer {
                         file: blob(&layer.digest),
                         packed: Some(layer.digest.clone()),
                         digest,
@@ -263,7 +272,7 @@ impl Archive {
             });
         }
         if images.is_empty() && foreign {
-            return Err(self.wrong("no match for platform in manifest: not found"));
+            return Err(self.invalid("no match for platform in manifest: not found"));
         }
         Ok(images)
     }
@@ -278,14 +287,14 @@ impl Archive {
             return Ok(None);
         }
         let bytes = self.blob(&entry.digest)?;
-        match Described::parse(&bytes)? {
-            Described::Manifest(manifest) => Ok(Some((manifest, bytes.len() as u64))),
-            Described::Index(entries) => {
+        match Document::parse(&bytes)? {
+            Document::Manifest(manifest) => Ok(Some((manifest, bytes.len() as u64))),
+            Document::Index(entries) => {
                 for entry in suitable(&entries, machine) {
                     let Ok(bytes) = self.blob(&entry.digest) else {
                         continue;
                     };
-                    if let Described::Manifest(manifest) = Described::parse(&bytes)? {
+                    if let Document::Manifest(manifest) = Document::parse(&bytes)? {
                         return Ok(Some((manifest, bytes.len() as u64)));
                     }
                 }
@@ -294,7 +303,7 @@ impl Archive {
         }
     }
 
-    fn saved(&self, saved: Saved) -> Result<Found, Error> {
+    fn docker_images(&self, saved: DockerManifest) -> Result<ArchivedImage, Error> {
         let config = self.document(&saved.config)?;
         let digests = ImageConfig::parse(&config)?.layers(saved.layers.len())?;
         let tags = saved.repo_tags.unwrap_or_default();
@@ -302,7 +311,7 @@ impl Archive {
         for layer in &saved.layers {
             size += self.size(layer);
         }
-        Ok(Found {
+        Ok(ArchivedImage {
             names: tags
                 .iter()
                 .map(|tag| Reference::parse(tag))
@@ -313,7 +322,7 @@ impl Archive {
                 .layers
                 .into_iter()
                 .zip(digests)
-                .map(|(file, digest)| Packed {
+                .map(|(file, digest)| ArchivedLayer {
                     file,
                     packed: None,
                     digest,
@@ -334,13 +343,13 @@ impl Archive {
     }
 
     fn missing(&self, name: &str) -> Error {
-        self.wrong(format!("{name} is missing"))
+        self.invalid(format!("{name} is missing"))
     }
 
-    fn wrong(&self, why: impl Into<String>) -> Error {
+    fn invalid(&self, error: impl Into<String>) -> Error {
         Error::Archive {
             path: self.path.clone(),
-            why: why.into(),
+            why: error.into(),
         }
     }
 }
@@ -370,7 +379,7 @@ fn index(file: &File) -> io::Result<HashMap<String, Member>> {
         let mut reader = Reader::new(Section {
             file,
             offset: at,
-            left: size.saturating_sub(at),
+            remaining: size.saturating_sub(at),
         });
         let Some(entry) = reader.next()? else {
             return Ok(index);
@@ -408,15 +417,15 @@ fn clean(path: &str) -> String {
 struct Section<'a> {
     file: &'a File,
     offset: u64,
-    left: u64,
+    remaining: u64,
 }
 
 impl Read for Section<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let most = self.left.min(buffer.len() as u64) as usize;
-        let n = self.file.read_at(&mut buffer[..most], self.offset)?;
+        let max_length = self.remaining.min(buffer.len() as u64) as usize;
+        let n = self.file.read_at(&mut buffer[..max_length], self.offset)?;
         self.offset += n as u64;
-        self.left -= n as u64;
+        self.remaining -= n as u64;
         Ok(n)
     }
 }

@@ -101,8 +101,8 @@ impl<R: Read> Hashing<R> {
         let (mut buffer, start) = (vec![0; 64 << 10], self.read);
         while self.read(&mut buffer)? > 0 {
             if self.read - start > limit {
-                let why = "too much data after the end of the archive";
-                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+                let error = "too much data after the end of the archive";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, error));
             }
         }
         let digest = Digest::from_hash(self.hash.finalize().as_slice());

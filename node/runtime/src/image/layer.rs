@@ -7,10 +7,10 @@
 //! Layers are unpacked independently, in any order, and shared between images. Only a layer whose tarball omits
 //! directories depends on the layers below it: where that matters, the image gets an adjusted copy (`fit`).
 
-mod below;
 mod budget;
 mod compression;
-mod fit;
+mod implied;
+mod lower;
 mod sparse;
 pub(super) mod tar;
 mod tree;
@@ -59,7 +59,7 @@ impl Layer {
     /// have the default metadata.
     pub(crate) fn fits(&self, below: &[PathBuf]) -> io::Result<bool> {
         let implied = fs::read(self.directory.join("implied"))?;
-        fit::fits(&implied, below)
+        implied::fits(&implied, below)
     }
 
     /// The directory to use as an overlayfs lower directory.
@@ -131,13 +131,14 @@ impl StagedLayer {
             source,
         };
         let source = Capped::new(source, &self.lock).map_err(failed)?;
-        let plain = Plain::of(Hashing::new(source)).map_err(failed)?;
-        let plain = Capped::new(plain, &self.lock).map_err(failed)?;
+        let decompressed = Plain::of(Hashing::new(source)).map_err(failed)?;
+        let decompressed = Capped::new(decompressed, &self.lock).map_err(failed)?;
         let root = self.directory.join("fs");
-        let (unpacked, plain) = unpack::unpack(Hashing::new(plain), &root).map_err(failed)?;
-        let (actual, _, plain) = plain.finish_within(MAX_TRAILING).map_err(failed)?;
+        let (unpacked, decompressed) =
+            unpack::unpack(Hashing::new(decompressed), &root).map_err(failed)?;
+        let (actual, _, decompressed) = decompressed.finish_within(MAX_TRAILING).map_err(failed)?;
         if let Some(packed) = packed {
-            let source = plain.into_inner().into_inner();
+            let source = decompressed.into_inner().into_inner();
             let (actual, _, _) = source.finish_within(MAX_TRAILING).map_err(failed)?;
             Error::compare(&actual, packed)?;
         }
@@ -165,7 +166,7 @@ impl StagedLayer {
             source,
         };
         let implied = fs::read(layer.directory.join("implied")).map_err(failed)?;
-        fit::fit(&layer.path(), &implied, &self.directory.join("fs"), below).map_err(failed)?;
+        implied::fit(&layer.path(), &implied, &self.directory.join("fs"), below).map_err(failed)?;
         // The copy has no implied directories.
         let path = self.directory.join("implied");
         fs::write(&path, "").map_err(Error::io("write", &path))?;

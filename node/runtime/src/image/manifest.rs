@@ -53,7 +53,7 @@ impl TryFrom<&oci::Descriptor> for Descriptor {
     clippy::large_enum_variant,
     reason = "one short-lived value per document"
 )]
-pub(crate) enum Described {
+pub(crate) enum Document {
     Index(Vec<Descriptor>),
     Manifest(Manifest),
 }
@@ -74,7 +74,7 @@ enum DecodeError {
     Digest(String),
 }
 
-impl Described {
+impl Document {
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, Error> {
         let failed = |error| Error::Unusable(format!("failed to read manifest: {error}"));
         let document = object(bytes).map_err(failed)?;
@@ -259,7 +259,10 @@ impl ImageConfig {
         let diff_ids = image.rootfs().diff_ids().iter().cloned();
         Ok(Self {
             config: image.config().clone().unwrap_or_default(),
-            diff_ids: diff_ids.map(Digest::try_from).collect::<Result<_, _>>()?,
+            diff_ids: diff_ids
+                .map(Digest::try_from)
+                .collect::<Result<_, _>>()
+                .map_err(DecodeError::Digest)?,
         })
     }
 

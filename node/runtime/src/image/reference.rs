@@ -13,7 +13,7 @@ use super::digest::{Digest, is_hex};
 
 const HUB: &str = "docker.io";
 /// The longest name, without tag and digest.
-const LONGEST: usize = 255;
+const MAX_NAME_LENGTH: usize = 255;
 
 /// A fully qualified image reference. Given both a tag and a digest, the tag is dropped.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -34,9 +34,9 @@ pub(crate) enum Version {
 
 impl Reference {
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
-        parse(text).map_err(|why| Error::Reference {
+        parse(text).map_err(|error| Error::Reference {
             reference: text.to_owned(),
-            why,
+            why: error,
         })
     }
 
@@ -108,7 +108,7 @@ fn parse(text: &str) -> Result<Reference, &'static str> {
     } else {
         repository.to_owned()
     };
-    if host.len() + 1 + repository.len() > LONGEST {
+    if host.len() + 1 + repository.len() > MAX_NAME_LENGTH {
         return Err("repository name must not be more than 255 characters");
     }
     let version = match digest {
@@ -136,7 +136,7 @@ fn is_authority(host: &str) -> bool {
         _ => (host, None),
     };
     let port = port.is_none_or(|port| port.parse::<u16>().is_ok());
-    let six = name
+    let ipv6 = name
         .strip_prefix('[')
         .and_then(|name| name.strip_suffix(']'))
         .is_some_and(|name| name.parse::<std::net::Ipv6Addr>().is_ok());
@@ -148,7 +148,7 @@ fn is_authority(host: &str) -> bool {
                 .bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
     });
-    port && (six || named)
+    port && (ipv6 || named)
 }
 
 /// 1 to 128 word characters, dots and hyphens, none of the latter two in front.

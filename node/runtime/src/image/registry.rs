@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 
 use super::digest::Digest;
 use super::layer::Layer;
-use super::manifest::{Described, Descriptor, ImageConfig, Manifest, suitable};
+use super::manifest::{Descriptor, Document, ImageConfig, Manifest, suitable};
 use super::reference::{Reference, Version};
 use super::table::ImageRecord;
 use super::{Error, Images, blocking};
@@ -100,8 +100,8 @@ impl Images {
                 async move {
                     let progress = &pull.layers[index];
                     let source = format!("{}@{}", remote.host, descriptor.digest);
-                    let bring = || this.fetch(&remote, &descriptor, &digest, progress);
-                    let layer = this.layer(&digest, source, bring).await;
+                    let fetch_layer = || this.fetch(&remote, &descriptor, &digest, progress);
+                    let layer = this.layer(&digest, source, fetch_layer).await;
                     progress.store(descriptor.size, Ordering::Relaxed);
                     layer
                 }
@@ -123,9 +123,9 @@ impl Images {
 
     /// The manifest for this platform, and its size.
     async fn manifest(&self, remote: &Remote, document: Vec<u8>) -> Result<(Manifest, u64), Error> {
-        let entries = match Described::parse(&document)? {
-            Described::Manifest(manifest) => return Ok((manifest, document.len() as u64)),
-            Described::Index(entries) => entries,
+        let entries = match Document::parse(&document)? {
+            Document::Manifest(manifest) => return Ok((manifest, document.len() as u64)),
+            Document::Index(entries) => entries,
         };
         let Some(entry) = suitable(&entries, &self.inner.machine).first().copied() else {
             return Err(Error::Missing(
@@ -133,9 +133,9 @@ impl Images {
             ));
         };
         let document = remote.manifest(&entry.digest).await?;
-        match Described::parse(&document)? {
-            Described::Manifest(manifest) => Ok((manifest, document.len() as u64)),
-            Described::Index(_) => Err(Error::Unusable(
+        match Document::parse(&document)? {
+            Document::Manifest(manifest) => Ok((manifest, document.len() as u64)),
+            Document::Index(_) => Err(Error::Unusable(
                 "nested image indexes are not supported".to_owned(),
             )),
         }
@@ -153,8 +153,8 @@ impl Images {
         let this = self.clone();
         let (packed, digest) = (descriptor.digest.clone(), digest.clone());
         let unpacked = blocking(move || {
-            let vacant = this.inner.store.vacant()?;
-            vacant.fill(body::Chunks::new(receiver), Some(&packed), &digest)
+            let staged = this.inner.store.stage_layer()?;
+            staged.fill(body::Chunks::new(receiver), Some(&packed), &digest)
         });
         let sent = remote.send(descriptor, sender, progress);
         let (sent, unpacked) = tokio::join!(sent, unpacked);

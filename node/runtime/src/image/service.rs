@@ -40,7 +40,7 @@ impl Drop for Leftovers {
         let (Some(keep), Ok(runtime)) = (self.keep, tokio::runtime::Handle::try_current()) else {
             return;
         };
-        if self.images.inner.arriving.lock().is_empty() {
+        if self.images.inner.pending_layers.lock().is_empty() {
             return;
         }
         let images = self.images.clone();

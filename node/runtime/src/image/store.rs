@@ -32,7 +32,7 @@ const RESERVE_MIN: u64 = 64 << 10;
 #[derive(Debug)]
 pub(crate) struct Store {
     root: PathBuf,
-    seen: Mutex<CachedTable>,
+    cached: Mutex<CachedTable>,
 }
 
 /// The image table as last read from disk.
@@ -59,7 +59,7 @@ impl Store {
         }
         let store = Self {
             root,
-            seen: Mutex::default(),
+            cached: Mutex::default(),
         };
         store.clean()?;
         Ok(store)
@@ -75,36 +75,36 @@ impl Store {
 
     /// A snapshot of the table.
     pub(crate) fn table(&self) -> Arc<Table> {
-        Arc::clone(&self.seen().table)
+        Arc::clone(&self.cached().table)
     }
 
     /// Returns the current table. The file lock keeps layers from being removed before they are held; it is always
     /// taken before the mutex.
-    fn seen(&self) -> MutexGuard<'_, CachedTable> {
-        let seen = self.seen.lock();
-        if seen.stamp == stamp(&self.path()) {
-            return seen;
+    fn cached(&self) -> MutexGuard<'_, CachedTable> {
+        let cached = self.cached.lock();
+        if cached.stamp == stamp(&self.path()) {
+            return cached;
         }
-        drop(seen);
+        drop(cached);
         let lock = self.lock(FlockOperation::LockShared);
-        let mut seen = self.seen.lock();
-        if let Err(error) = lock.and_then(|_lock| self.read(&mut seen)) {
+        let mut cached = self.cached.lock();
+        if let Err(error) = lock.and_then(|_lock| self.read(&mut cached)) {
             tracing::warn!(%error, "failed to read image table, using the cached copy");
         }
-        seen
+        cached
     }
 
     /// An image by its id.
     pub(crate) fn image(&self, id: &Digest) -> Option<Arc<Image>> {
-        self.seen().images.get(id).cloned()
+        self.cached().images.get(id).cloned()
     }
 
     /// The image that has exactly this name.
     pub(crate) fn named(&self, reference: &Reference) -> Option<Arc<Image>> {
-        let (seen, name) = (self.seen(), reference.to_string());
-        let mut images = seen.table.images.iter();
+        let (cached, name) = (self.cached(), reference.to_string());
+        let mut images = cached.table.images.iter();
         let (id, _) = images.find(|(_, image)| image.names.contains(&name))?;
-        seen.images.get(id).cloned()
+        cached.images.get(id).cloned()
     }
 
     /// Gives an image one more name, and returns its ID. Writes nothing if it has that name.
@@ -123,13 +123,13 @@ impl Store {
 
     /// Looks up an unpacked layer.
     pub(crate) fn layer(&self, digest: &Digest) -> Option<Arc<Layer>> {
-        let seen = self.seen();
-        let mut layers = seen.images.values().flat_map(|image| &image.held);
+        let cached = self.cached();
+        let mut layers = cached.images.values().flat_map(|image| &image.held);
         layers.find(|layer| layer.digest == *digest).cloned()
     }
 
     /// A directory for a new layer.
-    pub(crate) fn vacant(&self) -> Result<StagedLayer, Error> {
+    pub(crate) fn stage_layer(&self) -> Result<StagedLayer, Error> {
         let _lock = self.lock(FlockOperation::LockExclusive)?;
         let layers = self.layers();
         StagedLayer::make(&layers).map_err(Error::io("create a layer in", &layers))
@@ -152,7 +152,7 @@ impl Store {
             let digest = Digest::of(chain.join(" ").as_bytes());
             fitted.push(match self.layer(&digest) {
                 Some(known) => known,
-                None => Arc::new(self.vacant()?.fit(&layer, &digest, &below)?),
+                None => Arc::new(self.stage_layer()?.fit(&layer, &digest, &below)?),
             });
         }
         Ok(fitted)
@@ -246,14 +246,14 @@ impl Store {
         change: impl FnOnce(&mut Table, &HashMap<Digest, Arc<Image>>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let _lock = self.lock(FlockOperation::LockExclusive)?;
-        let mut seen = self.seen.lock();
-        self.read(&mut seen)?;
-        let mut table = Table::clone(&seen.table);
-        let outcome = change(&mut table, &seen.images)?;
-        if table != *seen.table {
+        let mut cached = self.cached.lock();
+        self.read(&mut cached)?;
+        let mut table = Table::clone(&cached.table);
+        let outcome = change(&mut table, &cached.images)?;
+        if table != *cached.table {
             let bytes = serde_json::to_vec(&table).expect("a table is plain data");
             self.replace(&self.path(), &bytes)?;
-            self.read(&mut seen)?;
+            self.read(&mut cached)?;
         }
         Ok(outcome)
     }
@@ -262,9 +262,9 @@ impl Store {
     fn clean(&self) -> Result<(), Error> {
         let _lock = self.lock(FlockOperation::LockExclusive)?;
         let table = {
-            let mut seen = self.seen.lock();
-            self.read(&mut seen)?;
-            Arc::clone(&seen.table)
+            let mut cached = self.cached.lock();
+            self.read(&mut cached)?;
+            Arc::clone(&cached.table)
         };
         let layers = self.layers();
         let keep = |number| table.layers.values().any(|layer| layer.number == number);
@@ -285,10 +285,10 @@ impl Store {
         Ok(())
     }
 
-    fn read(&self, seen: &mut CachedTable) -> Result<(), Error> {
+    fn read(&self, cached: &mut CachedTable) -> Result<(), Error> {
         let path = self.path();
         let now = stamp(&path);
-        if seen.stamp == now {
+        if cached.stamp == now {
             return Ok(());
         }
         let table: Table = match fs::read(&path) {
@@ -298,24 +298,24 @@ impl Store {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Table::default(),
             Err(error) => return Err(Error::io("read", &path)(error)),
         };
-        let mut layers: HashMap<Digest, Arc<Layer>> = seen
+        let mut layers: HashMap<Digest, Arc<Layer>> = cached
             .images
             .values()
             .flat_map(|image| &image.held)
             .map(|layer| (layer.digest.clone(), Arc::clone(layer)))
             .collect();
-        seen.images.retain(|id, _| table.images.contains_key(id));
+        cached.images.retain(|id, _| table.images.contains_key(id));
         for (id, record) in &table.images {
-            if seen.images.contains_key(id) {
+            if cached.images.contains_key(id) {
                 continue;
             }
             match self.load(id, record, &table, &mut layers) {
-                Ok(image) => drop(seen.images.insert(id.clone(), Arc::new(image))),
+                Ok(image) => drop(cached.images.insert(id.clone(), Arc::new(image))),
                 Err(error) => tracing::warn!(%id, %error, "image is damaged, skipping it"),
             }
         }
-        seen.table = Arc::new(table);
-        seen.stamp = now;
+        cached.table = Arc::new(table);
+        cached.stamp = now;
         Ok(())
     }
 
@@ -362,7 +362,7 @@ impl Store {
             file.write_all(bytes)?;
             file.as_file().sync_data()?;
             file.persist(path)?;
-            File::open(path.parent().expect("it lies in the store"))?.sync_all()
+            File::open(path.parent().expect("the path is in the store"))?.sync_all()
         };
         write().map_err(Error::io("write", path))
     }
@@ -387,9 +387,9 @@ impl Store {
 /// overlayfs rejects a directory that is given twice. The topmost occurrence of a layer covers every
 /// file, whiteout and opaque directory of its lower occurrences, so those can be left out.
 fn lower_directories(layers: &[Arc<Layer>]) -> Vec<PathBuf> {
-    let mut seen = HashSet::new();
+    let mut cached = HashSet::new();
     let mut paths: Vec<PathBuf> = layers.iter().rev().map(|layer| layer.path()).collect();
-    paths.retain(|path| seen.insert(path.clone()));
+    paths.retain(|path| cached.insert(path.clone()));
     paths.reverse();
     paths
 }

@@ -14,7 +14,7 @@ use super::digest::{Digest, is_hex};
 use super::reference::{Reference, Version, is_digest};
 
 /// The minimum length of an ID prefix. Tools print 12 or 13 digits, and a shorter prefix could be an image name.
-const SHORTEST: usize = 12;
+const MIN_ID_PREFIX: usize = 12;
 
 /// The contents of `images.json`: all images and layers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,7 +113,7 @@ impl Table {
             return Some(id);
         }
         let hex = text.strip_prefix("sha256:").unwrap_or(text);
-        if hex.len() < SHORTEST || !is_hex(&format!("{hex:0<64}")) {
+        if hex.len() < MIN_ID_PREFIX || !is_hex(&format!("{hex:0<64}")) {
             return None;
         }
         let mut found = self.images.keys().filter(|id| id.hex().starts_with(hex));

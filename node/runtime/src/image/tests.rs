@@ -17,7 +17,7 @@ use super::{Images, Settings};
 
 /// A generated image.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Built {
+pub(super) struct TestImage {
     /// By digest: layers, configuration, manifest.
     pub(super) blobs: BTreeMap<Digest, Vec<u8>>,
     pub(super) manifest: Option<Digest>,
@@ -62,7 +62,7 @@ fn pack(plain: &[u8], how: Pack) -> Vec<u8> {
     }
 }
 
-impl Built {
+impl TestImage {
     fn keep(&mut self, bytes: Vec<u8>) -> (Digest, usize) {
         let digest = Digest::of(&bytes);
         let size = bytes.len();
@@ -179,7 +179,7 @@ async fn all_archive_formats_are_imported() {
     let base = layer(&[("etc/name", "base")]);
     let file = |name: &str| -> PathBuf { root.path().join(name) };
 
-    let one = Built::new(
+    let one = TestImage::new(
         "one",
         &[
             (base.clone(), Pack::Gzip),
@@ -208,7 +208,7 @@ async fn all_archive_formats_are_imported() {
     );
     assert_eq!(image.id, one.id());
 
-    let two = Built::new(
+    let two = TestImage::new(
         "two",
         &[(base, Pack::Plain), (layer(&[("b", "2")]), Pack::Gzip)],
     );
@@ -221,7 +221,7 @@ async fn all_archive_formats_are_imported() {
     // Common layers are stored once.
     assert_eq!(directories(root.path()), 3);
 
-    let three = Built::new("three", &[(layer(&[("c", "3")]), Pack::Plain)]);
+    let three = TestImage::new("three", &[(layer(&[("c", "3")]), Pack::Plain)]);
     three.layout(
         &json!({"org.opencontainers.image.ref.name": "latest"}),
         &file("three.tar"),
@@ -256,7 +256,7 @@ async fn a_named_root_file_system_is_imported_as_an_image() {
     assert_eq!(image.config, super::Config::default());
 
     // A name can be given to an archive of one image, but not of several.
-    let built = Built::new("a", &[(layer(&[("a", "1")]), Pack::Plain)]);
+    let built = TestImage::new("a", &[(layer(&[("a", "1")]), Pack::Plain)]);
     built.saved(&["a:1"], &path);
     images.import_as(&path, "b:1").await.unwrap();
     assert!(images.find("a:1").is_none() && images.find("b:1").is_some());
@@ -283,7 +283,7 @@ async fn implied_directories_keep_their_metadata() {
     let base = builder.into_inner().unwrap();
     let upper = layer(&[("tmp/a", "1")]);
     let path = root.path().join("a.tar");
-    let built = Built::new("a", &[(base, Pack::Plain), (upper, Pack::Plain)]);
+    let built = TestImage::new("a", &[(base, Pack::Plain), (upper, Pack::Plain)]);
     built.saved(&["a"], &path);
     for _ in 0..2 {
         images.import(&path).await.unwrap();
@@ -303,7 +303,7 @@ async fn damaged_archives_leave_nothing() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let path = root.path().join("a.tar");
-    let mut built = Built::new("a", &[(layer(&[("a", "1")]), Pack::Plain)]);
+    let mut built = TestImage::new("a", &[(layer(&[("a", "1")]), Pack::Plain)]);
     let digest = built.layers[0].clone();
     built.blobs.insert(digest, layer(&[("a", "2")]));
     built.layout(&json!({}), &path);
@@ -332,7 +332,7 @@ async fn leftovers_of_a_crash_are_cleaned_up() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let path = root.path().join("a.tar");
-    let built = Built::new("a", &[(layer(&[("a", "whole")]), Pack::Plain)]);
+    let built = TestImage::new("a", &[(layer(&[("a", "whole")]), Pack::Plain)]);
     built.saved(&["a"], &path);
     images.import(&path).await.unwrap();
     // Simulates a crash between unpacking and writing the table.
@@ -358,7 +358,7 @@ async fn removed_images_are_kept_while_in_use() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let path = root.path().join("a.tar");
-    let built = Built::new("a", &[(layer(&[("a", "1")]), Pack::Plain)]);
+    let built = TestImage::new("a", &[(layer(&[("a", "1")]), Pack::Plain)]);
     built.saved(&["a:1", "a:2"], &path);
     images.import(&path).await.unwrap();
 

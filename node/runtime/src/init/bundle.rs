@@ -67,19 +67,19 @@ fn prepare(bundle: &Bundle, host: &OwnedFd) -> Result<Identity, Failure> {
 }
 
 fn stage(spec: &Spec, host: OwnedFd) -> Result<Staged, Failure> {
-    let place = |(index, mount): (usize, &Mount)| {
+    let locate = |(index, mount): (usize, &Mount)| {
         let is_bound = matches!(mount.source, Source::Host { .. } | Source::Image { .. });
         is_bound.then(|| format!("{SCRATCH}/{index}"))
     };
-    let places: Vec<_> = spec.mounts.iter().enumerate().map(place).collect();
+    let locations: Vec<_> = spec.mounts.iter().enumerate().map(locate).collect();
     let mut mounts = vec![scratch()];
     mounts.extend(
         spec.mounts
             .iter()
-            .zip(&places)
-            .filter_map(|(mount, place)| {
+            .zip(&locations)
+            .filter_map(|(mount, locate)| {
                 Some(Mount {
-                    target: place.clone()?,
+                    target: locate.clone()?,
                     ..mount.clone()
                 })
             }),
@@ -95,10 +95,10 @@ fn stage(spec: &Spec, host: OwnedFd) -> Result<Staged, Failure> {
     };
     root::populate(&staging, root::enter(&staging, host, None)?, None)?;
     let root = rootfs::open()?;
-    let clone = |place: &Option<String>| {
-        let tree = place
+    let clone = |locate: &Option<String>| {
+        let tree = locate
             .as_ref()
-            .map(|place| rootfs::clone_tree(root.find(place)?));
+            .map(|locate| rootfs::clone_tree(root.find(locate)?));
         tree.transpose()
             .map_err(|error| explain("clone", "a volume", error))
     };
@@ -109,12 +109,12 @@ fn stage(spec: &Spec, host: OwnedFd) -> Result<Staged, Failure> {
     let is_empty = |directory: beneath::Entry| {
         fs::read_dir(directory.path()).is_ok_and(|mut entries| entries.next().is_none())
     };
-    let alone = OpenTreeFlags::OPEN_TREE_CLONE | OpenTreeFlags::OPEN_TREE_CLOEXEC;
+    let non_recursive = OpenTreeFlags::OPEN_TREE_CLONE | OpenTreeFlags::OPEN_TREE_CLOEXEC;
     Ok(Staged {
         user: process::identity(&root, &spec.process)?,
-        root: rustix::mount::open_tree(CWD, "/", alone)
+        root: rustix::mount::open_tree(CWD, "/", non_recursive)
             .map_err(|error| explain("clone", "/", error.into()))?,
-        trees: places.iter().map(clone).collect::<Result<_, _>>()?,
+        trees: locations.iter().map(clone).collect::<Result<_, _>>()?,
         volumes: (0..spec.volumes.len()).filter(is_mounted).collect(),
         is_tmp_empty: root.find("/tmp").map_or(true, is_empty),
     })
@@ -141,11 +141,11 @@ fn assemble(bundle: &Bundle, staged: &Staged, host: &OwnedFd) -> io::Result<()> 
     rustix::thread::move_into_link_name_space(host.as_fd(), Some(LinkNameSpaceType::Mount))?;
     leave_host_mounts()?;
     attach(&staged.root, directory.join(config::ROOT))?;
-    let place = |(index, tree): (usize, &Option<OwnedFd>)| {
+    let locate = |(index, tree): (usize, &Option<OwnedFd>)| {
         let path = directory.join(index.to_string());
         tree.as_ref().map(|tree| attach(tree, path)).transpose()
     };
-    let binds = staged.trees.iter().enumerate().map(place);
+    let binds = staged.trees.iter().enumerate().map(locate);
     let binds = binds.collect::<io::Result<Vec<_>>>()?;
     let mut first = Vec::new();
     let has_tmp = spec.mounts.iter().any(|mount| mount.target == "/tmp")

@@ -49,14 +49,14 @@ pub(super) fn create(root: &Root, target: &Path, tree: &OwnedFd) -> io::Result<E
     let kind = FileType::from_raw_mode(rustix::fs::fstat(tree)?.st_mode);
     let point = root.create(target, kind == FileType::Directory);
     let path = point.as_ref().map_or(target, Entry::path);
-    let refusal = match path.strip_prefix(PROC).map(Path::to_str) {
+    let violation = match path.strip_prefix(PROC).map(Path::to_str) {
         Err(_) => None,
         Ok(Some("")) => (!beneath::procfs::contains(tree)?).then_some(Refusal::NotProc),
         Ok(Some(name)) if REPLACEABLE.contains(&name) => None,
         Ok(_) => Some(Refusal::InsideProc(path.to_owned())),
     };
-    match refusal {
-        Some(refusal) => Err(io::Error::other(refusal)),
+    match violation {
+        Some(violation) => Err(io::Error::other(violation)),
         None => Ok(point?),
     }
 }

@@ -11,9 +11,9 @@ use rustix::mount::{MountAttrFlags, MountFlags, MountPropagationFlags, mount_cha
 
 use super::rootfs::{self, INERT, path_of, restrict};
 use super::{Failure, explain, mount_point, root};
-use crate::spec::{Group, Mount, Propagation, Source, Spec};
+use crate::spec::{CgroupDir, Mount, Propagation, Source, Spec};
 
-/// Makes all of them. `trees` are those that exist detached, by index, and `groups` the cgroups by hierarchy.
+/// Sets up all mounts. `trees` are the detached ones, by index, and `groups` the cgroups by hierarchy.
 pub(super) fn make(
     root: &Root,
     spec: &Spec,
@@ -23,7 +23,7 @@ pub(super) fn make(
     mount_point::plain(root, "/proc", "proc").map_err(|error| explain("mount", "/proc", error))?;
     let mut trees: BTreeMap<usize, OwnedFd> = trees.into_iter().collect();
     for (index, mount) in spec.mounts.iter().enumerate() {
-        let made = match &mount.source {
+        let result = match &mount.source {
             Source::Groups if spec.groups.is_empty() => Ok(()),
             Source::Groups => cgroups(root, groups, mount),
             _ => trees
@@ -31,7 +31,7 @@ pub(super) fn make(
                 .map_or_else(|| new_file_system(mount), Ok)
                 .and_then(|tree| make_one(root, mount, &tree)),
         };
-        made.map_err(|error| explain("mount", &mount.target, error))?;
+        result.map_err(|error| explain("mount", &mount.target, error))?;
     }
     Ok(())
 }
@@ -46,7 +46,7 @@ pub(super) fn groups(spec: &Spec) -> Result<Vec<(String, OwnedFd)>, Failure> {
         return Ok(Vec::new());
     }
     let mut trees = Vec::new();
-    for Group {
+    for CgroupDir {
         directory,
         hierarchy,
     } in &spec.groups

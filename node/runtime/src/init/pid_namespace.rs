@@ -15,7 +15,7 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use super::{Failure, explain};
-use crate::message::Answer;
+use crate::message::InitResponse;
 use crate::wire;
 
 /// Whether this side of the fork executes the program.
@@ -44,7 +44,11 @@ fn fork(socket: &OwnedFd, namespace: OwnedFd) -> io::Result<Side> {
         released.read_exact(&mut [0])?;
         return Ok(Side::Inside);
     };
-    wire::send(socket, &Answer::Forked(child.as_raw_nonzero().get()), &[])?;
+    wire::send(
+        socket,
+        &InitResponse::Forked(child.as_raw_nonzero().get()),
+        &[],
+    )?;
     // While the parent lives, the shim cannot reap the child, and so cannot miss its exit.
     wire::receive::<()>(socket)?.ok_or(io::ErrorKind::UnexpectedEof)?;
     release.write_all(&[0])?;

@@ -14,7 +14,7 @@ use rustix::thread::{CapabilitySet, CapabilitySets};
 
 use super::users::UserNamespace;
 use super::{Failure, borrowed, explain, null, rootfs, terminal, user};
-use crate::message::Answer;
+use crate::message::InitResponse;
 use crate::spec::{Capabilities, IdMap, Identity, Process};
 use crate::wire;
 
@@ -29,7 +29,7 @@ pub(super) fn run(
     users: Option<UserNamespace>,
 ) -> Result<(), Failure> {
     let root = rootfs::open()?;
-    let who = identity(&root, process)?;
+    let user = identity(&root, process)?;
     // A new session, so that signals from the shim's terminal do not reach it.
     let _ = rustix::process::setsid();
     let mut master = Vec::new();
@@ -42,8 +42,8 @@ pub(super) fn run(
     null::reopen(&root, &mut streams).map_err(|error| explain("open", "/dev/null", error))?;
     let owner = users
         .as_ref()
-        .map_or(Ok(who.uid), |users| host_uid(&who, users.map))?;
-    standard(&streams, owner)?;
+        .map_or(Ok(user.uid), |users| host_uid(&user, users.map))?;
+    set_up_stdio(&streams, owner)?;
     drop((streams, root));
     users.map_or(Ok(()), UserNamespace::enter)?;
     // Some directories are accessible only before switching users, others only after.
@@ -52,11 +52,11 @@ pub(super) fn run(
     let entered = rootfs::open()?
         .create(directory, true)
         .and_then(rustix::process::fchdir);
-    become_user(&who, process)?;
+    become_user(&user, process)?;
     if entered.is_err() {
         rustix::process::chdir(directory).map_err(|error| {
-            let why = crate::text::os(&error.into());
-            format!("chdir to cwd ({directory:?}) set in config.json failed: {why}")
+            let cause = crate::text::os(&error.into());
+            format!("chdir to cwd ({directory:?}) set in config.json failed: {cause}")
         })?;
     }
     // The kernel has no absolute path for a directory that is not below the root.
@@ -67,14 +67,14 @@ pub(super) fn run(
     }
     let mut environment = process.environment.clone();
     if !environment.iter().any(|entry| entry.starts_with("HOME=")) {
-        environment.push(format!("HOME={}", who.home));
+        environment.push(format!("HOME={}", user.home));
     }
     let name = process.arguments.first().ok_or("no command specified")?;
     let path = find(name, &environment)?;
     let mut command = Command::new(&path);
     command.arg0(name).args(&process.arguments[1..]).env_clear();
     command.envs(environment.iter().filter_map(|entry| entry.split_once('=')));
-    wire::send(socket, &Answer::Ready(who), &borrowed(&master))
+    wire::send(socket, &InitResponse::Ready(user), &borrowed(&master))
         .map_err(|error| explain("notify", "the shim", error))?;
     drop(master);
     for filter in &process.filters {
@@ -106,20 +106,20 @@ fn user_file(root: &Root, path: &str) -> Result<String, Failure> {
 }
 
 /// The host's ID of the user, if the user namespace maps all of the user's IDs.
-fn host_uid(who: &Identity, map: IdMap) -> Result<u32, Failure> {
+fn host_uid(user: &Identity, map: IdMap) -> Result<u32, Failure> {
     let unmapped = |kind: &str, id: u32, length: u32| {
         format!("{kind} {id} is outside the pod's user namespace, which has {length} IDs")
     };
-    let mut groups = who.groups.iter().chain([&who.gid]);
+    let mut groups = user.groups.iter().chain([&user.gid]);
     if let Some(gid) = groups.find(|gid| map.gids.to_host(**gid).is_none()) {
         return Err(unmapped("group", *gid, map.gids.length));
     }
-    let uid = map.uids.to_host(who.uid);
-    uid.ok_or_else(|| unmapped("user", who.uid, map.uids.length))
+    let uid = map.uids.to_host(user.uid);
+    uid.ok_or_else(|| unmapped("user", user.uid, map.uids.length))
 }
 
 /// Sets up stdio. The user owns the streams, so that `/dev/stdout` can be opened.
-fn standard(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
+fn set_up_stdio(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
     let take = || -> io::Result<()> {
         let [input, output, errors] = match streams {
             [terminal] => {
@@ -145,20 +145,20 @@ fn standard(streams: &[OwnedFd], uid: u32) -> Result<(), Failure> {
     take().map_err(|error| explain("redirect", "the standard streams", error))
 }
 
-/// Takes the IDs of `who`, and keeps only the capabilities that `process` grants.
-pub(crate) fn become_user(who: &Identity, process: &Process) -> Result<(), Failure> {
-    let become_them = || -> rustix::io::Result<()> {
+/// Takes the IDs of `user`, and keeps only the capabilities that `process` grants.
+pub(crate) fn become_user(user: &Identity, process: &Process) -> Result<(), Failure> {
+    let switch_user = || -> rustix::io::Result<()> {
         if process.no_new_privileges {
             rustix::thread::set_no_new_privs(true)?;
         }
         let Capabilities { granted, ambient } = process.capabilities;
-        bound(granted)?;
+        limit_bounding_set(granted)?;
         rustix::thread::set_keep_capabilities(true)?;
-        let groups: Vec<Gid> = who.groups.iter().copied().map(Gid::from_raw).collect();
+        let groups: Vec<Gid> = user.groups.iter().copied().map(Gid::from_raw).collect();
         rustix::thread::set_thread_groups(&groups)?;
-        let gid = Gid::from_raw(who.gid);
+        let gid = Gid::from_raw(user.gid);
         rustix::thread::set_thread_res_gid(gid, gid, gid)?;
-        let uid = Uid::from_raw(who.uid);
+        let uid = Uid::from_raw(user.uid);
         rustix::thread::set_thread_res_uid(uid, uid, uid)?;
         // A change of IDs resets this flag to `fs.suid_dumpable`.
         rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
@@ -179,17 +179,17 @@ pub(crate) fn become_user(who: &Identity, process: &Process) -> Result<(), Failu
         };
         rustix::thread::set_capabilities(None, sets)?;
         rustix::thread::clear_ambient_capability_set()?;
-        for one in singles(ambient.bits()) {
+        for one in each_capability(ambient.bits()) {
             rustix::thread::configure_capability_in_ambient_set(one, true)?;
         }
         Ok(())
     };
-    become_them().map_err(|error| explain("switch to", format!("user {}", who.uid), error.into()))
+    switch_user().map_err(|error| explain("switch to", format!("user {}", user.uid), error.into()))
 }
 
 /// Drops all other capabilities from the bounding set.
-fn bound(granted: u64) -> rustix::io::Result<()> {
-    for one in singles(!granted) {
+fn limit_bounding_set(granted: u64) -> rustix::io::Result<()> {
+    for one in each_capability(!granted) {
         match rustix::thread::capability_is_in_bounding_set(one) {
             Ok(true) => rustix::thread::remove_capability_from_bounding_set(one)?,
             Ok(false) => {}
@@ -200,7 +200,7 @@ fn bound(granted: u64) -> rustix::io::Result<()> {
     Ok(())
 }
 
-fn singles(set: u64) -> impl Iterator<Item = CapabilitySet> {
+fn each_capability(set: u64) -> impl Iterator<Item = CapabilitySet> {
     let bits = (0..u64::BITS).map(|bit| 1 << bit);
     bits.filter(move |bit| set & bit != 0)
         .map(CapabilitySet::from_bits_retain)
@@ -222,8 +222,8 @@ fn find(name: &str, environment: &[String]) -> Result<String, Failure> {
         return match executable(name) {
             Ok(()) => Ok(name.to_owned()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let why = crate::text::os(&error);
-                Err(format!("exec: {name:?}: stat {name}: {why}"))
+                let cause = crate::text::os(&error);
+                Err(format!("exec: {name:?}: stat {name}: {cause}"))
             }
             Err(error) => Err(format!("exec: {name:?}: {}", crate::text::os(&error))),
         };

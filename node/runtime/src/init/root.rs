@@ -38,14 +38,14 @@ pub(super) fn enter(
     users: Option<&UserNamespace>,
 ) -> Result<Sources, Failure> {
     let is_shm = |path: &Path| Some(path) == spec.shm.as_deref();
-    let mut trees = pick(spec, |path, _| is_shm(path))?;
+    let mut trees = clone_sources(spec, |path, _| is_shm(path))?;
     // The shim's namespace is a copy from when the pod started. Where the host's mounts are private,
     // it lacks every later one, so the container's namespace is copied from the host's.
     let shim = File::open("/proc/self/ns/mnt")
         .map_err(|error| explain("open", "the mount namespace", error))?;
     switch(host.as_fd())?;
     // Only a tree that is cloned in the host's namespace propagates back to it.
-    trees.extend(pick(spec, |_, propagation| {
+    trees.extend(clone_sources(spec, |_, propagation| {
         propagation == Propagation::Bidirectional
     })?);
     if spec.shm.is_none() {
@@ -59,7 +59,7 @@ pub(super) fn enter(
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
     mount_change("/", downstream)
         .map_err(|error| explain("set mount propagation of", "/", error.into()))?;
-    trees.extend(pick(spec, |path, propagation| {
+    trees.extend(clone_sources(spec, |path, propagation| {
         propagation != Propagation::Bidirectional && !is_shm(path)
     })?);
     if let Some(users) = users {
@@ -137,7 +137,7 @@ fn switch(namespace: BorrowedFd<'_>) -> Result<(), Failure> {
 }
 
 /// Clones the selected host paths in the current namespace, each with the index of its mount.
-fn pick(
+fn clone_sources(
     spec: &Spec,
     is_selected: impl Fn(&Path, Propagation) -> bool,
 ) -> Result<Vec<(usize, OwnedFd)>, Failure> {

@@ -61,7 +61,7 @@ impl Addresses {
     }
 
     /// Allocates an address from each CIDR, or returns the pod's existing ones.
-    pub(crate) fn give(
+    pub(crate) fn allocate(
         &mut self,
         id: &str,
         ranges: &[Prefix],
@@ -69,7 +69,7 @@ impl Addresses {
     ) -> Result<Allocation, Error> {
         let mut table = self.table.clone();
         let old = table.pods.remove(id).unwrap_or_default();
-        let mut given = Allocation {
+        let mut allocation = Allocation {
             addresses: Vec::new(),
             ports: ports.to_vec(),
         };
@@ -89,20 +89,20 @@ impl Addresses {
             let address = known
                 .or_else(|| next(range, last, taken))
                 .ok_or_else(|| Error::Full(range.to_string()))?;
-            given.addresses.push(address);
+            allocation.addresses.push(address);
         }
-        table.last.clone_from(&given.addresses);
-        table.pods.insert(id.to_owned(), given.clone());
+        table.last.clone_from(&allocation.addresses);
+        table.pods.insert(id.to_owned(), allocation.clone());
         self.replace(table)?;
-        Ok(given)
+        Ok(allocation)
     }
 
     /// Releases a pod's allocation.
-    pub(crate) fn take_back(&mut self, id: &str) -> Result<Option<Allocation>, Error> {
+    pub(crate) fn release(&mut self, id: &str) -> Result<Option<Allocation>, Error> {
         let mut table = self.table.clone();
-        let given = table.pods.remove(id);
+        let allocation = table.pods.remove(id);
         self.replace(table)?;
-        Ok(given)
+        Ok(allocation)
     }
 
     /// All allocations.

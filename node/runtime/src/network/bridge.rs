@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::addresses::Allocation;
-use super::netlink::{Netlink, Pair, set};
+use super::netlink::{Netlink, VethPair, set};
 use super::range::gateway;
 use super::{Error, Pod};
 
@@ -58,7 +58,7 @@ impl Bridge {
     pub(super) async fn attach(
         &self,
         pod: &Pod,
-        given: &Allocation,
+        allocation: &Allocation,
         ranges: &[Prefix],
     ) -> Result<(), Error> {
         let bridge = self.ready(ranges).await?;
@@ -67,19 +67,19 @@ impl Bridge {
         bridge.netlink.delete(&outside).await?;
         let namespace = File::open(&pod.netns).map_err(Error::io("open", &pod.netns))?;
         let inner = Netlink::within(&pod.netns).await?;
-        let first = given.addresses.first().copied().ok_or(Error::NoCidr)?;
-        let pair = Pair {
+        let first = allocation.addresses.first().copied().ok_or(Error::NoCidr)?;
+        let pair = VethPair {
             outside: &outside,
             inside: INTERFACE,
-            hardware: hardware(first),
+            mac_address: mac_address(first),
             namespace: &namespace,
             bridge: bridge.index,
             mtu: bridge.mtu,
         };
-        bridge.netlink.make_pair(&pair).await?;
+        bridge.netlink.create_veth(&pair).await?;
         inner.up("lo").await?;
         let index = inner.up(INTERFACE).await?;
-        for (address, range) in given.addresses.iter().zip(ranges) {
+        for (address, range) in allocation.addresses.iter().zip(ranges) {
             inner.add_address(index, *address, range.length()).await?;
             inner.add_default_route(index, gateway(range)).await?;
         }
@@ -128,7 +128,9 @@ impl Bridge {
         };
         let gateways: Vec<IpAddr> = ranges.iter().map(gateway).collect();
         let first = gateways.first().copied().ok_or(Error::NoCidr)?;
-        let index = netlink.make_bridge(&self.name, hardware(first)).await?;
+        let index = netlink
+            .create_bridge(&self.name, mac_address(first))
+            .await?;
         netlink.keep_addresses(index, &gateways).await?;
         for range in ranges {
             netlink
@@ -136,14 +138,14 @@ impl Bridge {
                 .await?;
         }
         forward(ranges).await?;
-        let made = Ready {
+        let created = Ready {
             mtu: netlink.mtu_of_default_route().await,
             netlink,
             ranges: ranges.to_vec(),
             index,
         };
-        *ready = Some(made.clone());
-        Ok(made)
+        *ready = Some(created.clone());
+        Ok(created)
     }
 }
 
@@ -191,7 +193,7 @@ pub(super) fn interface(id: &str) -> String {
 }
 
 /// A locally administered MAC address, derived from an IP address.
-fn hardware(address: IpAddr) -> [u8; 6] {
+fn mac_address(address: IpAddr) -> [u8; 6] {
     let [a, b, c, d] = match address {
         IpAddr::V4(address) => address.octets(),
         IpAddr::V6(address) => {

@@ -66,32 +66,32 @@ impl Cni {
         }
     }
 
-    /// Connects a pod: one plugin after the other, each of which sees what came of the last. `result` is that of the
-    /// built-in bridge, if they are chained to it.
+    /// Runs `ADD` on each plugin in order, passing on `prevResult`. `result` is that of the built-in bridge, if they
+    /// are chained to it.
     pub(super) async fn add(
         &self,
         list: List,
         pod: &Pod,
         mut result: Option<Value>,
     ) -> Result<Vec<IpAddr>, Error> {
-        let mut kept = Attachment { list, result: None };
+        let mut attachment = Attachment { list, result: None };
         // Persisted first, so that a partial setup can be torn down.
-        self.keep(&pod.id, &kept)?;
+        self.save_attachment(&pod.id, &attachment)?;
         if let Some(result) = &mut result {
-            result["cniVersion"] = kept.list.cni_version.clone().into();
+            result["cniVersion"] = attachment.list.cni_version.clone().into();
         }
-        for plugin in kept.list.programs() {
-            let input = kept
+        for plugin in attachment.list.programs() {
+            let input = attachment
                 .list
                 .plugin_input(plugin, Some(pod), result.as_ref(), None);
             let kind = kind(plugin).unwrap_or_default();
             result = call::call(&self.programs, kind, "ADD", Some(pod), &input).await?;
         }
         let addresses = result.as_ref().map(call::addresses).unwrap_or_default();
-        kept.result = result;
-        self.keep(&pod.id, &kept)?;
+        attachment.result = result;
+        self.save_attachment(&pod.id, &attachment)?;
         if addresses.is_empty() {
-            return Err(Error::NoAddress(kept.list.name));
+            return Err(Error::NoAddress(attachment.list.name));
         }
         Ok(addresses)
     }
@@ -99,14 +99,14 @@ impl Cni {
     /// Runs CNI DEL in reverse plugin order if the pod was attached here, and returns whether it was.
     pub(super) async fn delete(&self, pod: &Pod) -> Result<bool, Error> {
         let path = self.path(&pod.id);
-        let kept: Attachment = match fs::read(&path) {
+        let attachment: Attachment = match fs::read(&path) {
             Ok(bytes) => match serde_json::from_slice(&bytes) {
-                Ok(kept) => kept,
+                Ok(attachment) => attachment,
                 // Truncated by a power loss, which has also destroyed the pod.
-                Err(_) => return self.forget(&pod.id).map(|()| true),
+                Err(_) => return self.remove_attachment(&pod.id).map(|()| true),
             },
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return self.forget(&pod.id).map(|()| false);
+                return self.remove_attachment(&pod.id).map(|()| false);
             }
             Err(error) => return Err(Error::io("read", &path)(error)),
         };
@@ -115,13 +115,18 @@ impl Cni {
             netns,
             ..pod.clone()
         };
-        for plugin in kept.list.programs().iter().rev() {
-            let previous = kept.result.as_ref().filter(|_| kept.list.knows("0.4.0"));
-            let input = kept.list.plugin_input(plugin, Some(pod), previous, None);
+        for plugin in attachment.list.programs().iter().rev() {
+            let previous = attachment
+                .result
+                .as_ref()
+                .filter(|_| attachment.list.supports_version("0.4.0"));
+            let input = attachment
+                .list
+                .plugin_input(plugin, Some(pod), previous, None);
             let kind = kind(plugin).unwrap_or_default();
             call::call(&self.programs, kind, "DEL", Some(pod), &input).await?;
         }
-        self.forget(&pod.id)?;
+        self.remove_attachment(&pod.id)?;
         Ok(true)
     }
 
@@ -130,7 +135,7 @@ impl Cni {
         let Ok(Some(list)) = self.list() else {
             return Ok(());
         };
-        if list.disable_gc || !list.knows(STATUS_SINCE) {
+        if list.disable_gc || !list.supports_version(STATUS_SINCE) {
             return Ok(());
         }
         let valid: Vec<Value> = alive
@@ -163,7 +168,7 @@ impl Cni {
             }
         }
         match &*self.status.lock() {
-            Some((_, outcome)) if list.knows(STATUS_SINCE) => outcome.clone(),
+            Some((_, outcome)) if list.supports_version(STATUS_SINCE) => outcome.clone(),
             _ => Ok(()),
         }
     }
@@ -173,9 +178,9 @@ impl Cni {
         let fresh = |status: &Option<(Instant, _)>| {
             status
                 .as_ref()
-                .is_some_and(|(asked, _)| asked.elapsed() < STATUS_TTL)
+                .is_some_and(|(checked_at, _)| checked_at.elapsed() < STATUS_TTL)
         };
-        if !list.knows(STATUS_SINCE) || fresh(&self.status.lock()) {
+        if !list.supports_version(STATUS_SINCE) || fresh(&self.status.lock()) {
             return;
         }
         let mut outcome = Ok(());
@@ -194,17 +199,17 @@ impl Cni {
         self.pods.join(format!("{id}.json"))
     }
 
-    fn keep(&self, id: &str, kept: &Attachment) -> Result<(), Error> {
+    fn save_attachment(&self, id: &str, attachment: &Attachment) -> Result<(), Error> {
         let path = self.path(id);
         let new = path.with_extension("new");
-        let bytes = serde_json::to_vec(kept).expect("it was read as JSON");
+        let bytes = serde_json::to_vec(attachment).expect("it was read as JSON");
         fs::write(&new, bytes)
             .and_then(|()| fs::rename(&new, &path))
             .map_err(Error::io("write", &path))
     }
 
     /// Removes the record of a sandbox, and the name of its namespace.
-    pub(super) fn forget(&self, id: &str) -> Result<(), Error> {
+    pub(super) fn remove_attachment(&self, id: &str) -> Result<(), Error> {
         let path = &self.path(id);
         netns::remove(id).map_err(Error::io("remove the network namespace of", path))?;
         match fs::remove_file(path) {

@@ -28,10 +28,10 @@ pub(super) struct Netlink {
 }
 
 /// A veth pair with one end in another namespace.
-pub(super) struct Pair<'a> {
+pub(super) struct VethPair<'a> {
     pub(super) outside: &'a str,
     pub(super) inside: &'a str,
-    pub(super) hardware: [u8; 6],
+    pub(super) mac_address: [u8; 6],
     pub(super) namespace: &'a File,
     /// The index of the bridge for the host end.
     pub(super) bridge: u32,
@@ -111,10 +111,14 @@ impl Netlink {
         Ok(ports.flatten().filter_map(name).collect())
     }
 
-    pub(super) async fn make_bridge(&self, name: &str, hardware: [u8; 6]) -> Result<u32, Error> {
+    pub(super) async fn create_bridge(
+        &self,
+        name: &str,
+        mac_address: [u8; 6],
+    ) -> Result<u32, Error> {
         // Without a fixed MAC, a bridge inherits one from its ports, and each change breaks its neighbours' ARP
         // entries.
-        let bridge = LinkBridge::new(name).address(hardware.to_vec()).build();
+        let bridge = LinkBridge::new(name).address(mac_address.to_vec()).build();
         match self.handle.link().add(bridge).execute().await {
             Ok(()) => {}
             Err(error) if errno(&error) == Some(Errno::EXIST) => {}
@@ -124,10 +128,10 @@ impl Netlink {
     }
 
     /// Creates a veth pair. The pod's end stays down: it cannot go up before the host end exists.
-    pub(super) async fn make_pair(&self, pair: &Pair<'_>) -> Result<(), Error> {
+    pub(super) async fn create_veth(&self, pair: &VethPair<'_>) -> Result<(), Error> {
         let mut inside = LinkMessageBuilder::<LinkUnspec>::new()
             .name(pair.inside)
-            .address(pair.hardware.to_vec())
+            .address(pair.mac_address.to_vec())
             .setns_by_fd(pair.namespace.as_raw_fd());
         let mut outside = LinkVeth::new(pair.outside, pair.inside)
             .controller(pair.bridge)
@@ -137,8 +141,8 @@ impl Netlink {
             outside = outside.mtu(mtu);
         }
         let outside = outside.set_info_data(InfoData::Veth(InfoVeth::Peer(inside.build())));
-        let made = self.handle.link().add(outside.build()).execute().await;
-        made.map_err(|error| failed("create", pair.outside, error))?;
+        let created = self.handle.link().add(outside.build()).execute().await;
+        created.map_err(|error| failed("create", pair.outside, error))?;
         let index = self.index(pair.outside).await?;
         let index = index.ok_or_else(|| Error::Gone(pair.outside.to_owned()))?;
         // Hairpin mode: a Service may route a pod to itself.
@@ -289,13 +293,13 @@ fn errno(error: &rtnetlink::Error) -> Option<Errno> {
     }
 }
 
-fn failed(what: &'static str, name: &str, error: rtnetlink::Error) -> Error {
+fn failed(action: &'static str, name: &str, error: rtnetlink::Error) -> Error {
     let source = match errno(&error) {
         Some(errno) => errno.into(),
         None => io::Error::other(error),
     };
     Error::Interface {
-        what,
+        what: action,
         name: name.to_owned(),
         source,
     }

@@ -24,11 +24,11 @@ use super::netlink::set;
 use super::{Port, Protocol};
 
 /// The map of host ports without a host IP.
-const ANYWHERE: &str = "host-ports";
+const ANY_IP_MAP: &str = "host-ports";
 /// The map of host ports with a host IP.
-const SOMEWHERE: &str = "host-ports-at";
+const HOST_IP_MAP: &str = "host-ports-at";
 /// The mark bit for possible hairpin traffic and traffic from loopback. It differs from kube-proxy's.
-const BACK: u32 = 0x2000;
+const MASQUERADE_MARK: u32 = 0x2000;
 /// The priority before conntrack, where replies to loopback clients are still addressed to the bridge.
 const RAW: i32 = -300;
 
@@ -75,16 +75,16 @@ impl Rules {
     pub(super) fn apply(&self) -> Result<(), nftables::Error> {
         nftables::apply(&self.batch())?;
         // `route_localnet` is safe only after the guard rule is applied, and needed only with host ports.
-        let lead = self.ports.values().any(|(address, _)| address.is_ipv4());
+        let has_ipv4_ports = self.ports.values().any(|(address, _)| address.is_ipv4());
         let path = format!("/proc/sys/net/ipv4/conf/{}/route_localnet", self.bridge);
-        if let Err(error) = set(Path::new(&path), if lead { "1" } else { "0" }) {
+        if let Err(error) = set(Path::new(&path), if has_ipv4_ports { "1" } else { "0" }) {
             tracing::warn!(%error, path, "failed to set route_localnet: host ports are unreachable on loopback addresses");
         }
         Ok(())
     }
 
     /// Whether the tables still exist: another program may have flushed the ruleset.
-    pub(super) fn hold(&self) -> Result<bool, nftables::Error> {
+    pub(super) fn are_installed(&self) -> Result<bool, nftables::Error> {
         for pods in &self.pods {
             let family = if pods.is_ipv6() {
                 Family::Ip6
@@ -109,15 +109,21 @@ impl Rules {
                 Some(pods) => {
                     let cluster = self.cluster.iter().find(of_family).unwrap_or(pods);
                     batch.replace_table(&table);
-                    self.outward(&mut batch, &table, pods, cluster);
-                    self.inward(&mut batch, &table, pods);
+                    self.add_masquerade_rules(&mut batch, &table, pods, cluster);
+                    self.add_host_port_rules(&mut batch, &table, pods);
                 }
             }
         }
         batch
     }
 
-    fn outward(&self, batch: &mut Batch, table: &Table, pods: &Prefix, cluster: &Prefix) {
+    fn add_masquerade_rules(
+        &self,
+        batch: &mut Batch,
+        table: &Table,
+        pods: &Prefix,
+        cluster: &Prefix,
+    ) {
         let chain = "postrouting";
         batch.add_chain(
             table,
@@ -128,7 +134,7 @@ impl Rules {
         } else {
             "224.0.0.0/4"
         };
-        let multicast = multicast.parse().expect("it is a network");
+        let multicast = multicast.parse().expect("the CIDR is valid");
         let leaving = Rule::new()
             .from(pods)
             .not_to(cluster)
@@ -136,15 +142,15 @@ impl Rules {
             .masquerade()
             .comment("pods that leave the cluster");
         batch.add_rule(table, chain, &leaving);
-        let back = Rule::new()
-            .has(Field::Mark, BACK)
+        let hairpin = Rule::new()
+            .has(Field::Mark, MASQUERADE_MARK)
             .to(pods)
             .masquerade()
             .comment("host ports that this node or its pods ask for");
-        batch.add_rule(table, chain, &back);
+        batch.add_rule(table, chain, &hairpin);
     }
 
-    fn inward(&self, batch: &mut Batch, table: &Table, pods: &Prefix) {
+    fn add_host_port_rules(&self, batch: &mut Batch, table: &Table, pods: &Prefix) {
         let ipv6 = pods.is_ipv6();
         let (ip, destination) = if ipv6 {
             (Type::Ip6, Field::Ip6Destination)
@@ -152,10 +158,10 @@ impl Rules {
             (Type::Ip4, Field::Ip4Destination)
         };
         let port = [Field::Protocol, Field::DestinationPort];
-        let asked = [destination, port[0], port[1]];
-        let anywhere = Set::map(ANYWHERE, &[Type::Protocol, Type::Port], &[ip, Type::Port]);
-        let somewhere = Set::map(
-            SOMEWHERE,
+        let keys = [destination, port[0], port[1]];
+        let any_ip_map = Set::map(ANY_IP_MAP, &[Type::Protocol, Type::Port], &[ip, Type::Port]);
+        let host_ip_map = Set::map(
+            HOST_IP_MAP,
             &[ip, Type::Protocol, Type::Port],
             &[ip, Type::Port],
         );
@@ -174,28 +180,36 @@ impl Rules {
         if any.is_empty() && some.is_empty() {
             return;
         }
-        batch.add_set(table, &anywhere);
-        batch.add_set(table, &somewhere);
-        batch.add_elements(table, &anywhere, &any);
-        batch.add_elements(table, &somewhere, &some);
-        let loopback: Prefix = "127.0.0.0/8".parse().expect("it is a network");
+        batch.add_set(table, &any_ip_map);
+        batch.add_set(table, &host_ip_map);
+        batch.add_elements(table, &any_ip_map, &any);
+        batch.add_elements(table, &host_ip_map, &some);
+        let loopback: Prefix = "127.0.0.0/8".parse().expect("the CIDR is valid");
         for (chain, hook) in [("prerouting", Hook::Prerouting), ("output", Hook::Output)] {
             batch.add_chain(table, &Chain::nat(chain, hook, priority::DSTNAT));
-            let here = Rule::new().to_this_host();
+            let to_local = Rule::new().to_this_host();
             if hook == Hook::Prerouting {
-                batch.add_rule(table, chain, &here.clone().from(pods).mark(BACK));
+                batch.add_rule(
+                    table,
+                    chain,
+                    &to_local.clone().from(pods).mark(MASQUERADE_MARK),
+                );
             } else if !ipv6 {
-                batch.add_rule(table, chain, &here.clone().from(&loopback).mark(BACK));
+                batch.add_rule(
+                    table,
+                    chain,
+                    &to_local.clone().from(&loopback).mark(MASQUERADE_MARK),
+                );
             }
             // ::1 cannot leave its interface.
-            let here = if ipv6 && hook == Hook::Output {
-                here.is_not(Field::Ip6Destination, Ipv6Addr::LOCALHOST)
+            let to_local = if ipv6 && hook == Hook::Output {
+                to_local.is_not(Field::Ip6Destination, Ipv6Addr::LOCALHOST)
             } else {
-                here
+                to_local
             };
-            let at = here.clone().dnat_by(&asked, SOMEWHERE, ipv6);
+            let at = to_local.clone().dnat_by(&keys, HOST_IP_MAP, ipv6);
             batch.add_rule(table, chain, &at);
-            batch.add_rule(table, chain, &here.dnat_by(&port, ANYWHERE, ipv6));
+            batch.add_rule(table, chain, &to_local.dnat_by(&port, ANY_IP_MAP, ipv6));
         }
         if !ipv6 {
             batch.add_chain(table, &Chain::filter("guard", Hook::Prerouting, RAW));
@@ -210,16 +224,16 @@ impl Rules {
 
 /// Deletes the UDP conntrack entries of these ports. An entry does not expire while its client keeps sending, and
 /// ignores new rules.
-pub(super) fn forget(ports: &[Port]) -> Result<(), nftables::Error> {
+pub(super) fn delete_flows(ports: &[Port]) -> Result<(), nftables::Error> {
     let datagrams = ports.iter().filter(|port| port.protocol == Protocol::Udp);
-    let asked: Vec<u16> = datagrams.map(|port| port.host_port).collect();
-    if asked.is_empty() {
+    let keys: Vec<u16> = datagrams.map(|port| port.host_port).collect();
+    if keys.is_empty() {
         return Ok(());
     }
     for ipv6 in [false, true] {
         let mut flows = conntrack::list(nftables::UDP, ipv6)?;
-        flows.retain(|flow| asked.contains(&flow.destination.port()));
-        conntrack::forget(&flows)?;
+        flows.retain(|flow| keys.contains(&flow.destination.port()));
+        conntrack::delete(&flows)?;
     }
     Ok(())
 }

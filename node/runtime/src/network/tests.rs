@@ -71,17 +71,17 @@ fn on_node<F: Future<Output = ()>>(test: impl FnOnce() -> F + Send + 'static) {
 }
 
 /// Connects from one namespace to another, and returns the source IP that the server sees; `None` if it fails.
-fn caller(from: &Path, target: &str, server: &Path) -> Option<String> {
+fn source_ip(from: &Path, target: &str, server: &Path) -> Option<String> {
     let listener = within(server, || TcpListener::bind("[::]:80").unwrap());
     listener.set_nonblocking(true).unwrap();
     let target: SocketAddr = target.parse().unwrap();
     let call = move || TcpStream::connect_timeout(&target, Duration::from_secs(3));
     let stream = within(from, call).ok();
     // The connection is established, so `accept` does not block.
-    let caller = stream.as_ref().map(|_| listener.accept().unwrap().1);
+    let source_ip = stream.as_ref().map(|_| listener.accept().unwrap().1);
     // Closing would not free the port while a child that another test has forked holds a copy of the descriptor.
     rustix::net::shutdown(&listener, rustix::net::Shutdown::Read).unwrap();
-    caller.map(|caller| caller.ip().to_canonical().to_string())
+    source_ip.map(|source_ip| source_ip.ip().to_canonical().to_string())
 }
 
 fn pod(id: &str, namespace: &Namespace) -> Pod {
@@ -124,7 +124,7 @@ fn pods_reach_each_other_and_the_node() {
         let node = std::fs::read_link(NODE).unwrap();
         assert_ne!(node, std::fs::read_link(one.path()).unwrap());
         let node = Path::new(NODE).to_owned();
-        let call = |from: &Path, target, to: &Path| caller(from, target, to).unwrap();
+        let call = |from: &Path, target, to: &Path| source_ip(from, target, to).unwrap();
         for (target, pod, from_node) in [
             ("10.99.7.3:80", "10.99.7.2", "10.99.7.1"),
             ("[fd99::3]:80", "fd99::2", "fd99::1"),
@@ -158,11 +158,11 @@ fn the_network_state_survives_a_restart() {
         network.collect(&["b".to_owned()]).await.unwrap();
         let third = network.attach(&pod("c", &namespaces[2])).await.unwrap();
         assert_eq!(third[0].to_string(), "10.99.8.4");
-        let caller = caller(&namespaces[2].path(), "10.99.8.3:80", &namespaces[1].path());
-        assert_eq!(caller.unwrap(), "10.99.8.4");
+        let source_ip = source_ip(&namespaces[2].path(), "10.99.8.3:80", &namespaces[1].path());
+        assert_eq!(source_ip.unwrap(), "10.99.8.4");
 
         // Detaching is idempotent, and works without the pod's namespace.
-        let [_, gone, there] = namespaces;
+        let [_, gone, alive] = namespaces;
         drop(gone);
         for _ in 0..2 {
             let vanished = Pod {
@@ -170,7 +170,7 @@ fn the_network_state_survives_a_restart() {
                 ..Pod::default()
             };
             network.detach(&vanished).await.unwrap();
-            network.detach(&pod("c", &there)).await.unwrap();
+            network.detach(&pod("c", &alive)).await.unwrap();
         }
         let interfaces = within(Path::new(NODE), || {
             std::fs::read_to_string("/proc/thread-self/net/dev").unwrap()
@@ -194,8 +194,8 @@ fn host_ports_reach_pods_and_egress_is_masqueraded() {
             ..settings(&state.path().join("world"))
         };
         let outside = Network::open(outside).await.unwrap();
-        let (world, web, other) = (Namespace::new(), Namespace::new(), Namespace::new());
-        outside.attach(&pod("world", &world)).await.unwrap();
+        let (external, web, other) = (Namespace::new(), Namespace::new(), Namespace::new());
+        outside.attach(&pod("world", &external)).await.unwrap();
 
         let network = Network::open(settings(state.path())).await.unwrap();
         network.set_pod_cidr("10.99.9.0/24");
@@ -211,32 +211,35 @@ fn host_ports_reach_pods_and_egress_is_masqueraded() {
         network.attach(&server).await.unwrap();
 
         // Outgoing traffic is masqueraded.
-        let call = |from: &Path, target, to: &Path| caller(from, target, to).unwrap();
+        let call = |from: &Path, target, to: &Path| source_ip(from, target, to).unwrap();
         assert_eq!(
-            call(&web.path(), "192.0.2.2:80", &world.path()),
+            call(&web.path(), "192.0.2.2:80", &external.path()),
             "192.0.2.1"
         );
         // From the external host, the node, another pod, and the pod itself.
         for (from, target) in [
-            (world.path(), "192.0.2.1:8080"),
-            (world.path(), "192.0.2.1:8081"),
+            (external.path(), "192.0.2.1:8080"),
+            (external.path(), "192.0.2.1:8081"),
             (node.to_owned(), "10.99.9.1:8080"),
             (node.to_owned(), "127.0.0.1:8080"),
             (other.path(), "192.0.2.1:8080"),
             (web.path(), "192.0.2.1:8080"),
         ] {
-            let seen = caller(&from, target, &web.path());
+            let seen = source_ip(&from, target, &web.path());
             assert!(seen.is_some(), "{target} from {from:?}");
         }
-        assert_eq!(caller(node, "10.99.9.1:8081", &web.path()), None);
+        assert_eq!(source_ip(node, "10.99.9.1:8081", &web.path()), None);
 
         // After a restart, host ports are kept and can be released.
         let network = Network::open(settings(state.path())).await.unwrap();
         network.set_pod_cidr("10.99.9.0/24");
         network.attach(&pod("other", &other)).await.unwrap();
-        assert!(caller(&world.path(), "192.0.2.1:8080", &web.path()).is_some());
+        assert!(source_ip(&external.path(), "192.0.2.1:8080", &web.path()).is_some());
         network.detach(&server).await.unwrap();
-        assert_eq!(caller(&world.path(), "192.0.2.1:8080", &web.path()), None);
+        assert_eq!(
+            source_ip(&external.path(), "192.0.2.1:8080", &web.path()),
+            None
+        );
     });
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::config::{ROOT, VERSION};
 use crate::plan::{self, mounts::namespaces};
-use crate::spec::Group;
+use crate::spec::CgroupDir;
 
 /// Where the sandbox's first process finds the [pause program](crate::pause_program).
 pub(crate) const PAUSE: &str = "pause";
@@ -45,7 +45,7 @@ pub(crate) fn check_pod(pod: &PodSandboxConfig) -> Result<(), Unsupported> {
 pub(crate) fn check_container(
     config: &ContainerConfig,
     apparmor: Option<&str>,
-    pod: &[Group],
+    pod: &[CgroupDir],
 ) -> Result<(), Unsupported> {
     let security = plan::security(config);
     let is_shared = |mount: &proto::cri::Mount| {
@@ -85,7 +85,7 @@ pub(crate) fn check_container(
 /// A container's limits count only as a part of those of `pod`, the pod's cgroup.
 pub(crate) fn check_limits(
     resources: &proto::cri::LinuxContainerResources,
-    pod: &[Group],
+    pod: &[CgroupDir],
 ) -> Result<(), Unsupported> {
     use crate::cgroup::usage;
     if resources.memory_limit_in_bytes > 0 && usage::read(pod).memory_max.is_none() {

@@ -14,7 +14,7 @@ use crate::spec::{Mount, Propagation, Source};
 /// Each volume of an image costs a mount and a descriptor.
 const IMAGE_VOLUMES_MAX: usize = 256;
 
-/// In the order in which they are to be made.
+/// A container's mounts, in mount order.
 pub(super) fn all(
     pod: &PodSandboxConfig,
     config: &ContainerConfig,
@@ -23,8 +23,8 @@ pub(super) fn all(
     shm: &Path,
 ) -> Vec<Mount> {
     let security = super::security(config);
-    let wanted = asked(config, volumes);
-    let mut mounts = usual(security.privileged);
+    let wanted = requested(config, volumes);
+    let mut mounts = default_mounts(security.privileged);
     let shm = match namespaces(pod).ipc() {
         NamespaceMode::Node => Path::new("/dev/shm"),
         _ => shm,
@@ -91,7 +91,7 @@ fn host(target: &str, source: &Path, read_only: bool) -> Mount {
     }
 }
 
-fn usual(privileged: bool) -> Vec<Mount> {
+fn default_mounts(privileged: bool) -> Vec<Mount> {
     let new = |target: &str, kind: &str, options: &str| Mount {
         target: target.to_owned(),
         source: Source::New {
@@ -120,7 +120,7 @@ fn usual(privileged: bool) -> Vec<Mount> {
 }
 
 /// The requested mounts, parents before children.
-fn asked(config: &ContainerConfig, volumes: &[Arc<Image>]) -> Vec<Mount> {
+fn requested(config: &ContainerConfig, volumes: &[Arc<Image>]) -> Vec<Mount> {
     let mut volumes = volumes.iter();
     let mut mount = |mount: &proto::cri::Mount| Mount {
         target: clean(&mount.container_path),

@@ -8,7 +8,7 @@ use proto::cri::{
 
 use super::{SpecInputs, capabilities, spec};
 use crate::image::{Config, Image};
-use crate::spec::{Group, Source, Spec};
+use crate::spec::{CgroupDir, Source, Spec};
 
 fn plan(config: &ContainerConfig, image: Config) -> Result<Spec, String> {
     let mut found = Image::default();
@@ -23,7 +23,7 @@ fn plan(config: &ContainerConfig, image: Config) -> Result<Spec, String> {
         directory: Path::new("/c"),
         files: Path::new("/p"),
         shm: Path::new("/p/shm"),
-        groups: vec![Group {
+        groups: vec![CgroupDir {
             directory: "/g".into(),
             hierarchy: Some("memory".to_owned()),
         }],
@@ -217,7 +217,7 @@ fn ids_out_of_range_are_refused() {
         plan(&security(context), image).map(|spec| spec.process.user.name)
     };
     for bad in [-1, 1 << 31, (1 << 32) - 1, 1 << 32] {
-        for (refused, kind) in [
+        for (result, kind) in [
             (plan(Some(bad), None, 1, ""), "UID"),
             (plan(None, None, 1, &bad.to_string()), "UID"),
             (plan(Some(7), Some(bad), 1, ""), "GID"),
@@ -225,7 +225,7 @@ fn ids_out_of_range_are_refused() {
             (plan(Some(7), None, 1, &format!("7:{bad}")), "GID"),
         ] {
             let expected = format!("invalid {kind} {bad}: must be between 0 and 2147483647");
-            assert_eq!(refused, Err(expected));
+            assert_eq!(result, Err(expected));
         }
         let overridden = plan(Some(7), Some(8), 1, &format!("{bad}:{bad}"));
         assert_eq!(overridden.unwrap(), "7:8");

@@ -6,7 +6,7 @@ use proto::cri::LinuxContainerSecurityContext;
 use proto::cri::security_profile::ProfileType;
 
 use super::architecture::Architecture;
-use super::{Condition, Error, Profile, Rule, default, read, wanted};
+use super::{Condition, Error, Profile, Rule, default, read, requested_profile};
 use crate::plan::capabilities;
 
 const ALLOW: &str = "SCMP_ACT_ALLOW";
@@ -27,7 +27,7 @@ pub(crate) fn profile(
     security: &LinuxContainerSecurityContext,
     is_gvisor: bool,
 ) -> Result<Option<serde_json::Value>, Error> {
-    let mut profile = match wanted(security) {
+    let mut profile = match requested_profile(security) {
         _ if security.privileged => return Ok(None),
         (ProfileType::Unconfined, _) => return Ok(None),
         (ProfileType::Localhost, path) => read(path)?,

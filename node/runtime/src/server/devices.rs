@@ -12,7 +12,7 @@ use crate::spec::{Device, Spec};
 use crate::{cgroup, plan};
 
 /// The character devices that every container has, with their major and minor numbers.
-const USUAL: [(&str, u32, u32); 6] = [
+const DEFAULT_DEVICES: [(&str, u32, u32); 6] = [
     ("/dev/null", 1, 3),
     ("/dev/zero", 1, 5),
     ("/dev/full", 1, 7),
@@ -38,9 +38,13 @@ pub(super) fn all(config: &ContainerConfig, privileged: bool) -> io::Result<Vec<
     let mut devices = Vec::new();
     if privileged {
         walk(Path::new("/dev"), &mut devices)?;
-        devices.retain(|device| USUAL.iter().all(|(path, ..)| device.path != *path));
+        devices.retain(|device| {
+            DEFAULT_DEVICES
+                .iter()
+                .all(|(path, ..)| device.path != *path)
+        });
     }
-    devices.extend(USUAL.map(|(path, major, minor)| Device {
+    devices.extend(DEFAULT_DEVICES.map(|(path, major, minor)| Device {
         path: path.to_owned(),
         mode: libc::S_IFCHR | 0o666,
         major,

@@ -37,7 +37,7 @@ impl Error {
         }
     }
 
-    pub(super) fn late(text: impl Display) -> Self {
+    pub(super) fn deadline_exceeded(text: impl Display) -> Self {
         Self {
             code: Code::DeadlineExceeded,
             text: text.to_string(),

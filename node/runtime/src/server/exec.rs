@@ -61,7 +61,7 @@ impl Runtime {
             }
             // The shim has closed the connection if the command has exited just now.
             _ = channel.send(&Kill, &[]).await;
-            Err(Error::late(format!(
+            Err(Error::deadline_exceeded(format!(
                 "failed to exec in container: timeout {seconds}s exceeded: context deadline exceeded"
             )))
         };
@@ -111,8 +111,8 @@ fn pipe() -> Result<(Stream, OwnedFd), Error> {
 async fn read(stream: &Stream, all: &mut Vec<u8>) {
     let mut buffer = vec![0; 16 << 10];
     while let Ok(length @ 1..) = stream.read(&mut buffer).await {
-        let room = OUTPUT_MAX - all.len();
-        all.extend_from_slice(&buffer[..length.min(room)]);
+        let remaining = OUTPUT_MAX - all.len();
+        all.extend_from_slice(&buffer[..length.min(remaining)]);
     }
 }
 

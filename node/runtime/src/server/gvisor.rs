@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::{Error, Pod, Runtime, State, container, pod, shim, store};
 use crate::cgroup::usage::{self, Usage};
 use crate::message::Request;
-use crate::spec::Group;
+use crate::spec::CgroupDir;
 
 /// The CPU time of a sandbox, divided among its containers. Each one's counter only grows while others come and go.
 #[derive(Debug, Default)]
@@ -67,7 +67,7 @@ impl Runtime {
         }
     }
 
-    fn sandbox_groups(&self, record: &store::Pod) -> Vec<Group> {
+    fn sandbox_groups(&self, record: &store::Pod) -> Vec<CgroupDir> {
         self.tree.group(&container::group(record, &record.id))
     }
 }

@@ -41,8 +41,8 @@ impl Runtime {
             is_gvisor,
             ..store::Pod::default()
         };
-        if let Err(error) = self.make_pod(&mut record, oci).await {
-            self.unmake_pod(&record).await;
+        if let Err(error) = self.create_pod(&mut record, oci).await {
+            self.roll_back_pod(&record).await;
             return Err(error);
         }
         let pod = Arc::new(Pod {
@@ -61,7 +61,7 @@ impl Runtime {
         Ok(id)
     }
 
-    async fn make_pod(
+    async fn create_pod(
         &self,
         record: &mut store::Pod,
         oci: Option<OciRuntime>,
@@ -112,7 +112,7 @@ impl Runtime {
     }
 
     /// Rolls back a partly created sandbox.
-    pub(super) async fn unmake_pod(&self, record: &store::Pod) {
+    pub(super) async fn roll_back_pod(&self, record: &store::Pod) {
         let state = self.paths.state(&record.id);
         if namespaces(&record.config).network() != NamespaceMode::Node
             && let Err(error) = self.network.detach(&network_of(record)).await

@@ -63,7 +63,7 @@ impl Runtime {
             let id = record.id.clone();
             if !record.ready && self.containers_of(&id).is_empty() && record.shim == 0 {
                 // Its creation was interrupted.
-                self.unmake_pod(&record).await;
+                self.roll_back_pod(&record).await;
                 continue;
             }
             let ready = record.ready && !self.paths.stopping(&id).exists();
@@ -74,7 +74,7 @@ impl Runtime {
             };
             self.pods.lock().insert(id.clone(), pod.into());
             if !ready || self.watch(&id).await.is_err() {
-                self.lost(&id).await;
+                self.handle_shim_exit(&id).await;
             }
         }
         self.leave_bridge().await
@@ -117,21 +117,21 @@ impl Runtime {
             return Err(Error::failed("shim is not responding"));
         }
         // Catch up on the exits from before the subscription.
-        self.settle(pod);
-        self.settle_unrecorded(pod, "").await;
+        self.sync_exits(pod);
+        self.sync_unrecorded_exits(pod, "").await;
         let (runtime, pod) = (self.clone(), pod.to_owned());
         tokio::spawn(async move {
             while let Ok(Some((id, _))) = channel.receive::<String>().await {
-                runtime.settle(&pod);
-                runtime.settle_unrecorded(&pod, &id).await;
+                runtime.sync_exits(&pod);
+                runtime.sync_unrecorded_exits(&pod, &id).await;
             }
-            runtime.lost(&pod).await;
+            runtime.handle_shim_exit(&pod).await;
         });
         Ok(())
     }
 
     /// Records which containers of a pod have exited.
-    fn settle(&self, pod: &str) {
+    fn sync_exits(&self, pod: &str) {
         for container in self.containers_of(pod) {
             if matches!(*container.state.borrow(), State::Ended(..)) {
                 continue;
@@ -146,7 +146,7 @@ impl Runtime {
 
     /// Fetches the state that the shim could not write to disk. `exited` is the container whose exit the
     /// shim has just reported, or empty if reports may have been missed.
-    async fn settle_unrecorded(&self, pod: &str, exited: &str) {
+    async fn sync_unrecorded_exits(&self, pod: &str, exited: &str) {
         let is_open =
             |container: &Container| !matches!(*container.state.borrow(), State::Ended(..));
         let mut open = self.containers_of(pod);
@@ -161,7 +161,7 @@ impl Runtime {
                 let is_running = matches!(*container.state.borrow(), State::Running(_));
                 if id == exited || is_running && legacy::has_exited(&state, &id).await {
                     // It may have exited, and been recorded, since the files were read.
-                    self.settle(pod);
+                    self.sync_exits(pod);
                     if is_open(&container) {
                         let running = files::read(&self.paths.container(&id)).0;
                         self.record_exit(&container, running, unknown_end());
@@ -170,7 +170,7 @@ impl Runtime {
             }
             return;
         }
-        // If the shim is gone, the watch ends and `lost` takes over.
+        // If the shim is gone, the watch ends and `handle_shim_exit` takes over.
         let unrecorded = shim::call::<Vec<Unrecorded>>(&state, &Request::Unrecorded).await;
         for Unrecorded {
             id, running, end, ..
@@ -188,8 +188,8 @@ impl Runtime {
 
     /// Handles the exit of a pod's shim, because the pod was stopped or the shim was killed. Its containers must not
     /// keep running, since nothing reads their output any more.
-    async fn lost(&self, pod: &str) {
-        self.settle(pod);
+    async fn handle_shim_exit(&self, pod: &str) {
+        self.sync_exits(pod);
         let Ok(found) = self.pod(pod) else { return };
         let record = found.record.lock().clone();
         self.remove_sandbox(&record).await;

@@ -18,9 +18,9 @@ use super::{Error, Runtime, shim};
 #[derive(Clone, Debug)]
 pub(crate) struct Service(pub(crate) Arc<Runtime>, pub(crate) CancellationToken);
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
-fn answer<T>(value: T) -> Answer<T> {
+fn respond<T>(value: T) -> RpcResult<T> {
     Ok(Response::new(value))
 }
 
@@ -29,8 +29,8 @@ impl RuntimeService for Service {
     type GetContainerEventsStream =
         Pin<Box<dyn Stream<Item = Result<ContainerEventResponse, Status>> + Send>>;
 
-    async fn version(&self, _request: Request<VersionRequest>) -> Answer<VersionResponse> {
-        answer(VersionResponse {
+    async fn version(&self, _request: Request<VersionRequest>) -> RpcResult<VersionResponse> {
+        respond(VersionResponse {
             version: "0.1.0".to_owned(),
             runtime_name: "pintle".to_owned(),
             runtime_version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -41,37 +41,37 @@ impl RuntimeService for Service {
     async fn run_pod_sandbox(
         &self,
         request: Request<RunPodSandboxRequest>,
-    ) -> Answer<RunPodSandboxResponse> {
+    ) -> RpcResult<RunPodSandboxResponse> {
         let request = request.into_inner();
         let config = request.config.unwrap_or_default();
         let runtime = self.0.clone();
         let handler = request.runtime_handler;
         let id = finish(async move { runtime.run_pod(config, handler).await }).await?;
-        answer(RunPodSandboxResponse { pod_sandbox_id: id })
+        respond(RunPodSandboxResponse { pod_sandbox_id: id })
     }
 
     async fn stop_pod_sandbox(
         &self,
         request: Request<StopPodSandboxRequest>,
-    ) -> Answer<StopPodSandboxResponse> {
+    ) -> RpcResult<StopPodSandboxResponse> {
         let (runtime, id) = (self.0.clone(), request.into_inner().pod_sandbox_id);
         finish(async move { runtime.stop_pod(&id).await }).await?;
-        answer(StopPodSandboxResponse {})
+        respond(StopPodSandboxResponse {})
     }
 
     async fn remove_pod_sandbox(
         &self,
         request: Request<RemovePodSandboxRequest>,
-    ) -> Answer<RemovePodSandboxResponse> {
+    ) -> RpcResult<RemovePodSandboxResponse> {
         let (runtime, id) = (self.0.clone(), request.into_inner().pod_sandbox_id);
         finish(async move { runtime.remove_pod(&id).await }).await?;
-        answer(RemovePodSandboxResponse {})
+        respond(RemovePodSandboxResponse {})
     }
 
     async fn pod_sandbox_status(
         &self,
         request: Request<PodSandboxStatusRequest>,
-    ) -> Answer<PodSandboxStatusResponse> {
+    ) -> RpcResult<PodSandboxStatusResponse> {
         let request = request.into_inner();
         let status = self.0.pod_status(&request.pod_sandbox_id)?;
         let containers = self.0.containers_of(&status.id);
@@ -79,7 +79,7 @@ impl RuntimeService for Service {
             true => self.0.pod_info(&status.id)?,
             false => HashMap::new(),
         };
-        answer(PodSandboxStatusResponse {
+        respond(PodSandboxStatusResponse {
             containers_statuses: containers
                 .iter()
                 .map(|one| self.0.container_status(one))
@@ -93,9 +93,9 @@ impl RuntimeService for Service {
     async fn list_pod_sandbox(
         &self,
         request: Request<ListPodSandboxRequest>,
-    ) -> Answer<ListPodSandboxResponse> {
+    ) -> RpcResult<ListPodSandboxResponse> {
         let filter = request.into_inner().filter.unwrap_or_default();
-        answer(ListPodSandboxResponse {
+        respond(ListPodSandboxResponse {
             items: self.0.list_pods(&filter),
         })
     }
@@ -103,49 +103,49 @@ impl RuntimeService for Service {
     async fn create_container(
         &self,
         request: Request<CreateContainerRequest>,
-    ) -> Answer<CreateContainerResponse> {
+    ) -> RpcResult<CreateContainerResponse> {
         let request = request.into_inner();
         let config = request.config.unwrap_or_default();
         let id = self.0.create_container(&request.pod_sandbox_id, config)?;
-        answer(CreateContainerResponse { container_id: id })
+        respond(CreateContainerResponse { container_id: id })
     }
 
     async fn start_container(
         &self,
         request: Request<StartContainerRequest>,
-    ) -> Answer<StartContainerResponse> {
+    ) -> RpcResult<StartContainerResponse> {
         let (runtime, id) = (self.0.clone(), request.into_inner().container_id);
         finish(async move { runtime.start_container(&id).await }).await?;
-        answer(StartContainerResponse {})
+        respond(StartContainerResponse {})
     }
 
     async fn stop_container(
         &self,
         request: Request<StopContainerRequest>,
-    ) -> Answer<StopContainerResponse> {
+    ) -> RpcResult<StopContainerResponse> {
         let request = request.into_inner();
         let stopped = self
             .0
             .stop_container(&request.container_id, request.timeout);
         stopped.await?;
-        answer(StopContainerResponse {})
+        respond(StopContainerResponse {})
     }
 
     async fn remove_container(
         &self,
         request: Request<RemoveContainerRequest>,
-    ) -> Answer<RemoveContainerResponse> {
+    ) -> RpcResult<RemoveContainerResponse> {
         let (runtime, id) = (self.0.clone(), request.into_inner().container_id);
         finish(async move { runtime.remove_container(&id).await }).await?;
-        answer(RemoveContainerResponse {})
+        respond(RemoveContainerResponse {})
     }
 
     async fn list_containers(
         &self,
         request: Request<ListContainersRequest>,
-    ) -> Answer<ListContainersResponse> {
+    ) -> RpcResult<ListContainersResponse> {
         let filter = request.into_inner().filter.unwrap_or_default();
-        answer(ListContainersResponse {
+        respond(ListContainersResponse {
             containers: self.0.list_containers(&filter),
         })
     }
@@ -153,10 +153,10 @@ impl RuntimeService for Service {
     async fn container_status(
         &self,
         request: Request<ContainerStatusRequest>,
-    ) -> Answer<ContainerStatusResponse> {
+    ) -> RpcResult<ContainerStatusResponse> {
         let request = request.into_inner();
         let container = self.0.container(&request.container_id)?;
-        answer(ContainerStatusResponse {
+        respond(ContainerStatusResponse {
             status: Some(self.0.container_status(&container)),
             info: match request.verbose {
                 true => container.info(),
@@ -168,62 +168,62 @@ impl RuntimeService for Service {
     async fn update_container_resources(
         &self,
         request: Request<UpdateContainerResourcesRequest>,
-    ) -> Answer<UpdateContainerResourcesResponse> {
+    ) -> RpcResult<UpdateContainerResourcesResponse> {
         let request = request.into_inner();
         let wanted = request.linux.unwrap_or_default();
         self.0.update_container(&request.container_id, wanted)?;
-        answer(UpdateContainerResourcesResponse {})
+        respond(UpdateContainerResourcesResponse {})
     }
 
     async fn reopen_container_log(
         &self,
         request: Request<ReopenContainerLogRequest>,
-    ) -> Answer<ReopenContainerLogResponse> {
+    ) -> RpcResult<ReopenContainerLogResponse> {
         let (container, pod) = self.0.running(&request.into_inner().container_id)?;
         let request = crate::message::Request::Reopen { container };
         let state = self.0.paths.state(&pod);
         shim::call::<()>(&state, &request)
             .await
             .map_err(Error::from)?;
-        answer(ReopenContainerLogResponse {})
+        respond(ReopenContainerLogResponse {})
     }
 
-    async fn exec_sync(&self, request: Request<ExecSyncRequest>) -> Answer<ExecSyncResponse> {
-        answer(self.0.exec_sync(request.into_inner()).await?)
+    async fn exec_sync(&self, request: Request<ExecSyncRequest>) -> RpcResult<ExecSyncResponse> {
+        respond(self.0.exec_sync(request.into_inner()).await?)
     }
 
-    async fn exec(&self, request: Request<ExecRequest>) -> Answer<ExecResponse> {
-        let url = self.0.exec_address(request.into_inner())?;
-        answer(ExecResponse { url })
+    async fn exec(&self, request: Request<ExecRequest>) -> RpcResult<ExecResponse> {
+        let url = self.0.exec_url(request.into_inner())?;
+        respond(ExecResponse { url })
     }
 
-    async fn attach(&self, request: Request<AttachRequest>) -> Answer<AttachResponse> {
-        let url = self.0.attach_address(request.into_inner())?;
-        answer(AttachResponse { url })
+    async fn attach(&self, request: Request<AttachRequest>) -> RpcResult<AttachResponse> {
+        let url = self.0.attach_url(request.into_inner())?;
+        respond(AttachResponse { url })
     }
 
     async fn port_forward(
         &self,
         request: Request<PortForwardRequest>,
-    ) -> Answer<PortForwardResponse> {
-        let url = self.0.forward_address(request.into_inner())?;
-        answer(PortForwardResponse { url })
+    ) -> RpcResult<PortForwardResponse> {
+        let url = self.0.port_forward_url(request.into_inner())?;
+        respond(PortForwardResponse { url })
     }
 
     async fn container_stats(
         &self,
         request: Request<ContainerStatsRequest>,
-    ) -> Answer<ContainerStatsResponse> {
+    ) -> RpcResult<ContainerStatsResponse> {
         let container = self.0.container(&request.into_inner().container_id)?;
         let runtime = self.0.clone();
         let stats = measure(move || runtime.container_stats(&container)).await??;
-        answer(ContainerStatsResponse { stats: Some(stats) })
+        respond(ContainerStatsResponse { stats: Some(stats) })
     }
 
     async fn list_container_stats(
         &self,
         request: Request<ListContainerStatsRequest>,
-    ) -> Answer<ListContainerStatsResponse> {
+    ) -> RpcResult<ListContainerStatsResponse> {
         let filter = request.into_inner().filter.unwrap_or_default();
         let containers = self.0.list_containers(&ContainerFilter {
             id: filter.id,
@@ -242,7 +242,7 @@ impl RuntimeService for Service {
             });
             stats.collect()
         };
-        answer(ListContainerStatsResponse {
+        respond(ListContainerStatsResponse {
             stats: measure(stats).await?,
         })
     }
@@ -250,18 +250,18 @@ impl RuntimeService for Service {
     async fn pod_sandbox_stats(
         &self,
         request: Request<PodSandboxStatsRequest>,
-    ) -> Answer<PodSandboxStatsResponse> {
+    ) -> RpcResult<PodSandboxStatsResponse> {
         let pod = self.0.pod(&request.into_inner().pod_sandbox_id)?;
         let record = pod.record.lock().clone();
         let runtime = self.0.clone();
         let stats = measure(move || runtime.pod_stats(record)).await?;
-        answer(PodSandboxStatsResponse { stats: Some(stats) })
+        respond(PodSandboxStatsResponse { stats: Some(stats) })
     }
 
     async fn list_pod_sandbox_stats(
         &self,
         request: Request<ListPodSandboxStatsRequest>,
-    ) -> Answer<ListPodSandboxStatsResponse> {
+    ) -> RpcResult<ListPodSandboxStatsResponse> {
         let filter = request.into_inner().filter.unwrap_or_default();
         let pods = self.0.list_pods(&PodSandboxFilter {
             id: filter.id,
@@ -278,7 +278,7 @@ impl RuntimeService for Service {
             });
             stats.collect()
         };
-        answer(ListPodSandboxStatsResponse {
+        respond(ListPodSandboxStatsResponse {
             stats: measure(stats).await?,
         })
     }
@@ -286,15 +286,15 @@ impl RuntimeService for Service {
     async fn update_runtime_config(
         &self,
         request: Request<UpdateRuntimeConfigRequest>,
-    ) -> Answer<UpdateRuntimeConfigResponse> {
+    ) -> RpcResult<UpdateRuntimeConfigResponse> {
         let config = request.into_inner().runtime_config.unwrap_or_default();
         if let Some(network) = config.network_config.filter(|one| !one.pod_cidr.is_empty()) {
             self.0.network.set_pod_cidr(&network.pod_cidr);
         }
-        answer(UpdateRuntimeConfigResponse {})
+        respond(UpdateRuntimeConfigResponse {})
     }
 
-    async fn status(&self, _request: Request<StatusRequest>) -> Answer<StatusResponse> {
+    async fn status(&self, _request: Request<StatusRequest>) -> RpcResult<StatusResponse> {
         let network = self.0.network.ready();
         let condition = |kind: &str, state: Result<(), String>| RuntimeCondition {
             r#type: kind.to_owned(),
@@ -313,7 +313,7 @@ impl RuntimeService for Service {
                 user_namespaces: user_namespaces && is_built_in,
             }),
         };
-        answer(StatusResponse {
+        respond(StatusResponse {
             status: Some(RuntimeStatus {
                 conditions: vec![
                     condition("RuntimeReady", Ok(())),
@@ -338,20 +338,20 @@ impl RuntimeService for Service {
     async fn get_container_events(
         &self,
         _request: Request<GetEventsRequest>,
-    ) -> Answer<Self::GetContainerEventsStream> {
+    ) -> RpcResult<Self::GetContainerEventsStream> {
         let events = BroadcastStream::new(self.0.events.subscribe());
         let events = events.map(|event| {
             // A subscriber that lags must reconnect and relist.
             event.map_err(|error| Status::data_loss(error.to_string()))
         });
-        answer(events.take_until(self.1.clone().cancelled_owned()).boxed())
+        respond(events.take_until(self.1.clone().cancelled_owned()).boxed())
     }
 
     async fn list_metric_descriptors(
         &self,
         _request: Request<ListMetricDescriptorsRequest>,
-    ) -> Answer<ListMetricDescriptorsResponse> {
-        answer(ListMetricDescriptorsResponse {
+    ) -> RpcResult<ListMetricDescriptorsResponse> {
+        respond(ListMetricDescriptorsResponse {
             descriptors: super::metrics::descriptors(),
         })
     }
@@ -359,9 +359,9 @@ impl RuntimeService for Service {
     async fn list_pod_sandbox_metrics(
         &self,
         _request: Request<ListPodSandboxMetricsRequest>,
-    ) -> Answer<ListPodSandboxMetricsResponse> {
+    ) -> RpcResult<ListPodSandboxMetricsResponse> {
         let runtime = self.0.clone();
-        answer(ListPodSandboxMetricsResponse {
+        respond(ListPodSandboxMetricsResponse {
             pod_metrics: measure(move || runtime.metrics()).await?,
         })
     }
@@ -369,8 +369,8 @@ impl RuntimeService for Service {
     async fn runtime_config(
         &self,
         _request: Request<RuntimeConfigRequest>,
-    ) -> Answer<RuntimeConfigResponse> {
-        answer(RuntimeConfigResponse {
+    ) -> RpcResult<RuntimeConfigResponse> {
+        respond(RuntimeConfigResponse {
             linux: Some(LinuxRuntimeConfiguration {
                 cgroup_driver: CgroupDriver::Cgroupfs.into(),
             }),

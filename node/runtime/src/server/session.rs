@@ -71,12 +71,12 @@ impl Runtime {
         let theirs = std::mem::take(&mut pipes.theirs);
         let channel = shim::send_request(&self.paths.state(&pod), &command, &theirs).await?;
         drop(theirs);
-        let mut beside = match channel.receive::<Started>().await? {
-            Some((Ok(_), beside)) => beside,
+        let mut descriptors = match channel.receive::<Started>().await? {
+            Some((Ok(_), descriptors)) => descriptors,
             Some((Err(text), _)) => return Err(Error::failed(text)),
             None => return Err(Error::failed("shim closed the connection")),
         };
-        let writing = if let Some(master) = beside.pop() {
+        let writing = if let Some(master) = descriptors.pop() {
             let master = Arc::new(Stream::new(master)?);
             let input = tokio::spawn(terminal(stdin, sizes, master.clone()));
             let output = tokio::spawn(async move { output(Some(&master), stdout).await });
@@ -168,22 +168,22 @@ impl Runtime {
         let config = self.container(&container)?.record.lock().config.clone();
         let closes_stdin = config.stdin_once && !config.tty;
         let detaches = stdin.is_some() && config.stdin && !closes_stdin;
-        let typing = async {
+        let input_task = async {
             input(stdin, pipes.input.take()).await;
             match detaches {
                 true => tokio::time::sleep(ATTACH_LINGER).await,
                 false => std::future::pending().await,
             }
         };
-        let showing = async {
+        let output_task = async {
             tokio::join!(
                 output(pipes.output.as_ref(), stdout),
                 output(pipes.errors.as_ref(), stderr)
             )
         };
         tokio::select! {
-            _ = showing => {}
-            () = typing => {}
+            _ = output_task => {}
+            () = input_task => {}
             () = resizing => {}
         }
         Ok(())
@@ -256,8 +256,8 @@ impl Pipes {
 async fn connect(state: &std::path::Path, port: u16) -> Result<tokio::net::TcpStream, Error> {
     let channel = shim::send_request(state, &Request::Connect { port }, &[]).await?;
     match channel.receive::<Done>().await? {
-        Some((Ok(()), mut beside)) => {
-            let stream = beside
+        Some((Ok(()), mut descriptors)) => {
+            let stream = descriptors
                 .pop()
                 .ok_or_else(|| Error::failed("shim returned no socket for the forwarded port"))?;
             let stream = std::net::TcpStream::from(stream);

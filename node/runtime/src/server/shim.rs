@@ -30,8 +30,8 @@ pub(crate) enum Error {
 /// Starts a pod's shim, and returns its PID once the pod's namespaces exist.
 pub(crate) async fn start(launcher: &Launcher, pod: &Pod, pod_cgroup: &str) -> Result<i32, Error> {
     // Other users must not access the pod's state.
-    let mut folder = std::fs::DirBuilder::new();
-    folder.recursive(true).mode(0o700).create(&pod.state)?;
+    let mut dir = std::fs::DirBuilder::new();
+    dir.recursive(true).mode(0o700).create(&pod.state)?;
     let directory = File::open(&pod.state)?;
     let listener = std::os::unix::net::UnixListener::bind(socket(&directory))?;
     let log = File::create(pod.state.join("log"))?;
@@ -60,12 +60,12 @@ pub(crate) async fn start(launcher: &Launcher, pod: &Pod, pod_cgroup: &str) -> R
 pub(crate) async fn send_request(
     state: &Path,
     request: &Request,
-    beside: &[OwnedFd],
+    descriptors: &[OwnedFd],
 ) -> Result<Channel, Error> {
     let directory = File::open(state)?;
     let channel = Channel::new(UnixStream::connect(socket(&directory)).await?);
-    let beside: Vec<_> = beside.iter().map(AsFd::as_fd).collect();
-    channel.send(request, &beside).await?;
+    let descriptors: Vec<_> = descriptors.iter().map(AsFd::as_fd).collect();
+    channel.send(request, &descriptors).await?;
     Ok(channel)
 }
 
@@ -77,15 +77,15 @@ pub(crate) async fn call<T: serde::de::DeserializeOwned>(
     call_with(state, request, &[]).await
 }
 
-/// Like [`call`], with descriptors beside the request.
+/// Like [`call`], with descriptors attached to the request.
 pub(crate) async fn call_with<T: serde::de::DeserializeOwned>(
     state: &Path,
     request: &Request,
-    beside: &[OwnedFd],
+    descriptors: &[OwnedFd],
 ) -> Result<T, Error> {
-    let channel = send_request(state, request, beside).await?;
+    let channel = send_request(state, request, descriptors).await?;
     match channel.receive::<Result<T, String>>().await? {
-        Some((Ok(answer), _)) => Ok(answer),
+        Some((Ok(response), _)) => Ok(response),
         Some((Err(text), _)) => Err(Error::Refused(text)),
         None => Err(Error::Gone(io::ErrorKind::UnexpectedEof.into())),
     }

@@ -34,9 +34,9 @@ impl Runtime {
             all,
         };
         let mut ended = container.state.subscribe();
-        let mut ended = async |patience: Duration| {
+        let mut ended = async |timeout: Duration| {
             let ended = ended.wait_for(|state| !matches!(state, State::Running(_)));
-            tokio::time::timeout(patience, ended).await.is_ok()
+            tokio::time::timeout(timeout, ended).await.is_ok()
         };
         if let Ok(seconds @ 1..) = u64::try_from(seconds) {
             let image = container.image.as_ref();
@@ -51,7 +51,7 @@ impl Runtime {
         let _ = shim::call::<()>(&state, &signal(libc::SIGKILL, true)).await;
         match ended(Duration::from_secs(60)).await {
             true => Ok(()),
-            false => Err(Error::late(format!(
+            false => Err(Error::deadline_exceeded(format!(
                 "an error occurs during waiting for container {:?} to be killed",
                 record.id
             ))),

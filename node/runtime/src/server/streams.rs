@@ -40,11 +40,11 @@ enum StreamRequest {
 #[derive(Debug, Default)]
 pub(super) struct Streams {
     address: OnceLock<SocketAddr>,
-    promises: Mutex<BTreeMap<String, (Instant, StreamRequest)>>,
+    pending: Mutex<BTreeMap<String, (Instant, StreamRequest)>>,
 }
 
 impl Runtime {
-    pub(super) fn exec_address(&self, request: ExecRequest) -> Result<String, Error> {
+    pub(super) fn exec_url(&self, request: ExecRequest) -> Result<String, Error> {
         self.running(&request.container_id)?;
         if request.tty && request.stderr {
             return Err(Error::invalid("tty and stderr cannot both be true"));
@@ -53,21 +53,21 @@ impl Runtime {
             let text = "one of stdin, stdout, or stderr must be set";
             return Err(Error::invalid(text));
         }
-        self.streams.promise("exec", StreamRequest::Exec(request))
+        self.streams.register("exec", StreamRequest::Exec(request))
     }
 
-    pub(super) fn attach_address(&self, request: AttachRequest) -> Result<String, Error> {
+    pub(super) fn attach_url(&self, request: AttachRequest) -> Result<String, Error> {
         self.running(&request.container_id)?;
         self.streams
-            .promise("attach", StreamRequest::Attach(request))
+            .register("attach", StreamRequest::Attach(request))
     }
 
-    pub(super) fn forward_address(&self, request: PortForwardRequest) -> Result<String, Error> {
+    pub(super) fn port_forward_url(&self, request: PortForwardRequest) -> Result<String, Error> {
         if !self.pod(&request.pod_sandbox_id)?.record.lock().ready {
             return Err(Error::failed("sandbox container is not running"));
         }
         self.streams
-            .promise("portforward", StreamRequest::Forward(request))
+            .register("portforward", StreamRequest::Forward(request))
     }
 
     /// Starts the streaming server.
@@ -89,16 +89,16 @@ impl Runtime {
         Ok(())
     }
 
-    fn answer(self: &Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    fn handle(self: &Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let token = request.uri().path().rsplit('/').next().unwrap_or_default();
-        let Some(promise) = self.streams.take(token) else {
+        let Some(stream_request) = self.streams.take(token) else {
             let mut response = Response::new(Full::from("404 page not found\n"));
             *response.status_mut() = StatusCode::NOT_FOUND;
             return response;
         };
         let (mut parts, _) = request.into_parts();
         let runtime = self.clone();
-        let taken = match promise {
+        let upgraded = match stream_request {
             StreamRequest::Exec(wanted) => {
                 let streams = Wanted {
                     stdin: wanted.stdin,
@@ -106,8 +106,8 @@ impl Runtime {
                     stderr: wanted.stderr,
                     tty: wanted.tty,
                 };
-                let taken = streams::server::exec(&mut parts, streams);
-                taken.map(|(response, session)| {
+                let upgraded = streams::server::exec(&mut parts, streams);
+                upgraded.map(|(response, session)| {
                     tokio::spawn(async move { runtime.exec_session(wanted, session.await?).await });
                     response
                 })
@@ -119,8 +119,8 @@ impl Runtime {
                     stderr: wanted.stderr && !wanted.tty,
                     tty: wanted.tty,
                 };
-                let taken = streams::server::exec(&mut parts, streams);
-                taken.map(|(response, session)| {
+                let upgraded = streams::server::exec(&mut parts, streams);
+                upgraded.map(|(response, session)| {
                     tokio::spawn(
                         async move { runtime.attach_session(wanted, session.await?).await },
                     );
@@ -133,8 +133,8 @@ impl Runtime {
                     .iter()
                     .filter_map(|port| u16::try_from(*port).ok());
                 let ports: Vec<u16> = ports.collect();
-                let taken = streams::server::forward(&mut parts, &ports);
-                taken.map(|(response, forwards)| {
+                let upgraded = streams::server::forward(&mut parts, &ports);
+                upgraded.map(|(response, forwards)| {
                     let pod = wanted.pod_sandbox_id;
                     tokio::spawn(
                         async move { runtime.forward_session(&pod, forwards.await?).await },
@@ -143,30 +143,30 @@ impl Runtime {
                 })
             }
         };
-        taken.unwrap_or_else(streams::Refused::response)
+        upgraded.unwrap_or_else(streams::Refused::response)
     }
 }
 
 impl Streams {
-    fn promise(&self, kind: &str, promise: StreamRequest) -> Result<String, Error> {
+    fn register(&self, kind: &str, stream_request: StreamRequest) -> Result<String, Error> {
         let Some(address) = self.address.get() else {
             return Err(Error::failed("streaming server is not running"));
         };
         let token = super::new_id();
-        let mut promises = self.promises.lock();
-        promises.retain(|_, (made, _)| made.elapsed() < URL_TTL);
-        if promises.len() >= PENDING_MAX {
+        let mut pending = self.pending.lock();
+        pending.retain(|_, (created_at, _)| created_at.elapsed() < URL_TTL);
+        if pending.len() >= PENDING_MAX {
             return Err(Error::failed(
                 "maximum number of in-flight requests exceeded",
             ));
         }
-        promises.insert(token.clone(), (Instant::now(), promise));
+        pending.insert(token.clone(), (Instant::now(), stream_request));
         Ok(format!("http://{address}/{kind}/{token}"))
     }
 
     fn take(&self, token: &str) -> Option<StreamRequest> {
-        let (made, promise) = self.promises.lock().remove(token)?;
-        (made.elapsed() < URL_TTL).then_some(promise)
+        let (created_at, stream_request) = self.pending.lock().remove(token)?;
+        (created_at.elapsed() < URL_TTL).then_some(stream_request)
     }
 }
 
@@ -174,7 +174,7 @@ async fn serve(runtime: Arc<Runtime>, connection: tokio::net::TcpStream) {
     // Nagle's algorithm delays interactive input.
     let _ = connection.set_nodelay(true);
     let service = hyper::service::service_fn(move |request| {
-        let response = runtime.answer(request);
+        let response = runtime.handle(request);
         async move { Ok::<_, Infallible>(response) }
     });
     let served = hyper::server::conn::http1::Builder::new()

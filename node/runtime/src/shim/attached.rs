@@ -13,7 +13,7 @@ use crate::stream::Stream;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The limit on buffered early output, in bytes. If a program exceeds it, the whole buffer is discarded.
-const KEPT_MAX: usize = 32 << 10;
+const MAX_BACKLOG_BYTES: usize = 32 << 10;
 
 /// The output streams of one attached client.
 #[derive(Debug)]
@@ -71,8 +71,8 @@ impl AttachedClients {
 
     /// Adds a client, which first receives the buffered output.
     pub(super) async fn join(&self, one: Listener) {
-        while let Some(words) = self.take_backlog() {
-            for (name, bytes) in words {
+        while let Some(chunks) = self.take_backlog() {
+            for (name, bytes) in chunks {
                 one.deliver(&bytes, name).await;
             }
         }
@@ -88,10 +88,10 @@ impl AttachedClients {
 
     fn keep(&self, bytes: &[u8], name: &'static str) {
         let mut backlog = self.backlog.borrow_mut();
-        let Some(words) = &mut *backlog else { return };
-        let kept: usize = words.iter().map(|(_, bytes)| bytes.len()).sum();
-        match kept + bytes.len() <= KEPT_MAX {
-            true => words.push((name, bytes.to_vec())),
+        let Some(chunks) = &mut *backlog else { return };
+        let kept: usize = chunks.iter().map(|(_, bytes)| bytes.len()).sum();
+        match kept + bytes.len() <= MAX_BACKLOG_BYTES {
+            true => chunks.push((name, bytes.to_vec())),
             false => *backlog = None,
         }
     }
@@ -99,12 +99,12 @@ impl AttachedClients {
     /// Takes the buffered output. Buffering stops once the backlog is empty.
     fn take_backlog(&self) -> Option<Chunks> {
         let mut backlog = self.backlog.borrow_mut();
-        let words = std::mem::take(backlog.as_mut()?);
-        if words.is_empty() {
+        let chunks = std::mem::take(backlog.as_mut()?);
+        if chunks.is_empty() {
             *backlog = None;
             return None;
         }
-        Some(words)
+        Some(chunks)
     }
 }
 

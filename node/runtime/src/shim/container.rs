@@ -15,8 +15,10 @@ use super::children::{Child, PidTarget};
 use super::files;
 use super::log::{Lines, Log};
 use super::pod::Shim;
-use crate::message::{Answer, Container, End, PidNamespace, Running, Started, Task, Unrecorded};
-use crate::spec::{Group, Identity, Process};
+use crate::message::{
+    Container, End, InitResponse, PidNamespace, Running, Started, Task, Unrecorded,
+};
+use crate::spec::{CgroupDir, Identity, Process};
 use crate::stream::Stream;
 use crate::wire::Channel;
 
@@ -30,7 +32,7 @@ pub(super) struct RunningContainer {
     /// Its first process, or its gVisor sandbox.
     pub(super) pid: i32,
     pub(super) user: Identity,
-    pub(super) groups: Vec<Group>,
+    pub(super) groups: Vec<CgroupDir>,
     /// The process spec of its init process, which exec processes inherit.
     pub(super) process: Process,
     /// The master of its terminal, if it has one.
@@ -58,7 +60,7 @@ struct ShimEnds {
     outputs: Vec<(OwnedFd, &'static str)>,
 }
 
-/// Starts it, with volumes from the mount namespace `host`. If that fails, nothing of it is left.
+/// Starts a container, with volumes from the mount namespace `host`. Cleans up on failure.
 pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&OwnedFd>) -> Started {
     let failed = |error: io::Error| format!("failed to start the container: {error}");
     let (ours, theirs) = streams(&container).map_err(failed)?;
@@ -126,8 +128,8 @@ pub(super) async fn run(shim: &Rc<Shim>, container: Container, host: Option<&Own
     let shim = shim.clone();
     tokio::task::spawn_local(async move {
         let code = child.ended.await.unwrap_or(255);
-        let alone = container.pid == PidNamespace::Own;
-        state.end = Some(finish(&shim, &live, code, alone, pumps).await);
+        let has_own_pid_namespace = container.pid == PidNamespace::Own;
+        state.end = Some(finish(&shim, &live, code, has_own_pid_namespace, pumps).await);
         record(&shim, &state);
         shim.containers.borrow_mut().remove(&container.id);
         // There may be no subscriber.
@@ -153,10 +155,10 @@ async fn start(
         (_, None) => PidTarget::Host,
     };
     let task = Task::Start(Box::new(container.spec.clone()));
-    let mut beside: Vec<BorrowedFd<'_>> = streams.iter().map(AsFd::as_fd).collect();
-    beside.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
-    beside.push(host);
-    launch(shim, &task, &beside, into).await
+    let mut descriptors: Vec<BorrowedFd<'_>> = streams.iter().map(AsFd::as_fd).collect();
+    descriptors.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
+    descriptors.push(host);
+    launch(shim, &task, &descriptors, into).await
 }
 
 /// Writes a container's state to disk, or keeps it in memory for the server if that fails.
@@ -174,7 +176,7 @@ fn record(shim: &Shim, state: &Unrecorded) {
         end.map_or(Ok(()), |end| files::ended(&state.directory, end))
     };
     if let Err(error) = write() {
-        super::complain(&format!(
+        super::log_error(&format!(
             "failed to record the state of container {}: {error}",
             state.id
         ));
@@ -182,15 +184,15 @@ fn record(shim: &Shim, state: &Unrecorded) {
     }
 }
 
-/// Waits until nothing of it is left, and returns how it ended.
+/// Waits until all of a container's processes have exited, and returns its exit record.
 async fn finish(
     shim: &Shim,
     live: &RunningContainer,
     code: i32,
-    alone: bool,
+    has_own_pid_namespace: bool,
     mut pumps: tokio::task::JoinSet<()>,
 ) -> End {
-    if !alone {
+    if !has_own_pid_namespace {
         // It was not PID 1 of its namespace, so the kernel has not killed the other processes.
         crate::cgroup::kill(&live.groups).await;
     }
@@ -215,33 +217,33 @@ async fn finish(
 pub(super) async fn launch(
     shim: &Shim,
     task: &Task,
-    beside: &[BorrowedFd<'_>],
+    descriptors: &[BorrowedFd<'_>],
     into: PidTarget<'_>,
 ) -> io::Result<Result<Launched, String>> {
     let (channel, theirs) = Channel::pair()?;
     let is_first = matches!(into, PidTarget::New);
     let mut child = shim.children.spawn("init", theirs, is_first)?;
-    channel.send(task, beside).await?;
+    channel.send(task, descriptors).await?;
     match into {
         PidTarget::Existing(namespace) => channel.send(&(), &[namespace]).await?,
         PidTarget::Host | PidTarget::New => channel.send(&(), &[]).await?,
     }
-    let mut answer = channel.receive().await?;
+    let mut response = channel.receive().await?;
     // Only the first message comes from a process that no container can tamper with.
-    if let Some((Answer::Forked(pid), _)) = answer {
+    if let Some((InitResponse::Forked(pid), _)) = response {
         child = shim.children.track(pid);
         channel.send(&(), &[]).await?;
-        answer = channel.receive().await?;
+        response = channel.receive().await?;
     }
-    let launched = match answer {
-        None | Some((Answer::Forked(_), _)) => {
+    let launched = match response {
+        None | Some((InitResponse::Forked(_), _)) => {
             Err("container init process exited unexpectedly".to_owned())
         }
-        Some((Answer::Failed(text), _)) => Err(text),
-        Some((Answer::Ready(user), mut beside)) => match channel.receive().await? {
-            Some((Answer::Failed(text), _)) => Err(text),
+        Some((InitResponse::Failed(text), _)) => Err(text),
+        Some((InitResponse::Ready(user), mut descriptors)) => match channel.receive().await? {
+            Some((InitResponse::Failed(text), _)) => Err(text),
             // `exec` has closed the socket.
-            _ => Ok((user, beside.pop())),
+            _ => Ok((user, descriptors.pop())),
         },
     };
     Ok(match launched {
@@ -312,13 +314,13 @@ impl RunningContainer {
         let mut buffer = vec![0; 16 << 10];
         let mut lines = Lines::new(name);
         while let Ok(length @ 1..) = stream.read(&mut buffer).await {
-            self.note(&lines.add(&buffer[..length], Timestamp::now()));
+            self.write_log(&lines.add(&buffer[..length], Timestamp::now()));
             self.attached.broadcast(&buffer[..length], name).await;
         }
-        self.note(&lines.end(Timestamp::now()));
+        self.write_log(&lines.end(Timestamp::now()));
     }
 
-    fn note(&self, lines: &[u8]) {
+    fn write_log(&self, lines: &[u8]) {
         if let Some(log) = &mut *self.log.borrow_mut() {
             // A full disk must not stop the program.
             let _ = log.write(lines);

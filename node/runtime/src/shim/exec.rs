@@ -96,11 +96,17 @@ async fn enter(
         groups: live.groups.clone(),
         process: Box::new(process),
     };
-    let mut beside: Vec<_> = streams.iter().map(AsFd::as_fd).collect();
-    beside.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
-    beside.push(first.as_fd());
+    let mut descriptors: Vec<_> = streams.iter().map(AsFd::as_fd).collect();
+    descriptors.extend(shim.user_namespace.as_ref().map(AsFd::as_fd));
+    descriptors.push(first.as_fd());
     let namespace = File::open(format!("/proc/{}/ns/pid", live.pid))?;
-    launch(shim, &task, &beside, PidTarget::Existing(namespace.as_fd())).await
+    launch(
+        shim,
+        &task,
+        &descriptors,
+        PidTarget::Existing(namespace.as_fd()),
+    )
+    .await
 }
 
 /// Attaches pipes to a container's stdio: stdin, if requested, then stdout and stderr.

@@ -30,10 +30,10 @@ pub(crate) fn read(directory: &Path) -> (Option<Running>, Option<End>) {
     )
 }
 
-fn write(path: &Path, what: &impl Serialize, durable: bool) -> io::Result<()> {
+fn write(path: &Path, value: &impl Serialize, durable: bool) -> io::Result<()> {
     let new = path.with_extension("new");
     let mut file = File::create(&new)?;
-    file.write_all(&serde_json::to_vec(what)?)?;
+    file.write_all(&serde_json::to_vec(value)?)?;
     if durable {
         file.sync_data()?;
     }

@@ -80,9 +80,9 @@ impl Driver {
         let (id, terminal) = (&container.id, container.spec.process.terminal);
         let started = async {
             let (user, mounts) = self.prepare(shim, container, host).await?;
-            let mut beside = Vec::from(standard(streams)?);
-            beside.extend(mounts);
-            let (child, terminal) = self.launch(shim, id, terminal, beside).await?;
+            let mut descriptors = Vec::from(stdio(streams)?);
+            descriptors.extend(mounts);
+            let (child, terminal) = self.launch(shim, id, terminal, descriptors).await?;
             Ok(Launched {
                 child,
                 user,
@@ -115,7 +115,7 @@ impl Driver {
         call.add(&[&live.id]);
         let _orphans = shim.children.expect_orphan();
         let runtime = {
-            let [input, output, errors] = standard(streams)?;
+            let [input, output, errors] = stdio(streams)?;
             let mut command = self.runtime.command(&call.arguments);
             shim.children
                 .spawn_command(command.stdin(input).stdout(output).stderr(errors))?
@@ -148,11 +148,11 @@ impl Driver {
                 self.execute(shim, call.add(&["--force", id])).await
             };
             if let Err(error) = deleted.await {
-                super::complain(&format!("failed to delete container {id}: {error}"));
+                super::log_error(&format!("failed to delete container {id}: {error}"));
             }
         }
         if let Err(error) = sys::fs::remove_tree(&self.bundle(id)) {
-            super::complain(&format!(
+            super::log_error(&format!(
                 "failed to remove the bundle of container {id}: {error}"
             ));
         }
@@ -213,7 +213,7 @@ impl Driver {
         shim: &Shim,
         id: &str,
         terminal: bool,
-        beside: Vec<OwnedFd>,
+        descriptors: Vec<OwnedFd>,
     ) -> Result<(Child, Option<OwnedFd>), Error> {
         let (mut call, bundle) = (self.call("run")?, self.bundle(id));
         call.detach(terminal)?;
@@ -231,9 +231,12 @@ impl Driver {
         let (channel, theirs) = Channel::pair()?;
         let runtime = shim.children.spawn("oci", theirs, false)?;
         channel
-            .send(&launch, &beside.iter().map(AsFd::as_fd).collect::<Vec<_>>())
+            .send(
+                &launch,
+                &descriptors.iter().map(AsFd::as_fd).collect::<Vec<_>>(),
+            )
             .await?;
-        drop(beside);
+        drop(descriptors);
         if let Some((text, _)) = channel.receive().await? {
             return Err(Error::Preparation(text));
         }
@@ -289,7 +292,7 @@ fn restrict_to_own_rights(process: &mut Process) {
 }
 
 /// The runtime's standard streams, which become those of the process unless that has a terminal.
-fn standard(streams: Vec<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
+fn stdio(streams: Vec<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
     let Ok([input, output, errors]) = <[OwnedFd; 3]>::try_from(streams) else {
         let null = || {
             File::options()

@@ -103,7 +103,7 @@ async fn serve(shim: Rc<Shim>, listener: OwnedFd) -> io::Result<()> {
 
 /// Creates and configures the pod's namespaces. Returns the host's mount namespace and the pod's user namespace.
 fn prepare(pod: &Pod) -> Result<(File, Option<File>), String> {
-    let explain = |what: &str, error: io::Error| format!("failed to {what}: {error}");
+    let explain = |value: &str, error: io::Error| format!("failed to {value}: {error}");
     // A new session, so that pods survive a hangup of the server's terminal.
     let _ = rustix::process::setsid();
     sys::process::reset().map_err(|error| error.to_string())?;
@@ -164,8 +164,8 @@ async fn open(host: File, user_namespace: Option<File>, pod: &Pod) -> io::Result
 async fn start_pause(children: &Children) -> io::Result<Child> {
     let (channel, theirs) = Channel::pair()?;
     let pause = children.spawn("pause", theirs, true)?;
-    let answer = channel.receive::<Done>().await?;
-    let (confined, _) = answer.ok_or(io::ErrorKind::UnexpectedEof)?;
+    let response = channel.receive::<Done>().await?;
+    let (confined, _) = response.ok_or(io::ErrorKind::UnexpectedEof)?;
     confined.map_err(io::Error::other)?;
     // The start of the pause program closes the socket.
     match channel.receive::<Done>().await? {

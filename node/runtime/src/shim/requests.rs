@@ -17,7 +17,7 @@ use crate::wire::Channel;
 pub(super) async fn serve(shim: Rc<Shim>, connection: Channel) {
     let served = async {
         match connection.receive::<Request>().await? {
-            Some((request, beside)) => handle(&shim, &connection, request, beside).await,
+            Some((request, descriptors)) => handle(&shim, &connection, request, descriptors).await,
             None => Ok(()),
         }
     };
@@ -29,7 +29,7 @@ async fn handle(
     shim: &Rc<Shim>,
     connection: &Channel,
     request: Request,
-    beside: Vec<OwnedFd>,
+    descriptors: Vec<OwnedFd>,
 ) -> io::Result<()> {
     let live = |id: &str| shim.containers.borrow().get(id).cloned();
     let gone = || Done::Err(NOT_RUNNING.to_owned());
@@ -50,7 +50,7 @@ async fn handle(
         }
         Request::Run(wanted) => {
             let started = match shim.stopping.get() {
-                false => container::run(shim, *wanted, beside.first()).await,
+                false => container::run(shim, *wanted, descriptors.first()).await,
                 true => Err("the pod is being stopped".to_owned()),
             };
             return connection.send(&started, &[]).await;
@@ -60,10 +60,10 @@ async fn handle(
             command,
             terminal,
         } => {
-            return exec::exec(shim, connection, &container, command, terminal, beside).await;
+            return exec::exec(shim, connection, &container, command, terminal, descriptors).await;
         }
         Request::Attach { container, stdin } => {
-            return exec::attach(live(&container), connection, stdin, beside).await;
+            return exec::attach(live(&container), connection, stdin, descriptors).await;
         }
         Request::Watch => return watch(shim, connection).await,
         Request::Unrecorded => {
@@ -138,8 +138,8 @@ async fn connect(connection: &Channel, port: u16) -> io::Result<()> {
     match stream {
         Ok(stream) => connection.send(&Done::Ok(()), &[stream.as_fd()]).await,
         Err(error) => {
-            let why = crate::text::os(&error);
-            let text = format!("failed to connect to localhost:{port} inside the pod: {why}");
+            let cause = crate::text::os(&error);
+            let text = format!("failed to connect to localhost:{port} inside the pod: {cause}");
             connection.send(&Done::Err(text), &[]).await
         }
     }

@@ -10,7 +10,7 @@ mod full_disk;
 mod host_files;
 mod inheritance;
 mod launcher;
-mod life;
+mod lifecycle;
 mod limits;
 mod metrics;
 mod mount_points;

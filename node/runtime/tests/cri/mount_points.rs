@@ -1,5 +1,4 @@
-//! Where a container may have mounts, and masks that must not be lost. Which mounts are refused, and in which words, is
-//! as runc 1.1.5 has it.
+//! Tests of allowed mount points and of masked paths. The rejected mounts and their messages match runc 1.1.5.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, symlink};

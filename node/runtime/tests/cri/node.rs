@@ -12,7 +12,7 @@ use proto::cri::*;
 use tonic::transport::Channel;
 
 /// A timeout that suffices on a busy machine.
-pub(crate) const LIMIT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Node {
     server: Option<Child>,
@@ -124,7 +124,7 @@ impl Node {
             linux: Some(LinuxPodSandboxConfig {
                 cgroup_parent: format!("/{}/{name}", self.group),
                 security_context: Some(LinuxSandboxSecurityContext {
-                    namespace_options: Some(alone()),
+                    namespace_options: Some(container_pid_namespace()),
                     ..LinuxSandboxSecurityContext::default()
                 }),
                 ..LinuxPodSandboxConfig::default()
@@ -184,11 +184,11 @@ impl Node {
     /// Waits until a container has exited.
     pub(crate) async fn ended(&mut self, id: &str) -> ContainerStatus {
         let mut status = ContainerStatus::default();
-        let has_ended = harness::eventually_async(LIMIT, async || {
+        let has_ended = harness::eventually_async(TIMEOUT, async || {
             status = self.status(id).await;
             status.state() == ContainerState::ContainerExited
         });
-        assert!(has_ended.await, "container {id} does not end");
+        assert!(has_ended.await, "container {id} does not exit");
         status
     }
 
@@ -315,17 +315,17 @@ async fn connect(directory: &Path) -> (RuntimeServiceClient<Channel>, ImageServi
     let address = format!("unix://{}", directory.join("cri.sock").display());
     let endpoint = tonic::transport::Endpoint::from_shared(address).unwrap();
     let mut clients = None;
-    let answers = harness::eventually_async(LIMIT, async || {
+    let responds = harness::eventually_async(TIMEOUT, async || {
         let Ok(channel) = endpoint.connect().await else {
             return false;
         };
         let mut cri = RuntimeServiceClient::new(channel.clone());
-        let answers = cri.version(VersionRequest::default()).await.is_ok();
+        let responds = cri.version(VersionRequest::default()).await.is_ok();
         clients = Some((cri, ImageServiceClient::new(channel)));
-        answers
+        responds
     });
     let log = || std::fs::read_to_string(directory.join("server.log")).unwrap_or_default();
-    assert!(answers.await, "the server does not answer: {}", log());
+    assert!(responds.await, "the server does not respond: {}", log());
     clients.unwrap()
 }
 
@@ -340,7 +340,7 @@ fn number() -> u32 {
 }
 
 /// The kubelet's default: a PID namespace for each container.
-pub(crate) fn alone() -> NamespaceOption {
+pub(crate) fn container_pid_namespace() -> NamespaceOption {
     NamespaceOption {
         pid: NamespaceMode::Container.into(),
         ..NamespaceOption::default()
@@ -362,7 +362,7 @@ pub(crate) fn shell(script: &str) -> ContainerConfig {
         command: strings(&["sh", "-c", script]),
         linux: Some(LinuxContainerConfig {
             security_context: Some(LinuxContainerSecurityContext {
-                namespace_options: Some(alone()),
+                namespace_options: Some(container_pid_namespace()),
                 ..LinuxContainerSecurityContext::default()
             }),
             resources: None,
@@ -376,7 +376,9 @@ pub(crate) fn shell(script: &str) -> ContainerConfig {
 /// A container with a security context.
 pub(crate) fn secured(script: &str, mut context: LinuxContainerSecurityContext) -> ContainerConfig {
     let mut config = shell(script);
-    context.namespace_options.get_or_insert_with(alone);
+    context
+        .namespace_options
+        .get_or_insert_with(container_pid_namespace);
     config.linux = Some(LinuxContainerConfig {
         security_context: Some(context),
         resources: None,

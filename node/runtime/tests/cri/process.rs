@@ -1,4 +1,4 @@
-//! What a container's process is given, and what it can reach of the runtime that starts it.
+//! Tests of a container process's initial state, and of its isolation from the runtime.
 
 use std::fs;
 use std::os::fd::OwnedFd;
@@ -9,7 +9,7 @@ use std::path::Path;
 
 use proto::cri::*;
 
-use crate::node::{LIMIT, Node, secured, shell, strings};
+use crate::node::{Node, TIMEOUT, secured, shell, strings};
 use crate::rootfs::bind;
 
 fn variable(key: &str, value: &str) -> KeyValue {
@@ -51,15 +51,15 @@ async fn chmod_own_binary(node: &mut Node, name: &str) {
 
 #[tokio::test]
 async fn a_container_cannot_change_the_runtimes_binary() {
-    // In the second place, the kernel refuses an overlay of the binary's directory and the pod's.
-    for place in ["bin/runtime", "runtime"] {
+    // In the second location, the kernel refuses an overlay of the binary's directory and the pod's.
+    for location in ["bin/runtime", "runtime"] {
         let prelude = format!(
-            r#"mkdir "$DIR/bin"; install -m 755 "$1" "$DIR/original"; ln "$DIR/original" "$DIR/{place}"
-            shift; set -- "$DIR/{place}" "$@""#
+            r#"mkdir "$DIR/bin"; install -m 755 "$1" "$DIR/original"; ln "$DIR/original" "$DIR/{location}"
+            shift; set -- "$DIR/{location}" "$@""#
         );
         let mut node = Node::start_with(&prelude, |_| {}).await;
         chmod_own_binary(&mut node, "installed").await;
-        fs::remove_file(node.path(place)).unwrap();
+        fs::remove_file(node.path(location)).unwrap();
         chmod_own_binary(&mut node, "removed").await;
         node.end().await;
     }
@@ -73,7 +73,7 @@ fn init_is_not_dumpable() {
     let mut init = init.stdin(OwnedFd::from(theirs)).spawn().unwrap();
     // The files of a process that is not dumpable belong to root.
     let file = format!("/proc/{}/environ", init.id());
-    let is_protected = harness::eventually(LIMIT, || fs::metadata(&file).unwrap().gid() == 0);
+    let is_protected = harness::eventually(TIMEOUT, || fs::metadata(&file).unwrap().gid() == 0);
     drop(socket);
     assert!(init.wait().unwrap().success() && is_protected);
 }

@@ -1,4 +1,4 @@
-//! What the default seccomp profile must leave working: set-uid programs, file capabilities, new and 32-bit calls.
+//! Tests that set-uid programs, file capabilities, and new and 32-bit calls work under the default seccomp profile.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

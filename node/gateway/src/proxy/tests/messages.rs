@@ -1,4 +1,4 @@
-//! What passes between clients and HTTP/1 endpoints, and how often.
+//! Tests of message forwarding and retries between clients and HTTP/1 endpoints.
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;

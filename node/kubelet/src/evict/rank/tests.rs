@@ -6,9 +6,9 @@ use crate::pod::is_critical;
 
 #[test]
 fn pods_rank_by_exceeded_requests_then_priority_then_usage() {
-    let of = |priority: i32, asked: &str| {
+    let of = |priority: i32, requested: &str| {
         pod(json!({ "priority": priority, "containers": [
-            { "name": "a", "resources": { "requests": { "memory": asked } } },
+            { "name": "a", "resources": { "requests": { "memory": requested } } },
         ]}))
     };
     let ranks = [

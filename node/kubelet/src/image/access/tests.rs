@@ -66,8 +66,8 @@ fn the_image_of_an_abandoned_pull_stays_private_without_its_intent() {
     let root = tempfile::tempdir().unwrap();
     let access = Access::new(root.path());
     drop([access.begin("old"), access.begin("recent")]);
-    let note = fs::File::open(access.pulling.join(hash("old"))).unwrap();
-    note.set_modified(std::time::UNIX_EPOCH).unwrap();
+    let intent = fs::File::open(access.pulling.join(hash("old"))).unwrap();
+    intent.set_modified(std::time::UNIX_EPOCH).unwrap();
     assert_eq!(access.abandoned().unwrap(), ["old"]);
     let abandoned = [("old".to_owned(), Some("a".to_owned()))];
     let pruned = access.prune(access.generation(), &["a".to_owned()], &abandoned);
@@ -87,7 +87,7 @@ fn records_apply_on_a_full_disk_and_are_written_later() {
         fs::write(root.join("fill"), vec![1; 1 << 20]).unwrap_err();
 
         let pull = access.begin("app:1");
-        assert!(pull.note_error.is_some());
+        assert!(pull.intent_error.is_some());
         access.grant("a", Some(&held[0])).unwrap();
         access.grant("public", None).unwrap();
         access.grant("new", Some(&held[0])).unwrap_err();

@@ -13,9 +13,9 @@ async fn only_regular_files_beneath_the_directory_are_served() {
     symlink(outside, logs.join("out")).unwrap();
     rustix::fs::mkfifoat(rustix::fs::CWD, logs.join("fifo"), rustix::fs::Mode::RWXU).unwrap();
     for path in ["/", "/file", "/link"] {
-        assert!(answer(logs, path).await.is_ok(), "{path}");
+        assert!(handle(logs, path).await.is_ok(), "{path}");
     }
     for path in ["/out/", "/out/file", "/fifo"] {
-        assert!(answer(logs, path).await.is_err(), "{path}");
+        assert!(handle(logs, path).await.is_err(), "{path}");
     }
 }

@@ -12,9 +12,9 @@ pub(super) struct LineFilter {
     stream: Option<&'static str>,
     timestamps: bool,
     /// The remainder of `limitBytes`.
-    left: u64,
+    remaining: u64,
     /// Whether the next entry starts a line.
-    is_new: bool,
+    at_line_start: bool,
 }
 
 impl LineFilter {
@@ -23,26 +23,26 @@ impl LineFilter {
             since: options.since.at(now),
             stream: options.stream,
             timestamps: options.timestamps,
-            left: options.limit.unwrap_or(u64::MAX),
-            is_new: true,
+            remaining: options.limit.unwrap_or(u64::MAX),
+            at_line_start: true,
         }
     }
 
     /// Whether `limitBytes` is reached.
     pub(super) fn is_full(&self) -> bool {
-        self.left == 0
+        self.remaining == 0
     }
 
     /// Appends a line to the output if it passes the filter.
-    pub(super) fn show(&mut self, line: &Line<'_>, into: &mut BytesMut) {
-        let is_new = std::mem::replace(
-            &mut self.is_new,
+    pub(super) fn append(&mut self, line: &Line<'_>, into: &mut BytesMut) {
+        let at_line_start = std::mem::replace(
+            &mut self.at_line_start,
             line.text.last().is_none_or(|it| *it == b'\n'),
         );
         if line.time < self.since || self.stream.is_some_and(|stream| stream != line.stream) {
             return;
         }
-        if self.timestamps && is_new {
+        if self.timestamps && at_line_start {
             // Fixed width, so that columns align.
             self.put(format!("{:.9} ", line.time).as_bytes(), into);
         }
@@ -50,10 +50,10 @@ impl LineFilter {
     }
 
     fn put(&mut self, bytes: &[u8], into: &mut BytesMut) {
-        let count = usize::try_from(self.left)
+        let count = usize::try_from(self.remaining)
             .unwrap_or(usize::MAX)
             .min(bytes.len());
-        self.left -= count as u64;
+        self.remaining -= count as u64;
         into.put_slice(&bytes[..count]);
     }
 }

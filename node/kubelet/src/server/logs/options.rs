@@ -67,8 +67,8 @@ impl Options {
             Some("all") => None,
             Some(_) => number("tail")?,
         };
-        let at_least = |number: Option<i64>, least: i64| match number {
-            Some(number) if number < least => Err(invalid()),
+        let at_least = |number: Option<i64>, minimum: i64| match number {
+            Some(number) if number < minimum => Err(invalid()),
             number => Ok(number.and_then(|number| u64::try_from(number).ok())),
         };
         let seconds = number("sinceSeconds")?;

@@ -17,7 +17,7 @@ use super::tail;
 use super::watch::Watch;
 
 /// The size at which buffered output is sent.
-const PIECE: usize = 32 * 1024;
+const CHUNK_SIZE: usize = 32 * 1024;
 /// The maximum line length, in bytes. Runtimes split lines at 16 KiB.
 const LINE_MAX: u64 = 1024 * 1024;
 /// A runtime closes a log before it reports the container's exit. Its status is polled with exponential backoff from
@@ -37,21 +37,21 @@ enum Error {
 }
 
 /// Streams a log. Errors are appended to the body, since the response has already started.
-pub(super) async fn show<F: Future<Output = bool> + Send>(
+pub(super) async fn send_output<F: Future<Output = bool> + Send>(
     path: PathBuf,
     options: Options,
     now: Timestamp,
     to: Sender<Bytes>,
     is_running: impl Fn() -> F + Send + Sync,
 ) {
-    let mut reading = Reading {
-        choice: LineFilter::new(&options, now),
+    let mut log_stream = LogStream {
+        filter: LineFilter::new(&options, now),
         lines: options.tail.filter(|_| !options.follow).unwrap_or(u64::MAX),
         to: to.clone(),
     };
-    if let Err(why) = read(&path, &options, &mut reading, is_running).await {
+    if let Err(error) = read(&path, &options, &mut log_stream, is_running).await {
         // The client may have disconnected.
-        let _ = to.send(why.to_string().into()).await;
+        let _ = to.send(error.to_string().into()).await;
     }
 }
 
@@ -65,48 +65,60 @@ async fn open(path: &Path) -> io::Result<File> {
 async fn read<F: Future<Output = bool> + Send>(
     path: &Path,
     options: &Options,
-    reading: &mut Reading,
+    log_stream: &mut LogStream,
     is_running: impl Fn() -> F + Send + Sync,
 ) -> Result<(), Error> {
-    let shown = path.display().to_string();
+    let display_path = path.display().to_string();
     let path = tokio::fs::canonicalize(path)
         .await
-        .map_err(|why| Error::Resolve(shown.clone(), why))?;
-    let unopened = |why: io::Error| Error::Open(shown.clone(), why);
-    let failed = |why: io::Error| Error::Read(shown.clone(), why);
-    let mut file = open(&path).await.map_err(unopened)?;
+        .map_err(|error| Error::Resolve(display_path.clone(), error))?;
+    let open_error = |error: io::Error| Error::Open(display_path.clone(), error);
+    let failed = |error: io::Error| Error::Read(display_path.clone(), error);
+    let mut file = open(&path).await.map_err(open_error)?;
     let start = match options.tail {
         Some(lines) => tail::start(&mut file, lines).await.map_err(failed)?,
         None => 0,
     };
     file.seek(SeekFrom::Start(start)).await.map_err(failed)?;
-    let mut file = BufReader::with_capacity(PIECE, file);
+    let mut file = BufReader::with_capacity(CHUNK_SIZE, file);
     if !options.follow {
-        return reading
-            .rest(&mut file, true)
+        return log_stream
+            .send_remaining(&mut file, true)
             .await
             .map(drop)
             .map_err(failed);
     }
     let watch = Watch::new(&path).map_err(failed)?;
-    let client = reading.to.clone();
+    let client = log_stream.to.clone();
     // Checked after the watch starts, so that an exit cannot be missed.
     let mut is_open = is_running().await;
-    while reading.rest(&mut file, !is_open).await.map_err(failed)? && is_open {
+    while log_stream
+        .send_remaining(&mut file, !is_open)
+        .await
+        .map_err(failed)?
+        && is_open
+    {
         let events = tokio::select! {
             events = watch.next() => events.map_err(failed)?,
             () = client.closed() => return Ok(()),
         };
         if events.is_replaced {
-            reading.rest(&mut file, true).await.map_err(failed)?;
+            log_stream
+                .send_remaining(&mut file, true)
+                .await
+                .map_err(failed)?;
             match open(&path).await {
-                Ok(next) => file = BufReader::with_capacity(PIECE, next),
-                Err(why) if why.kind() == io::ErrorKind::NotFound => {}
-                Err(why) => return Err(unopened(why)),
+                Ok(next) => file = BufReader::with_capacity(CHUNK_SIZE, next),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) => return Err(open_error(error)),
             }
         } else if events.is_closed {
             // Send what was written just before: the next event may take long.
-            if !reading.rest(&mut file, false).await.map_err(failed)? {
+            if !log_stream
+                .send_remaining(&mut file, false)
+                .await
+                .map_err(failed)?
+            {
                 return Ok(());
             }
             tokio::select! {
@@ -120,28 +132,32 @@ async fn read<F: Future<Output = bool> + Send>(
 
 /// Handles the runtime closing a log. Returns whether the container still runs, so that more may follow.
 async fn closed<F: Future<Output = bool>>(watch: &Watch, is_running: impl Fn() -> F) -> bool {
-    let mut pause = POLL_BACKOFF;
+    let mut backoff = POLL_BACKOFF;
     while is_running().await {
         tokio::select! {
             _ = watch.next() => return true,
-            () = tokio::time::sleep(pause) => pause = (pause * 2).min(POLL_BACKOFF_MAX),
+            () = tokio::time::sleep(backoff) => backoff = (backoff * 2).min(POLL_BACKOFF_MAX),
         }
     }
     false
 }
 
 /// The state of a log that is being streamed.
-struct Reading {
-    choice: LineFilter,
+struct LogStream {
+    filter: LineFilter,
     /// The number of lines left to send.
     lines: u64,
     to: Sender<Bytes>,
 }
 
-impl Reading {
+impl LogStream {
     /// Sends the rest of the file; an incomplete last line only if `is_last`. Returns false once no more is needed.
-    async fn rest(&mut self, file: &mut BufReader<File>, is_last: bool) -> io::Result<bool> {
-        let (mut line, mut shown) = (Vec::new(), BytesMut::new());
+    async fn send_remaining(
+        &mut self,
+        file: &mut BufReader<File>,
+        is_last: bool,
+    ) -> io::Result<bool> {
+        let (mut line, mut display_path) = (Vec::new(), BytesMut::new());
         loop {
             line.clear();
             let count = match self.lines {
@@ -153,19 +169,19 @@ impl Reading {
                         .await?
                 }
             };
-            let is_whole = line.ends_with(b"\n") || count as u64 == LINE_MAX;
-            let is_end = count == 0 || !is_whole;
-            if !is_whole && !is_last && count > 0 {
+            let is_complete = line.ends_with(b"\n") || count as u64 == LINE_MAX;
+            let is_end = count == 0 || !is_complete;
+            if !is_complete && !is_last && count > 0 {
                 // Reread the incomplete line when the file has grown.
                 file.seek(SeekFrom::Current(-(count as i64))).await?;
             } else if let Some(line) = Line::read(&line) {
-                self.choice.show(&line, &mut shown);
+                self.filter.append(&line, &mut display_path);
                 self.lines -= 1;
             }
-            let is_done = self.choice.is_full() || self.lines == 0;
-            if (is_end || is_done || shown.len() >= PIECE)
-                && !shown.is_empty()
-                && self.to.send(shown.split().freeze()).await.is_err()
+            let is_done = self.filter.is_full() || self.lines == 0;
+            if (is_end || is_done || display_path.len() >= CHUNK_SIZE)
+                && !display_path.is_empty()
+                && self.to.send(display_path.split().freeze()).await.is_err()
             {
                 return Ok(false);
             }

@@ -23,14 +23,14 @@ where
             .take(right - left)
             .read_to_end(&mut block)
             .await?;
-        for (place, _) in block
+        for (offset, _) in block
             .iter()
             .enumerate()
             .rev()
             .filter(|(_, byte)| **byte == b'\n')
         {
             if found == lines {
-                return Ok(left + place as u64 + 1);
+                return Ok(left + offset as u64 + 1);
             }
             found += 1;
         }

@@ -23,23 +23,25 @@ no line
 ";
 
 /// The output for the log of an exited container.
-async fn shown(path: &Path, query: &str) -> String {
+async fn output(path: &Path, query: &str) -> String {
     let options = Options::read(query).unwrap();
     let now = "2026-01-02T03:04:08Z".parse().unwrap();
     let (sender, mut receiver) = mpsc::channel(1);
     let path = path.to_owned();
-    tokio::spawn(read::show(path, options, now, sender, || async { false }));
+    tokio::spawn(read::send_output(path, options, now, sender, || async {
+        false
+    }));
     let mut text = BytesMut::new();
-    while let Some(piece) = receiver.recv().await {
-        text.extend_from_slice(&piece);
+    while let Some(chunk) = receiver.recv().await {
+        text.extend_from_slice(&chunk);
     }
     String::from_utf8(text.to_vec()).unwrap()
 }
 
 #[tokio::test]
 async fn lines_are_filtered_and_formatted() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("0.log");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("0.log");
     std::fs::write(&path, LOG).unwrap();
     let all = "one\ntwo\nthree\nfour\n";
     for (query, expected) in [
@@ -59,9 +61,9 @@ async fn lines_are_filtered_and_formatted() {
              2026-01-02T03:04:08.000000000Z four\n",
         ),
     ] {
-        assert_eq!(shown(&path, query).await, expected, "{query}");
+        assert_eq!(output(&path, query).await, expected, "{query}");
     }
-    let missing = shown(&folder.path().join("1.log"), "").await;
+    let missing = output(&directory.path().join("1.log"), "").await;
     assert!(
         missing.starts_with("failed to try resolving symlinks in path"),
         "{missing}"
@@ -70,13 +72,13 @@ async fn lines_are_filtered_and_formatted() {
 
 #[tokio::test]
 async fn the_last_lines_of_a_long_log_are_found() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("0.log");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("0.log");
     let line = |count| format!("2026-01-02T03:04:05Z stdout F line {count}\n");
     let text: String = (0..5_000).map(line).collect();
     std::fs::write(&path, text).unwrap();
     for count in [1, 399, 400, 4_999] {
-        let text = shown(&path, &format!("tailLines={count}")).await;
+        let text = output(&path, &format!("tailLines={count}")).await;
         let first = format!("line {}\n", 5_000 - count);
         assert!(
             text.starts_with(&first) && text.lines().count() == count,
@@ -87,15 +89,15 @@ async fn the_last_lines_of_a_long_log_are_found() {
 
 #[tokio::test]
 async fn a_log_is_followed_through_rotation_to_its_end() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("0.log");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("0.log");
     let mut log = std::fs::File::create(&path).unwrap();
     let is_running = Arc::new(AtomicBool::new(true));
     let (sender, mut receiver) = mpsc::channel(1);
     let options = Options::read("follow=true").unwrap();
-    let asked = is_running.clone();
-    let state = move || std::future::ready(asked.load(Ordering::SeqCst));
-    tokio::spawn(read::show(
+    let running_flag = is_running.clone();
+    let state = move || std::future::ready(running_flag.load(Ordering::SeqCst));
+    tokio::spawn(read::send_output(
         path.clone(),
         options,
         Timestamp::now(),
@@ -111,7 +113,7 @@ async fn a_log_is_followed_through_rotation_to_its_end() {
     write!(log, "2026-01-02T03:04:05Z std").unwrap();
     writeln!(log, "out F two").unwrap();
     assert_eq!(receiver.recv().await, Some(Bytes::from("two\n")));
-    std::fs::rename(&path, folder.path().join("0.log.old")).unwrap();
+    std::fs::rename(&path, directory.path().join("0.log.old")).unwrap();
     let mut next = std::fs::File::create(&path).unwrap();
     drop(log);
     write(&mut next, "three");

@@ -56,7 +56,7 @@ impl Watch {
             let mut ready = self.queue.readable().await?;
             let mut buffer = [MaybeUninit::uninit(); 4096];
             let mut reader = inotify::Reader::new(self.queue.get_ref(), &mut buffer);
-            let (mut events, mut is_meant) = (Events::default(), false);
+            let (mut events, mut is_watched_file) = (Events::default(), false);
             loop {
                 match reader.next() {
                     Ok(event) => {
@@ -67,17 +67,17 @@ impl Watch {
                         if !is_lost && name != Some(&self.name[..]) {
                             continue;
                         }
-                        is_meant = true;
+                        is_watched_file = true;
                         events.is_replaced |=
                             is_lost || flags.intersects(ReadFlags::CREATE | ReadFlags::MOVED_TO);
                         events.is_closed |= is_lost || flags.contains(ReadFlags::CLOSE_WRITE);
                     }
                     Err(rustix::io::Errno::AGAIN) => break,
-                    Err(why) => return Err(why.into()),
+                    Err(error) => return Err(error.into()),
                 }
             }
             ready.clear_ready();
-            if is_meant {
+            if is_watched_file {
                 return Ok(events);
             }
         }

@@ -28,7 +28,7 @@ fn unknown_paths_and_unsupported_methods_are_rejected() {
     assert_eq!(code(&Method::GET, "/"), StatusCode::NOT_FOUND);
     assert_eq!(code(&Method::GET, "/exec/n/p"), StatusCode::NOT_FOUND);
     assert_eq!(code(&Method::GET, "/exec/n/p/u/c/x"), StatusCode::NOT_FOUND);
-    let refused = StatusCode::METHOD_NOT_ALLOWED;
-    assert_eq!(code(&Method::POST, "/pods"), refused);
-    assert_eq!(code(&Method::GET, "/run/n/p/c"), refused);
+    let rejection = StatusCode::METHOD_NOT_ALLOWED;
+    assert_eq!(code(&Method::POST, "/pods"), rejection);
+    assert_eq!(code(&Method::GET, "/run/n/p/c"), rejection);
 }

@@ -113,7 +113,7 @@ pub(super) fn cpu(stat: &str, ticks_per_second: u64) -> u64 {
     // user nice system idle iowait irq softirq steal; user time includes guest time.
     let busy = [0, 1, 2, 5, 6, 7]
         .iter()
-        .filter_map(|place| numbers.get(*place));
+        .filter_map(|column| numbers.get(*column));
     busy.sum::<u64>() * (1_000_000_000 / ticks_per_second.max(1))
 }
 
@@ -162,7 +162,7 @@ pub(super) fn network(dev: &str, route: &str) -> Vec<Interface> {
             .split_whitespace()
             .filter_map(|it| it.parse().ok())
             .collect();
-        let number = |place: usize| numbers.get(place).copied().unwrap_or(0);
+        let number = |column: usize| numbers.get(column).copied().unwrap_or(0);
         Some(Interface {
             name: name.trim().to_owned(),
             received: number(0),

@@ -61,7 +61,7 @@ async fn fetch_stats(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
     match runtime.list_pod_sandbox_stats(all).await {
         // containerd 1.6 fails the whole list if the cgroup of one stopped pod is missing.
         Err(status) if status.code() == Code::Unknown => {}
-        told => return told.map(|answer| answer.into_inner().stats),
+        result => return result.map(|response| response.into_inner().stats),
     }
     let filter = PodSandboxFilter {
         state: Some(PodSandboxStateValue {
@@ -79,8 +79,12 @@ async fn fetch_stats(server: &Server) -> Result<Vec<PodSandboxStats>, Status> {
             pod_sandbox_id: sandbox.id,
         };
         // The sandbox may just have stopped.
-        let answer = runtime.pod_sandbox_stats(one).await;
-        stats.extend(answer.ok().and_then(|answer| answer.into_inner().stats));
+        let response = runtime.pod_sandbox_stats(one).await;
+        stats.extend(
+            response
+                .ok()
+                .and_then(|response| response.into_inner().stats),
+        );
     }
     Ok(stats)
 }
@@ -140,8 +144,8 @@ pub(super) async fn list(server: &Server) -> Result<Vec<Pod>, Error> {
 /// The image file system and its usage; `None` if the runtime does not report it.
 pub(super) async fn images(server: &Server) -> Option<(Disk, u64)> {
     let mut client = server.images.clone();
-    let answer = client.image_fs_info(ImageFsInfoRequest::default());
-    let found = answer.await.ok()?.into_inner().image_filesystems;
+    let response = client.image_fs_info(ImageFsInfoRequest::default());
+    let found = response.await.ok()?.into_inner().image_filesystems;
     let found = found.into_iter().next()?;
     let path = found.fs_id?.mountpoint;
     let disk = Disk::of(Path::new(&path)).ok()?;

@@ -7,15 +7,15 @@ use super::pods::{Pod, number};
 use super::seconds;
 
 /// Renders the metrics; without stats, only the scrape error.
-pub(super) fn write(known: Option<(&Node, &[Pod])>) -> String {
+pub(super) fn write(stats: Option<(&Node, &[Pod])>) -> String {
     let mut text = Text::default();
-    if let Some((node, pods)) = known {
-        containers(pods, &mut text);
-        own(node, &mut text);
-        sums(pods, &mut text);
+    if let Some((node, pods)) = stats {
+        write_containers(pods, &mut text);
+        write_node(node, &mut text);
+        write_pods(pods, &mut text);
     }
     let help = "1 if there was an error while getting container metrics, 0 otherwise";
-    let failed = f64::from(known.is_none());
+    let failed = f64::from(stats.is_none());
     for (name, stability) in [
         ("resource_scrape_error", "STABLE"),
         ("scrape_error", "ALPHA"),
@@ -31,7 +31,7 @@ fn milliseconds(nanoseconds: i64) -> Option<i64> {
     Some(nanoseconds / 1_000_000)
 }
 
-fn containers(pods: &[Pod], text: &mut Text) {
+fn write_containers(pods: &[Pod], text: &mut Text) {
     let each = || {
         pods.iter()
             .flat_map(|pod| pod.containers.iter().map(move |it| (pod, it)))
@@ -112,7 +112,7 @@ fn containers(pods: &[Pod], text: &mut Text) {
     }
 }
 
-fn own(node: &Node, text: &mut Text) {
+fn write_node(node: &Node, text: &mut Text) {
     let at = Some(node.time.as_millisecond());
     let help = "[STABLE] CPU time that the node has used, in seconds.";
     let mut cpu = text.family("node_cpu_usage_seconds_total", Kind::Counter, help);
@@ -125,7 +125,7 @@ fn own(node: &Node, text: &mut Text) {
     swap.put(&[], node.memory.swap_used as f64, at);
 }
 
-fn sums(pods: &[Pod], text: &mut Text) {
+fn write_pods(pods: &[Pod], text: &mut Text) {
     let help = "[STABLE] CPU time that the pod has used, in seconds.";
     let mut cpu = text.family("pod_cpu_usage_seconds_total", Kind::Counter, help);
     for pod in pods {

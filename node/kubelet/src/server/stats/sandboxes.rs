@@ -25,7 +25,7 @@ pub(super) struct Sandbox {
 pub(super) struct Cache(Mutex<Sandboxes>);
 
 impl Cache {
-    /// The sandboxes of these pods, but for those that have just ended.
+    /// The sandboxes of these pods, except those that have just stopped.
     pub(super) async fn of(
         &self,
         runtime: &RuntimeServiceClient<Channel>,

@@ -88,10 +88,10 @@ fn metrics_server_finds_its_series() {
 
 #[test]
 fn the_summary_omits_unknown_values() {
-    let made = summary::write("a", &Node::default(), None, &pods(), None, false);
-    assert_eq!(made["node"]["nodeName"], "a");
-    assert!(made["node"]["cpu"].get("usageNanoCores").is_none());
-    let container = &made["pods"][0]["containers"][0];
+    let full = summary::write("a", &Node::default(), None, &pods(), None, false);
+    assert_eq!(full["node"]["nodeName"], "a");
+    assert!(full["node"]["cpu"].get("usageNanoCores").is_none());
+    let container = &full["pods"][0]["containers"][0];
     assert_eq!(container["cpu"]["usageCoreNanoSeconds"], 1_500_000_000);
     assert_eq!(container["memory"]["time"], "2023-11-14T22:13:20Z");
     assert!(container.get("swap").is_none());

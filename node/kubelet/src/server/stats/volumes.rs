@@ -71,9 +71,9 @@ pub(super) fn metrics(usages: &[Usage]) -> String {
         .map(|(claim, disk)| ((&*claim.namespace, &*claim.name), disk))
         .collect();
     let mut text = Text::default();
-    for (suffix, what, value) in GAUGES.iter().filter(|_| !by_claim.is_empty()) {
+    for (suffix, description, value) in GAUGES.iter().filter(|_| !by_claim.is_empty()) {
         let name = format!("kubelet_volume_stats_{suffix}");
-        let help = format!("[ALPHA] {what} of the claim's file system.");
+        let help = format!("[ALPHA] {description} of the claim's file system.");
         let mut family = text.family(&name, Kind::Gauge, &help);
         for (&(namespace, name), disk) in &by_claim {
             let labels = [("namespace", namespace), ("persistentvolumeclaim", name)];

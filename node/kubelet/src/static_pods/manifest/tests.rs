@@ -10,21 +10,27 @@ const MANIFEST: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: etcd}\nspec:
 #[test]
 fn a_manifest_becomes_a_pod_of_the_node() {
     let path = Path::new("/manifests/etcd.yaml");
-    let made = pod(MANIFEST.as_bytes(), path, "n1").unwrap();
-    assert_eq!((made.namespace(), made.name()), ("default", "etcd-n1"));
-    assert_eq!(made.spec().node_name.as_deref(), Some("n1"));
+    let static_pod = pod(MANIFEST.as_bytes(), path, "n1").unwrap();
+    assert_eq!(
+        (static_pod.namespace(), static_pod.name()),
+        ("default", "etcd-n1")
+    );
+    assert_eq!(static_pod.spec().node_name.as_deref(), Some("n1"));
     // The API server's defaults apply.
-    assert_eq!(made.spec().restart_policy.as_deref(), Some("Always"));
-    assert_eq!(made.uid().len(), 32);
-    assert!(is_static(&made) && !is_mirror(&made));
+    assert_eq!(static_pod.spec().restart_policy.as_deref(), Some("Always"));
+    assert_eq!(static_pod.uid().len(), 32);
+    assert!(is_static(&static_pod) && !is_mirror(&static_pod));
     let same = pod(MANIFEST.as_bytes(), path, "n1").unwrap();
-    assert_eq!(same.uid(), made.uid());
+    assert_eq!(same.uid(), static_pod.uid());
     let other = pod(format!("{MANIFEST} ").as_bytes(), path, "n1").unwrap();
-    assert_ne!(other.uid(), made.uid());
+    assert_ne!(other.uid(), static_pod.uid());
 
-    let copy = mirror(&made);
-    assert!(is_mirror(&copy) && copy.metadata.uid.is_none());
-    assert_eq!(copy.metadata.annotations.unwrap()[MIRROR], made.uid());
+    let mirror_pod = mirror(&static_pod);
+    assert!(is_mirror(&mirror_pod) && mirror_pod.metadata.uid.is_none());
+    assert_eq!(
+        mirror_pod.metadata.annotations.unwrap()[MIRROR],
+        static_pod.uid()
+    );
 }
 
 #[test]

@@ -1,6 +1,6 @@
 use proto::cri::LinuxContainerResources;
 
-use super::{one, two, weight};
+use super::{v1_files, v2_files, weight};
 
 fn resources() -> LinuxContainerResources {
     LinuxContainerResources {
@@ -20,7 +20,7 @@ fn texts(files: Vec<(String, String)>) -> Vec<String> {
 #[test]
 fn both_versions_get_the_same_limits() {
     assert_eq!(
-        texts(one("cpu", &resources())),
+        texts(v1_files("cpu", &resources())),
         [
             "cpu.shares=1024",
             "cpu.cfs_period_us=100000",
@@ -28,11 +28,11 @@ fn both_versions_get_the_same_limits() {
         ]
     );
     assert_eq!(
-        texts(one("memory", &resources())),
+        texts(v1_files("memory", &resources())),
         ["memory.limit_in_bytes=67108864"]
     );
     assert_eq!(
-        texts(two(&resources())),
+        texts(v2_files(&resources())),
         [
             "memory.max=67108864",
             "cpu.weight=39",
@@ -43,8 +43,8 @@ fn both_versions_get_the_same_limits() {
 
 #[test]
 fn unset_limits_are_not_written() {
-    assert!(two(&LinuxContainerResources::default()).is_empty());
-    assert!(one("cpu", &LinuxContainerResources::default()).is_empty());
+    assert!(v2_files(&LinuxContainerResources::default()).is_empty());
+    assert!(v1_files("cpu", &LinuxContainerResources::default()).is_empty());
 }
 
 #[test]

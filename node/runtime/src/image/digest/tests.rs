@@ -8,7 +8,7 @@ const EMPTY: &str = "sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495
 fn only_full_sha256_digests_are_accepted() {
     assert_eq!(Digest::of(b"").as_str(), EMPTY);
     assert_eq!(Digest::parse(EMPTY), Some(Digest::of(b"")));
-    for wrong in [
+    for invalid in [
         "",
         "sha256:",
         &EMPTY[..70],
@@ -16,7 +16,7 @@ fn only_full_sha256_digests_are_accepted() {
         &EMPTY.replace("e3b0", "../x"),
         &EMPTY.replace("sha256", "sha512"),
     ] {
-        assert_eq!(Digest::parse(wrong), None, "{wrong}");
+        assert_eq!(Digest::parse(invalid), None, "{invalid}");
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) struct DiskBudget {
     bytes: u64,
     inodes: u64,
     /// The usage at the last free space check.
-    asked: (u64, u64),
+    last_checked: (u64, u64),
 }
 
 impl DiskBudget {
@@ -30,14 +30,14 @@ impl DiskBudget {
             disk: File::open(root)?,
             bytes: BLOCK,
             inodes: 1,
-            asked: (0, 0),
+            last_checked: (0, 0),
         };
-        enough(&fstatvfs(&budget.disk)?)?;
+        check_free_space(&fstatvfs(&budget.disk)?)?;
         Ok(budget)
     }
 
     /// Bytes and inodes so far.
-    pub(super) fn taken(&self) -> (u64, u64) {
+    pub(super) fn used(&self) -> (u64, u64) {
         (self.bytes, self.inodes)
     }
 
@@ -50,9 +50,10 @@ impl DiskBudget {
     /// Accounts for file data.
     pub(super) fn bytes(&mut self, bytes: u64) -> io::Result<()> {
         self.bytes += bytes;
-        if self.bytes - self.asked.0 >= BYTES || self.inodes - self.asked.1 >= INODES {
-            self.asked = (self.bytes, self.inodes);
-            enough(&fstatvfs(&self.disk)?)?;
+        if self.bytes - self.last_checked.0 >= BYTES || self.inodes - self.last_checked.1 >= INODES
+        {
+            self.last_checked = (self.bytes, self.inodes);
+            check_free_space(&fstatvfs(&self.disk)?)?;
         }
         Ok(())
     }
@@ -62,14 +63,14 @@ impl DiskBudget {
 /// such as one that replaces the same file forever.
 pub(super) struct Capped<R> {
     inner: R,
-    left: u64,
+    remaining: u64,
 }
 
 impl<R> Capped<R> {
     pub(super) fn new(inner: R, disk: &File) -> io::Result<Self> {
         let disk = fstatvfs(disk)?;
-        let left = disk.f_blocks.saturating_mul(disk.f_frsize);
-        Ok(Self { inner, left })
+        let remaining = disk.f_blocks.saturating_mul(disk.f_frsize);
+        Ok(Self { inner, remaining })
     }
 
     pub(super) fn into_inner(self) -> R {
@@ -80,16 +81,16 @@ impl<R> Capped<R> {
 impl<R: Read> Read for Capped<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let n = self.inner.read(buffer)?;
-        self.left = self.left.checked_sub(n as u64).ok_or_else(|| {
-            let why = "no space left on device: the layer is larger than the disk";
-            io::Error::new(io::ErrorKind::StorageFull, why)
+        self.remaining = self.remaining.checked_sub(n as u64).ok_or_else(|| {
+            let error = "no space left on device: the layer is larger than the disk";
+            io::Error::new(io::ErrorKind::StorageFull, error)
         })?;
         Ok(n)
     }
 }
 
 /// Fails unless 5% of the disk, or at least 1 GiB, is free.
-fn enough(disk: &StatVfs) -> io::Result<()> {
+fn check_free_space(disk: &StatVfs) -> io::Result<()> {
     let reserve = (disk.f_blocks / 20).min((1 << 30) / disk.f_frsize.max(1));
     // File systems without a fixed inode count report 0.
     if disk.f_bavail <= reserve || disk.f_files > 0 && disk.f_favail <= disk.f_files / 100 {

@@ -7,13 +7,13 @@ const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 const BUFFER: usize = 64 << 10;
 
 /// The input, with the bytes that were read to detect the format put back.
-type Whole<R> = BufReader<Chain<Cursor<Vec<u8>>, R>>;
+type Rewound<R> = BufReader<Chain<Cursor<Vec<u8>>, R>>;
 
 /// A reader that decompresses its input if it is compressed.
 pub(crate) enum Plain<R: Read> {
-    As(Whole<R>),
-    Gzip(Box<flate2::bufread::MultiGzDecoder<Whole<R>>>),
-    Zstd(Box<zstd::Decoder<'static, Whole<R>>>),
+    As(Rewound<R>),
+    Gzip(Box<flate2::bufread::MultiGzDecoder<Rewound<R>>>),
+    Zstd(Box<zstd::Decoder<'static, Rewound<R>>>),
 }
 
 impl<R: Read> Plain<R> {

@@ -8,7 +8,7 @@ use std::io::{self, Read};
 use super::tar::{decimal, invalid, natural};
 
 /// The maximum number of data extents of a file.
-const PIECES: usize = 1 << 16;
+const MAX_EXTENTS: usize = 1 << 16;
 
 /// The layout of a sparse file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,17 +16,18 @@ pub(crate) struct Map {
     /// The size of the file with its holes.
     pub(crate) size: u64,
     /// The offsets and lengths of the data extents, in ascending order.
-    pub(crate) pieces: Vec<(u64, u64)>,
+    pub(crate) extents: Vec<(u64, u64)>,
 }
 
 impl Map {
     fn push(&mut self, offset: u64, length: u64) -> io::Result<()> {
-        let from = self.pieces.last().map_or(0, |(at, length)| at + length);
+        let from = self.extents.last().map_or(0, |(at, length)| at + length);
         let to = offset.checked_add(length);
-        if offset < from || to.is_none_or(|to| to > self.size) || self.pieces.len() == PIECES {
+        if offset < from || to.is_none_or(|to| to > self.size) || self.extents.len() == MAX_EXTENTS
+        {
             return Err(invalid("invalid sparse file map"));
         }
-        self.pieces.push((offset, length));
+        self.extents.push((offset, length));
         Ok(())
     }
 }
@@ -38,10 +39,10 @@ pub(super) fn old(
 ) -> io::Result<Map> {
     let mut map = Map {
         size: natural(&header[483..495])?,
-        pieces: Vec::new(),
+        extents: Vec::new(),
     };
-    let mut take = |pieces: &[u8]| {
-        for piece in pieces.chunks_exact(24) {
+    let mut take = |extents: &[u8]| {
+        for piece in extents.chunks_exact(24) {
             if piece[0] == 0 {
                 break;
             }
@@ -50,11 +51,11 @@ pub(super) fn old(
         io::Result::Ok(())
     };
     take(&header[386..482])?;
-    let mut goes_on = header[482] != 0;
-    while goes_on {
+    let mut is_extended = header[482] != 0;
+    while is_extended {
         let block = more()?;
         take(&block[..504])?;
-        goes_on = block[504] != 0;
+        is_extended = block[504] != 0;
     }
     Ok(map)
 }
@@ -98,7 +99,7 @@ impl Records {
         }
         let mut map = Map {
             size,
-            pieces: Vec::new(),
+            extents: Vec::new(),
         };
         for piece in self.numbers.chunks(2) {
             let [offset, length] = piece else {
@@ -129,7 +130,7 @@ fn numbers(data: &mut impl Read) -> io::Result<Vec<u64>> {
             let number = decimal(&line)?;
             line.clear();
             match expected {
-                None if number > PIECES as u64 => {
+                None if number > MAX_EXTENTS as u64 => {
                     return Err(invalid("sparse file map has too many entries"));
                 }
                 None => expected = Some(2 * number as usize),

@@ -8,7 +8,7 @@
 //!             of "LENGTH KEY=VALUE\n", where VALUE may hold any byte)
 //! ```
 //!
-//! Archives are untrusted: whatever size a header claims, at most [`EXTENSION`] bytes of it are buffered.
+//! Archives are untrusted: whatever size a header claims, at most [`MAX_EXTENSION_BYTES`] bytes of it are buffered.
 //! (The `tar` crate buffers all of it, and treats a newline in an extended attribute as the end of its record.)
 
 #[cfg(test)]
@@ -20,7 +20,7 @@ use super::sparse;
 
 const BLOCK: usize = 512;
 /// The maximum size of an extension header, as in Go's reader.
-const EXTENSION: u64 = 1 << 20;
+const MAX_EXTENSION_BYTES: u64 = 1 << 20;
 const XATTR: &[u8] = b"SCHILY.xattr.";
 
 /// The type of an entry.
@@ -66,7 +66,7 @@ pub(crate) struct Reader<R> {
     inner: R,
     position: u64,
     /// The current entry's unread bytes.
-    left: u64,
+    remaining: u64,
     padding: u64,
 }
 
@@ -83,7 +83,7 @@ impl<R: Read> Reader<R> {
         Self {
             inner,
             position: 0,
-            left: 0,
+            remaining: 0,
             padding: 0,
         }
     }
@@ -173,14 +173,14 @@ impl<R: Read> Reader<R> {
         if header[156] == b'S' {
             entry.sparse = Some(sparse::old(header, || {
                 let mut more = [0; BLOCK];
-                self.block(&mut more)?.then_some(more).ok_or_else(torn)
+                self.block(&mut more)?.then_some(more).ok_or_else(truncated)
             })?);
         }
         self.data(size)?;
         if entry.kind == Kind::File && entry.sparse.is_none() {
             entry.sparse = holes.map(self)?;
         }
-        entry.size = self.left;
+        entry.size = self.remaining;
         entry.offset = self.position;
         Ok(entry)
     }
@@ -191,13 +191,13 @@ impl<R: Read> Reader<R> {
         if size > i64::MAX as u64 {
             return Err(invalid("tar entry size is out of range"));
         }
-        self.left = size;
+        self.remaining = size;
         self.padding = size.next_multiple_of(BLOCK as u64) - size;
         Ok(())
     }
 
     fn extension(&mut self, size: u64) -> io::Result<Vec<u8>> {
-        if size > EXTENSION {
+        if size > MAX_EXTENSION_BYTES {
             return Err(invalid("tar extension header is too large"));
         }
         self.data(size)?;
@@ -208,12 +208,12 @@ impl<R: Read> Reader<R> {
 
     /// Skips the rest of the current entry.
     fn skip(&mut self) -> io::Result<()> {
-        let left = self.left + self.padding;
-        (self.left, self.padding) = (0, 0);
-        if io::copy(&mut self.inner.by_ref().take(left), &mut io::sink())? < left {
-            return Err(torn());
+        let remaining = self.remaining + self.padding;
+        (self.remaining, self.padding) = (0, 0);
+        if io::copy(&mut self.inner.by_ref().take(remaining), &mut io::sink())? < remaining {
+            return Err(truncated());
         }
-        self.position += left;
+        self.position += remaining;
         Ok(())
     }
 
@@ -223,7 +223,7 @@ impl<R: Read> Reader<R> {
         while filled < BLOCK {
             match self.inner.read(&mut block[filled..]) {
                 Ok(0) if filled == 0 => return Ok(false),
-                Ok(0) => return Err(torn()),
+                Ok(0) => return Err(truncated()),
                 Ok(n) => filled += n,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
@@ -236,17 +236,17 @@ impl<R: Read> Reader<R> {
 
 impl<R: Read> Read for Reader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let most = buffer
+        let max_length = buffer
             .len()
-            .min(usize::try_from(self.left).unwrap_or(usize::MAX));
-        if most == 0 {
+            .min(usize::try_from(self.remaining).unwrap_or(usize::MAX));
+        if max_length == 0 {
             return Ok(0);
         }
-        let n = self.inner.read(&mut buffer[..most])?;
+        let n = self.inner.read(&mut buffer[..max_length])?;
         if n == 0 {
-            return Err(torn());
+            return Err(truncated());
         }
-        self.left -= n as u64;
+        self.remaining -= n as u64;
         self.position += n as u64;
         Ok(n)
     }
@@ -256,7 +256,7 @@ pub(super) fn invalid(text: &'static str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, text)
 }
 
-fn torn() -> io::Error {
+fn truncated() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "tar archive is truncated")
 }
 
@@ -290,26 +290,26 @@ fn check(header: &[u8; BLOCK]) -> io::Result<()> {
 }
 
 fn number(field: &[u8]) -> io::Result<i64> {
-    let wrong = || invalid("invalid number in tar header");
+    let malformed = || invalid("invalid number in tar header");
     if field[0] & 0x80 != 0 {
         // Two's complement of any length; negative ones are read inverted.
         let invert = if field[0] & 0x40 == 0 { 0 } else { 0xff };
         let mut value = i64::from((field[0] ^ invert) & 0x7f);
         for byte in &field[1..] {
             if value >> 55 != 0 {
-                return Err(wrong());
+                return Err(malformed());
             }
             value = value << 8 | i64::from(byte ^ invert);
         }
         return Ok(if invert == 0 { value } else { !value });
     }
     let text = std::str::from_utf8(until_zero(field))
-        .map_err(|_| wrong())?
+        .map_err(|_| malformed())?
         .trim_matches(' ');
     if text.is_empty() {
         return Ok(0);
     }
-    i64::from_str_radix(text, 8).map_err(|_| wrong())
+    i64::from_str_radix(text, 8).map_err(|_| malformed())
 }
 
 pub(super) fn natural(field: &[u8]) -> io::Result<u64> {
@@ -325,14 +325,16 @@ pub(super) fn decimal(value: &[u8]) -> io::Result<u64> {
 
 /// Parses fractional seconds. Before the epoch the fraction is negative too.
 fn time(value: &[u8]) -> io::Result<(i64, u32)> {
-    let wrong = || invalid("invalid timestamp in tar extension header");
-    let text = std::str::from_utf8(value).map_err(|_| wrong())?;
+    let malformed = || invalid("invalid timestamp in tar extension header");
+    let text = std::str::from_utf8(value).map_err(|_| malformed())?;
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let whole: i64 = seconds.parse().map_err(|_| wrong())?;
+    let whole: i64 = seconds.parse().map_err(|_| malformed())?;
     if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(wrong());
+        return Err(malformed());
     }
-    let nanos: u32 = format!("{fraction:0<9.9}").parse().map_err(|_| wrong())?;
+    let nanos: u32 = format!("{fraction:0<9.9}")
+        .parse()
+        .map_err(|_| malformed())?;
     Ok(match nanos {
         0 => (whole, 0),
         nanos if seconds.starts_with('-') => (whole.saturating_sub(1), 1_000_000_000 - nanos),
@@ -341,22 +343,22 @@ fn time(value: &[u8]) -> io::Result<(i64, u32)> {
 }
 
 fn records(mut data: &[u8]) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    let wrong = || invalid("malformed tar extension header");
+    let malformed = || invalid("malformed tar extension header");
     let mut records = Vec::new();
     while !data.is_empty() && data[0] != 0 {
         let space = data
             .iter()
             .position(|byte| *byte == b' ')
-            .ok_or_else(wrong)?;
+            .ok_or_else(malformed)?;
         let length = decimal(&data[..space])? as usize;
         if length <= space + 1 || length > data.len() || data[length - 1] != b'\n' {
-            return Err(wrong());
+            return Err(malformed());
         }
         let record = &data[space + 1..length - 1];
         let equals = record
             .iter()
             .position(|byte| *byte == b'=')
-            .ok_or_else(wrong)?;
+            .ok_or_else(malformed)?;
         records.push((record[..equals].to_vec(), record[equals + 1..].to_vec()));
         data = &data[length..];
     }

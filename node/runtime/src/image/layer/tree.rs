@@ -13,7 +13,7 @@ use beneath::{Entry, Root, path_of};
 use rustix::fs::{self, AtFlags, FileType, Mode, XattrFlags};
 use rustix::io::{Errno, Result};
 
-use super::below::{LowerLayers, copy};
+use super::lower::{LowerLayers, copy};
 use crate::rootless::opaque_attribute;
 
 /// A layer's directory, with path resolution that cannot escape it.
@@ -60,12 +60,12 @@ impl TreeDir {
     }
 
     /// The type of a child; `None` if it does not exist.
-    pub(super) fn kind(&self, name: &[u8]) -> Result<Option<Found>> {
+    pub(super) fn kind(&self, name: &[u8]) -> Result<Option<ExistingFile>> {
         match fs::statat(&self.directory, name, AtFlags::SYMLINK_NOFOLLOW) {
             Ok(stat) => Ok(Some(match FileType::from_raw_mode(stat.st_mode) {
-                FileType::Directory => Found::Directory,
-                FileType::CharacterDevice if stat.st_rdev == 0 => Found::Whiteout,
-                _ => Found::Other,
+                FileType::Directory => ExistingFile::Directory,
+                FileType::CharacterDevice if stat.st_rdev == 0 => ExistingFile::Whiteout,
+                _ => ExistingFile::Other,
             })),
             Err(Errno::NOENT) => Ok(None),
             Err(error) => Err(error),
@@ -81,7 +81,7 @@ impl TreeDir {
 
 /// The type of an existing file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Found {
+pub(super) enum ExistingFile {
     Directory,
     /// An overlayfs whiteout.
     Whiteout,
@@ -120,14 +120,14 @@ impl Tree {
 
     /// Opens a directory, creating it and its parents if needed.
     pub(super) fn directory(&mut self, path: &[u8]) -> Result<TreeDir> {
-        if let Some((last, place)) = &self.last
+        if let Some((last, parent_dir)) = &self.last
             && last == path
         {
-            return Ok(place.clone());
+            return Ok(parent_dir.clone());
         }
-        let place = self.walk(path, true)?;
-        self.last = Some((path.to_vec(), place.clone()));
-        Ok(place)
+        let parent_dir = self.walk(path, true)?;
+        self.last = Some((path.to_vec(), parent_dir.clone()));
+        Ok(parent_dir)
     }
 
     /// Opens an existing directory.
@@ -141,15 +141,15 @@ impl Tree {
             if !make {
                 return Ok(());
             }
-            let (place, name) = (TreeDir::new(parent.clone()), name.as_bytes());
-            let path = place.join(name);
-            let (below, is_whiteout) = match place.kind(name)? {
+            let (parent_dir, name) = (TreeDir::new(parent.clone()), name.as_bytes());
+            let path = parent_dir.join(name);
+            let (below, is_whiteout) = match parent_dir.kind(name)? {
                 None => (self.below.find(&path)?, false),
-                Some(Found::Whiteout) => (None, true),
+                Some(ExistingFile::Whiteout) => (None, true),
                 Some(_) => return Ok(()),
             };
             if let Some(below) = below {
-                return copy(&below, &place, name);
+                return copy(&below, &parent_dir, name);
             }
             if is_whiteout {
                 fs::unlinkat(parent, name, AtFlags::empty())?;
@@ -160,7 +160,7 @@ impl Tree {
             self.created.push(path.len());
             self.implied.insert(path);
             if is_whiteout {
-                place.make_opaque(name)?;
+                parent_dir.make_opaque(name)?;
             }
             Ok(())
         })?;
@@ -171,12 +171,12 @@ impl Tree {
     }
 
     /// Removes a child recursively.
-    pub(super) fn remove(&mut self, place: &TreeDir, name: &[u8]) -> io::Result<()> {
+    pub(super) fn remove(&mut self, parent_dir: &TreeDir, name: &[u8]) -> io::Result<()> {
         self.last = None;
-        let path = place.join(name);
+        let path = parent_dir.join(name);
         let below = [&path, b"/".as_slice()].concat();
         self.implied
             .retain(|implied| *implied != path && !implied.starts_with(&below));
-        sys::fs::remove_tree(&path_of(&place.directory).join(OsStr::from_bytes(name)))
+        sys::fs::remove_tree(&path_of(&parent_dir.directory).join(OsStr::from_bytes(name)))
     }
 }

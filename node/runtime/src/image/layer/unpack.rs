@@ -17,16 +17,16 @@ use rustix::fs::{
 };
 use rustix::io::Errno;
 
-use super::below::LowerLayers;
 use super::budget::DiskBudget;
+use super::lower::LowerLayers;
 use super::tar::{Entry, Kind, Reader, invalid};
-use super::tree::{Found, Tree, TreeDir};
+use super::tree::{ExistingFile, Tree, TreeDir};
 use crate::rootless::{in_user_namespace, overlay_prefix};
 
-const HIDES: &[u8] = b".wh.";
-const HIDES_ALL: &[u8] = b".wh..wh..opq";
+const WHITEOUT_PREFIX: &[u8] = b".wh.";
+const OPAQUE_WHITEOUT: &[u8] = b".wh..wh..opq";
 /// The prefix of aufs metadata files, which are skipped.
-const NOTES: &[u8] = b".wh..wh.";
+const AUFS_METADATA_PREFIX: &[u8] = b".wh..wh.";
 /// The memory for the paths of a layer's directories, which are kept until its end: enough for 700,000 usual ones.
 const MAX_DIRECTORY_MEMORY: usize = 128 << 20;
 /// The memory cost of tracking a directory, beyond its path.
@@ -47,27 +47,27 @@ pub(crate) struct Unpacked {
 /// Unpacks an archive into an empty directory. Returns the reader, so that trailing bytes can be read.
 pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, R)> {
     let mut archive = Reader::new(archive);
-    let mut unpacking = Unpacking {
+    let mut unpacker = Unpacker {
         tree: Tree::open(root, LowerLayers::default())?,
         budget: DiskBudget::of(root)?,
         directories: Vec::new(),
         directory_memory: 0,
     };
     while let Some(entry) = archive.next()? {
-        unpacking.entry(&entry, &mut archive).map_err(|error| {
+        unpacker.entry(&entry, &mut archive).map_err(|error| {
             let path = String::from_utf8_lossy(&entry.path[..entry.path.len().min(SHOWN_PATH)]);
             io::Error::new(error.kind(), format!("{path}: {error}"))
         })?;
     }
     // Set the directories' mtimes last, since creating children changes them.
-    for (path, times) in &unpacking.directories {
-        if let Ok(place) = unpacking.tree.find(path) {
-            let path = place.through_proc(b".");
+    for (path, times) in &unpacker.directories {
+        if let Ok(parent_dir) = unpacker.tree.find(path) {
+            let path = parent_dir.through_proc(b".");
             sys::utimensat(sys::CWD, &path, times, AtFlags::empty())?;
         }
     }
-    let (bytes, inodes) = unpacking.budget.taken();
-    let implied = unpacking.tree.into_implied().into_iter().collect();
+    let (bytes, inodes) = unpacker.budget.used();
+    let implied = unpacker.tree.into_implied().into_iter().collect();
     let unpacked = Unpacked {
         bytes,
         inodes,
@@ -76,7 +76,7 @@ pub(crate) fn unpack<R: Read>(archive: R, root: &Path) -> io::Result<(Unpacked, 
     Ok((unpacked, archive.into_inner()))
 }
 
-struct Unpacking {
+struct Unpacker {
     tree: Tree,
     budget: DiskBudget,
     /// The directories' timestamps, which are applied at the end.
@@ -84,45 +84,45 @@ struct Unpacking {
     directory_memory: usize,
 }
 
-impl Unpacking {
+impl Unpacker {
     fn entry(&mut self, entry: &Entry, data: &mut impl Read) -> io::Result<()> {
         let (parent, name) = split(&entry.path);
         if name.is_empty() {
             // The root itself.
             let root = self.tree.root();
-            return self.dress(&root, b".", entry);
+            return self.set_metadata(&root, b".", entry);
         }
-        let place = self.tree.directory(&parent)?;
+        let parent_dir = self.tree.directory(&parent)?;
         for length in self.tree.take_created() {
             self.budget.inode()?;
             self.count_directory(length)?;
         }
-        if name == HIDES_ALL {
-            return Ok(place.make_opaque(b"")?);
+        if name == OPAQUE_WHITEOUT {
+            return Ok(parent_dir.make_opaque(b"")?);
         }
-        if name.starts_with(NOTES) {
+        if name.starts_with(AUFS_METADATA_PREFIX) {
             return Ok(());
         }
-        if let Some(hidden) = name.strip_prefix(HIDES) {
-            return self.hide(&place, hidden);
+        if let Some(hidden) = name.strip_prefix(WHITEOUT_PREFIX) {
+            return self.whiteout(&parent_dir, hidden);
         }
         if let Kind::Other(_) = entry.kind {
             return Ok(());
         }
-        let found = place.kind(name)?;
+        let found = parent_dir.kind(name)?;
         match found {
-            Some(Found::Directory) if entry.kind == Kind::Directory => {
-                self.tree.named(&place.join(name));
-                return self.dress(&place, name, entry);
+            Some(ExistingFile::Directory) if entry.kind == Kind::Directory => {
+                self.tree.named(&parent_dir.join(name));
+                return self.set_metadata(&parent_dir, name, entry);
             }
-            Some(_) => self.tree.remove(&place, name)?,
+            Some(_) => self.tree.remove(&parent_dir, name)?,
             None => {}
         }
         self.budget.inode()?;
-        self.make(&place, name, entry, data)?;
+        self.make(&parent_dir, name, entry, data)?;
         // It replaces a whiteout, so the lower directory must stay hidden.
-        if found == Some(Found::Whiteout) && entry.kind == Kind::Directory {
-            place.make_opaque(name)?;
+        if found == Some(ExistingFile::Whiteout) && entry.kind == Kind::Directory {
+            parent_dir.make_opaque(name)?;
         }
         Ok(())
     }
@@ -135,18 +135,18 @@ impl Unpacking {
         Ok(())
     }
 
-    fn hide(&mut self, place: &TreeDir, name: &[u8]) -> io::Result<()> {
+    fn whiteout(&mut self, parent_dir: &TreeDir, name: &[u8]) -> io::Result<()> {
         if name.is_empty() || name == b"." || name == b".." {
             return Err(invalid("invalid whiteout name"));
         }
-        match place.kind(name)? {
+        match parent_dir.kind(name)? {
             None => {
                 self.budget.inode()?;
                 let mode = Mode::empty();
                 let kind = FileType::CharacterDevice;
-                sys::mknodat(&place.directory, name, kind, mode, 0)?;
+                sys::mknodat(&parent_dir.directory, name, kind, mode, 0)?;
             }
-            Some(Found::Directory) => place.make_opaque(name)?,
+            Some(ExistingFile::Directory) => parent_dir.make_opaque(name)?,
             Some(_) => {}
         }
         Ok(())
@@ -154,15 +154,15 @@ impl Unpacking {
 
     fn make(
         &mut self,
-        place: &TreeDir,
+        parent_dir: &TreeDir,
         name: &[u8],
         entry: &Entry,
         data: &mut impl Read,
     ) -> io::Result<()> {
-        let at = &place.directory;
+        let at = &parent_dir.directory;
         let mode = Mode::from_raw_mode(entry.mode);
         let kind = match entry.kind {
-            Kind::File => return self.file(place, name, entry, data),
+            Kind::File => return self.file(parent_dir, name, entry, data),
             Kind::Hardlink => {
                 let (parent, target) = split(&entry.link);
                 let from = self.tree.find(&parent)?;
@@ -171,11 +171,11 @@ impl Unpacking {
             }
             Kind::Symlink => {
                 sys::symlinkat(entry.link.as_slice(), at, name)?;
-                return self.dress(place, name, entry);
+                return self.set_metadata(parent_dir, name, entry);
             }
             Kind::Directory => {
                 sys::mkdirat(at, name, mode)?;
-                return self.dress(place, name, entry);
+                return self.set_metadata(parent_dir, name, entry);
             }
             Kind::Character => FileType::CharacterDevice,
             Kind::Block => FileType::BlockDevice,
@@ -187,12 +187,12 @@ impl Unpacking {
             Err(Errno::PERM) if in_user_namespace() => return Ok(()),
             created => created?,
         }
-        self.dress(place, name, entry)
+        self.set_metadata(parent_dir, name, entry)
     }
 
     fn file(
         &mut self,
-        place: &TreeDir,
+        parent_dir: &TreeDir,
         name: &[u8],
         entry: &Entry,
         data: &mut impl Read,
@@ -200,10 +200,10 @@ impl Unpacking {
         let flags =
             OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let mode = Mode::from_raw_mode(0o600);
-        let mut file = File::from(sys::openat(&place.directory, name, flags, mode)?);
+        let mut file = File::from(sys::openat(&parent_dir.directory, name, flags, mode)?);
         if let Some(map) = &entry.sparse {
             file.set_len(map.size)?;
-            for (offset, length) in &map.pieces {
+            for (offset, length) in &map.extents {
                 let mut at = *offset;
                 self.copy(data, *length, |piece| {
                     file.write_all_at(piece, at)?;
@@ -228,33 +228,33 @@ impl Unpacking {
     fn copy(
         &mut self,
         data: &mut impl Read,
-        mut left: u64,
+        mut remaining: u64,
         mut write: impl FnMut(&[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
-        let mut buffer = vec![0; left.min(128 << 10) as usize];
-        while left > 0 {
-            let most = left.min(buffer.len() as u64) as usize;
-            let n = data.read(&mut buffer[..most])?;
+        let mut buffer = vec![0; remaining.min(128 << 10) as usize];
+        while remaining > 0 {
+            let max_length = remaining.min(buffer.len() as u64) as usize;
+            let n = data.read(&mut buffer[..max_length])?;
             if n == 0 {
                 return Err(invalid("tar entry is shorter than its sparse map"));
             }
             self.budget.bytes(n as u64)?;
             write(&buffer[..n])?;
-            left -= n as u64;
+            remaining -= n as u64;
         }
         Ok(())
     }
 
     /// Sets the owner, mode, xattrs and timestamps of an entry other than a regular file.
-    fn dress(&mut self, place: &TreeDir, name: &[u8], entry: &Entry) -> io::Result<()> {
-        let at = &place.directory;
+    fn set_metadata(&mut self, parent_dir: &TreeDir, name: &[u8], entry: &Entry) -> io::Result<()> {
+        let at = &parent_dir.directory;
         let here = AtFlags::SYMLINK_NOFOLLOW;
         sys::chownat(at, name, Some(uid(entry)?), Some(gid(entry)?), here)?;
         if entry.kind != Kind::Symlink {
             let mode = Mode::from_raw_mode(entry.mode);
             sys::chmodat(at, name, mode, AtFlags::empty())?;
         }
-        let path = place.through_proc(name);
+        let path = parent_dir.through_proc(name);
         for (key, value) in &entry.xattrs {
             // Linux has these only on files and directories, but archives from macOS have them on links too.
             if key.starts_with(b"user.") && entry.kind != Kind::Directory {
@@ -265,7 +265,7 @@ impl Unpacking {
             })?;
         }
         if entry.kind == Kind::Directory {
-            let path = place.join(name);
+            let path = parent_dir.join(name);
             self.count_directory(path.len())?;
             self.directories.push((path, times(entry)));
         } else {

@@ -1,6 +1,6 @@
 use serde_json::json;
 
-use super::{Described, ImageConfig, Platform, suitable};
+use super::{Document, ImageConfig, Platform, suitable};
 use crate::image::digest::Digest;
 
 fn platform(architecture: &str, variant: &str) -> Platform {
@@ -20,7 +20,7 @@ fn chosen(offered: &[(&str, &str)], machine: &Platform) -> Vec<String> {
         })
         .collect();
     let index = json!({"schemaVersion": 2, "manifests": manifests}).to_string();
-    let Described::Index(manifests) = Described::parse(index.as_bytes()).unwrap() else {
+    let Document::Index(manifests) = Document::parse(index.as_bytes()).unwrap() else {
         panic!("it has manifests");
     };
     suitable(&manifests, machine)
@@ -68,7 +68,7 @@ fn missing_and_null_fields_are_empty() {
 
 #[test]
 fn schema_1_manifests_get_a_specific_error() {
-    let error = Described::parse(br#"{"schemaVersion": 1, "fsLayers": []}"#).unwrap_err();
+    let error = Document::parse(br#"{"schemaVersion": 1, "fsLayers": []}"#).unwrap_err();
     assert!(error.to_string().contains("no longer supported"), "{error}");
 }
 
@@ -96,7 +96,7 @@ fn docker_manifests_are_read() {
         "config": {"mediaType": "application/vnd.docker.container.image.v1+json", "digest": Digest::of(b"config"), "size": 6},
         "layers": [{"digest": Digest::of(b"layer"), "urls": null}],
     });
-    let Described::Manifest(manifest) = Described::parse(manifest.to_string().as_bytes()).unwrap()
+    let Document::Manifest(manifest) = Document::parse(manifest.to_string().as_bytes()).unwrap()
     else {
         panic!("expected a manifest");
     };
@@ -115,7 +115,7 @@ fn malformed_documents_are_rejected() {
         json!({"config": {"digest": "md5:00"}}),
     ] {
         assert!(
-            Described::parse(manifest.to_string().as_bytes()).is_err(),
+            Document::parse(manifest.to_string().as_bytes()).is_err(),
             "{manifest}"
         );
     }

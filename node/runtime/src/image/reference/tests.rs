@@ -37,7 +37,7 @@ fn a_digest_outweighs_a_tag() {
 
 #[test]
 fn invalid_references_are_rejected() {
-    for wrong in [
+    for invalid in [
         "",
         ":tag",
         "a:",
@@ -55,7 +55,7 @@ fn invalid_references_are_rejected() {
         &format!("a:{}", "t".repeat(129)),
         &"a".repeat(300),
     ] {
-        assert!(Reference::parse(wrong).is_err(), "{wrong}");
+        assert!(Reference::parse(invalid).is_err(), "{invalid}");
     }
     assert_eq!(
         complete("nginx:latest:oops"),

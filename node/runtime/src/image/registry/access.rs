@@ -87,14 +87,14 @@ impl Credentials {
 /// Returns the `Authorization` value for pulling from a repository, given the headers of the registry's rejection.
 pub(super) async fn authorize(
     client: &Client,
-    refusal: &HeaderMap,
+    response_headers: &HeaderMap,
     login: &Credentials,
     repository: &str,
 ) -> Result<String, Failure> {
     if let Credentials::Token(token) = login {
         return Ok(format!("Bearer {token}"));
     }
-    let challenges = refusal.get_all(WWW_AUTHENTICATE).iter();
+    let challenges = response_headers.get_all(WWW_AUTHENTICATE).iter();
     let challenges: Vec<Challenge> = challenges
         .filter_map(|header| header.to_str().ok())
         .filter_map(parse)
@@ -166,22 +166,22 @@ async fn token(
             _ => Method::GET,
         };
         let failure = Failure::status(&method, response).await;
-        let context = |why| format!("failed to authorize: failed to fetch token: {why}");
+        let context = |cause| format!("failed to authorize: failed to fetch token: {cause}");
         let error = match failure.error {
-            Error::Registry(why) => Error::Registry(context(why)),
-            Error::Silent(why) => Error::Silent(context(why)),
+            Error::Registry(cause) => Error::Registry(context(cause)),
+            Error::Silent(cause) => Error::Silent(context(cause)),
             _ => return Err(Error::Denied.into()),
         };
         return Err(Failure { error, ..failure });
     }
     let bytes = body::read(response, MAX_TOKEN_RESPONSE).await?;
-    let given: TokenResponse = serde_json::from_slice(&bytes).map_err(|_| {
+    let token_response: TokenResponse = serde_json::from_slice(&bytes).map_err(|_| {
         Error::Registry("failed to authorize: unable to decode token response".to_owned())
     })?;
-    let token = if given.token.is_empty() {
-        given.access_token
+    let token = if token_response.token.is_empty() {
+        token_response.access_token
     } else {
-        given.token
+        token_response.token
     };
     Ok(format!("Bearer {token}"))
 }

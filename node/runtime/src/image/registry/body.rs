@@ -21,7 +21,7 @@ const WINDOW: Duration = Duration::from_secs(60);
 
 /// Detects a download that is too slow to ever finish. Only time spent waiting for the registry counts.
 #[derive(Debug, Default)]
-pub(super) struct Pace {
+pub(super) struct StallDetector {
     waited: Duration,
     bytes: u64,
 }
@@ -51,7 +51,7 @@ pub(super) async fn read(mut response: Response, limit: usize) -> Result<Vec<u8>
     Ok(bytes)
 }
 
-impl Pace {
+impl StallDetector {
     /// Records a chunk, and how long it took to arrive.
     pub(super) fn record(&mut self, bytes: u64, waited: Duration) -> Result<(), Error> {
         self.bytes += bytes;
@@ -87,8 +87,8 @@ impl Read for Chunks {
                 Some(Some(chunk)) => self.current = chunk,
                 Some(None) => self.ended = true,
                 None => {
-                    let why = "image pull was aborted";
-                    return Err(io::Error::new(io::ErrorKind::UnexpectedEof, why));
+                    let error = "image pull was aborted";
+                    return Err(io::Error::new(io::ErrorKind::UnexpectedEof, error));
                 }
             }
         }

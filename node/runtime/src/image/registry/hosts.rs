@@ -68,7 +68,7 @@ pub(super) fn endpoints(configured: Option<&Path>, host: &str) -> Result<Vec<End
     for name in names.into_iter().flatten() {
         let directory = root.join(name);
         let path = directory.join("hosts.toml");
-        let failed = |why: String| format!("failed to read {}: {why}", path.display());
+        let failed = |cause: String| format!("failed to read {}: {cause}", path.display());
         match std::fs::read_to_string(&path) {
             Ok(text) => return read(&text, &directory, host).map_err(failed),
             Err(error) if path.exists() => return Err(failed(error.to_string())),
@@ -195,7 +195,7 @@ fn endpoint(
         _ => Vec::new(),
     };
     let capabilities = strings("capabilities");
-    let can = |what| capabilities.is_empty() || capabilities.contains(&what);
+    let can = |name| capabilities.is_empty() || capabilities.contains(&name);
     if !can("pull") {
         return Ok(None);
     }

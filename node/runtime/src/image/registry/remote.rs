@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
 use super::access::{Credentials, authorize};
-use super::body::{self, Pace};
+use super::body::{self, StallDetector};
 use super::hosts::Endpoint;
 use super::retry::{Backoff, Cause, Failure, retrying};
 use crate::image::Error;
@@ -180,9 +180,9 @@ impl Remote {
             StatusCode::PARTIAL_CONTENT => 0,
             _ => download.sent,
         };
-        let mut pace = Pace::default();
+        let mut stall_detector = StallDetector::default();
         loop {
-            let began = Instant::now();
+            let started_at = Instant::now();
             let chunk = response.chunk().await.map_err(|error| Failure {
                 // Also after a timeout: a connection may have died unnoticed.
                 retry: Some(Duration::ZERO),
@@ -191,7 +191,7 @@ impl Remote {
             let Some(mut chunk) = chunk else {
                 return Ok(());
             };
-            pace.record(chunk.len() as u64, began.elapsed())?;
+            stall_detector.record(chunk.len() as u64, started_at.elapsed())?;
             let known = skip.min(chunk.len() as u64);
             skip -= known;
             let chunk = chunk.split_off(known as usize);
@@ -270,9 +270,9 @@ fn client(endpoint: &Endpoint) -> Result<Client, Error> {
     })?;
     let mut headers = HeaderMap::new();
     for (name, value) in &endpoint.headers {
-        let wrong = || Error::Unusable(format!("invalid HTTP header {name:?}"));
-        let name = HeaderName::try_from(name).map_err(|_| wrong())?;
-        headers.append(name, HeaderValue::try_from(value).map_err(|_| wrong())?);
+        let invalid = || Error::Unusable(format!("invalid HTTP header {name:?}"));
+        let name = HeaderName::try_from(name).map_err(|_| invalid())?;
+        headers.append(name, HeaderValue::try_from(value).map_err(|_| invalid())?);
     }
     Client::builder()
         .tls_backend_preconfigured(config)

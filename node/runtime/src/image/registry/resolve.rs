@@ -31,13 +31,13 @@ pub(super) async fn resolve(
     endpoints.retain(|it| it.resolves || matches!(reference.version, Version::Digest(_)));
     let mut failures: Vec<Option<Failure>> = endpoints.iter().map(|_| None).collect();
     let mut backoff = Backoff::default();
-    // The failures that the last pause was long enough for are retried.
-    let mut paused = None;
+    // Retry the failures whose delay has elapsed.
+    let mut waited = None;
     loop {
         for (endpoint, last) in endpoints.iter().zip(&mut failures) {
             if last
                 .as_ref()
-                .is_some_and(|last| last.retry.is_none() || last.retry > paused)
+                .is_some_and(|last| last.retry.is_none() || last.retry > waited)
             {
                 continue;
             }
@@ -49,12 +49,12 @@ pub(super) async fn resolve(
                 }
             }
         }
-        paused = failures.iter().flatten().filter_map(|it| it.retry).min();
-        if !backoff.wait(paused).await {
+        waited = failures.iter().flatten().filter_map(|it| it.retry).min();
+        if !backoff.wait(waited).await {
             break;
         }
     }
-    // Among equals the last counts, which is the registry itself.
+    // A tie goes to the last endpoint, which is the registry itself.
     let worst = failures.into_iter().flatten().max_by_key(|it| it.cause);
     Err(match worst.map(|failure| failure.error) {
         Some(Error::Missing(_)) => Error::Missing(reference.to_string()),

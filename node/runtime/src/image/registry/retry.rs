@@ -17,7 +17,7 @@ use crate::image::Error;
 const MAX_RETRIES: u32 = 5;
 /// The delay before the first retry, which doubles with each.
 const FIRST_DELAY: Duration = Duration::from_millis(250);
-/// The sum of all delays. A registry that wants a longer pause fails the pull at once, and the kubelet backs off.
+/// The sum of all delays. A longer `Retry-After` fails the pull immediately, and the kubelet backs off.
 const MAX_TOTAL_DELAY: Duration = Duration::from_secs(60);
 /// The bytes of an error response that are read.
 const MAX_ERROR_BODY: usize = 64 << 10;
@@ -61,7 +61,7 @@ impl Failure {
             || error.is_timeout()
             || error.is_redirect()
             || error.is_builder());
-        let url = error.url().map(|url| format!("{}: ", shown(url)));
+        let url = error.url().map(|url| format!("{}: ", display_url(url)));
         let error = error.without_url();
         let mut text = error.to_string();
         let mut source = std::error::Error::source(&error);
@@ -88,7 +88,7 @@ impl Failure {
 
     /// An unexpected response, with the message in the registry's error format.
     pub(super) async fn status(method: &Method, response: Response) -> Self {
-        let (status, url) = (response.status(), shown(response.url()));
+        let (status, url) = (response.status(), display_url(response.url()));
         match status {
             StatusCode::NOT_FOUND => return Error::Missing(url).into(),
             StatusCode::UNAUTHORIZED => return Error::Denied.into(),
@@ -148,10 +148,10 @@ impl From<Error> for Failure {
 }
 
 impl Backoff {
-    /// Sleeps before the next attempt, for `least` or longer. Returns false at once if there is none.
-    pub(super) async fn wait(&mut self, least: Option<Duration>) -> bool {
+    /// Sleeps before the next attempt, for `minimum` or longer. Returns false at once if there is none.
+    pub(super) async fn wait(&mut self, minimum: Option<Duration>) -> bool {
         // Jitter keeps the nodes of a cluster from retrying in step.
-        let Some(delay) = least.and_then(|least| self.next(least, rand::random())) else {
+        let Some(delay) = minimum.and_then(|minimum| self.next(minimum, rand::random())) else {
             return false;
         };
         tokio::time::sleep(delay).await;
@@ -159,9 +159,9 @@ impl Backoff {
     }
 
     /// `jitter`, from 0 to 1, adds up to a quarter.
-    fn next(&mut self, least: Duration, jitter: f64) -> Option<Duration> {
+    fn next(&mut self, minimum: Duration, jitter: f64) -> Option<Duration> {
         let own = (FIRST_DELAY * (1 << self.retries)).mul_f64(1.0 + jitter / 4.0);
-        let delay = own.max(least);
+        let delay = own.max(minimum);
         let total = self.total.saturating_add(delay);
         if self.retries == MAX_RETRIES || total > MAX_TOTAL_DELAY {
             return None;
@@ -206,7 +206,7 @@ fn parse_retry_after(value: &str, now: Timestamp) -> Option<Duration> {
 }
 
 /// A URL for messages. The query of a redirect's target is a signature that grants access.
-fn shown(url: &reqwest::Url) -> String {
+fn display_url(url: &reqwest::Url) -> String {
     let text = format!("{}{}", url.origin().ascii_serialization(), url.path());
     text.chars().take(MAX_MESSAGE).collect()
 }

@@ -7,7 +7,7 @@ use proto::cri::AuthConfig;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 
 use super::registry::Registry;
-use super::{Built, Pack, layer};
+use super::{Pack, TestImage, layer};
 use crate::image::{Images, Settings};
 
 /// Writes `<name>.pem` and `<name>.key`: self-signed and marked as a CA, as `openssl req -x509` makes them.
@@ -43,7 +43,10 @@ async fn pull(server: &str, requires_client: bool, files: &[(&str, &str)]) -> Re
         settings.trusted_ca = root.join("client.pem");
     }
     let registry = Registry::default();
-    registry.push("1", &Built::new("x", &[(layer(&[("a", "1")]), Pack::Gzip)]));
+    registry.push(
+        "1",
+        &TestImage::new("x", &[(layer(&[("a", "1")]), Pack::Gzip)]),
+    );
     let address = registry
         .start_tls(tls::Server::new(&settings).unwrap())
         .await;

@@ -13,13 +13,13 @@ use tempfile::TempDir;
 use tonic::Request;
 
 use super::registry::Registry;
-use super::{Built, Pack, directories, layer, open};
+use super::{Pack, TestImage, directories, layer, open};
 use crate::image::{Images, Progress, Service};
 
 /// A registry with the image `x:1` behind a token service, and an empty store.
 struct Fixture {
     registry: Registry,
-    built: Built,
+    built: TestImage,
     name: String,
     images: Images,
     root: TempDir,
@@ -27,13 +27,13 @@ struct Fixture {
 
 impl Fixture {
     async fn new() -> Self {
-        Self::with(Built::new("x", &[(layer(&[("a", "1")]), Pack::Plain)])).await
+        Self::with(TestImage::new("x", &[(layer(&[("a", "1")]), Pack::Plain)])).await
     }
 
-    async fn with(built: Built) -> Self {
+    async fn with(built: TestImage) -> Self {
         let (root, registry) = (tempfile::tempdir().unwrap(), Registry::default());
         registry.push("1", &built);
-        registry.let_in("Bearer abc");
+        registry.require_login("Bearer abc");
         Self {
             name: format!("{}/x:1", registry.start().await),
             images: open(root.path()).await,
@@ -144,7 +144,7 @@ async fn absurd_images_are_refused() {
         (vec![small; 501], "at most 500"),
         (vec![(padded, Pack::Zstd)], "after the end of the archive"),
     ] {
-        let fixture = Fixture::with(Built::new("x", &layers)).await;
+        let fixture = Fixture::with(TestImage::new("x", &layers)).await;
         let error = fixture.pull().await.unwrap_err();
         assert!(error.contains(expected), "{error}");
         assert_eq!(directories(fixture.root.path()), 0);

@@ -7,7 +7,7 @@ use serde_json::json;
 use tonic::{Code, Request};
 
 use super::registry::Registry;
-use super::{Built, Pack, layer, open, read};
+use super::{Pack, TestImage, layer, open, read};
 use crate::image::{Images, Service, Settings};
 
 fn spec(image: &str) -> Option<ImageSpec> {
@@ -33,7 +33,7 @@ async fn an_image_is_pulled_inspected_and_removed_through_cri() {
         (large("b"), Pack::Zstd),
         (layer(&[("c", "3")]), Pack::Plain),
     ];
-    let built = Built::new("run", &layers);
+    let built = TestImage::new("run", &layers);
     registry.push("1", &built);
     let images = open(root.path()).await;
     let service = Service::new(images.clone());
@@ -118,8 +118,8 @@ async fn two_pulls_share_the_work() {
     let registry = Registry::default();
     let address = registry.start().await;
     let common = large("common");
-    let one = Built::new("1", &[(common.clone(), Pack::Gzip)]);
-    let two = Built::new("2", &[(common, Pack::Gzip), (large("two"), Pack::Gzip)]);
+    let one = TestImage::new("1", &[(common.clone(), Pack::Gzip)]);
+    let two = TestImage::new("2", &[(common, Pack::Gzip), (large("two"), Pack::Gzip)]);
     registry.push("one", &one);
     registry.push("two", &two);
     let images = open(root.path()).await;
@@ -130,7 +130,10 @@ async fn two_pulls_share_the_work() {
     };
     let ids = tokio::join!(pull("one"), pull("one"), pull("two"));
     assert_eq!(ids, (one.id(), one.id(), two.id()));
-    assert_eq!(registry.asked(&format!("/blobs/{}", one.layers[0])), 1);
+    assert_eq!(
+        registry.request_count(&format!("/blobs/{}", one.layers[0])),
+        1
+    );
     assert_eq!(super::directories(root.path()), 2);
 }
 
@@ -139,14 +142,14 @@ async fn an_interrupted_download_resumes() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;
-    let built = Built::new("x", &[(large("a"), Pack::Plain)]);
+    let built = TestImage::new("x", &[(large("a"), Pack::Plain)]);
     registry.push("1", &built);
     registry.break_connections();
     let images = open(root.path()).await;
     let name = format!("{address}/x:1");
     images.pull(&name, &AuthConfig::default()).await.unwrap();
     assert!(read(&images, &name, "a").ends_with("a39999 "));
-    assert!(registry.asked(built.layers[0].as_str()) > 3);
+    assert!(registry.request_count(built.layers[0].as_str()) > 3);
 }
 
 #[tokio::test]
@@ -154,13 +157,13 @@ async fn the_platform_of_the_machine_is_chosen() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;
-    let ours = Built::new("ours", &[(layer(&[("a", "ours")]), Pack::Gzip)]);
-    let theirs = Built::new("theirs", &[(layer(&[("a", "theirs")]), Pack::Gzip)]);
+    let ours = TestImage::new("ours", &[(layer(&[("a", "ours")]), Pack::Gzip)]);
+    let theirs = TestImage::new("theirs", &[(layer(&[("a", "theirs")]), Pack::Gzip)]);
     registry.push("ours", &ours);
     let here = crate::image::manifest::host_platform()
         .architecture()
         .to_string();
-    let index = |entries: &[(&Built, &str)]| {
+    let index = |entries: &[(&TestImage, &str)]| {
         let manifests: Vec<_> = entries
             .iter()
             .map(|(built, architecture)| {
@@ -222,9 +225,9 @@ async fn pull_errors_have_the_messages_of_containerd() {
 
     registry.push(
         "1",
-        &Built::new("x", &[(layer(&[("a", "1")]), Pack::Plain)]),
+        &TestImage::new("x", &[(layer(&[("a", "1")]), Pack::Plain)]),
     );
-    registry.let_in("Basic dXNlcjpzZWNyZXQ=");
+    registry.require_login("Basic dXNlcjpzZWNyZXQ=");
     let status = pull(name.clone(), None).await.unwrap_err();
     assert!(status.message().contains("pull access denied"), "{status}");
     let login = |password: &str| AuthConfig {
@@ -253,14 +256,14 @@ async fn tokens_are_fetched_from_the_challenges_realm() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;
-    let built = Built::new("x", &[(large("a"), Pack::Gzip)]);
+    let built = TestImage::new("x", &[(large("a"), Pack::Gzip)]);
     registry.push("1", &built);
-    registry.let_in("Bearer abc");
+    registry.require_login("Bearer abc");
     let images = open(root.path()).await;
     let name = format!("{address}/team/x:1");
     let auth = AuthConfig::default();
     assert_eq!(images.pull(&name, &auth).await.unwrap(), built.id());
-    assert!(registry.asked("scope=repository%3Ateam%2Fx%3Apull&service=test") > 0);
+    assert!(registry.request_count("scope=repository%3Ateam%2Fx%3Apull&service=test") > 0);
 }
 
 #[tokio::test]
@@ -270,7 +273,7 @@ async fn mirrors_are_used_instead_of_the_registry() {
     let address = registry.start().await;
     registry.push(
         "3.10",
-        &Built::new("pause", &[(layer(&[("a", "1")]), Pack::Gzip)]),
+        &TestImage::new("pause", &[(layer(&[("a", "1")]), Pack::Gzip)]),
     );
     let hosts = root.path().join("certs.d/registry.example");
     std::fs::create_dir_all(&hosts).unwrap();
@@ -287,7 +290,7 @@ async fn mirrors_are_used_instead_of_the_registry() {
     images.pull(name, &AuthConfig::default()).await.unwrap();
     assert_eq!(images.list()[0].names[0], name);
     assert_eq!(
-        registry.asked("GET /v2/pause/manifests/3.10?ns=registry.example"),
+        registry.request_count("GET /v2/pause/manifests/3.10?ns=registry.example"),
         1
     );
 }
@@ -297,7 +300,8 @@ async fn an_unchanged_image_costs_one_head_request() {
     let root = tempfile::tempdir().unwrap();
     let registry = Registry::default();
     let address = registry.start().await;
-    let [old, new] = ["old", "new"].map(|it| Built::new(it, &[(layer(&[("a", it)]), Pack::Gzip)]));
+    let [old, new] =
+        ["old", "new"].map(|it| TestImage::new(it, &[(layer(&[("a", it)]), Pack::Gzip)]));
     let images = open(root.path()).await;
     let pull = async |name: &str| {
         let (name, auth) = (format!("{address}/{name}"), AuthConfig::default());
@@ -328,7 +332,7 @@ async fn an_unchanged_image_costs_one_head_request() {
     // Another repository has to serve the manifest itself.
     assert_eq!(pull("y:1").await.1[1..], ["GET /v2/y/manifests/1"]);
     // Having the image is no substitute for access to it.
-    registry.let_in("Basic other");
+    registry.require_login("Basic other");
     let denied = images
         .pull(&format!("{address}/x:1"), &AuthConfig::default())
         .await;
@@ -340,7 +344,7 @@ async fn an_imported_image_is_pinned_and_removable() {
     let root = tempfile::tempdir().unwrap();
     let images = open(root.path()).await;
     let archive = root.path().join("image.tar");
-    let built = Built::new("x", &[(layer(&[("a", "1")]), Pack::Gzip)]);
+    let built = TestImage::new("x", &[(layer(&[("a", "1")]), Pack::Gzip)]);
     built.layout(&json!({"io.containerd.image.name": "own:1"}), &archive);
     images.import(&archive).await.unwrap();
     drop(images);

@@ -13,7 +13,7 @@ use axum::response::{IntoResponse, Response};
 use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
 
-use super::Built;
+use super::TestImage;
 use crate::image::digest::Digest;
 
 #[derive(Clone, Debug, Default)]
@@ -24,7 +24,7 @@ struct Inner {
     blobs: Mutex<HashMap<Digest, Vec<u8>>>,
     tags: Mutex<HashMap<String, Digest>>,
     /// Requests, as `METHOD uri`.
-    asked: Mutex<Vec<String>>,
+    request_log: Mutex<Vec<String>>,
     /// Whether each connection breaks in the middle of a blob.
     breaks: AtomicBool,
     /// The required `Authorization` header, if any.
@@ -46,7 +46,7 @@ impl Registry {
     pub(super) async fn start(&self) -> SocketAddr {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let router = Router::new().fallback(answer).with_state(self.clone());
+        let router = Router::new().fallback(respond).with_state(self.clone());
         tokio::spawn(async move { axum::serve(listener, router).await });
         address
     }
@@ -82,10 +82,10 @@ impl Registry {
 
     /// The requests since the last call.
     pub(super) fn take_requests(&self) -> Vec<String> {
-        std::mem::take(&mut self.0.asked.lock())
+        std::mem::take(&mut self.0.request_log.lock())
     }
 
-    pub(super) fn push(&self, tag: &str, built: &Built) {
+    pub(super) fn push(&self, tag: &str, built: &TestImage) {
         self.0.blobs.lock().extend(built.blobs.clone());
         self.tag(tag, built.manifest.clone().unwrap());
     }
@@ -105,22 +105,25 @@ impl Registry {
         self.0.breaks.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn let_in(&self, login: &str) {
+    pub(super) fn require_login(&self, login: &str) {
         *self.0.login.lock() = Some(login.to_owned());
     }
 
     /// The number of requests for paths with this suffix.
-    pub(super) fn asked(&self, end: &str) -> usize {
-        let asked = self.0.asked.lock();
-        asked.iter().filter(|path| path.ends_with(end)).count()
+    pub(super) fn request_count(&self, end: &str) -> usize {
+        let request_log = self.0.request_log.lock();
+        request_log
+            .iter()
+            .filter(|path| path.ends_with(end))
+            .count()
     }
 }
 
-async fn answer(State(registry): State<Registry>, request: Request) -> Response {
+async fn respond(State(registry): State<Registry>, request: Request) -> Response {
     let inner = &registry.0;
     let path = request.uri().path().to_owned();
     let line = format!("{} {}", request.method(), request.uri());
-    inner.asked.lock().push(line.clone());
+    inner.request_log.lock().push(line.clone());
     let applies = |fault: &&mut Fault| fault.times > 0 && line.contains(&fault.request);
     if let Some(fault) = inner.faults.lock().iter_mut().find(applies) {
         fault.times -= 1;

@@ -8,10 +8,16 @@ fn ranges(text: &str) -> Vec<Prefix> {
         .collect()
 }
 
-fn give(addresses: &mut Addresses, id: &str, of: &str) -> Result<Vec<String>, String> {
-    let given = addresses.give(id, &ranges(of), &[]);
-    given
-        .map(|given| given.addresses.iter().map(ToString::to_string).collect())
+fn allocate(addresses: &mut Addresses, id: &str, of: &str) -> Result<Vec<String>, String> {
+    let allocation = addresses.allocate(id, &ranges(of), &[]);
+    allocation
+        .map(|allocation| {
+            allocation
+                .addresses
+                .iter()
+                .map(ToString::to_string)
+                .collect()
+        })
         .map_err(|error| error.to_string())
 }
 
@@ -21,24 +27,24 @@ fn allocations_survive_a_restart() {
     let mut addresses = Addresses::open(directory.path()).unwrap();
     let both = "10.0.0.0/24,fd00::/64";
     assert_eq!(
-        give(&mut addresses, "a", both).unwrap(),
+        allocate(&mut addresses, "a", both).unwrap(),
         ["10.0.0.2", "fd00::2"]
     );
     assert_eq!(
-        give(&mut addresses, "b", both).unwrap(),
+        allocate(&mut addresses, "b", both).unwrap(),
         ["10.0.0.3", "fd00::3"]
     );
 
     let mut addresses = Addresses::open(directory.path()).unwrap();
     assert_eq!(
-        give(&mut addresses, "b", both).unwrap(),
+        allocate(&mut addresses, "b", both).unwrap(),
         ["10.0.0.3", "fd00::3"]
     );
-    assert!(addresses.take_back("a").unwrap().is_some());
-    assert!(addresses.take_back("a").unwrap().is_none());
+    assert!(addresses.release("a").unwrap().is_some());
+    assert!(addresses.release("a").unwrap().is_none());
     // A released address is not reused immediately.
     assert_eq!(
-        give(&mut addresses, "c", both).unwrap(),
+        allocate(&mut addresses, "c", both).unwrap(),
         ["10.0.0.4", "fd00::4"]
     );
     assert_eq!(addresses.pods().len(), 2);
@@ -48,13 +54,13 @@ fn allocations_survive_a_restart() {
 fn an_exhausted_cidr_fails_without_a_partial_allocation() {
     let directory = tempfile::tempdir().unwrap();
     let mut addresses = Addresses::open(directory.path()).unwrap();
-    assert!(give(&mut addresses, "a", "10.0.0.0/30").is_ok());
-    let error = give(&mut addresses, "b", "10.1.0.0/24,10.0.0.0/30").unwrap_err();
+    assert!(allocate(&mut addresses, "a", "10.0.0.0/30").is_ok());
+    let error = allocate(&mut addresses, "b", "10.1.0.0/24,10.0.0.0/30").unwrap_err();
     assert!(error.contains("10.0.0.0/30"), "{error}");
     assert_eq!(addresses.pods().len(), 1);
-    addresses.take_back("a").unwrap();
+    addresses.release("a").unwrap();
     assert_eq!(
-        give(&mut addresses, "b", "10.0.0.0/30").unwrap(),
+        allocate(&mut addresses, "b", "10.0.0.0/30").unwrap(),
         ["10.0.0.2"]
     );
 }

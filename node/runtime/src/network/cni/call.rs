@@ -24,12 +24,12 @@ pub(super) async fn call(
     plugin: &str,
     command: &'static str,
     pod: Option<&Pod>,
-    told: &Value,
+    config: &Value,
 ) -> Result<Option<Value>, Error> {
-    let failed = |why: String| Error::Plugin {
+    let failed = |cause: String| Error::Plugin {
         plugin: plugin.to_owned(),
         command,
-        why,
+        why: cause,
     };
     let program = program(directories, plugin).ok_or_else(|| {
         let path: Vec<_> = directories
@@ -72,9 +72,9 @@ pub(super) async fn call(
     let run = async {
         let mut child = process.spawn()?;
         let mut input = child.stdin.take().expect("it is piped");
-        let told = told.to_string();
+        let config = config.to_string();
         let write = async move {
-            match input.write_all(told.as_bytes()).await {
+            match input.write_all(config.as_bytes()).await {
                 // Some plugins do not read stdin.
                 Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
                 _ => Ok(()),
@@ -85,12 +85,12 @@ pub(super) async fn call(
         written.and(output)
     };
     let output = run.await.map_err(|error| failed(error.to_string()))?;
-    let said: Option<Value> = serde_json::from_slice(&output.stdout).ok();
+    let reply: Option<Value> = serde_json::from_slice(&output.stdout).ok();
     if output.status.success() {
-        return Ok(said);
+        return Ok(reply);
     }
-    Err(failed(complaint(
-        said.as_ref(),
+    Err(failed(error_message(
+        reply.as_ref(),
         &output.stderr,
         output.status,
     )))
@@ -103,9 +103,10 @@ pub(super) fn program(directories: &[PathBuf], plugin: &str) -> Option<PathBuf> 
 }
 
 /// A failed plugin's message: from its CNI error, or else from stderr and the exit status.
-fn complaint(said: Option<&Value>, stderr: &[u8], status: std::process::ExitStatus) -> String {
+fn error_message(reply: Option<&Value>, stderr: &[u8], status: std::process::ExitStatus) -> String {
     let part = |key| {
-        said.and_then(|said| said.get(key)?.as_str())
+        reply
+            .and_then(|reply| reply.get(key)?.as_str())
             .unwrap_or_default()
     };
     let text = match (part("msg"), part("details")) {

@@ -29,7 +29,7 @@ pub(in crate::network) struct List {
 }
 
 /// The newest supported version of the CNI specification.
-const NEWEST: &str = "1.1.0";
+const MAX_VERSION: &str = "1.1.0";
 
 /// Why a config file is skipped.
 #[derive(Debug, thiserror::Error)]
@@ -65,21 +65,21 @@ pub(super) fn find(directory: &Path, mode: Mode) -> Result<Option<List>, String>
         });
     }
     paths.sort();
-    let mut wrong = None;
+    let mut first_error = None;
     for path in paths {
         let read = fs::read(&path).map_err(Error::Read);
         match read.and_then(|bytes| parse(&bytes)) {
             Ok(list)
                 if mode != Mode::Auto && list.starts_with_bridge() != (mode == Mode::Bridge) => {}
             Ok(list) => return Ok(Some(list)),
-            Err(why) => {
-                wrong.get_or_insert_with(|| {
-                    format!("failed to load CNI config {}: {why}", path.display())
+            Err(error) => {
+                first_error.get_or_insert_with(|| {
+                    format!("failed to load CNI config {}: {error}", path.display())
                 });
             }
         }
     }
-    wrong.map_or(Ok(None), Err)
+    first_error.map_or(Ok(None), Err)
 }
 
 fn parse(bytes: &[u8]) -> Result<List, Error> {
@@ -105,7 +105,7 @@ fn parse(bytes: &[u8]) -> Result<List, Error> {
     let newest = list
         .cni_versions
         .drain(..)
-        .filter(|version| numbers(version) <= numbers(NEWEST))
+        .filter(|version| numbers(version) <= numbers(MAX_VERSION))
         .max_by_key(|version| numbers(version));
     list.cni_version = newest.unwrap_or(list.cni_version);
     if list.cni_version.is_empty() {
@@ -145,7 +145,7 @@ impl List {
     }
 
     /// Whether the list's CNI version is at least `since`.
-    pub(super) fn knows(&self, since: &str) -> bool {
+    pub(super) fn supports_version(&self, since: &str) -> bool {
         numbers(&self.cni_version) >= numbers(since)
     }
 

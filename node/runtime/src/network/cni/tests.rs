@@ -39,21 +39,24 @@ fn prepare(root: &Path) -> Settings {
 }
 
 /// Takes the logged plugin calls, except `STATUS`.
-fn told(root: &Path) -> Vec<(String, Value)> {
+fn take_calls(root: &Path) -> Vec<(String, Value)> {
     let log = root.join("bin/log");
     let text = fs::read_to_string(&log).unwrap_or_default();
     let _ = fs::remove_file(log);
     text.lines()
         .filter(|line| !line.starts_with("STATUS"))
         .map(|line| {
-            let (who, told) = line.split_at(line.find('{').unwrap());
-            (who.trim().to_owned(), serde_json::from_str(told).unwrap())
+            let (command, logged) = line.split_at(line.find('{').unwrap());
+            (
+                command.trim().to_owned(),
+                serde_json::from_str(logged).unwrap(),
+            )
         })
         .collect()
 }
 
-fn names(told: &[(String, Value)]) -> Vec<&str> {
-    told.iter().map(|(who, _)| who.as_str()).collect()
+fn names(logged: &[(String, Value)]) -> Vec<&str> {
+    logged.iter().map(|(command, _)| command.as_str()).collect()
 }
 
 #[tokio::test]
@@ -69,9 +72,9 @@ async fn plugins_are_added_in_order_and_deleted_in_reverse() {
     };
     let addresses = network.attach(&pod).await.unwrap();
     assert_eq!(addresses[0].to_string(), "10.1.1.6");
-    let added: Vec<_> = told(root.path())
+    let added: Vec<_> = take_calls(root.path())
         .into_iter()
-        .filter(|(who, _)| who.starts_with("ADD"))
+        .filter(|(command, _)| command.starts_with("ADD"))
         .collect();
     assert_eq!(names(&added), ["ADD first", "ADD second"]);
     assert_eq!(
@@ -90,7 +93,7 @@ async fn plugins_are_added_in_order_and_deleted_in_reverse() {
     for _ in 0..2 {
         network.detach(&pod).await.unwrap();
     }
-    let deleted = told(root.path());
+    let deleted = take_calls(root.path());
     assert_eq!(names(&deleted), ["DEL second", "DEL first"]);
     assert_eq!(
         deleted[1].1["prevResult"]["ips"][0]["address"],
@@ -112,16 +115,16 @@ async fn a_partial_setup_is_torn_down() {
     assert!(network.attach(&pod).await.is_err());
     assert!(network.detach(&pod).await.is_err());
     fs::remove_file(fails).unwrap();
-    told(root.path());
+    take_calls(root.path());
     // Its sandbox no longer exists, so only garbage collection can release it.
     network.collect(&["other".to_owned()]).await.unwrap();
-    let told = told(root.path());
+    let logged = take_calls(root.path());
     assert_eq!(
-        names(&told),
+        names(&logged),
         ["DEL second", "DEL first", "GC first", "GC second"]
     );
     assert_eq!(
-        told[2].1["cni.dev/valid-attachments"][0]["containerID"],
+        logged[2].1["cni.dev/valid-attachments"][0]["containerID"],
         "other"
     );
 }

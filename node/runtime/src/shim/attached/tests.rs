@@ -6,22 +6,22 @@ use super::*;
 
 /// A listener, and the read end of its pipe.
 fn listener() -> (Listener, std::fs::File) {
-    let (heard, output) = pipe_with(PipeFlags::CLOEXEC).unwrap();
+    let (reader, output) = pipe_with(PipeFlags::CLOEXEC).unwrap();
     let output = Some(Stream::new(output).unwrap());
     let errors = None;
-    (Listener { output, errors }, heard.into())
+    (Listener { output, errors }, reader.into())
 }
 
 /// Reads the output until the program exits.
-fn all(mut heard: std::fs::File) -> String {
+fn all(mut reader: std::fs::File) -> String {
     let mut text = String::new();
-    heard.read_to_string(&mut text).unwrap();
+    reader.read_to_string(&mut text).unwrap();
     text
 }
 
 #[tokio::test]
 async fn only_the_first_client_gets_the_backlog() {
-    for (is_expected, first_hears) in [(true, "a b c"), (false, "c")] {
+    for (is_expected, first_output) in [(true, "a b c"), (false, "c")] {
         let attached = AttachedClients::new(is_expected);
         attached.broadcast(b"a ", "stdout").await;
         attached.broadcast(b"x ", "stderr").await;
@@ -34,7 +34,7 @@ async fn only_the_first_client_gets_the_backlog() {
         attached.end();
         assert_eq!(
             (all(first).as_str(), all(second).as_str()),
-            (first_hears, "c")
+            (first_output, "c")
         );
     }
 }
@@ -43,13 +43,15 @@ async fn only_the_first_client_gets_the_backlog() {
 async fn a_long_backlog_is_dropped_and_no_client_attaches_after_exit() {
     let attached = AttachedClients::new(true);
     attached.broadcast(b"begin", "stdout").await;
-    attached.broadcast(&[b'x'; KEPT_MAX], "stdout").await;
-    let (one, heard) = listener();
+    attached
+        .broadcast(&[b'x'; MAX_BACKLOG_BYTES], "stdout")
+        .await;
+    let (one, reader) = listener();
     attached.join(one).await;
     attached.broadcast(b"end", "stdout").await;
     attached.end();
-    assert_eq!(all(heard), "end");
-    let (one, heard) = listener();
+    assert_eq!(all(reader), "end");
+    let (one, reader) = listener();
     attached.join(one).await;
-    assert_eq!(all(heard), "");
+    assert_eq!(all(reader), "");
 }

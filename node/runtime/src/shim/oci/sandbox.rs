@@ -11,7 +11,7 @@ use crate::oci::gvisor;
 use crate::shim::children::Child;
 use crate::shim::pod::Shim;
 use crate::shim::requests;
-use crate::spec::Group;
+use crate::spec::CgroupDir;
 
 /// The exit code of containers whose sandbox has died, as of processes that were killed.
 pub(super) const KILLED: i32 = 128 + libc::SIGKILL;
@@ -24,7 +24,7 @@ const NO_NETWORK_STACK: &str = "cannot run with network enabled in root network 
 pub(super) struct Sandbox {
     pub(super) id: String,
     /// The cgroup of all of gVisor's processes, below the pod's.
-    pub(super) groups: Vec<Group>,
+    pub(super) groups: Vec<CgroupDir>,
 }
 
 impl Driver {
@@ -34,7 +34,7 @@ impl Driver {
         shim: &Rc<Shim>,
         id: String,
         hostname: &str,
-        groups: Vec<Group>,
+        groups: Vec<CgroupDir>,
     ) -> Result<(), Error> {
         let id = &self.sandbox.get_or_init(|| Sandbox { id, groups }).id;
         let process = match self.launch_sandbox(shim, id, hostname).await {

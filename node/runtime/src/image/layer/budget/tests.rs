@@ -1,6 +1,6 @@
 use rustix::fs::statvfs;
 
-use super::{DiskBudget, enough};
+use super::{DiskBudget, check_free_space};
 
 #[test]
 fn a_reserve_stays_free() {
@@ -13,14 +13,14 @@ fn a_reserve_stays_free() {
         (500_000, 10_000, false),
     ] {
         (disk.f_bavail, disk.f_favail) = (free, files);
-        assert_eq!(enough(&disk).is_ok(), expected, "{free} {files}");
+        assert_eq!(check_free_space(&disk).is_ok(), expected, "{free} {files}");
     }
     // A large disk reserves only 1 GiB, and no inodes if it does not count them.
     (disk.f_blocks, disk.f_files) = (1 << 40, 0);
     (disk.f_bavail, disk.f_favail) = ((1 << 18) + 1, 0);
-    assert!(enough(&disk).is_ok());
+    assert!(check_free_space(&disk).is_ok());
     disk.f_bavail -= 1;
-    assert!(enough(&disk).is_err());
+    assert!(check_free_space(&disk).is_err());
 }
 
 #[test]
@@ -29,5 +29,5 @@ fn bytes_and_inodes_are_counted() {
     let mut budget = DiskBudget::of(directory.path()).unwrap();
     budget.inode().unwrap();
     budget.bytes(10_000).unwrap();
-    assert_eq!(budget.taken(), (4096 + 2048 + 10_000, 2));
+    assert_eq!(budget.used(), (4096 + 2048 + 10_000, 2));
 }

@@ -16,12 +16,12 @@ fn octal_and_base_256_numbers_are_parsed() {
     ] {
         assert_eq!(number(field).unwrap(), expected, "{field:?}");
     }
-    for wrong in [
+    for invalid in [
         &b"9"[..],
         b"x",
         b"\x80\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff",
     ] {
-        assert!(number(wrong).is_err(), "{wrong:?}");
+        assert!(number(invalid).is_err(), "{invalid:?}");
     }
 }
 
@@ -44,7 +44,7 @@ fn pax_records_may_contain_any_byte() {
             (b"k".to_vec(), b"v".to_vec())
         ]
     );
-    for wrong in [
+    for invalid in [
         &b"9 a=b\n"[..],
         b"x a=b\n",
         b"2 a=b\n",
@@ -52,7 +52,7 @@ fn pax_records_may_contain_any_byte() {
         b"5",
         b"6 a=bc",
     ] {
-        assert!(records(wrong).is_err(), "{wrong:?}");
+        assert!(records(invalid).is_err(), "{invalid:?}");
     }
     assert!(decimal(b"-1").is_err());
 }

@@ -276,8 +276,8 @@ fn random_tree(root: &Path, random: &mut StdRng) {
 fn seen(root: &Path) -> BTreeMap<String, String> {
     let mut seen = BTreeMap::new();
     let mut inodes = BTreeMap::new();
-    let mut ahead = vec![root.to_owned()];
-    while let Some(path) = ahead.pop() {
+    let mut pending = vec![root.to_owned()];
+    while let Some(path) = pending.pop() {
         let meta = fs::symlink_metadata(&path).unwrap();
         let name = path
             .strip_prefix(root)
@@ -308,7 +308,7 @@ fn seen(root: &Path) -> BTreeMap<String, String> {
         let times = (meta.mtime(), meta.nlink());
         let owner = (meta.uid(), meta.gid(), meta.mode());
         seen.insert(name, format!("{content} {first} {times:?} {owner:?}"));
-        ahead.extend(entries.into_iter().rev());
+        pending.extend(entries.into_iter().rev());
     }
     seen
 }

@@ -39,9 +39,9 @@ fn credentials_are_sent_only_to_their_host() {
     assert!(login("https://index.docker.io/v1/", "registry-1.docker.io"));
     assert!(!login("a.example", "b.example"));
     assert!(!login("docker.io", "docker.io.example"));
-    let wrong = AuthConfig {
+    let invalid = AuthConfig {
         auth: "!".to_owned(),
         ..AuthConfig::default()
     };
-    assert!(Credentials::of(&wrong, "a").is_err());
+    assert!(Credentials::of(&invalid, "a").is_err());
 }

@@ -1,12 +1,12 @@
 use std::time::Duration;
 
-use super::Pace;
+use super::StallDetector;
 
 /// The seconds after which a download at this rate fails, within an hour.
 fn fails_after(bytes_per_second: u64) -> Option<u64> {
-    let mut pace = Pace::default();
+    let mut stall_detector = StallDetector::default();
     let second = Duration::from_secs(1);
-    (1..=3600).find(|_| pace.record(bytes_per_second, second).is_err())
+    (1..=3600).find(|_| stall_detector.record(bytes_per_second, second).is_err())
 }
 
 #[test]

@@ -86,8 +86,8 @@ fn the_directory_is_that_of_the_host_or_the_default_one() {
 
 #[test]
 fn an_invalid_hosts_file_is_an_error() {
-    for wrong in ["server =", "[host.\"ftp://x\"]", "server = \"https:///x\""] {
-        assert!(read(wrong, Path::new("/"), "x").is_err(), "{wrong}");
+    for invalid in ["server =", "[host.\"ftp://x\"]", "server = \"https:///x\""] {
+        assert!(read(invalid, Path::new("/"), "x").is_err(), "{invalid}");
     }
 }
 

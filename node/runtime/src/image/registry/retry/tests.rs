@@ -2,9 +2,9 @@ use std::time::Duration;
 
 use super::{Backoff, parse_retry_after};
 
-fn delays(least: Duration) -> Vec<u128> {
+fn delays(minimum: Duration) -> Vec<u128> {
     let mut backoff = Backoff::default();
-    let delays = std::iter::from_fn(|| backoff.next(least, 0.0));
+    let delays = std::iter::from_fn(|| backoff.next(minimum, 0.0));
     delays.map(|delay| delay.as_millis()).collect()
 }
 

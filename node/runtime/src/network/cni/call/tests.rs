@@ -23,26 +23,26 @@ async fn run(script: &str) -> Result<Option<Value>, String> {
         netns: "/run/netns/x".into(),
         ..Pod::default()
     };
-    let told = json!({"name": "x".repeat(200_000)});
+    let config = json!({"name": "x".repeat(200_000)});
     let directories = [directory.path().to_owned()];
-    let said = call(&directories, "test", "ADD", Some(&pod), &told).await;
-    said.map_err(|error| error.to_string())
+    let reply = call(&directories, "test", "ADD", Some(&pod), &config).await;
+    reply.map_err(|error| error.to_string())
 }
 
 #[tokio::test]
 async fn a_plugin_receives_the_pod_and_returns_a_result() {
-    let said = run(r#"
+    let reply = run(r#"
         size=$(wc -c)
         echo "{\"said\": \"$CNI_COMMAND $CNI_CONTAINERID $CNI_NETNS $CNI_IFNAME $size $CNI_ARGS\"}""#);
-    let said = said.await.unwrap().unwrap();
-    let said = said["said"].as_str().unwrap();
+    let reply = reply.await.unwrap().unwrap();
+    let reply = reply["said"].as_str().unwrap();
     assert!(
-        said.starts_with("ADD abc /run/netns/x eth0 200011 "),
-        "{said}"
+        reply.starts_with("ADD abc /run/netns/x eth0 200011 "),
+        "{reply}"
     );
     assert!(
-        said.contains(";K8S_POD_NAMESPACE=default;K8S_POD_NAME=web;"),
-        "{said}"
+        reply.contains(";K8S_POD_NAMESPACE=default;K8S_POD_NAME=web;"),
+        "{reply}"
     );
 }
 

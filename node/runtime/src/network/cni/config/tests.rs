@@ -45,18 +45,22 @@ fn the_newest_supported_version_is_chosen() {
     });
     let list = parse(&text(&list)).unwrap();
     assert_eq!(list.cni_version, "1.1.0");
-    assert!(list.knows("1.1.0") && list.knows("0.4.0") && !list.knows("1.2.0"));
+    assert!(
+        list.supports_version("1.1.0")
+            && list.supports_version("0.4.0")
+            && !list.supports_version("1.2.0")
+    );
 }
 
 #[test]
 fn invalid_configs_are_rejected() {
-    for wrong in [
+    for invalid in [
         json!({"name": "x", "plugins": []}),
         json!({"name": "x", "plugins": [{"type": "../../bin/sh"}]}),
         json!({"name": "x"}),
         json!({"plugins": [{"type": "a"}]}),
     ] {
-        assert!(parse(&text(&wrong)).is_err(), "{wrong}");
+        assert!(parse(&text(&invalid)).is_err(), "{invalid}");
     }
 }
 
@@ -77,20 +81,20 @@ fn plugins_with_the_capability_get_port_mappings() {
         ports: vec![port(0), port(5353)],
         ..Pod::default()
     };
-    let told: Vec<_> = list
+    let inputs: Vec<_> = list
         .plugins
         .iter()
         .map(|plugin| list.plugin_input(plugin, Some(&pod), Some(&json!({"ips": []})), None))
         .collect();
     assert_eq!(
-        told[0],
+        inputs[0],
         json!({"type": "bridge", "name": "x", "cniVersion": "1.0.0", "prevResult": {"ips": []}})
     );
     assert_eq!(
-        told[1]["runtimeConfig"],
+        inputs[1]["runtimeConfig"],
         json!({"portMappings": [{"hostPort": 5353, "containerPort": 53, "protocol": "udp", "hostIP": ""}]})
     );
-    assert_eq!(told[1].get("capabilities"), None);
+    assert_eq!(inputs[1].get("capabilities"), None);
 }
 
 #[test]

@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{self as sys, AtFlags, FileType, Timespec, Timestamps};
 
-use super::below::{LowerLayers, attributes, dress};
-use super::tree::{Found, Tree};
+use super::lower::{LowerLayers, attributes, set_metadata};
+use super::tree::{ExistingFile, Tree};
 use crate::rootless::{opaque_attribute, overlay_prefix};
 
 fn split(implied: &[u8]) -> impl Iterator<Item = &[u8]> {
@@ -50,9 +50,9 @@ pub(super) fn fit(from: &Path, implied: &[u8], to: &Path, below: &[PathBuf]) -> 
     let mut tree = Tree::open(to, LowerLayers(below.to_vec()))?;
     let mut times = Vec::new();
     let root = sys::lstat(from)?;
-    dress(from, &root, &tree.root(), b".")?;
-    let mut ahead = vec![Vec::new()];
-    while let Some(directory) = ahead.pop() {
+    set_metadata(from, &root, &tree.root(), b".")?;
+    let mut pending = vec![Vec::new()];
+    while let Some(directory) = pending.pop() {
         let mut names: Vec<_> = fs::read_dir(from.join(OsStr::from_bytes(&directory)))?
             .map(|entry| Ok(entry?.file_name()))
             .collect::<io::Result<_>>()?;
@@ -68,46 +68,51 @@ pub(super) fn fit(from: &Path, implied: &[u8], to: &Path, below: &[PathBuf]) -> 
             let stat = sys::lstat(&source)?;
             let is_directory = FileType::from_raw_mode(stat.st_mode) == FileType::Directory;
             if is_directory {
-                ahead.push(path.clone());
+                pending.push(path.clone());
                 // An implied directory is created along with its contents.
                 if implied.contains(&path.as_slice()) {
                     continue;
                 }
             }
-            let place = tree.directory(&directory)?;
-            let found = place.kind(name)?;
-            if found.is_some() && !(is_directory && found == Some(Found::Directory)) {
-                tree.remove(&place, name)?;
+            let parent_dir = tree.directory(&directory)?;
+            let found = parent_dir.kind(name)?;
+            if found.is_some() && !(is_directory && found == Some(ExistingFile::Directory)) {
+                tree.remove(&parent_dir, name)?;
             }
             if !is_directory {
                 let none = AtFlags::empty();
-                sys::linkat(sys::CWD, &source, &place.directory, name, none)?;
+                sys::linkat(sys::CWD, &source, &parent_dir.directory, name, none)?;
                 continue;
             }
-            if found != Some(Found::Directory) {
-                sys::mkdirat(&place.directory, name, 0o700.into())?;
+            if found != Some(ExistingFile::Directory) {
+                sys::mkdirat(&parent_dir.directory, name, 0o700.into())?;
             }
-            dress(&source, &stat, &place, name)?;
+            set_metadata(&source, &stat, &parent_dir, name)?;
             if attributes(&source)?
                 .iter()
                 .any(|(key, _)| key == opaque_attribute().as_bytes())
             {
-                place.make_opaque(name)?;
+                parent_dir.make_opaque(name)?;
             }
             let modified = Timespec {
                 tv_sec: stat.st_mtime,
                 tv_nsec: i64::try_from(stat.st_mtime_nsec).unwrap_or(0),
             };
-            times.push((place.join(name), modified));
+            times.push((parent_dir.join(name), modified));
         }
     }
     for (path, modified) in times {
-        let place = tree.find(&path)?;
+        let parent_dir = tree.find(&path)?;
         let times = Timestamps {
             last_access: modified,
             last_modification: modified,
         };
-        sys::utimensat(sys::CWD, place.through_proc(b"."), &times, AtFlags::empty())?;
+        sys::utimensat(
+            sys::CWD,
+            parent_dir.through_proc(b"."),
+            &times,
+            AtFlags::empty(),
+        )?;
     }
     Ok(())
 }

@@ -17,13 +17,13 @@ use crate::{cgroup, evicted, pod_dir, sandbox};
 impl Worker {
     /// Stops the remains of a terminal pod that is not deleted. Its logs are kept unless it was evicted.
     pub(super) async fn finish(&mut self, pod: &Arc<Pod>) -> Next {
-        if self.is_closed {
+        if self.is_torn_down {
             return Next::Wait(None);
         }
         self.is_terminating = true;
         let observed = match self.observe(pod).await {
             Ok(observed) => observed,
-            Err(error) => return self.trouble(pod, &error),
+            Err(error) => return self.retry_after_error(pod, &error),
         };
         if observed.is_alive() {
             return self.stop_pod(pod, &observed).await;
@@ -37,42 +37,42 @@ impl Worker {
         let is_evicted =
             known.is_some_and(|(it, _)| it.status().reason.as_deref() == Some(evicted::REASON));
         if is_evicted && let Err(error) = self.remove_sandboxes(pod, &observed).await {
-            return self.trouble(pod, &error);
+            return self.retry_after_error(pod, &error);
         }
         if let Err(error) = self.clear(pod, is_evicted).await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
             return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
-        self.is_closed = true;
+        self.is_torn_down = true;
         Next::Wait(None)
     }
 
     /// Handles pod deletion: removes everything from the node, then finishes the deletion on the API server.
-    pub(super) async fn end(&mut self, pod: &Arc<Pod>, is_gone: bool) -> Next {
+    pub(super) async fn end(&mut self, pod: &Arc<Pod>, is_removed: bool) -> Next {
         self.is_terminating = true;
         let observed = match self.observe(pod).await {
             Ok(observed) => observed,
-            Err(error) => return self.trouble(pod, &error),
+            Err(error) => return self.retry_after_error(pod, &error),
         };
         if observed.is_alive() {
-            if !is_gone && self.ended.is_none() {
+            if !is_removed && self.ended.is_none() {
                 self.update_status(pod, &observed, false);
             }
             return self.stop_pod(pod, &observed).await;
         }
         self.release_resources(pod);
-        if !is_gone && !self.is_closed {
+        if !is_removed && !self.is_torn_down {
             self.update_status(pod, &observed, true);
         }
         if let Err(error) = self.clear(pod, true).await {
             tracing::warn!(pod = pod.full_name(), %error, "failed to tear down pod volumes, retrying");
             return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
-        if !is_gone && !self.delete_pod_object(pod).await {
+        if !is_removed && !self.delete_pod_object(pod).await {
             return Next::Wait(Some(after(RETRY_INTERVAL)));
         }
         if let Err(error) = self.remove_sandboxes(pod, &observed).await {
-            return self.trouble(pod, &error);
+            return self.retry_after_error(pod, &error);
         }
         self.shared.table.remove(pod.uid());
         Next::Gone
@@ -91,7 +91,7 @@ impl Worker {
         };
         match stopped {
             Ok(()) => Next::Again,
-            Err(error) => self.trouble(pod, &error),
+            Err(error) => self.retry_after_error(pod, &error),
         }
     }
 
@@ -99,7 +99,7 @@ impl Worker {
     async fn delete_pod_object(&mut self, pod: &Pod) -> bool {
         let uid = pod.uid();
         let mut desired = self.desired.clone();
-        let gone = desired.wait_for(|desired: &Desired| desired.is_gone);
+        let gone = desired.wait_for(|desired: &Desired| desired.is_removed);
         tokio::select! {
             // It may be force-deleted meanwhile.
             Ok(_) = gone => return true,
@@ -138,12 +138,12 @@ impl Worker {
         self.shared
             .cleanups
             .run(move || {
-                let folder = pod_dir::path(&shared.settings.root_dir, &uid);
+                let directory = pod_dir::path(&shared.settings.root_dir, &uid);
                 if removes_all {
-                    pod_dir::remove(&folder)?;
+                    pod_dir::remove(&directory)?;
                 } else {
-                    pod_dir::remove(&folder.join("volume-subpaths"))?;
-                    pod_dir::remove(&folder.join("volumes"))?;
+                    pod_dir::remove(&directory.join("volume-subpaths"))?;
+                    pod_dir::remove(&directory.join("volumes"))?;
                 }
                 cgroup::remove(&shared.settings, &uid);
                 Ok(())

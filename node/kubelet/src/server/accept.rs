@@ -24,11 +24,11 @@ const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a client may take to send a request's headers.
 const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
 
-/// Accepts connections until `stop`, and passes each to `take`.
+/// Accepts connections until `stop`, and passes each to `on_connection`.
 async fn accept<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
     stop: &CancellationToken,
-    take: impl Fn(TcpStream) -> F,
+    on_connection: impl Fn(TcpStream) -> F,
 ) {
     loop {
         let accepted = tokio::select! {
@@ -39,10 +39,10 @@ async fn accept<F: Future<Output = ()> + Send + 'static>(
             Ok((socket, _)) => {
                 // Best effort: Nagle's algorithm delays interactive input.
                 let _ = socket.set_nodelay(true);
-                let (taken, stop) = (take(socket), stop.clone());
+                let (serving, stop) = (on_connection(socket), stop.clone());
                 tokio::spawn(async move {
                     tokio::select! {
-                        () = taken => {}
+                        () = serving => {}
                         () = stop.cancelled() => {}
                     }
                 });
@@ -72,20 +72,20 @@ pub(super) async fn serve(
                     return;
                 }
             };
-            let shown = Arc::new(tls::Server::shown(&stream));
+            let client_chain = Arc::new(tls::Server::shown(&stream));
             let first = tls::FirstRequest::default();
             let requests = first.clone();
             let service = service_fn(move |request: Request<Incoming>| {
                 requests.arrived();
-                let (server, shown) = (server.clone(), shown.clone());
+                let (server, client_chain) = (server.clone(), client_chain.clone());
                 async move {
                     // hyper drops the body of a response to HEAD only in HTTP/1.
                     let is_head =
                         request.method() == Method::HEAD && request.version() == Version::HTTP_2;
                     let line = format!("{} {:.500}", request.method(), request.uri().path());
-                    let answer = pin!(server.answer(request, &shown));
-                    let answer = containment::catch_async(Unit::Request, line, answer).await;
-                    let mut response = answer.unwrap_or_else(|_| {
+                    let reply = pin!(server.handle(request, &client_chain));
+                    let reply = containment::catch_async(Unit::Request, line, reply).await;
+                    let mut response = reply.unwrap_or_else(|_| {
                         Reply::internal("the request caused a panic; see the kubelet's log").into()
                     });
                     if is_head {

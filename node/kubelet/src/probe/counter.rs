@@ -14,18 +14,18 @@ pub(super) struct ResultCounter {
 
 impl ResultCounter {
     /// Counts a result, and returns it once it reaches the probe's success or failure threshold.
-    pub(super) fn count(&mut self, good: bool, probe: &Probe) -> Option<bool> {
-        if self.last == Some(good) {
+    pub(super) fn count(&mut self, success: bool, probe: &Probe) -> Option<bool> {
+        if self.last == Some(success) {
             self.run = self.run.saturating_add(1);
         } else {
-            self.last = Some(good);
+            self.last = Some(success);
             self.run = 1;
         }
-        let enough = if good {
+        let threshold = if success {
             probe.success_threshold.unwrap_or(1)
         } else {
             probe.failure_threshold.unwrap_or(3)
         };
-        (self.run >= enough).then_some(good)
+        (self.run >= threshold).then_some(success)
     }
 }

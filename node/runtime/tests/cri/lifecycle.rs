@@ -83,17 +83,17 @@ async fn stopping_sends_the_stop_signal_and_then_sigkill() {
     let mut node = Node::start().await;
     let config = node.pod_config("stop");
     let pod = node.pod(config).await;
-    let polite = "trap 'echo bye; exit 3' TERM; while :; do sleep 0.01; done";
-    let polite = node.run(&pod, shell(polite)).await;
-    let deaf = node
+    let graceful = "trap 'echo bye; exit 3' TERM; while :; do sleep 0.01; done";
+    let graceful = node.run(&pod, shell(graceful)).await;
+    let ignores_term = node
         .run(&pod, shell("trap '' TERM; while :; do sleep 0.01; done"))
         .await;
     // Both have set their traps once they run a sleep.
-    for id in [&polite, &deaf] {
+    for id in [&graceful, &ignores_term] {
         let found = "until ps | grep -v grep | grep -q sleep; do :; done";
         assert_eq!(node.exec(id, found).await.0, 0);
     }
-    for (id, code) in [(&polite, 3), (&deaf, 137)] {
+    for (id, code) in [(&graceful, 3), (&ignores_term, 137)] {
         let request = StopContainerRequest {
             container_id: id.clone(),
             timeout: if code == 3 { 20 } else { 1 },

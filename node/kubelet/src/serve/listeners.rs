@@ -20,7 +20,7 @@ use crate::settings::Settings;
 use crate::shared::Shared;
 
 /// The validity of a self-signed serving certificate, in years.
-const YEARS: u64 = 1;
+const CERTIFICATE_YEARS: u64 = 1;
 /// How long to wait for a port that is in use.
 const BIND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between attempts to bind.
@@ -47,18 +47,22 @@ pub(super) async fn open(settings: &mut Settings) -> Result<Listeners, Error> {
 
 /// Binds a port, with retries: a terminating kubelet may still hold it.
 async fn bind(address: IpAddr, port: u16) -> Result<TcpListener, Error> {
-    let began = Instant::now();
+    let started_at = Instant::now();
     loop {
         match TcpListener::bind((address, port)).await {
             Ok(listener) => return Ok(listener),
             Err(error)
-                if error.kind() == io::ErrorKind::AddrInUse && began.elapsed() < BIND_TIMEOUT =>
+                if error.kind() == io::ErrorKind::AddrInUse
+                    && started_at.elapsed() < BIND_TIMEOUT =>
             {
                 tokio::time::sleep(BIND_RETRY_INTERVAL).await;
             }
             Err(source) => {
-                let place = SocketAddr::new(address, port);
-                return Err(Error::Listen { place, source });
+                let socket_address = SocketAddr::new(address, port);
+                return Err(Error::Listen {
+                    place: socket_address,
+                    source,
+                });
             }
         }
     }
@@ -82,9 +86,10 @@ pub(super) async fn serve(
         None => {
             let names = shared.machine.ips.iter().chain([&settings.node_name]);
             let names: Vec<String> = names.cloned().collect();
-            let folder = settings.root_dir.join("pki");
-            fs::create_dir_all(&folder)?;
-            tls::self_signed::in_directory(&folder, &names, YEARS).map_err(io::Error::other)?
+            let directory = settings.root_dir.join("pki");
+            fs::create_dir_all(&directory)?;
+            tls::self_signed::in_directory(&directory, &names, CERTIFICATE_YEARS)
+                .map_err(io::Error::other)?
         }
     };
     (tls.min, tls.suites) = (hardening.tls_min_version, hardening.tls_cipher_suites);

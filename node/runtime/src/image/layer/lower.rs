@@ -57,29 +57,34 @@ fn is_opaque(path: &Path) -> bool {
 }
 
 /// Copies a symlink, or a directory without its contents.
-pub(super) fn copy(from: &Path, place: &TreeDir, name: &[u8]) -> Result<()> {
+pub(super) fn copy(from: &Path, parent_dir: &TreeDir, name: &[u8]) -> Result<()> {
     let stat = fs::lstat(from)?;
     match FileType::from_raw_mode(stat.st_mode) {
-        FileType::Directory => fs::mkdirat(&place.directory, name, Mode::empty())?,
+        FileType::Directory => fs::mkdirat(&parent_dir.directory, name, Mode::empty())?,
         FileType::Symlink => {
             let target = fs::readlink(from, Vec::new())?;
-            fs::symlinkat(&target, &place.directory, name)?;
+            fs::symlinkat(&target, &parent_dir.directory, name)?;
         }
         _ => return Err(Errno::NOTDIR),
     }
-    dress(from, &stat, place, name)
+    set_metadata(from, &stat, parent_dir, name)
 }
 
 /// Copies owner, mode and xattrs, but not timestamps.
-pub(super) fn dress(from: &Path, stat: &Stat, place: &TreeDir, name: &[u8]) -> Result<()> {
+pub(super) fn set_metadata(
+    from: &Path,
+    stat: &Stat,
+    parent_dir: &TreeDir,
+    name: &[u8],
+) -> Result<()> {
     let (uid, gid) = (Uid::from_raw(stat.st_uid), Gid::from_raw(stat.st_gid));
     let here = AtFlags::SYMLINK_NOFOLLOW;
-    fs::chownat(&place.directory, name, Some(uid), Some(gid), here)?;
+    fs::chownat(&parent_dir.directory, name, Some(uid), Some(gid), here)?;
     if FileType::from_raw_mode(stat.st_mode) != FileType::Symlink {
         let mode = Mode::from_raw_mode(stat.st_mode);
-        fs::chmodat(&place.directory, name, mode, AtFlags::empty())?;
+        fs::chmodat(&parent_dir.directory, name, mode, AtFlags::empty())?;
     }
-    let to = place.through_proc(name);
+    let to = parent_dir.through_proc(name);
     for (key, value) in attributes(from)? {
         // Opaqueness applies only to the original layer.
         if key != opaque_attribute().as_bytes() {

@@ -9,9 +9,9 @@ fn a_result_needs_its_threshold_of_consecutive_probes() {
         failure_threshold: Some(3),
         ..Probe::default()
     };
-    let mut tally = ResultCounter::default();
+    let mut counter = ResultCounter::default();
     let outcomes = [true, true, false, false, true, false, false, false, false];
-    let verdicts = outcomes.map(|good| tally.count(good, &probe));
+    let verdicts = outcomes.map(|success| counter.count(success, &probe));
     let expected = [
         None,
         Some(true),

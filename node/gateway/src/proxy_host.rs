@@ -20,7 +20,7 @@ pub fn run_daemon(child: Child, workers: usize) -> io::Result<()> {
     child.run(server)
 }
 
-pub(crate) enum Place<'a> {
+pub(crate) enum ProxyHost<'a> {
     Local(Box<Server>, Sockets),
     Daemon(&'a mut Supervisor),
 }
@@ -31,7 +31,7 @@ pub(crate) struct Server {
     decoder: Decoder,
 }
 
-impl Place<'_> {
+impl ProxyHost<'_> {
     pub(crate) fn local() -> Self {
         Self::Local(
             Box::new(Server::new(proxy::workers(), Box::new(io::stderr()))),
