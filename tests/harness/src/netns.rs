@@ -26,7 +26,12 @@ pub fn alone(test: &str) -> Result<bool, Error> {
     if is_alone() {
         return Ok(true);
     }
-    stdout_of(again()?.args([test, "--exact", "--nocapture"])).map(|_| false)
+    let output = stdout_of(again()?.args([test, "--exact", "--nocapture"]))?;
+    if output.contains("running 1 test") {
+        return Ok(false);
+    }
+    let output = format!("no test is named {test}");
+    Err(Error::Network { output })
 }
 
 /// Whether this process was started by [`again`].
