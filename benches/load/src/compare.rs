@@ -183,7 +183,7 @@ async fn in_turns(cases: &[Case], binary: &Binary, conditions: &Conditions) -> V
         rows.unwrap_or_else(|error| {
             vec![Row {
                 name: case.name.clone(),
-                measurements: Measurements::new(),
+                figures: Measurements::new(),
                 error: Some(format!("{error:#}")),
             }]
         })
@@ -232,7 +232,7 @@ pub fn add(rows: &mut Vec<Compared>, side: &str, round: usize, row: Row) {
     } else {
         &mut compared.theirs
     };
-    for (metric, value) in row.measurements {
+    for (metric, value) in row.figures {
         measurements
             .entry(metric)
             .or_default()

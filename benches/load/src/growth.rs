@@ -46,7 +46,7 @@ pub struct Sweep {
     /// The workload's name.
     pub work: &'static str,
     /// The parameter's name.
-    pub parameter: &'static str,
+    pub thing: &'static str,
     /// The metrics to plot, one chart each.
     pub metrics: &'static [Metric],
     /// Each value of the parameter, with its workload.
@@ -62,7 +62,7 @@ impl Sweep {
     ) -> Self {
         Self {
             work,
-            parameter,
+            thing: parameter,
             metrics: &[Metric::CpuUsPerOp],
             points: counts.iter().map(|count| (*count, make(*count))).collect(),
         }
@@ -70,7 +70,7 @@ impl Sweep {
 
     /// The row name of a point.
     fn row(&self, count: u32) -> String {
-        format!("{}: {count} {}", self.work, self.parameter)
+        format!("{}: {count} {}", self.work, self.thing)
     }
 
     /// The cases to run.
@@ -78,8 +78,8 @@ impl Sweep {
         self.points.iter().map(|(count, workload)| Case {
             name: self.row(*count),
             workload: workload.clone(),
-            members: (self.parameter == MEMBERS).then_some(*count as usize),
-            group: (self.parameter == KEYS).then_some(self.work),
+            members: (self.thing == MEMBERS).then_some(*count as usize),
+            group: (self.thing == KEYS).then_some(self.work),
         })
     }
 
@@ -89,7 +89,7 @@ impl Sweep {
             Metric::CpuUsPerOp => self.work,
             other => other.title(),
         };
-        format!("{what} by {}.svg", self.parameter).replace([' ', '/'], "-")
+        format!("{what} by {}.svg", self.thing).replace([' ', '/'], "-")
     }
 
     fn chart(&self, metric: Metric, rows: &[Compared]) -> Chart {
@@ -107,7 +107,7 @@ impl Sweep {
         };
         Chart {
             title: self.work.to_owned(),
-            x_axis: self.parameter.to_owned(),
+            x_axis: self.thing.to_owned(),
             y_axis: metric.title().to_owned(),
             lines: [
                 line(crate::OURS, |row| &row.ours),

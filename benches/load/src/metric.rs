@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_metric::*;
+
 /// A quantity that a run measures, in the order of the table's columns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -142,7 +145,7 @@ pub struct Row {
     /// What was measured, the same on both sides and in every run.
     pub name: String,
     /// The measured values.
-    pub measurements: Measurements,
+    pub figures: Measurements,
     /// The first error, if any.
     pub error: Option<String>,
 }

@@ -14,6 +14,9 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use self::usage::Usage;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_server::*;
+
 /// How long a server may take until it is ready; a restart with a million keys takes seconds.
 const READY_TIMEOUT: Duration = Duration::from_secs(180);
 /// How long a server may take to exit after SIGTERM.

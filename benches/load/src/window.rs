@@ -108,7 +108,7 @@ impl<'a, S: Servers> Window<'a, S> {
             measurements.insert(Metric::Elections, elections as f64);
         }
         let mut row = seen(name, outcome, seconds);
-        row.measurements.append(&mut measurements);
+        row.figures.append(&mut measurements);
         Ok(row)
     }
 }
@@ -136,7 +136,7 @@ pub fn seen(name: &str, outcome: Outcome, seconds: f64) -> Row {
         .or_else(|| (outcome.done == 0).then(|| "no operation completed".to_owned()));
     Row {
         name: name.to_owned(),
-        measurements,
+        figures: measurements,
         error,
     }
 }

@@ -22,7 +22,7 @@ const LEASES_MAX: usize = 3;
 pub struct Client {
     number: usize,
     /// The request in flight.
-    pub pending: Option<u64>,
+    pub asked: Option<u64>,
     /// The member that it sends to.
     pub member: u64,
     /// The newest revision it has seen.
@@ -40,7 +40,7 @@ impl Client {
     pub fn new(number: usize, member: u64, random: Random) -> Self {
         Self {
             number,
-            pending: None,
+            asked: None,
             member,
             revision: 1,
             known: BTreeMap::new(),

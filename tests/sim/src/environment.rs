@@ -32,15 +32,15 @@ pub enum Scheduled {
     /// A client sends its next request.
     Client(usize),
     /// A request times out.
-    Timeout(u64),
+    GiveUp(u64),
     /// A response reaches its client.
-    Response(u64, Response),
+    Answer(u64, Response),
     /// A client opens its watch, or moves it to another member.
     Watcher(usize),
     /// A fault begins or ends.
-    Fault(FaultEvent),
+    Trouble(FaultEvent),
     /// All faults end.
-    EndFaults,
+    Calm,
     /// Checks whether the cluster has converged.
     Settled,
 }
@@ -55,7 +55,7 @@ pub struct Watcher {
     /// The next revision that it expects; `None` before it has started.
     pub next: Option<i64>,
     /// The mean time between polls.
-    pub poll_interval: Time,
+    pub slowness: Time,
     /// A poll is scheduled.
     pub is_due: bool,
 }
@@ -65,7 +65,7 @@ pub struct Environment {
     /// The seed of the run.
     pub seed: u64,
     /// The clock and the scheduled events.
-    pub timeline: Timeline<Scheduled>,
+    pub agenda: Timeline<Scheduled>,
     /// The links.
     pub network: Network,
     /// The parameters drawn from the seed.
@@ -87,7 +87,7 @@ pub struct Environment {
     /// A hash of all events. Two runs of a seed must agree on it.
     pub digest: u64,
     /// The trace, if enabled.
-    pub trace: Option<Trace>,
+    pub notes: Option<Trace>,
     with_details: bool,
     own_ids: u64,
     random: Random,
@@ -104,8 +104,8 @@ impl Environment {
     ) -> Self {
         Self {
             seed,
-            timeline: Timeline::default(),
-            network: Network::new(plan.conditions.clone(), random.fork()),
+            agenda: Timeline::default(),
+            network: Network::new(plan.weather.clone(), random.fork()),
             plan,
             plant,
             history: History::default(),
@@ -115,7 +115,7 @@ impl Environment {
             metrics,
             broken: None,
             digest: 0,
-            trace: None,
+            notes: None,
             with_details: std::env::var_os("PINTLE_SIM_MESSAGES").is_some(),
             own_ids: 1 << 62,
             random,
@@ -129,8 +129,8 @@ impl Environment {
 
     /// Appends a line to the trace.
     pub fn trace(&mut self, text: impl FnOnce() -> String) {
-        let now = self.timeline.now();
-        if let Some(trace) = &self.trace {
+        let now = self.agenda.now();
+        if let Some(trace) = &self.notes {
             trace
                 .borrow_mut()
                 .push(format!("{:>12.6} {}", now as f64 / 1e6, text()));
@@ -146,7 +146,7 @@ impl Environment {
 
     /// Mixes something into the digest.
     pub fn mix(&mut self, number: u64) {
-        self.digest = mix(self.digest.rotate_left(5) ^ number ^ self.timeline.now());
+        self.digest = mix(self.digest.rotate_left(5) ^ number ^ self.agenda.now());
     }
 
     /// Sends a Raft message over the simulated network.
@@ -154,15 +154,14 @@ impl Environment {
         self.mix(u64::from(crc32c::crc32c(&message)));
         for delay in self.network.delays(from, to) {
             let what = Scheduled::Member(to, ANY_INCARNATION, Input::Message(message.clone()));
-            self.timeline.after(delay, what);
+            self.agenda.after(delay, what);
         }
     }
 
     /// Schedules the delivery of a response.
     pub fn respond_later(&mut self, op: u64, response: Response) {
         let delay = 100 + self.random.with_mean(MS);
-        self.timeline
-            .after(delay, Scheduled::Response(op, response));
+        self.agenda.after(delay, Scheduled::Answer(op, response));
     }
 
     /// Disconnects a watch from this member, unless its client has already moved.
@@ -173,7 +172,7 @@ impl Environment {
         self.watching[watch].member = None;
         self.watching[watch].is_due = false;
         let delay = 10 * MS + self.random.with_mean(200 * MS);
-        self.timeline.after(delay, Scheduled::Watcher(watch));
+        self.agenda.after(delay, Scheduled::Watcher(watch));
     }
 
     /// An ID for a member's internal proposal.

@@ -12,9 +12,9 @@ pub enum FaultEvent {
     /// A member loses its power for a moment.
     Flicker(u64),
     /// Cut links are healed.
-    Heal,
+    Mend,
     /// A disk is as fast as before.
     FastDisk(u64),
     /// A full disk has free space again.
-    FreeDisk(u64),
+    RoomyDisk(u64),
 }

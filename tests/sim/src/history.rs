@@ -5,6 +5,9 @@ use store::apply::Reply;
 
 use crate::timeline::Time;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_history::*;
+
 /// A client request.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request {
@@ -67,7 +70,7 @@ pub enum Response {
     /// The lease's TTL in seconds, counted from the request; 0 if it does not exist.
     Renewed(i64),
     /// It had no effect and never will.
-    Rejected,
+    Refused,
     /// It may have had an effect, or may have it yet.
     Unknown,
 }

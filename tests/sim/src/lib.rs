@@ -14,6 +14,7 @@
 
 pub mod check;
 pub mod client;
+mod deprecated;
 pub mod environment;
 pub mod fault;
 pub mod history;
@@ -38,13 +39,16 @@ pub use environment::Trace;
 pub use plant::Plant;
 pub use world::Report;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_root::*;
+
 /// A broken guarantee.
 #[derive(Clone, Debug)]
 pub struct Violation {
     /// A description of the violation.
     pub text: String,
     /// The trace, if enabled.
-    pub trace: Vec<String>,
+    pub notes: Vec<String>,
 }
 
 /// Runs a seed and checks the result. A panic of the core is a violation too.
@@ -79,7 +83,7 @@ pub fn run(
         }
     };
     let trace = trace.map(|trace| trace.take()).unwrap_or_default();
-    Err(Violation { text, trace })
+    Err(Violation { text, notes: trace })
 }
 
 thread_local! {

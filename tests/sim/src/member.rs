@@ -48,6 +48,9 @@ use crate::random::{Random, mix};
 use crate::timeline::{MS, Time};
 use crate::wire;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_member::*;
+
 /// Addresses a member in any incarnation.
 pub const ANY_INCARNATION: u64 = u64::MAX;
 
@@ -65,7 +68,7 @@ pub enum Input {
     /// The batching delay of reads has elapsed.
     Gathered,
     /// It campaigns before its election timeout.
-    Campaign,
+    Stand,
     /// A WAL write completes.
     Written,
     /// The apply worker runs.
@@ -75,7 +78,7 @@ pub enum Input {
     /// Checks for expired leases.
     Leases,
     /// A client request arrives.
-    Request(u64),
+    Ask(u64),
     /// Another member forwards a lease renewal.
     Renew(u64),
     /// A message of another member.
@@ -89,7 +92,7 @@ pub enum Input {
     /// A client opens or resumes a watch.
     Watch(usize),
     /// A watch is polled for updates.
-    PollWatch(usize),
+    Look(usize),
 }
 
 /// A simulated member.
@@ -103,7 +106,7 @@ pub struct Member {
     /// Checkpoints on the disk: the one of its state, and received ones.
     pub backends: Vec<Checkpoint>,
     /// Incremented at each start and each crash.
-    pub incarnation: u64,
+    pub life: u64,
     /// Its volatile state, while it runs.
     pub running: Option<Running>,
     /// Its process is paused.
@@ -161,7 +164,7 @@ pub struct Running {
     is_working: bool,
     checkpoint: Option<(CheckpointJob, SnapshotMark)>,
     /// The leader, as published to the rest of the member.
-    pub leader_status: LeaderStatus,
+    pub standing: LeaderStatus,
     /// The commit index in the WAL.
     durable_commit: u64,
     /// The last change of the configuration since the checkpoint.
@@ -183,7 +186,7 @@ impl Member {
             identity,
             disk: MemoryDisk::new(),
             backends: vec![Checkpoint::first()],
-            incarnation: 0,
+            life: 0,
             running: None,
             is_paused: false,
             stalled: Vec::new(),
@@ -196,7 +199,7 @@ impl Member {
 
     /// Handles an event, unless it is for an earlier incarnation.
     pub fn act(&mut self, incarnation: u64, input: Input, env: &mut Environment) {
-        if incarnation != ANY_INCARNATION && incarnation != self.incarnation {
+        if incarnation != ANY_INCARNATION && incarnation != self.life {
             return;
         }
         if self.is_paused {
@@ -232,12 +235,12 @@ impl Member {
             Input::Round => self.round(env)?,
             Input::Quiet(round) => self.quiet(round, env),
             Input::Gathered => self.gathered(env),
-            Input::Campaign => self.enqueue(Event::Campaign, env),
+            Input::Stand => self.enqueue(Event::Campaign, env),
             Input::Written => self.written(env)?,
             Input::Work => self.work(env)?,
             Input::Checkpoint => self.checkpoint(env),
             Input::Leases => self.expire_leases(env),
-            Input::Request(op) => self.handle_request(op, env),
+            Input::Ask(op) => self.handle_request(op, env),
             Input::Renew(op) => self.renew(op, env),
             Input::Message(bytes) => {
                 env.trace_detail(|| format!("{:x} receives {}", self.id, wire::describe(&bytes)));
@@ -247,7 +250,7 @@ impl Member {
             Input::SnapshotArrived(received) => self.arrived(received, env),
             Input::Change(changes) => self.change(&changes, env),
             Input::Watch(watch) => self.watch(watch, env),
-            Input::PollWatch(watch) => self.poll_watch(watch, env)?,
+            Input::Look(watch) => self.poll_watch(watch, env)?,
         }
         self.settle(env);
         Ok(())
@@ -256,15 +259,15 @@ impl Member {
     /// Handles an event for a member that is down.
     fn handle_while_down(&mut self, input: Input, env: &mut Environment) {
         match input {
-            Input::Request(op) => env.respond_later(op, crate::history::Response::Rejected),
+            Input::Ask(op) => env.respond_later(op, crate::history::Response::Refused),
             Input::Watch(watch) => env.disconnect_watch(watch, self.id),
             _ => {}
         }
     }
 
     fn later(&self, delay: Time, input: Input, env: &mut Environment) {
-        let what = Scheduled::Member(self.id, self.incarnation, input);
-        env.timeline.after(delay, what);
+        let what = Scheduled::Member(self.id, self.life, input);
+        env.agenda.after(delay, what);
     }
 
     /// Puts something into the driver's inbox.
@@ -318,7 +321,7 @@ impl Member {
         let events = std::mem::take(&mut running.inbox);
         running.ticks += events.iter().filter(|e| matches!(e, Event::Tick)).count() as u64;
         // raft-rs would draw this from an unseeded generator.
-        let draw = mix(self.id ^ (self.incarnation << 8) ^ (running.ticks / 10) << 32 ^ env.seed);
+        let draw = mix(self.id ^ (self.life << 8) ^ (running.ticks / 10) << 32 ^ env.seed);
         let election = ELECTION_TICKS as u64 + draw % ELECTION_TICKS as u64;
         running.driver.set_election_timeout(election as usize);
         let actions = running.driver.handle(events);
@@ -361,7 +364,7 @@ impl Member {
             return Ok(());
         };
         if let Some(leader_status) = actions.standing {
-            running.leader_status = leader_status;
+            running.standing = leader_status;
             env.trace(|| format!("{:x} sees {leader_status:?}", self.id));
             if leader_status.is_leader {
                 env.log
@@ -413,7 +416,7 @@ impl Member {
             return;
         };
         env.trace(|| format!("{:x} ends, loses {loss:?}", self.id));
-        self.incarnation += 1;
+        self.life += 1;
         self.is_paused = false;
         for (_, input) in std::mem::take(&mut self.stalled) {
             self.handle_while_down(input, env);
@@ -479,15 +482,13 @@ impl Member {
         for (incarnation, input) in std::mem::take(&mut self.stalled) {
             let delay = self.random.below(300);
             let what = Scheduled::Member(self.id, incarnation, input);
-            env.timeline.after(delay, what);
+            env.agenda.after(delay, what);
         }
     }
 
     /// Whether it considers itself the leader.
     pub fn is_leader(&self) -> bool {
-        self.running
-            .as_ref()
-            .is_some_and(|r| r.leader_status.is_leader)
+        self.running.as_ref().is_some_and(|r| r.standing.is_leader)
     }
 
     /// The path of an incoming snapshot.

@@ -5,6 +5,9 @@ use std::collections::BTreeSet;
 use crate::random::Random;
 use crate::timeline::{MS, Time};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_network::*;
+
 /// The network conditions of a run.
 #[derive(Clone, Debug)]
 pub struct Conditions {
@@ -41,7 +44,7 @@ const DELAY_LATE: Time = 600 * MS;
 #[derive(Debug)]
 pub struct Network {
     /// Applies to all links that are not cut.
-    pub conditions: Conditions,
+    pub weather: Conditions,
     /// Links that let nothing through, as (from, to).
     cut: BTreeSet<(u64, u64)>,
     /// Members whose messages take long.
@@ -53,7 +56,7 @@ impl Network {
     /// Links without a cut.
     pub fn new(conditions: Conditions, random: Random) -> Self {
         Self {
-            conditions,
+            weather: conditions,
             cut: BTreeSet::new(),
             slow: BTreeSet::new(),
             random,
@@ -83,21 +86,21 @@ impl Network {
 
     /// The delay of each delivery of a message: none, one or two.
     pub fn delays(&mut self, from: u64, to: u64) -> Vec<Time> {
-        if self.is_cut(from, to) || self.random.chance(self.conditions.lost) {
+        if self.is_cut(from, to) || self.random.chance(self.weather.lost) {
             return Vec::new();
         }
         let mut delays = vec![self.delay(from)];
-        if self.random.chance(self.conditions.doubled) {
+        if self.random.chance(self.weather.doubled) {
             delays.push(self.delay(from));
         }
         delays
     }
 
     fn delay(&mut self, from: u64) -> Time {
-        let mean = match self.random.chance(self.conditions.late) {
+        let mean = match self.random.chance(self.weather.late) {
             true => DELAY_LATE,
             false if self.slow.contains(&from) => DELAY_SLOW,
-            false => self.conditions.delay,
+            false => self.weather.delay,
         };
         DELAY_MIN + self.random.with_mean(mean)
     }

@@ -17,7 +17,7 @@ pub struct Plan {
     /// Whether Raft's PreVote is enabled.
     pub pre_vote: bool,
     /// How long faults are injected. Afterwards the cluster must converge.
-    pub fault_duration: Time,
+    pub trouble: Time,
     /// Clients that read and write.
     pub clients: usize,
     /// Clients that watch.
@@ -29,7 +29,7 @@ pub struct Plan {
     /// Bytes of values at most.
     pub value_bytes: u64,
     /// The network conditions.
-    pub conditions: Conditions,
+    pub weather: Conditions,
     /// The mean fsync latency.
     pub sync: Time,
     /// The fault rates.
@@ -60,7 +60,7 @@ pub struct Faults {
     /// A disk fails to sync.
     pub bad_disk: u64,
     /// A member's clock jumps.
-    pub clock_jump: u64,
+    pub leap: u64,
     /// Leadership is handed over.
     pub transfer: u64,
     /// The membership changes.
@@ -80,7 +80,7 @@ impl Faults {
             slow_disk,
             full_disk,
             bad_disk,
-            clock_jump,
+            leap: clock_jump,
             transfer,
             member,
             duel,
@@ -116,7 +116,7 @@ impl Plan {
             slow_disk: weight(3),
             full_disk: weight(2),
             bad_disk: weight(2),
-            clock_jump: weight(2),
+            leap: weight(2),
             transfer: weight(3),
             member: weight(4),
             duel: weight(4),
@@ -130,7 +130,7 @@ impl Plan {
         Self {
             members,
             pre_vote: random.chance(700),
-            fault_duration: random.between(6, 16) * SECOND,
+            trouble: random.between(6, 16) * SECOND,
             clients: random.between(2, 4) as usize,
             watchers: random.between(1, 3) as usize,
             keys: random.between(2, 8),
@@ -140,7 +140,7 @@ impl Plan {
             } else {
                 random.between(8, 700)
             },
-            conditions,
+            weather: conditions,
             sync: match random.chance(300) {
                 true => random.between(10 * MS, 80 * MS),
                 false => random.between(100, 4 * MS),

@@ -45,7 +45,7 @@ pub struct Report {
     /// Requests of clients.
     pub requests: u64,
     /// Requests that were served, as opposed to rejected or timed out.
-    pub served: u64,
+    pub answered: u64,
     /// Entries of the log.
     pub entries: u64,
     /// Terms with a leader.
@@ -88,7 +88,7 @@ impl World {
         let mut random = Random::new(seed);
         let plan = Plan::of(&mut random);
         let mut env = Environment::new(seed, plan.clone(), plant, metrics, random.fork());
-        env.trace = trace;
+        env.notes = trace;
         env.trace(|| format!("{plan:?}"));
         let ids: Vec<u64> = (1..=plan.members).collect();
         let initial_members: Vec<pb::Member> = ids.iter().map(|id| member(*id)).collect();
@@ -127,23 +127,23 @@ impl World {
         for id in self.members.keys() {
             let delay = self.random.below(200 * MS);
             let what = Scheduled::Member(*id, ANY_INCARNATION, Input::Boot);
-            self.env.timeline.after(delay, what);
+            self.env.agenda.after(delay, what);
         }
         for number in 0..plan.clients {
             let delay = 300 * MS + self.random.below(SECOND);
-            self.env.timeline.after(delay, Scheduled::Client(number));
+            self.env.agenda.after(delay, Scheduled::Client(number));
         }
         for number in 0..plan.watchers {
             let watcher = self.watcher(plan);
             self.env.watching.push(watcher);
             let delay = self.random.below(4 * SECOND);
-            self.env.timeline.after(delay, Scheduled::Watcher(number));
+            self.env.agenda.after(delay, Scheduled::Watcher(number));
         }
         let first = self.random.with_mean(plan.faults.every);
-        let timeline = &mut self.env.timeline;
-        timeline.after(SECOND + first, Scheduled::Fault(FaultEvent::Next));
-        timeline.after(plan.fault_duration, Scheduled::EndFaults);
-        timeline.after(SECOND, Scheduled::Fault(FaultEvent::Membership));
+        let timeline = &mut self.env.agenda;
+        timeline.after(SECOND + first, Scheduled::Trouble(FaultEvent::Next));
+        timeline.after(plan.trouble, Scheduled::Calm);
+        timeline.after(SECOND, Scheduled::Trouble(FaultEvent::Membership));
     }
 
     fn watcher(&mut self, plan: &Plan) -> Watcher {
@@ -164,7 +164,7 @@ impl World {
             },
             member: None,
             next: None,
-            poll_interval: match self.random.chance(300) {
+            slowness: match self.random.chance(300) {
                 true => 800 * MS,
                 false => 5 * MS,
             },
@@ -175,7 +175,7 @@ impl World {
     /// Runs to the end and checks the result.
     pub(crate) fn run(mut self) -> Result<Report, String> {
         while !self.is_over && self.env.broken.is_none() {
-            let Some(what) = self.env.timeline.take() else {
+            let Some(what) = self.env.agenda.take() else {
                 break;
             };
             self.report.steps += 1;
@@ -190,7 +190,7 @@ impl World {
             .iter()
             .map(|watcher| watcher.seen.clone())
             .collect();
-        let now = self.env.timeline.now();
+        let now = self.env.agenda.now();
         let mut report = self.report(&watching);
         let result = match self.env.broken.take() {
             Some(text) => Err(text),
@@ -203,12 +203,12 @@ impl World {
     fn report(&mut self, watching: &[WatchHistory]) -> Report {
         let env = &self.env;
         let served =
-            |response: &Response| !matches!(response, Response::Unknown | Response::Rejected);
+            |response: &Response| !matches!(response, Response::Unknown | Response::Refused);
         let ops = &env.history.ops;
         Report {
             digest: env.digest,
             requests: ops.len() as u64,
-            served: ops
+            answered: ops
                 .iter()
                 .filter(|op| op.returned.as_ref().is_some_and(|(_, a)| served(a)))
                 .count() as u64,
@@ -216,7 +216,7 @@ impl World {
             terms: env.log.terms() as u64,
             snapshots: env.snapshots.len() as u64,
             events: watching.iter().map(|watch| watch.seen.len() as u64).sum(),
-            time: env.timeline.now(),
+            time: env.agenda.now(),
             ..self.report
         }
     }
@@ -230,11 +230,11 @@ impl World {
                 }
             }
             Scheduled::Client(number) => self.send_request(number),
-            Scheduled::Timeout(op) => self.deliver_response(op, Response::Unknown),
-            Scheduled::Response(op, response) => self.deliver_response(op, response),
+            Scheduled::GiveUp(op) => self.deliver_response(op, Response::Unknown),
+            Scheduled::Answer(op, response) => self.deliver_response(op, response),
             Scheduled::Watcher(number) => self.watcher_moves(number),
-            Scheduled::Fault(fault) => self.handle_fault(fault),
-            Scheduled::EndFaults => self.end_faults(),
+            Scheduled::Trouble(fault) => self.handle_fault(fault),
+            Scheduled::Calm => self.end_faults(),
             Scheduled::Settled => self.check_settled(),
         }
     }
@@ -245,7 +245,7 @@ impl World {
     }
 
     fn send_request(&mut self, number: usize) {
-        let now = self.env.timeline.now();
+        let now = self.env.agenda.now();
         if self.is_fault_free && now + SETTLED_MAX > self.settled_by + FAULT_FREE_LOAD {
             return;
         }
@@ -254,15 +254,15 @@ impl World {
         client.switch_member(&members, false);
         let request = client.next_request(&self.env.plan, now);
         let op = self.env.history.call(number, client.member, request, now);
-        client.pending = Some(op);
+        client.asked = Some(op);
         let (latency, timeout) = (client.latency(), client.timeout());
-        let to = Scheduled::Member(client.member, ANY_INCARNATION, Input::Request(op));
-        self.env.timeline.after(latency, to);
-        self.env.timeline.after(timeout, Scheduled::Timeout(op));
+        let to = Scheduled::Member(client.member, ANY_INCARNATION, Input::Ask(op));
+        self.env.agenda.after(latency, to);
+        self.env.agenda.after(timeout, Scheduled::GiveUp(op));
     }
 
     fn deliver_response(&mut self, op: u64, response: Response) {
-        let now = self.env.timeline.now();
+        let now = self.env.agenda.now();
         self.env.mix(op);
         if !self.env.history.respond(op, response.clone(), now) {
             return;
@@ -273,13 +273,13 @@ impl World {
         let (number, request) = (pending.client, pending.request.clone());
         let members = self.present();
         let client = &mut self.clients[number];
-        client.pending = None;
+        client.asked = None;
         client.observe(&request, &response);
-        if matches!(response, Response::Unknown | Response::Rejected) {
+        if matches!(response, Response::Unknown | Response::Refused) {
             client.switch_member(&members, true);
         }
         let delay = client.think_time(&self.env.plan);
-        self.env.timeline.after(delay, Scheduled::Client(number));
+        self.env.agenda.after(delay, Scheduled::Client(number));
     }
 
     /// Connects a watcher to a member, or moves it to another.
@@ -297,10 +297,10 @@ impl World {
             member.unwatch(number);
         }
         let what = Scheduled::Member(to, ANY_INCARNATION, Input::Watch(number));
-        self.env.timeline.after(MS, what);
+        self.env.agenda.after(MS, what);
         if !self.is_fault_free && self.random.chance(300) {
             let delay = self.random.with_mean(3 * SECOND);
-            self.env.timeline.after(delay, Scheduled::Watcher(number));
+            self.env.agenda.after(delay, Scheduled::Watcher(number));
         }
     }
 
@@ -312,8 +312,8 @@ impl World {
                 }
                 self.next_fault();
                 let delay = self.random.with_mean(self.env.plan.faults.every);
-                let next = Scheduled::Fault(FaultEvent::Next);
-                self.env.timeline.after(delay, next);
+                let next = Scheduled::Trouble(FaultEvent::Next);
+                self.env.agenda.after(delay, next);
             }
             FaultEvent::Resume(id) => {
                 if let Some(member) = self.members.get_mut(&id) {
@@ -322,7 +322,7 @@ impl World {
             }
             FaultEvent::Membership => self.follow_membership(),
             FaultEvent::Flicker(id) => self.flicker(id),
-            FaultEvent::Heal => {
+            FaultEvent::Mend => {
                 self.env.trace(|| "links are healed".into());
                 self.env.network.heal();
             }
@@ -332,7 +332,7 @@ impl World {
                     member.sync = sync;
                 }
             }
-            FaultEvent::FreeDisk(id) => {
+            FaultEvent::RoomyDisk(id) => {
                 if let Some(member) = self.members.get_mut(&id) {
                     member.disk.set_capacity(None);
                     member.disk.fill_after(None);
@@ -364,7 +364,7 @@ impl World {
             faults.slow_disk,
             faults.full_disk,
             faults.bad_disk,
-            faults.clock_jump,
+            faults.leap,
             faults.transfer,
             faults.member,
             faults.duel,
@@ -440,20 +440,17 @@ impl World {
         network.cut(first, second);
         network.cut(second, first);
         network.slow(second);
-        let timeline = &mut self.env.timeline;
+        let timeline = &mut self.env.agenda;
         for id in all {
             if id == first || id == second {
-                timeline.after(
-                    DUEL,
-                    Scheduled::Member(id, ANY_INCARNATION, Input::Campaign),
-                );
+                timeline.after(DUEL, Scheduled::Member(id, ANY_INCARNATION, Input::Stand));
             } else if self.random.chance(800) {
                 let delay = DUEL + self.random.below(100 * MS);
-                timeline.after(delay, Scheduled::Fault(FaultEvent::Flicker(id)));
+                timeline.after(delay, Scheduled::Trouble(FaultEvent::Flicker(id)));
             }
         }
         let length = DUEL + 100 * MS + self.random.with_mean(400 * MS);
-        timeline.after(length, Scheduled::Fault(FaultEvent::Heal));
+        timeline.after(length, Scheduled::Trouble(FaultEvent::Mend));
     }
 
     /// A member loses its power, and has it back at once.
@@ -465,7 +462,7 @@ impl World {
             member.crash(Loss::All, &mut self.env);
             let delay = self.random.below(2 * MS);
             let boot = Scheduled::Member(id, ANY_INCARNATION, Input::Boot);
-            self.env.timeline.after(delay, boot);
+            self.env.agenda.after(delay, boot);
         }
     }
 
@@ -478,8 +475,8 @@ impl World {
             member.is_paused = true;
             self.env
                 .trace(|| format!("{id:x} is paused for {} ms", length / MS));
-            let resume = Scheduled::Fault(FaultEvent::Resume(id));
-            self.env.timeline.after(length, resume);
+            let resume = Scheduled::Trouble(FaultEvent::Resume(id));
+            self.env.agenda.after(length, resume);
         }
     }
 
@@ -508,8 +505,8 @@ impl World {
         self.env
             .trace(|| format!("cut off: {inside:?}, inwards {inwards}, outwards {outwards}"));
         let length = 100 * MS + self.random.with_mean(2500 * MS);
-        let heal = Scheduled::Fault(FaultEvent::Heal);
-        self.env.timeline.after(length, heal);
+        let heal = Scheduled::Trouble(FaultEvent::Mend);
+        self.env.agenda.after(length, heal);
     }
 
     fn slow_disk(&mut self, id: u64) {
@@ -523,8 +520,8 @@ impl World {
             member.sync = sync;
             self.env
                 .trace(|| format!("{id:x} has a slow disk, {} ms", sync / MS));
-            let fast = Scheduled::Fault(FaultEvent::FastDisk(id));
-            self.env.timeline.after(length, fast);
+            let fast = Scheduled::Trouble(FaultEvent::FastDisk(id));
+            self.env.agenda.after(length, fast);
         }
     }
 
@@ -535,8 +532,8 @@ impl World {
             member.disk.set_capacity(Some(0));
             member.disk.fill_after(Some(bytes));
             self.env.trace(|| format!("{id:x} has a full disk"));
-            let freed = Scheduled::Fault(FaultEvent::FreeDisk(id));
-            self.env.timeline.after(length, freed);
+            let freed = Scheduled::Trouble(FaultEvent::RoomyDisk(id));
+            self.env.agenda.after(length, freed);
         }
     }
 
@@ -576,7 +573,7 @@ impl World {
         self.env.trace(|| "all faults end".into());
         self.is_fault_free = true;
         self.env.network.heal();
-        self.env.network.conditions = Conditions::reliable();
+        self.env.network.weather = Conditions::reliable();
         let sync = self.env.plan.sync;
         for member in self.members.values_mut() {
             member.sync = sync;
@@ -587,9 +584,9 @@ impl World {
                 member.resume(&mut self.env);
             }
         }
-        self.settled_by = self.env.timeline.now() + SETTLED_MAX;
+        self.settled_by = self.env.agenda.now() + SETTLED_MAX;
         self.env
-            .timeline
+            .agenda
             .after(FAULT_FREE_LOAD + 2 * SECOND, Scheduled::Settled);
     }
 
@@ -613,7 +610,7 @@ impl World {
             }
             Some(reason) => {
                 self.settled_checks = 0;
-                if self.env.timeline.now() > self.settled_by {
+                if self.env.agenda.now() > self.settled_by {
                     self.env.report_violation(format!(
                         "no convergence after the faults ended: {reason}"
                     ));
@@ -621,7 +618,7 @@ impl World {
                 }
             }
         }
-        let timeline = &mut self.env.timeline;
+        let timeline = &mut self.env.agenda;
         timeline.after(SETTLED_INTERVAL, Scheduled::Settled);
     }
 
@@ -648,7 +645,7 @@ impl World {
                     member.id, running.applied
                 ));
             }
-            leaders.insert(running.leader_status.leader);
+            leaders.insert(running.standing.leader);
             let leases = running.state.read().leases.iter().len();
             if leases > 0 {
                 return Some(format!("member {:x} has {leases} leases", member.id));
@@ -657,8 +654,8 @@ impl World {
         if leaders.len() != 1 || leaders.contains(&0) {
             return Some(format!("leaders are {leaders:?}"));
         }
-        if let Some(client) = self.clients.iter().find(|client| client.pending.is_some()) {
-            return Some(format!("request {:?} is in flight", client.pending));
+        if let Some(client) = self.clients.iter().find(|client| client.asked.is_some()) {
+            return Some(format!("request {:?} is in flight", client.asked));
         }
         let is_disconnected = self.env.watching.iter().any(|w| w.member.is_none());
         if is_disconnected {

@@ -53,7 +53,7 @@ fn search(plant: Plant, with_trace: bool, metrics: &Arc<Metrics>) -> bool {
     let text: String = violation.text.chars().take(300).collect();
     println!("{plant:?}: {seed} seeds: {text}");
     if with_trace && let Err(again) = sim::run(seed, Some(plant), true, metrics) {
-        println!("{}\n{}", again.trace.join("\n"), again.text);
+        println!("{}\n{}", again.notes.join("\n"), again.text);
     }
     true
 }

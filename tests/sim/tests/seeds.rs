@@ -88,10 +88,10 @@ fn a_seed_replays_exactly() {
 }
 
 fn describe(seed: u64, violation: &Violation, lines_max: usize) -> String {
-    let from = violation.trace.len().saturating_sub(lines_max);
+    let from = violation.notes.len().saturating_sub(lines_max);
     format!(
         "{}\nseed {seed}, commit {}: {}\nagain: PINTLE_SIM_SEED={seed} cargo test --release -p sim --test seeds",
-        violation.trace[from..].join("\n"),
+        violation.notes[from..].join("\n"),
         commit(),
         violation.text
     )
@@ -138,7 +138,7 @@ impl From<Report> for Sums {
             failed: 0,
             steps: report.steps,
             requests: report.requests,
-            served: report.served,
+            served: report.answered,
             entries: report.entries,
             terms: report.terms,
             crashes: report.crashes,

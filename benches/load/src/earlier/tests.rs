@@ -18,7 +18,7 @@ fn cases(names: &[&str]) -> Vec<Case> {
 fn row(goal: Goal, value: f64) -> Row {
     Row {
         name: goal.row.to_owned(),
-        measurements: [(goal.metric, value)].into(),
+        figures: [(goal.metric, value)].into(),
         error: None,
     }
 }

@@ -39,7 +39,7 @@ async fn work_deferred_to_another_runs_turn_is_counted() {
         ..Outcome::empty()
     };
     let row = window.close("put", outcome).await.unwrap();
-    assert_eq!(row.measurements[&Metric::CpuUsPerOp].round(), 50.0);
+    assert_eq!(row.figures[&Metric::CpuUsPerOp].round(), 50.0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -55,5 +55,5 @@ async fn another_runs_turn_is_excluded_from_the_window() {
         ..Outcome::empty()
     };
     let row = window.close("put", outcome).await.unwrap();
-    assert_eq!(row.measurements[&Metric::OpsPerSecond], 250.0);
+    assert_eq!(row.figures[&Metric::OpsPerSecond], 250.0);
 }

@@ -109,7 +109,7 @@ impl Stage<'_> {
         ]);
         Ok(Row {
             name: name.to_owned(),
-            measurements,
+            figures: measurements,
             error: None,
         })
     }

@@ -60,11 +60,11 @@ impl Upkeep {
         let snapshot = read_snapshot(connection);
         rows.push(self.beside(stage, &puts, "snapshot", snapshot).await?);
 
-        let quiet = rows[0].measurements.get(&Metric::P99Us).copied();
+        let quiet = rows[0].figures.get(&Metric::P99Us).copied();
         for row in &mut rows[1..] {
-            if let (Some(quiet), Some(p99)) = (quiet, row.measurements.get(&Metric::P99Us)) {
+            if let (Some(quiet), Some(p99)) = (quiet, row.figures.get(&Metric::P99Us)) {
                 let times = p99 / quiet;
-                row.measurements.insert(Metric::TimesQuietP99, times);
+                row.figures.insert(Metric::TimesQuietP99, times);
             }
         }
         Ok(rows)
@@ -97,8 +97,7 @@ impl Upkeep {
             outcome.fail(&error);
         }
         let mut row = window.close(&stage.phase(phase), outcome).await?;
-        row.measurements
-            .insert(Metric::TookMs, took.as_secs_f64() * 1e3);
+        row.figures.insert(Metric::TookMs, took.as_secs_f64() * 1e3);
         Ok(row)
     }
 }

@@ -126,7 +126,7 @@ impl Replayed {
                 continue;
             };
             match (response, self.index_of_op.get(&op.id)) {
-                (Response::Rejected, Some(index)) => {
+                (Response::Refused, Some(index)) => {
                     return Err(format!("rejected, but applied by entry {index}: {op:?}"));
                 }
                 (Response::Ordered(_), None) => {

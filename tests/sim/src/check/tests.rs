@@ -182,7 +182,7 @@ fn a_rejected_write_that_was_applied_is_detected() {
     let mut scenario = Scenario::default();
     let id = scenario.call(put("a", "1"));
     scenario.order_op(id);
-    scenario.respond(id, Response::Rejected);
+    scenario.respond(id, Response::Refused);
     scenario.must_fail("rejected");
 }
 

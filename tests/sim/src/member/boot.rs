@@ -37,7 +37,7 @@ impl Member {
         if self.is_removed {
             return Ok(());
         }
-        self.incarnation += 1;
+        self.life += 1;
         let broken = |what: &str, error: &dyn std::fmt::Display| {
             Failure::Broken(format!("it does not start: {what}: {error}"))
         };
@@ -140,7 +140,7 @@ impl Member {
             tasks: VecDeque::new(),
             is_working: false,
             checkpoint: None,
-            leader_status: LeaderStatus {
+            standing: LeaderStatus {
                 term: boot.term,
                 leader: 0,
                 is_leader: false,

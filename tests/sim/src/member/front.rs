@@ -85,13 +85,13 @@ impl Member {
     }
 
     fn order(&mut self, op: u64, command: &Command, env: &mut Environment) {
-        let now = env.timeline.now();
+        let now = env.agenda.now();
         let again = self.has(Plant::ProposedAgain, env);
         let Some(running) = &mut self.running else {
             return;
         };
         if running.is_full {
-            env.respond_later(op, Response::Rejected);
+            env.respond_later(op, Response::Refused);
             return;
         }
         let (waiter, outcome) = oneshot::channel();
@@ -128,7 +128,7 @@ impl Member {
             Request::Txn(txn) => {
                 Response::Read(execute_readonly(&state, txn).map_err(|e| Rejection::from(&e)))
             }
-            _ => Response::Rejected,
+            _ => Response::Refused,
         }
     }
 
@@ -137,22 +137,22 @@ impl Member {
         let Some(running) = &self.running else {
             return;
         };
-        let leader = running.leader_status.leader;
-        if running.leader_status.is_leader {
+        let leader = running.standing.leader;
+        if running.standing.is_leader {
             self.renew(op, env);
         } else if leader == 0 || env.network.is_cut(self.id, leader) {
-            env.respond_later(op, Response::Rejected);
+            env.respond_later(op, Response::Refused);
         } else {
-            let delay = 100 + self.random.with_mean(env.network.conditions.delay);
+            let delay = 100 + self.random.with_mean(env.network.weather.delay);
             let what = Scheduled::Member(leader, ANY_INCARNATION, Input::Renew(op));
-            env.timeline.after(delay, what);
+            env.agenda.after(delay, what);
         }
     }
 
     /// Handles a lease renewal on the presumed leader.
     pub(super) fn renew(&mut self, op: u64, env: &mut Environment) {
         if !self.take_over(env) {
-            env.respond_later(op, Response::Rejected);
+            env.respond_later(op, Response::Refused);
             return;
         }
         let on = if self.has(Plant::OldLeaderRenews, env) {
@@ -186,7 +186,7 @@ impl Member {
                     ProposeError::NoLeader
                     | ProposeError::TooManyRequests
                     | ProposeError::TooLarge
-                    | ProposeError::NoSpace => Response::Rejected,
+                    | ProposeError::NoSpace => Response::Refused,
                     _ => Response::Unknown,
                 },
             };
@@ -198,7 +198,7 @@ impl Member {
             match waiter.try_recv() {
                 Err(TryRecvError::Empty) => return true,
                 Ok(Ok(())) => ready.push(*op),
-                _ => env.respond_later(*op, Response::Rejected),
+                _ => env.respond_later(*op, Response::Refused),
             }
             false
         });
@@ -249,14 +249,14 @@ impl Member {
                 Err(TryRecvError::Empty) => false,
                 Ok(Ok(())) if self.take_over(env) => true,
                 _ => {
-                    env.respond_later(op, Response::Rejected);
+                    env.respond_later(op, Response::Refused);
                     return None;
                 }
             },
             Awaiting::CheckpointCleared(checkpoint, outcome) => match outcome.try_recv() {
                 Err(TryRecvError::Empty) => false,
                 Ok(Ok(Ok(Reply::Fenced))) => {
-                    env.respond_later(op, Response::Rejected);
+                    env.respond_later(op, Response::Refused);
                     return None;
                 }
                 Ok(Ok(Ok(_))) => {
@@ -272,7 +272,7 @@ impl Member {
         if !is_ready {
             return Some(renewing);
         }
-        let now = env.timeline.now() / MS;
+        let now = env.agenda.now() / MS;
         let running = self.running.as_mut()?;
         renewing.on = match running
             .deadlines
@@ -299,7 +299,7 @@ impl Member {
     }
 
     fn propose_again(&mut self, env: &mut Environment) {
-        let now = env.timeline.now();
+        let now = env.agenda.now();
         let Some(running) = &mut self.running else {
             return;
         };

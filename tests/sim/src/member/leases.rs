@@ -29,15 +29,15 @@ impl Member {
         self.later(INTERVAL, Input::Leases, env);
         self.probe_space();
         self.poll_expiries(env);
-        let now = env.timeline.now() / MS;
+        let now = env.agenda.now() / MS;
         let Some(running) = &mut self.running else {
             return;
         };
-        if !running.leader_status.is_leader {
+        if !running.standing.is_leader {
             running.led_in = 0;
             return;
         }
-        let term = running.leader_status.term;
+        let term = running.standing.term;
         if !self.take_over(env) {
             return;
         }
@@ -57,9 +57,7 @@ impl Member {
                     let end = LeaseExpire { term, id, granted };
                     let response = self.propose(&Command::LeaseExpire(end), env);
                     if let Some(running) = &mut self.running {
-                        running
-                            .expiries
-                            .insert(lease, (env.timeline.now(), response));
+                        running.expiries.insert(lease, (env.agenda.now(), response));
                     }
                 }
             }
@@ -73,13 +71,13 @@ impl Member {
     /// Once per term, a new leader resets each lease's deadline from its stored TTL, as soon as it has applied all
     /// entries of earlier terms. Returns whether that has happened.
     pub(super) fn take_over(&mut self, env: &mut Environment) -> bool {
-        let now = env.timeline.now() / MS;
+        let now = env.agenda.now() / MS;
         let Some(running) = &mut self.running else {
             return false;
         };
-        let term = running.leader_status.term;
+        let term = running.standing.term;
         let early = env.plant == Some(Plant::LeasesTakenOverEarly);
-        if !running.leader_status.is_leader || (running.applied.1 != term && !early) {
+        if !running.standing.is_leader || (running.applied.1 != term && !early) {
             return false;
         }
         if running.led_in != term {
@@ -93,7 +91,7 @@ impl Member {
     }
 
     fn poll_expiries(&mut self, env: &mut Environment) {
-        let now = env.timeline.now();
+        let now = env.agenda.now();
         let Some(running) = &mut self.running else {
             return;
         };

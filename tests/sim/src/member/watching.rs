@@ -16,7 +16,7 @@ impl Member {
     /// Opens a watch at its client's next revision.
     pub(super) fn watch(&mut self, number: usize, env: &mut Environment) {
         let plant = env.plant;
-        let now = env.timeline.now();
+        let now = env.agenda.now();
         let Some(running) = &mut self.running else {
             return;
         };
@@ -46,7 +46,7 @@ impl Member {
                     watch.seen.seen.push((now, Seen::Begun(revision)));
                 }
                 running.streams.insert(number, stream);
-                self.later(MS, Input::PollWatch(number), env);
+                self.later(MS, Input::Look(number), env);
             }
             Err(error) => env.report_violation(format!("a watch was refused: {error}")),
         }
@@ -62,9 +62,9 @@ impl Member {
             let watch = &mut env.watching[number];
             if !watch.is_due {
                 watch.is_due = true;
-                let mean = watch.poll_interval;
+                let mean = watch.slowness;
                 let delay = self.random.with_mean(mean);
-                self.later(delay, Input::PollWatch(number), env);
+                self.later(delay, Input::Look(number), env);
             }
         }
     }
@@ -82,7 +82,7 @@ impl Member {
         env: &mut Environment,
     ) -> Result<(), Failure> {
         env.trace_detail(|| format!("watch {number} is polled on {:x}", self.id));
-        let now = env.timeline.now();
+        let now = env.agenda.now();
         env.watching[number].is_due = false;
         let Some(running) = &mut self.running else {
             return Ok(());

@@ -124,7 +124,7 @@ impl Member {
 
     fn apply(&mut self, batch: Vec<Committed>, env: &mut Environment) -> Result<(), Failure> {
         let id = self.id;
-        let now = env.timeline.now();
+        let now = env.agenda.now();
         for mut entry in batch {
             let Some(running) = &mut self.running else {
                 return Ok(());
@@ -275,7 +275,7 @@ impl Member {
         if let Some(received) = view {
             let what =
                 Scheduled::Member(to, super::ANY_INCARNATION, Input::SnapshotArrived(received));
-            env.timeline.after(delay, what);
+            env.agenda.after(delay, what);
         }
         self.later(delay + MS, Input::SnapshotSent(to, ok), env);
     }
@@ -362,7 +362,7 @@ impl Member {
         let state = meta.restore(store).map_err(|e| broken(e.to_string()))?;
         running.applied = state.applied;
         running.changed_at = 0;
-        let now = env.timeline.now() / MS;
+        let now = env.agenda.now() / MS;
         running.deadlines = Default::default();
         running.deadlines.take_over(&state.leases, now);
         running.led_in = 0;

@@ -61,7 +61,7 @@ impl World {
         self.env
             .trace(|| format!("requested of {leader:x}: {changes:?}"));
         let what = Scheduled::Member(leader, ANY_INCARNATION, Input::Change(changes));
-        self.env.timeline.after(MS, what);
+        self.env.agenda.after(MS, what);
     }
 
     /// Whether this run removes voters until one is left.
@@ -86,8 +86,8 @@ impl World {
 
     /// Starts added members and stops removed ones.
     pub(super) fn follow_membership(&mut self) {
-        let every = Scheduled::Fault(FaultEvent::Membership);
-        self.env.timeline.after(200 * MS, every);
+        let every = Scheduled::Trouble(FaultEvent::Membership);
+        self.env.agenda.after(200 * MS, every);
         let Some((members, _)) = self.membership() else {
             return;
         };
@@ -105,7 +105,7 @@ impl World {
             self.members.insert(added.id, member);
             let what = Scheduled::Member(added.id, ANY_INCARNATION, Input::Boot);
             let delay = self.random.with_mean(300 * MS);
-            self.env.timeline.after(delay, what);
+            self.env.agenda.after(delay, what);
         }
         for id in members.removed() {
             let is_known = self.is_known_to_be_removed(id, &members);
