@@ -3,13 +3,14 @@
 mod agent;
 mod applying;
 mod cap;
+mod change;
 mod conflict;
 mod empty;
 mod last_applied;
 mod owners;
+mod prune;
 mod scale;
 mod times;
-mod updater;
 mod updating;
 mod versions;
 

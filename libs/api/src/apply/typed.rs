@@ -10,7 +10,7 @@ mod errors;
 mod item;
 mod merge;
 mod reconcile;
-mod remove;
+mod sweep;
 mod to_set;
 mod validate;
 
@@ -19,8 +19,9 @@ use std::borrow::Cow;
 use serde_json::Value;
 
 pub(super) use self::atom::SchemaNode;
-pub(super) use self::compare::Comparison;
+use self::compare::Comparison;
 pub(super) use self::errors::Errors;
+pub(super) use self::sweep::Scope;
 pub(super) use self::validate::Duplicates;
 use super::fields::FieldSet;
 use crate::schema::{Schema, TypeId};
@@ -119,14 +120,9 @@ impl<'a> Typed<'a> {
         found
     }
 
-    /// The tree without these fields.
-    pub(super) fn remove(&self, fields: &FieldSet) -> Self {
-        self.with(remove::remove(self.node(), &self.value, fields))
-    }
-
-    /// The set with all fields of objects that have others of the set below them.
-    pub(super) fn with_named_fields(&self, set: &FieldSet) -> FieldSet {
-        to_set::with_named_fields(self.node(), set)
+    /// Removes the fields in `scope` that none of `claims` covers.
+    pub(super) fn sweep(&mut self, scope: Scope<'_>, claims: &[&FieldSet]) {
+        sweep::sweep(self.node(), self.value.to_mut(), scope, claims);
     }
 
     /// Adapts a stored field set to this schema, in which maps or lists may have become atomic.

@@ -4,13 +4,16 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::conflict::{ApplyError, Failure};
-use super::owners::{Managed, entries, set_entries};
-use super::updater::Updater;
-use super::updating::{kind_text, named, owner, strip, take};
-use super::{Request, empty, last_applied};
+use super::change::Baseline;
+use super::conflict::{ApplyError, ManagerConflict, TrackError};
+use super::owners::{Managed, Owned, entries, set_entries};
+use super::prune::prune;
+use super::updating::{kind_text, named, owner, record_update};
+use super::versions::Versioned;
+use super::{Request, STRIPPED, empty, last_applied};
 use crate::apply::STORED_DEPTH;
 use crate::apply::typed::{Duplicates, Typed};
+use crate::apply::value::equal;
 use crate::patch::{MAX_DEPTH, is_deep};
 
 /// The live object with the applied one merged into it, and the managed fields it has then.
@@ -42,15 +45,16 @@ pub fn apply(
     let mut managed = decoded
         .map_err(|error| ApplyError::Failed(format!("failed to decode managed fields: {error}")))?;
     check_kind(request, applied)?;
-    let changed = with_client_side(request, live, applied, &mut managed, force, &fresh)?;
-    let mut object = match changed {
-        Some(object) => {
-            let id = owner(request, request.manager, "Apply").id();
-            managed.times.insert(id, Some(request.now.into()));
-            object
-        }
-        None => live.clone(),
-    };
+    if managed.owners.is_empty() {
+        record_update(request, &fresh, live, &mut managed, "before-first-apply")
+            .map_err(|error| TrackError::FirstApply(Box::new(error)))?;
+    }
+    if entries(applied).is_some() {
+        return Err(ApplyError::Malformed(
+            "metadata.managedFields must be nil".into(),
+        ));
+    }
+    let mut object = merge(request, live, applied, &mut managed, force)?;
     set_entries(&mut object, None);
     if request.manager == last_applied::MANAGER && last_applied::has(&object) {
         last_applied::refresh(&mut object, applied);
@@ -80,98 +84,77 @@ fn check_kind(request: &Request<'_>, applied: &Value) -> Result<(), ApplyError> 
     )))
 }
 
-/// Applies; conflicts with what `kubectl` has applied itself by client-side apply do not count.
-fn with_client_side(
-    request: &Request<'_>,
-    live: &Value,
-    applied: &Value,
-    managed: &mut Managed,
-    force: bool,
-    fresh: &Value,
-) -> Result<Option<Value>, ApplyError> {
-    let before = managed.clone();
-    let clashes = match merge(request, live, applied, managed, force, fresh) {
-        Ok(changed) => return Ok(changed),
-        Err(Failed::Refused(error)) => return Err(error),
-        Err(Failed::Other(Failure::Clashes(clashes))) => clashes,
-        Err(Failed::Other(failure)) => return Err(failure.into()),
-    };
-    let clashing = Failure::Clashes(clashes.clone());
-    if request.manager != last_applied::MANAGER {
-        return Err(clashing.into());
-    }
-    let Some(allowed) = last_applied::allowed(request, live) else {
-        return Err(clashing.into());
-    };
-    let left: Vec<_> = clashes
-        .into_iter()
-        .map(|mut clash| {
-            clash.lost = clash.lost.difference(&allowed);
-            clash
-        })
-        .filter(|clash| !clash.lost.is_empty())
-        .collect();
-    if !left.is_empty() {
-        return Err(Failure::Clashes(left).into());
-    }
-    *managed = before;
-    merge(request, live, applied, managed, true, fresh).map_err(Into::into)
-}
-
-enum Failed {
-    Refused(ApplyError),
-    Other(Failure),
-}
-
-impl From<Failure> for Failed {
-    fn from(failure: Failure) -> Self {
-        Self::Other(failure)
-    }
-}
-
-impl From<Failed> for ApplyError {
-    fn from(failed: Failed) -> Self {
-        match failed {
-            Failed::Refused(error) => error,
-            Failed::Other(failure) => failure.into(),
-        }
-    }
-}
-
-/// Merges and settles the owners; none if nothing changes.
+/// Returns the merged and pruned object, and replaces the manager's entry in `managed` by the applied fields.
 fn merge(
     request: &Request<'_>,
     live: &Value,
     applied: &Value,
     managed: &mut Managed,
     force: bool,
-    fresh: &Value,
-) -> Result<Option<Value>, Failed> {
-    if managed.owners.is_empty() {
-        take(request, fresh, live, managed, "before-first-apply").map_err(|failure| {
-            Failure::Other(format!(
-                "failed to create manager for existing fields: {failure}"
-            ))
-        })?;
-    }
-    if entries(applied).is_some() {
-        let text = "metadata.managedFields must be nil".into();
-        return Err(Failed::Refused(ApplyError::Malformed(text)));
-    }
-    let typed = |what: &str, value, duplicates| {
-        let made = Typed::new(request.schema, request.id, Cow::Borrowed(value), duplicates);
-        made.map_err(|errors| {
-            let named = named(request, value);
-            Failure::Other(format!(
-                "failed to create typed {what} object ({named}): {errors}"
-            ))
+) -> Result<Value, ApplyError> {
+    let typed = |role, value, duplicates| {
+        Typed::new(request.schema, request.id, Cow::Borrowed(value), duplicates).map_err(|source| {
+            TrackError::ApplySchema {
+                role,
+                name: named(request, value),
+                source,
+            }
         })
     };
     let applied = typed("patch", applied, Duplicates::Refused)?;
-    let live = typed("live", live, Duplicates::Allowed)?;
-    let owner = owner(request, request.manager, "Apply");
-    let id = owner.id();
-    let changed = Updater::new(request).apply(&live, &applied, managed, &id, owner, force)?;
-    strip(managed, &id);
-    Ok(changed)
+    let before = Versioned::new(request, typed("live", live, Duplicates::Allowed)?);
+    let baseline = Baseline::load(request, &before, managed)?;
+
+    let mut entry = Owned {
+        owner: owner(request, request.manager, "Apply"),
+        set: applied.to_set().map_err(TrackError::FieldSet)?,
+        version: request.api_version.into(),
+        applied: true,
+    };
+    entry.set.subtract_recursively(request.reset);
+    let id = entry.owner.id();
+    // Until the entry is put back, `managed` holds only the other managers.
+    let previous = managed.owners.remove(&id).filter(|it| !it.set.is_empty());
+    let mut after = Versioned::new(request, before.typed.merge(&applied));
+    if let Some(previous) = &previous {
+        let managers = managed.owners.values().chain([&entry]);
+        after = prune(request, after, previous, managers).map_err(TrackError::Prune)?;
+    }
+
+    let change = baseline.change_to(&after, managed)?;
+    if !force {
+        reject_conflicts(request, live, change.conflicts(managed))?;
+    }
+    change.commit(managed);
+    entry.set.subtract(&STRIPPED);
+    if !entry.set.is_empty() {
+        managed.owners.insert(id.clone(), entry);
+    }
+    if equal(live, &after.typed.value) {
+        // Equal numbers may be spelled differently, as in 1 and 1.0.
+        return Ok(live.clone());
+    }
+    managed.times.insert(id, Some(request.now.into()));
+    Ok(after.typed.value.into_owned())
+}
+
+/// Fails if there are conflicts, except for those of `kubectl` with its own client-side apply.
+fn reject_conflicts(
+    request: &Request<'_>,
+    live: &Value,
+    mut conflicts: Vec<ManagerConflict>,
+) -> Result<(), ApplyError> {
+    if !conflicts.is_empty()
+        && request.manager == last_applied::MANAGER
+        && let Some(allowed) = last_applied::allowed(request, live)
+    {
+        conflicts.retain_mut(|conflict| {
+            conflict.fields.subtract(&allowed);
+            !conflict.fields.is_empty()
+        });
+    }
+    if conflicts.is_empty() {
+        return Ok(());
+    }
+    Err(ApplyError::Conflicts(conflicts.as_slice().into()))
 }

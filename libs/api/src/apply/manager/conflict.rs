@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::owners::Owner;
+use super::prune::PruneError;
+use super::versions::ConvertError;
 use crate::apply::element::show;
 use crate::apply::fields::FieldSet;
+use crate::apply::typed::Errors;
 use crate::go;
 
 /// Why an apply is rejected.
@@ -78,54 +81,64 @@ impl fmt::Display for Conflicts {
     }
 }
 
-/// What an owner would lose.
-#[derive(Clone, Debug)]
-pub(super) struct Clash {
+/// The fields of one manager that an apply would overwrite.
+#[derive(Debug)]
+pub(super) struct ManagerConflict {
     pub(super) id: String,
     pub(super) owner: Owner,
-    pub(super) lost: FieldSet,
+    pub(super) fields: FieldSet,
 }
 
-/// Why the owners of fields could not be settled.
-#[derive(Clone, Debug)]
-pub(super) enum Failure {
-    Clashes(Vec<Clash>),
-    Other(String),
+/// Why the managed fields of a write could not be computed, with Kubernetes' message.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TrackError {
+    #[error("failed to convert {role} object ({name}) to smd typed: {source}")]
+    UpdateSchema {
+        role: &'static str,
+        name: String,
+        source: Errors,
+    },
+    #[error("failed to create typed {role} object ({name}): {source}")]
+    ApplySchema {
+        role: &'static str,
+        name: String,
+        source: Errors,
+    },
+    #[error(transparent)]
+    ConvertLive(#[from] ConvertError),
+    #[error("failed to convert new object: {0}")]
+    ConvertNew(#[source] ConvertError),
+    #[error("failed to compare objects: {0}")]
+    Compare(#[source] Errors),
+    #[error("failed to get field set: {0}")]
+    FieldSet(#[source] Errors),
+    #[error("failed to prune fields: {0}")]
+    Prune(#[source] PruneError),
+    #[error("failed to update ManagedFields ({name}): {source}")]
+    Update { name: String, source: Box<Self> },
+    #[error("failed to create manager for existing fields: {0}")]
+    FirstApply(#[source] Box<Self>),
 }
 
-impl From<String> for Failure {
-    fn from(text: String) -> Self {
-        Self::Other(text)
+impl From<TrackError> for ApplyError {
+    fn from(error: TrackError) -> Self {
+        Self::Failed(error.to_string())
     }
 }
 
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Clashes(clashes) => Conflicts::from(clashes.as_slice()).fmt(f),
-            Self::Other(text) => f.write_str(text),
-        }
-    }
-}
-
-impl From<Failure> for ApplyError {
-    fn from(failure: Failure) -> Self {
-        match failure {
-            Failure::Clashes(clashes) => Self::Conflicts(clashes.as_slice().into()),
-            Failure::Other(text) => Self::Failed(text),
-        }
-    }
-}
-
-impl From<&[Clash]> for Conflicts {
-    fn from(clashes: &[Clash]) -> Self {
-        let conflicts = clashes.iter().flat_map(|clash| {
-            let manager = name(&clash.owner);
-            clash.lost.paths().into_iter().map(move |path| Conflict {
-                id: clash.id.clone(),
-                manager: manager.clone(),
-                field: show(&path),
-            })
+impl From<&[ManagerConflict]> for Conflicts {
+    fn from(by_manager: &[ManagerConflict]) -> Self {
+        let conflicts = by_manager.iter().flat_map(|conflict| {
+            let manager = name(&conflict.owner);
+            conflict
+                .fields
+                .paths()
+                .into_iter()
+                .map(move |path| Conflict {
+                    id: conflict.id.clone(),
+                    manager: manager.clone(),
+                    field: show(&path),
+                })
         });
         Self(conflicts.collect())
     }

@@ -4,12 +4,14 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::conflict::Failure;
-use super::owners::{Managed, Owner, entries, is_reset, set_entries};
-use super::updater::Updater;
+use super::change::Baseline;
+use super::conflict::TrackError;
+use super::owners::{Managed, Owned, Owner, entries, is_reset, set_entries};
+use super::versions::Versioned;
 use super::{Request, STRIPPED, cap};
 use crate::apply::STORED_DEPTH;
-use crate::apply::typed::{Duplicates, Errors, Typed};
+use crate::apply::fields::FieldSet;
+use crate::apply::typed::{Duplicates, Typed};
 use crate::patch::{MAX_DEPTH, is_deep};
 
 /// The new object with the managed fields it has after a create, an update, or a patch that is no apply.
@@ -24,14 +26,11 @@ use crate::patch::{MAX_DEPTH, is_deep};
 pub fn update(request: &Request<'_>, live: &Value, mut new: Value) -> Value {
     let mut managed = before(request, live, &new);
     set_entries(&mut new, None);
-    let tracked = if is_deep(live, STORED_DEPTH) || is_deep(&new, MAX_DEPTH) {
-        Err(Failure::Other("too deep".into()))
+    let is_too_deep = is_deep(live, STORED_DEPTH) || is_deep(&new, MAX_DEPTH);
+    if is_too_deep || track(request, live, &new, &mut managed).is_err() {
+        set_entries(&mut new, entries(live).cloned());
     } else {
-        track(request, live, &new, &mut managed)
-    };
-    match tracked {
-        Ok(()) => managed.encode(&mut new),
-        Err(_) => set_entries(&mut new, entries(live).cloned()),
+        managed.encode(&mut new);
     }
     new
 }
@@ -59,7 +58,7 @@ fn track(
     live: &Value,
     new: &Value,
     managed: &mut Managed,
-) -> Result<(), Failure> {
+) -> Result<(), TrackError> {
     let stored = live
         .get("metadata")
         .and_then(|meta| meta.get("uid"))
@@ -68,24 +67,21 @@ fn track(
     if managed.owners.is_empty() && stored {
         return Ok(());
     }
-    take(request, live, new, managed, request.manager)
+    record_update(request, live, new, managed, request.manager)
 }
 
-/// Gives a manager what the new object changes.
-pub(super) fn take(
+/// Makes `manager` the sole owner of the fields that `new` adds or modifies.
+pub(super) fn record_update(
     request: &Request<'_>,
     live: &Value,
     new: &Value,
     managed: &mut Managed,
     manager: &str,
-) -> Result<(), Failure> {
-    // The changes are gathered apart, so that it can be seen whether there are any.
-    const SELF: &str = "current-operation";
-    let untyped = |what: &str, value: &Value, errors: Errors| {
-        let named = named(request, value);
-        Failure::Other(format!(
-            "failed to convert {what} object ({named}) to smd typed: {errors}"
-        ))
+) -> Result<(), TrackError> {
+    let untyped = |role, value, source| TrackError::UpdateSchema {
+        role,
+        name: named(request, value),
+        source,
     };
     let new_typed = Typed::new(
         request.schema,
@@ -97,23 +93,26 @@ pub(super) fn take(
     let live_typed = new_typed
         .other_version(live)
         .map_err(|errors| untyped("live", live, errors))?;
-    let owner = owner(request, manager, "Update");
-    let id = owner.id();
-    Updater::new(request)
-        .update(&live_typed, &new_typed, managed, SELF, owner)
-        .map_err(|failure| {
-            let named = named(request, new);
-            Failure::Other(format!(
-                "failed to update ManagedFields ({named}): {failure}"
-            ))
+    let [before, after] = [live_typed, new_typed].map(|typed| Versioned::new(request, typed));
+    let change = Baseline::load(request, &before, managed)
+        .and_then(|baseline| baseline.change_to(&after, managed))
+        .map_err(|error| TrackError::Update {
+            name: named(request, new),
+            source: Box::new(error),
         })?;
-    strip(managed, SELF);
-    if let Some(mut taken) = managed.owners.remove(SELF) {
-        if let Some(before) = managed.owners.remove(&id) {
-            taken.set.extend(before.set);
-        }
-        managed.owners.insert(id.clone(), taken);
-        managed.times.insert(id, Some(request.now.into()));
+    let mut written = change.commit(managed);
+    written.subtract(&STRIPPED);
+    if !written.is_empty() {
+        let owner = owner(request, manager, "Update");
+        let id = owner.id();
+        managed.times.insert(id.clone(), Some(request.now.into()));
+        let entry = managed.owners.entry(id).or_insert_with(|| Owned {
+            owner,
+            set: FieldSet::new(),
+            version: request.api_version.into(),
+            applied: false,
+        });
+        entry.set.extend(written);
     }
     cap::cap(managed);
     Ok(())
@@ -132,16 +131,6 @@ pub(super) fn owner(request: &Request<'_>, manager: &str, operation: &str) -> Ow
         operation: operation.into(),
         api_version: if applies { "" } else { request.api_version }.into(),
         subresource: request.subresource.into(),
-    }
-}
-
-/// Takes from an owner what no manager owns.
-pub(super) fn strip(managed: &mut Managed, id: &str) {
-    if let Some(owned) = managed.owners.get_mut(id) {
-        owned.set.subtract(&STRIPPED);
-        if owned.set.is_empty() {
-            managed.owners.remove(id);
-        }
     }
 }
 

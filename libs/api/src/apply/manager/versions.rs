@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use serde_json::Value;
 
 use super::Request;
-use crate::apply::typed::{Duplicates, Typed};
+use crate::apply::fields::FieldSet;
+use crate::apply::typed::{Duplicates, Errors, Typed};
 use crate::schema::{Schema, TypeId};
 
 /// Converts objects of one kind between versions.
@@ -47,65 +48,105 @@ impl Versions for SameSchema<'_> {
     }
 }
 
-/// A tree and the version it is in.
+/// Why an object is not available in an API version.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ConvertError {
+    #[error("unexpected GroupVersion string: {0}")]
+    MalformedVersion(String),
+    #[error("no version {0}")]
+    UnknownVersion(String),
+    /// The error of [`Versions::convert`].
+    #[error("{0}")]
+    Converter(String),
+    #[error(transparent)]
+    Schema(#[from] Errors),
+}
+
+/// An object and its API version.
 #[derive(Clone)]
 pub(super) struct Versioned<'a> {
     pub(super) typed: Typed<'a>,
-    pub(super) version: String,
+    pub(super) version: &'a str,
 }
 
 impl<'a> Versioned<'a> {
-    /// The same with a tree of its own.
-    pub(super) fn into_owned<'s>(self, request: &Request<'s>) -> Versioned<'s> {
-        let schema = request
-            .versions
-            .schema(&self.version)
-            .unwrap_or(request.schema);
-        let value = Cow::Owned(self.typed.value.into_owned());
-        Versioned {
-            typed: Typed {
-                schema,
-                id: self.typed.id,
-                value,
-            },
-            version: self.version,
+    /// An object in the request's version.
+    pub(super) fn new(request: &Request<'a>, typed: Typed<'a>) -> Self {
+        Self {
+            typed,
+            version: request.api_version,
         }
     }
 
-    /// The same in another version; none if there is no such version.
-    pub(super) fn convert<'s>(
-        &'s self,
-        schema: &'s Schema,
-        versions: &'s dyn Versions,
+    /// Converts the object. Returns `None` if the version does not exist.
+    pub(super) fn convert(
+        &'a self,
+        request: &Request<'a>,
         version: &str,
-    ) -> Result<Option<Versioned<'s>>, String>
-    where
-        'a: 's,
-    {
+    ) -> Result<Option<Typed<'a>>, ConvertError> {
         if version.matches('/').count() > 1 {
-            return Err(format!("unexpected GroupVersion string: {version}"));
+            return Err(ConvertError::MalformedVersion(version.into()));
         }
         if version == self.version {
-            let typed = Typed {
-                schema: self.typed.schema,
-                id: self.typed.id,
-                value: Cow::Borrowed(&*self.typed.value),
-            };
-            return Ok(Some(Versioned {
-                typed,
-                version: version.into(),
+            let value = Cow::Borrowed(&*self.typed.value);
+            return Ok(Some(Typed {
+                value,
+                ..self.typed
             }));
         }
-        let Some((value, id)) = versions.convert(&self.typed.value, version)? else {
+        let converted = request.versions.convert(&self.typed.value, version);
+        let Some((value, id)) = converted.map_err(ConvertError::Converter)? else {
             return Ok(None);
         };
-        let schema = versions.schema(version).unwrap_or(schema);
-        // Upstream checks again what it converts, and then refuses what is there twice.
-        let typed = Typed::new(schema, id, value, Duplicates::Refused)
-            .map_err(|errors| errors.to_string())?;
-        Ok(Some(Versioned {
-            typed,
-            version: version.into(),
-        }))
+        // Kubernetes rejects duplicate list keys in a converted object, even if the original has them too.
+        Ok(Some(Typed::new(
+            schema_of(request, version),
+            id,
+            value,
+            Duplicates::Refused,
+        )?))
     }
+
+    /// Converts the object to a version that is known to exist.
+    pub(super) fn convert_existing(
+        &'a self,
+        request: &Request<'a>,
+        version: &'a str,
+    ) -> Result<Self, ConvertError> {
+        let typed = self
+            .convert(request, version)?
+            .ok_or_else(|| ConvertError::UnknownVersion(version.into()))?;
+        Ok(Self { typed, version })
+    }
+
+    /// Like [`Self::convert_existing`], but consumes the object.
+    pub(super) fn into_version(
+        self,
+        request: &Request<'a>,
+        version: &'a str,
+    ) -> Result<Self, ConvertError> {
+        if version == self.version {
+            return Ok(self);
+        }
+        let Typed { id, value, .. } = self.convert_existing(request, version)?.typed;
+        let typed = Typed {
+            schema: schema_of(request, version),
+            id,
+            value: Cow::Owned(value.into_owned()),
+        };
+        Ok(Self { typed, version })
+    }
+
+    /// The fields that the object sets, as paths of `version`.
+    pub(super) fn fields_in(
+        &self,
+        request: &Request<'_>,
+        version: &str,
+    ) -> Result<FieldSet, ConvertError> {
+        Ok(self.convert_existing(request, version)?.typed.to_set()?)
+    }
+}
+
+fn schema_of<'a>(request: &Request<'a>, version: &str) -> &'a Schema {
+    request.versions.schema(version).unwrap_or(request.schema)
 }

@@ -47,6 +47,8 @@ impl Errors {
     }
 }
 
+impl std::error::Error for Errors {}
+
 impl fmt::Display for Errors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let show = |(path, text): &(String, String)| match path.as_str() {

@@ -90,7 +90,7 @@ fn merged_lists_are_in_order() {
 }
 
 #[test]
-fn fields_are_removed() {
+fn unclaimed_fields_in_scope_are_removed() {
     let pod =
         pod(json!({"containers": [{"name": "a", "image": "x"}, {"name": "b"}], "hostname": "h"}))
             .unwrap();
@@ -98,7 +98,10 @@ fn fields_are_removed() {
         "k:{\"name\":\"b\"}": {},
         "k:{\"name\":\"a\"}": {"f:image": {}},
     }}});
-    let left = pod.remove(&FieldSet::from_value(&gone).unwrap());
+    let claimed = json!({"f:spec": {"f:containers": {"k:{\"name\":\"a\"}": {}}}});
+    let [gone, claimed] = [gone, claimed].map(|it| FieldSet::from_value(&it).unwrap());
+    let mut left = pod;
+    left.sweep(Scope::Fields(&gone), &[&claimed]);
     assert_eq!(spec(&left), json!({"containers": [{"name": "a"}]}));
 }
 

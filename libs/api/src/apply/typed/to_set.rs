@@ -105,26 +105,3 @@ fn of_list(list: ListAtom<'_>, items: &[Value], errors: &mut Errors) -> Subtree 
     }
     subtree
 }
-
-/// The set with all fields of objects that have others of the set below them.
-pub(super) fn with_named_fields(node: SchemaNode<'_>, set: &FieldSet) -> FieldSet {
-    let atom = node.atom();
-    let mut made = FieldSet::new();
-    for member in set.members() {
-        made.add(member.clone());
-    }
-    for (element, below) in set.children() {
-        let node = match (element, atom.map, atom.list) {
-            (PathElement::Field(name), Some(map), _) => {
-                if map.field(name).is_some() {
-                    made.add(element.clone());
-                }
-                map.value(name)
-            }
-            (PathElement::Key(_), _, Some(list)) => list.item,
-            _ => node.nothing(),
-        };
-        made.put_below(element.clone(), with_named_fields(node, below));
-    }
-    made
-}
