@@ -1,23 +1,11 @@
-//! The YAML 1.1 codec, compatible with sigs.k8s.io/yaml.
-//!
-//! A document is converted to JSON: a bare `y`, `yes` or `on` is `true`, `0o17` and `017` are 15, and non-string keys
-//! become strings. Only the first of several documents is read, as in Kubernetes.
-
-mod compose;
-mod convert;
-mod fault;
-mod float;
-mod lenient;
-mod lookalike;
-mod order;
-mod print;
-mod resolve;
-mod scalar;
+//! The YAML codec: [`goyaml`] converts a document to JSON, which the JSON codec then decodes.
 
 use serde_json::Value;
 
 use super::{DecodeError, Read, json};
 use crate::schema::{Schema, TypeId};
+
+const _: () = assert!(goyaml::NESTING_MAX == super::nesting::STORED_NESTING);
 
 /// Reads an object of a type.
 ///
@@ -59,16 +47,16 @@ fn strictly(
 ///
 /// If the text is no YAML.
 pub fn to_json(bytes: &[u8]) -> Result<(Vec<u8>, Vec<String>), DecodeError> {
-    let (value, twice) = convert::convert(&compose::compose(bytes)?)?;
-    let json =
-        serde_json::to_vec(&value).map_err(|error| DecodeError::Yaml(format!("yaml: {error}")))?;
-    Ok((json, twice))
+    let document = goyaml::read(bytes).map_err(|error| DecodeError::Yaml(error.to_string()))?;
+    let json = serde_json::to_vec(&document.value)
+        .map_err(|error| DecodeError::Yaml(format!("yaml: {error}")))?;
+    Ok((json, document.duplicates))
 }
 
 /// Prints a tree as sigs.k8s.io/yaml does: keys sorted, two spaces, items of lists not indented.
 #[must_use]
 pub fn write(value: &Value) -> String {
-    print::print(value)
+    goyaml::write(value)
 }
 
 #[cfg(test)]

@@ -2,23 +2,24 @@
 
 use std::collections::HashSet;
 
+use gocompat::quote::quote;
 use serde_json::{Map, Value};
 
-use super::compose::{Kind, Node};
-use super::fault::fault;
-use super::float;
-use super::resolve::{self, Scalar};
-use crate::status::text::quote;
-use crate::wire::nesting::STORED_NESTING;
-use crate::wire::{DecodeError, canon};
+use crate::NESTING_MAX;
+use crate::compose::{Kind, Node};
+use crate::error::yaml_error;
+use crate::float;
+use crate::resolve::{self, Scalar};
+use crate::{Document, Error};
 
 /// The bytes that aliases may expand to: several times the largest object. go-yaml's rule counts only nodes.
 const ALIASED_BYTES_MAX: usize = 16 << 20;
 
 /// The value of a document, and messages about keys that are there twice.
-pub(super) fn convert(nodes: &[Node]) -> Result<(Value, Vec<String>), DecodeError> {
+pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Document, Error> {
     let mut converter = Converter {
         nodes,
+        is_text,
         twice: Vec::new(),
         aliases: HashSet::new(),
         depth: 0,
@@ -33,13 +34,17 @@ pub(super) fn convert(nodes: &[Node]) -> Result<(Value, Vec<String>), DecodeErro
         _ => converter.value(0)?,
     };
     match converter.key.or(converter.number) {
-        Some(text) => Err(DecodeError::Yaml(text)),
-        None => Ok((value, converter.twice)),
+        Some(text) => Err(Error(text)),
+        None => Ok(Document {
+            value,
+            duplicates: converter.twice,
+        }),
     }
 }
 
 struct Converter<'d> {
     nodes: &'d [Node],
+    is_text: fn(&str) -> bool,
     twice: Vec<String>,
     /// Aliases that are being followed.
     aliases: HashSet<usize>,
@@ -61,11 +66,12 @@ struct Made {
 }
 
 impl<'d> Converter<'d> {
-    fn value(&mut self, at: usize) -> Result<Value, DecodeError> {
+    fn value(&mut self, at: usize) -> Result<Value, Error> {
         self.count(at)?;
         match &self.nodes[at].kind {
             Kind::Scalar { text, tag, plain } => {
-                let scalar = resolve::tagged(text, tag.as_deref(), *plain)?;
+                let scalar =
+                    resolve::tagged(text, tag.as_deref(), *plain && !(self.is_text)(text))?;
                 Ok(self.scalar(scalar))
             }
             Kind::List(items) => self.nested(|converter| {
@@ -88,7 +94,7 @@ impl<'d> Converter<'d> {
             Scalar::Int(value) => value.into(),
             Scalar::Unsigned(value) => value.into(),
             Scalar::Text(text) => Value::String(text.into_owned()),
-            Scalar::Float(value) if value.is_finite() => canon::double(value),
+            Scalar::Float(value) if value.is_finite() => json_number(value),
             Scalar::Float(value) => {
                 let shown = if value.is_nan() {
                     "NaN"
@@ -105,7 +111,7 @@ impl<'d> Converter<'d> {
     }
 
     /// Counts what is made, and stops where nearly all of it comes from aliases: go-yaml's rule.
-    fn count(&mut self, at: usize) -> Result<(), DecodeError> {
+    fn count(&mut self, at: usize) -> Result<(), Error> {
         const ALIAS_RATIO_RANGE_LOW: f64 = 400_000.0;
         const ALIAS_RATIO_RANGE_HIGH: f64 = 4_000_000.0;
         self.made += 1;
@@ -117,7 +123,7 @@ impl<'d> Converter<'d> {
             }
         }
         if self.aliased_bytes > ALIASED_BYTES_MAX {
-            return Err(fault("document contains excessive aliasing"));
+            return Err(yaml_error("document contains excessive aliasing"));
         }
         if self.made_by_alias <= 100 || self.made <= 1000 {
             return Ok(());
@@ -130,17 +136,14 @@ impl<'d> Converter<'d> {
                     / (ALIAS_RATIO_RANGE_HIGH - ALIAS_RATIO_RANGE_LOW))
                     .clamp(0.0, 1.0);
         if by_alias / made > allowed {
-            return Err(fault("document contains excessive aliasing"));
+            return Err(yaml_error("document contains excessive aliasing"));
         }
         Ok(())
     }
 
-    fn nested<T>(
-        &mut self,
-        run: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
-    ) -> Result<T, DecodeError> {
-        if self.depth >= STORED_NESTING {
-            return Err(fault("exceeded max depth"));
+    fn nested<T>(&mut self, run: impl FnOnce(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
+        if self.depth >= NESTING_MAX {
+            return Err(yaml_error("exceeded max depth"));
         }
         self.depth += 1;
         let made = run(self);
@@ -151,21 +154,21 @@ impl<'d> Converter<'d> {
     fn follow<T>(
         &mut self,
         at: usize,
-        run: impl FnOnce(&mut Self) -> Result<T, DecodeError>,
-    ) -> Result<T, DecodeError> {
+        run: impl FnOnce(&mut Self) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         if !self.aliases.insert(at) {
             let name = match &self.nodes[at].kind {
                 Kind::Alias { name, .. } => name,
                 _ => "",
             };
-            return Err(fault(format!("anchor '{name}' value contains itself")));
+            return Err(yaml_error(format!("anchor '{name}' value contains itself")));
         }
         let made = self.nested(run);
         self.aliases.remove(&at);
         made
     }
 
-    fn entries(&mut self, at: usize, made: &mut Made) -> Result<(), DecodeError> {
+    fn entries(&mut self, at: usize, made: &mut Made) -> Result<(), Error> {
         let Kind::Map(held) = &self.nodes[at].kind else {
             return Ok(());
         };
@@ -177,7 +180,7 @@ impl<'d> Converter<'d> {
         })
     }
 
-    fn entry(&mut self, key: usize, value: usize, made: &mut Made) -> Result<(), DecodeError> {
+    fn entry(&mut self, key: usize, value: usize, made: &mut Made) -> Result<(), Error> {
         if self.is_merge(key) {
             return self.merge(value, made);
         }
@@ -205,7 +208,7 @@ impl<'d> Converter<'d> {
     }
 
     /// A key as Go shows it, and as JSON has it, or what upstream says of one that JSON cannot have.
-    fn key(&mut self, at: usize) -> Result<(String, Result<String, String>), DecodeError> {
+    fn key(&mut self, at: usize) -> Result<(String, Result<String, String>), Error> {
         self.count(at)?;
         let (text, tag, plain) = match &self.nodes[at].kind {
             Kind::Scalar { text, tag, plain } => (text, tag, *plain),
@@ -214,7 +217,10 @@ impl<'d> Converter<'d> {
             }
             Kind::List(_) | Kind::Map(_) => {
                 let value = self.value(at)?;
-                return Err(fault(format!("invalid map key: {}", go_syntax(&value))));
+                return Err(yaml_error(format!(
+                    "invalid map key: {}",
+                    go_syntax(&value)
+                )));
             }
         };
         Ok(match resolve::tagged(text, tag.as_deref(), plain)? {
@@ -228,7 +234,7 @@ impl<'d> Converter<'d> {
                 (shown, Err(text))
             }
             Scalar::Float(value) => (float::general(value), Ok(float_key(value))),
-            Scalar::Text(text) => (quote(&text), Ok(text.into_owned())),
+            Scalar::Text(text) => (quote(&*text), Ok(text.into_owned())),
         })
     }
 
@@ -243,7 +249,7 @@ impl<'d> Converter<'d> {
     }
 
     /// The entries of another map, or of several; those of the first count most.
-    fn merge(&mut self, at: usize, made: &mut Made) -> Result<(), DecodeError> {
+    fn merge(&mut self, at: usize, made: &mut Made) -> Result<(), Error> {
         match &self.nodes[at].kind {
             Kind::List(items) => {
                 for item in items.iter().rev() {
@@ -255,7 +261,7 @@ impl<'d> Converter<'d> {
         }
     }
 
-    fn merge_one(&mut self, at: usize, made: &mut Made) -> Result<(), DecodeError> {
+    fn merge_one(&mut self, at: usize, made: &mut Made) -> Result<(), Error> {
         self.count(at)?;
         let nodes: &'d [Node] = self.nodes;
         match &nodes[at].kind {
@@ -266,11 +272,24 @@ impl<'d> Converter<'d> {
                     converter.entries(*of, made)
                 })
             }
-            _ => Err(fault(
+            _ => Err(yaml_error(
                 "map merge requires map or sequence of maps as the value",
             )),
         }
     }
+}
+
+/// A finite float as Go's JSON encoder writes it: a whole number has no fraction.
+fn json_number(value: f64) -> Value {
+    const I64_BOUND: f64 = 9_223_372_036_854_775_808.0;
+    if value.fract() == 0.0 && (-I64_BOUND..I64_BOUND).contains(&value) {
+        #[allow(
+            clippy::cast_possible_truncation,
+            reason = "it is whole and within bounds"
+        )]
+        return Value::from(value as i64);
+    }
+    Value::from(value)
 }
 
 fn float_key(value: f64) -> String {

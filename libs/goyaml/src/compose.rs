@@ -4,10 +4,10 @@ use std::collections::HashMap;
 
 use sys::yaml::{Event, Parser};
 
-use super::fault::{fault, parsing};
-use super::lenient;
-use crate::wire::DecodeError;
-use crate::wire::nesting::STORED_NESTING;
+use crate::Error;
+use crate::NESTING_MAX;
+use crate::error::{syntax_error, yaml_error};
+use crate::lenient;
 
 /// A node of a document.
 pub(super) struct Node {
@@ -34,20 +34,20 @@ pub(super) enum Kind {
 }
 
 /// The nodes of the first document, starting with its root; none if it is empty.
-pub(super) fn compose(bytes: &[u8]) -> Result<Vec<Node>, DecodeError> {
+pub(super) fn compose(bytes: &[u8]) -> Result<Vec<Node>, Error> {
     parse(bytes, false).or_else(|error| match lenient::hide(bytes, &error.to_string()) {
         Some(text) => parse(text.as_bytes(), true),
         None => Err(error),
     })
 }
 
-fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, DecodeError> {
+fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, Error> {
     let mut nodes: Vec<Node> = Vec::new();
     let mut anchors = HashMap::new();
     // The positions of the lists and maps that have not ended.
     let mut open: Vec<usize> = Vec::new();
     for event in Parser::new(bytes) {
-        let (event, line) = event.map_err(|error| parsing(&error))?;
+        let (event, line) = event.map_err(|error| syntax_error(&error))?;
         let (kind, anchor) = match event {
             Event::Scalar {
                 text,
@@ -65,7 +65,7 @@ fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, DecodeError> {
                 (Kind::Scalar { text, tag, plain }, anchor)
             }
             Event::Alias(name) => {
-                let unknown = || fault(format!("unknown anchor '{name}' referenced"));
+                let unknown = || yaml_error(format!("unknown anchor '{name}' referenced"));
                 let of = *anchors.get(&name).ok_or_else(unknown)?;
                 (Kind::Alias { name, of }, None)
             }
@@ -84,8 +84,8 @@ fn parse(bytes: &[u8], is_hidden: bool) -> Result<Vec<Node>, DecodeError> {
         }
         anchors.extend(anchor.map(|name| (name, at)));
         if matches!(kind, Kind::List(_) | Kind::Map(_)) {
-            if open.len() >= STORED_NESTING {
-                return Err(fault("exceeded max depth"));
+            if open.len() >= NESTING_MAX {
+                return Err(yaml_error("exceeded max depth"));
             }
             open.push(at);
         }

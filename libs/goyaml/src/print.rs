@@ -1,10 +1,12 @@
 //! The YAML emitter: layout and indentation. The rules are those of libyaml's emitter, which go-yaml adopted.
 
+mod scalar;
+
 use serde_json::{Map, Number, Value};
 
-use super::order::order;
-use super::scalar::{Analysis, Style};
-use super::{float, lookalike};
+use self::scalar::{Analysis, Style};
+use crate::order::order;
+use crate::{float, lookalike};
 
 /// A key longer than this stands on a line of its own, after a question mark.
 const MOST_KEY: usize = 128;

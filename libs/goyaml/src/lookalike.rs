@@ -1,6 +1,6 @@
 //! Detection of strings that YAML output must quote because they would be read as another type.
 
-use super::resolve::{self, Scalar};
+use crate::resolve::{self, Scalar};
 
 /// Whether a text needs no quotes to be read as text.
 pub(super) fn is_plainly_text(text: &str) -> bool {

@@ -1,14 +1,17 @@
 //! YAML syntax errors, with go-yaml's messages.
 
-use crate::wire::DecodeError;
+/// Why a document cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Error(pub(crate) String);
 
-/// An error of YAML.
-pub(super) fn fault(text: impl AsRef<str>) -> DecodeError {
-    DecodeError::Yaml(format!("yaml: {}", text.as_ref()))
+/// An error with go-yaml's prefix.
+pub(super) fn yaml_error(text: impl AsRef<str>) -> Error {
+    Error(format!("yaml: {}", text.as_ref()))
 }
 
 /// A parser error. go-yaml counts lines from 1 only in lexical errors, and never names line 0.
-pub(super) fn parsing(error: &sys::yaml::Error) -> DecodeError {
+pub(super) fn syntax_error(error: &sys::yaml::Error) -> Error {
     let line = match error.line {
         0 => error.context_line,
         line => line + u64::from(error.is_lexical),
@@ -16,7 +19,7 @@ pub(super) fn parsing(error: &sys::yaml::Error) -> DecodeError {
     // go-yaml keeps a typo that libyaml has corrected.
     let problem = error.problem.replace("hexadecimal", "hexdecimal");
     match line {
-        0 => fault(problem),
-        line => fault(format!("line {line}: {problem}")),
+        0 => yaml_error(problem),
+        line => yaml_error(format!("line {line}: {problem}")),
     }
 }

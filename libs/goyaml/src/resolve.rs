@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::fault::fault;
-use crate::wire::DecodeError;
+use crate::Error;
+use crate::error::yaml_error;
 
 /// What a scalar stands for.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,7 +31,7 @@ pub(super) fn tagged<'t>(
     text: &'t str,
     tag: Option<&str>,
     is_plain: bool,
-) -> Result<Scalar<'t>, DecodeError> {
+) -> Result<Scalar<'t>, Error> {
     let Some(tag) = tag else {
         return Ok(if is_plain {
             plain(text)
@@ -45,7 +45,7 @@ pub(super) fn tagged<'t>(
         ("binary", _) => {
             let bytes = STANDARD
                 .decode(text)
-                .map_err(|_| fault("!!binary value contains invalid base64 data"))?;
+                .map_err(|_| yaml_error("!!binary value contains invalid base64 data"))?;
             let text = String::from_utf8_lossy(&bytes).into_owned();
             return Ok(Scalar::Text(text.into()));
         }
@@ -70,7 +70,7 @@ pub(super) fn tagged<'t>(
         Scalar::Float(_) => "float",
         Scalar::Text(_) => "str",
     };
-    Err(fault(format!(
+    Err(yaml_error(format!(
         "cannot decode !!{kind} `{text}` as a !!{wanted}"
     )))
 }

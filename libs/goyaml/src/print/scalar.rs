@@ -1,6 +1,6 @@
 //! YAML scalar styles: which of them can represent a string, and its text in each.
 
-use super::print::Printer;
+use super::Printer;
 
 /// Lines are broken at the first space beyond this column.
 const WIDTH: usize = 80;
