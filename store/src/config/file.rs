@@ -26,7 +26,7 @@ pub(super) fn read(path: &Path) -> Result<Settings, Error> {
         Ok(other) => return Err(mismatch(&other, "Go value of type embed.configYAML")),
         Err(error) => {
             return Err(Error::Invalid(format!(
-                "error converting YAML to JSON: yaml: {error}"
+                "error converting YAML to JSON: {error}"
             )));
         }
     };
