@@ -10,8 +10,6 @@ use http::request::Parts;
 use http::{Method, Request, Response};
 use http_body_util::{BodyExt as _, Empty};
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 
 use super::dial::Kubelets;
 use super::location::Location;
@@ -43,15 +41,11 @@ pub(super) async fn log(
     );
     let request_error = |why: String| broken(format!("Get {url:?}: {why}"));
     let io = kubelets.dial(place).await.map_err(request_error)?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(io))
-        .await
-        .map_err(|why| request_error(why.to_string()))?;
-    tokio::spawn(connection);
     let request = Request::get(place.target())
         .header(HOST, place.authority())
         .body(Empty::<Bytes>::new())
         .map_err(Status::internal)?;
-    let answer = sender.send_request(request).await;
+    let answer = dial::http::send(io, request).await;
     let answer = answer.map_err(|why| request_error(why.to_string()))?;
     let code = answer.status().as_u16();
     if !(200..=206).contains(&code) {

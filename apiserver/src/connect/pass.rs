@@ -11,7 +11,6 @@ use http::{Request, Response, StatusCode};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, Empty, StreamBody};
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 
@@ -69,9 +68,6 @@ where
         false => StreamBody::new(taken).boxed_unsync(),
     };
     let request = way.request(parts, sent)?;
-    let shaken = http1::handshake(TokioIo::new(way.io)).await;
-    let (mut sender, connection) = shaken.map_err(error_text)?;
-    tokio::spawn(connection);
     let pumping = async {
         loop {
             let next = body.frame().await;
@@ -84,7 +80,7 @@ where
         }
         pieces.close_channel();
     };
-    let ((), answer) = futures::future::join(pumping, sender.send_request(request)).await;
+    let ((), answer) = futures::future::join(pumping, dial::http::send(way.io, request)).await;
     answer.map_err(error_text)
 }
 
@@ -98,10 +94,9 @@ pub(crate) async fn tunnel(
     client: OnUpgrade,
 ) -> Result<Response<Body>, String> {
     let request = way.request(parts, Empty::<Bytes>::new())?;
-    let shaken = http1::handshake(TokioIo::new(way.io)).await;
-    let (mut sender, connection) = shaken.map_err(error_text)?;
-    tokio::spawn(connection.with_upgrades());
-    let mut answer = sender.send_request(request).await.map_err(error_text)?;
+    let mut answer = dial::http::send(way.io, request)
+        .await
+        .map_err(error_text)?;
     if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
         let (mut parts, body) = answer.into_parts();
         headers::strip_hop(&mut parts.headers);

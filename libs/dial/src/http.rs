@@ -1,28 +1,54 @@
-//! A minimal HTTP/1 GET client, for the endpoints that etcd serves besides gRPC.
+//! An HTTP/1 client for one request per connection.
+//!
+//! The caller dials, so it controls timeouts, TLS and the text of dial errors. The connection closes when the response
+//! body ends or is dropped. After a 101 response, [`hyper::upgrade::on`] takes it over.
+
+use std::error::Error;
 
 use bytes::Bytes;
 use http::header::HOST;
+use http::{Request, Response};
 use http_body_util::{BodyExt as _, Empty};
+use hyper::body::{Body, Incoming};
+use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::Target;
 
-/// GETs a path and gives the body, whatever the code of the answer.
+/// A request extension that makes [`send`] write header names as Go does: `User-Agent`, not `user-agent`.
+#[derive(Clone, Copy, Debug)]
+pub struct TitleCaseHeaders;
+
+/// Sends a request on an established connection, and returns when the response headers have arrived.
 ///
 /// # Errors
-/// The server cannot be reached, or its answer is none.
+/// The connection fails, or the response is malformed.
+pub async fn send<T, B>(io: T, request: Request<B>) -> hyper::Result<Response<Incoming>>
+where
+    T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    B: Body<Data = Bytes> + Send + 'static,
+    B::Error: Error + Send + Sync,
+{
+    let (mut sender, connection) = http1::Builder::new()
+        .title_case_headers(request.extensions().get::<TitleCaseHeaders>().is_some())
+        .handshake(TokioIo::new(io))
+        .await?;
+    // Its errors reach the caller through the response or its body.
+    tokio::spawn(connection.with_upgrades());
+    sender.send_request(request).await
+}
+
+/// GETs a path from an etcd endpoint and returns the body, whatever the status code.
+///
+/// # Errors
+/// The server is unreachable, or its response is malformed.
 pub async fn get(target: &Target, tls: Option<&tls::Client>, path: &str) -> Result<Bytes, String> {
     let stream = target.stream(tls).await?;
-    let words = |why: hyper::Error| why.to_string();
-    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-    let (mut sender, connection) = handshake.map_err(words)?;
-    // It ends with the sender.
-    tokio::spawn(connection);
-    let request = http::Request::get(path)
+    let request = Request::get(path)
         .header(HOST, "etcd")
         .body(Empty::<Bytes>::new())
-        .map_err(|why| why.to_string())?;
-    let response = sender.send_request(request).await.map_err(words)?;
-    let body = response.into_body().collect().await.map_err(words)?;
-    Ok(body.to_bytes())
+        .map_err(|error| error.to_string())?;
+    let body = async { send(stream, request).await?.into_body().collect().await };
+    Ok(body.await.map_err(|error| error.to_string())?.to_bytes())
 }

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use http::header::{CONNECTION, HOST, UPGRADE};
 use http::{Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Empty, Limited};
-use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
@@ -49,8 +48,6 @@ pub async fn upgrade<T>(io: T, url: &Uri, protocols: &[&str]) -> Result<Upgraded
 where
     T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let (mut sender, connection) = http1::handshake(TokioIo::new(io)).await?;
-    tokio::spawn(connection.with_upgrades());
     let target = url.path_and_query().map_or("/", |target| target.as_str());
     let host = url.authority().map_or("", |host| host.as_str());
     let mut request = Request::post(target)
@@ -60,8 +57,7 @@ where
     for protocol in protocols {
         request = request.header(PROTOCOL, *protocol);
     }
-    let answer = sender.send_request(request.body(Empty::<Bytes>::new())?);
-    let mut answer = answer.await?;
+    let mut answer = dial::http::send(io, request.body(Empty::<Bytes>::new())?).await?;
     if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
         let code = answer.status();
         let body = Limited::new(answer.into_body(), REFUSAL_MAX)

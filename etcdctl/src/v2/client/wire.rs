@@ -9,7 +9,6 @@ use gocompat::quote::quote;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
-use hyper_util::rt::TokioIo;
 use tls::{Settings, Trust};
 
 use super::{Error, HttpResponse, Url};
@@ -73,11 +72,7 @@ pub(super) async fn send(
     request: Request<Full<Bytes>>,
 ) -> Result<Response<Incoming>, Error> {
     let stream = connect(url, secure).await?;
-    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
-    let (mut sender, connection) = handshake.map_err(|why| broken(&why, "EOF"))?;
-    // It ends with the answer's body.
-    tokio::spawn(connection);
-    let response = sender.send_request(request).await;
+    let response = dial::http::send(stream, request).await;
     response.map_err(|why| broken(&why, "EOF"))
 }
 

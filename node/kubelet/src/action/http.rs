@@ -8,7 +8,6 @@ use std::time::Duration;
 use http::{Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::{Bytes, Incoming};
-use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::HTTPGetAction;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -170,18 +169,12 @@ async fn send(
     if accept {
         request = request.header("Accept", "*/*");
     }
-    request = request.header("Connection", "close");
+    request = request
+        .header("Connection", "close")
+        .extension(dial::http::TitleCaseHeaders);
     let request = request.body(Empty::<Bytes>::new());
     let request = request.map_err(|error| error.to_string())?;
-    let made = hyper::client::conn::http1::Builder::new()
-        .title_case_headers(true)
-        .handshake(TokioIo::new(stream))
-        .await;
-    let (mut sender, connection) = made.map_err(|error| error.to_string())?;
-    // It ends with the answer: nobody keeps the sender.
-    tokio::spawn(connection);
-    sender
-        .send_request(request)
+    dial::http::send(stream, request)
         .await
         .map_err(|error| error.to_string())
 }

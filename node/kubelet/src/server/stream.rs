@@ -7,7 +7,6 @@ use http::header::{HOST, HeaderValue};
 use http::request::Parts;
 use http::{Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Empty, Limited};
-use hyper::client::conn::http1;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
@@ -54,10 +53,7 @@ pub(super) async fn pass(
 ) -> Result<Response, Reply> {
     let upgrade = parts.extensions.remove::<OnUpgrade>();
     let client = upgrade.ok_or_else(|| Reply::internal("Upgrade request required"))?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(dial(url, idle_timeout).await?))
-        .await
-        .map_err(Reply::internal)?;
-    tokio::spawn(connection.with_upgrades());
+    let socket = dial(url, idle_timeout).await?;
     let mut request = Request::new(Empty::<Bytes>::new());
     *request.method_mut() = parts.method.clone();
     let target = url.path_and_query().map_or("/", |target| target.as_str());
@@ -67,7 +63,7 @@ pub(super) async fn pass(
     let host = HeaderValue::from_str(host).map_err(Reply::internal)?;
     request.headers_mut().insert(HOST, host);
     request.headers_mut().remove(http::header::AUTHORIZATION);
-    let answer = sender.send_request(request).await;
+    let answer = dial::http::send(socket, request).await;
     let mut answer = answer.map_err(Reply::internal)?;
     if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
         let (parts, body) = answer.into_parts();
