@@ -5,6 +5,7 @@
 //! - [`net`]: the IP address and CIDR notations that Go and Kubernetes accept.
 //! - [`pflag`]: the command-line syntax of `spf13/pflag`, used by `etcdctl` and `etcdutl`.
 //! - [`quote`]: `%q` (`strconv.Quote`) and `strconv.Unquote`.
+//! - [`runtime`]: `GOARCH`.
 //! - [`strconv`]: `ParseBool`, `ParseInt` and `ParseUint`.
 //!
 //! Error messages equal Go's, because clients and scripts match on them. The crate has no dependencies, so that both
@@ -15,4 +16,5 @@ pub mod flag;
 pub mod net;
 pub mod pflag;
 pub mod quote;
+pub mod runtime;
 pub mod strconv;
