@@ -30,13 +30,3 @@ pub(crate) fn write(
     written.with_context(failed)?;
     Ok(file)
 }
-
-/// This binary's architecture, as images and Kubernetes name it.
-pub(crate) fn architecture() -> &'static str {
-    match std::env::consts::ARCH {
-        "x86_64" => "amd64",
-        "x86" => "386",
-        "aarch64" => "arm64",
-        other => other,
-    }
-}

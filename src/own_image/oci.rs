@@ -83,7 +83,7 @@ fn config(contents: &Contents, arguments: &[&str], layer: &Value) -> Value {
         process["Cmd"] = json!(arguments);
     }
     json!({
-        "architecture": super::architecture(),
+        "architecture": gocompat::runtime::arch(),
         "os": "linux",
         "created": "1970-01-01T00:00:00Z",
         "config": process,

@@ -31,12 +31,7 @@ pub fn major_minor(version: &str) -> &str {
 /// Returns the CPU architecture under its Go name.
 #[must_use]
 pub fn arch() -> &'static str {
-    match std::env::consts::ARCH {
-        "x86_64" => "amd64",
-        "aarch64" => "arm64",
-        "powerpc64" => "ppc64le",
-        other => other,
-    }
+    gocompat::runtime::arch()
 }
 
 /// The four lines `etcd --version` prints; test harnesses parse the first.

@@ -75,11 +75,7 @@ impl Image {
 
     /// The OCI manifest. Equal images have equal digests.
     pub(crate) fn manifest(&self) -> Manifest {
-        let architecture = match std::env::consts::ARCH {
-            "x86_64" => "amd64",
-            "aarch64" => "arm64",
-            other => other,
-        };
+        let architecture = gocompat::runtime::arch();
         // Layers are not compressed, so their digests are also their diff IDs.
         let diff_ids: Vec<&String> = self.layers.iter().map(|layer| &layer.digest).collect();
         let config = json!({

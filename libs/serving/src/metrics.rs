@@ -59,9 +59,7 @@ fn add_process_metrics(text: &mut Text) {
 fn add_build_info(text: &mut Text) {
     let mut numbers = VERSION.trim_start_matches('v').split('.');
     let [major, minor] = [(); 2].map(|()| numbers.next().unwrap_or_default());
-    let arch = std::env::consts::ARCH
-        .replace("x86_64", "amd64")
-        .replace("aarch64", "arm64");
+    let arch = gocompat::runtime::arch();
     let platform = format!("linux/{arch}");
     let labels = [
         ("build_date", "1970-01-01T00:00:00Z"),

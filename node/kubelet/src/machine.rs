@@ -155,12 +155,7 @@ fn info(runtime: &str) -> NodeSystemInfo {
     let boot = line("/proc/sys/kernel/random/boot_id");
     let machine = first(&["/etc/machine-id", "/var/lib/dbus/machine-id"]);
     NodeSystemInfo {
-        architecture: match std::env::consts::ARCH {
-            "x86_64" => "amd64",
-            "aarch64" => "arm64",
-            other => other,
-        }
-        .to_owned(),
+        architecture: gocompat::runtime::arch().to_owned(),
         system_uuid: first(&[
             "/sys/class/dmi/id/product_uuid",
             "/proc/device-tree/vm,uuid",
