@@ -18,7 +18,6 @@ mod convert;
 mod defaults;
 mod definition;
 mod field_path;
-mod get;
 mod lists;
 mod object;
 mod prepare;
@@ -38,8 +37,10 @@ pub use definition::{
 pub use field_path::rule_field_path;
 pub use lists::duplicates;
 pub use object::{validate_embedded, validate_kind, validate_scale};
-pub use prepare::{default_definition, prepare};
+pub use prepare::prepare;
 pub use scale::{ScaleError, ScalePaths};
 pub use schema::{SchemaError, schema, structure, type_name, version};
 pub use values::{Correlation, Validator, validate_value};
 pub use warnings::definition_warnings;
+
+pub use crate::defaults::crd::default_definition;

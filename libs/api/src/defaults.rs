@@ -6,6 +6,7 @@
 mod apps;
 mod autoscaling;
 mod core;
+pub(crate) mod crd;
 mod devices;
 mod image;
 mod rbac;

@@ -4,29 +4,44 @@
 //! Objects are unstructured ([`serde_json::Value`], called trees here). One table per type ([`schema`]) says what
 //! its fields are and how they are encoded, merged and defaulted, for built-in kinds and custom resources alike.
 
-pub mod apply;
-pub mod columns;
-pub mod crd;
-pub mod cron;
-pub mod defaults;
-mod deprecated;
-pub mod discovery;
+// The modules by layer, from the top. Each imports only from the layers below its own.
 
-mod go;
-pub mod ingress;
+// Features that combine the lower layers.
+pub mod apply;
+pub mod crd;
 pub mod openapi;
-pub mod patch;
-pub mod pod_resources;
-pub mod quantity;
 pub mod quota;
-pub mod regexp;
+
+// Validation of built-in kinds.
+pub mod validate;
+
+// Operations on whole objects.
+pub mod columns;
+pub mod cron;
+pub mod discovery;
+pub mod patch;
+pub mod versions;
+
+// Codecs, defaults and resource totals.
+pub mod defaults;
+pub mod pod_resources;
+pub mod wire;
+
+// Values with Kubernetes' semantics.
+mod go;
 pub mod resource_list;
 pub mod resources;
-pub mod schema;
 pub mod selector;
 pub mod semantic;
-pub mod status;
 pub mod toleration;
-pub mod validate;
-pub mod versions;
-pub mod wire;
+
+// Foundations.
+pub mod ingress;
+pub mod quantity;
+pub mod regexp;
+pub mod schema;
+pub mod status;
+mod unstructured;
+
+// Aliases of released names, outside the layers.
+mod deprecated;

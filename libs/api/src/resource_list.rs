@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::quantity::Quantity;
-use crate::validate::tree::map;
+use crate::unstructured::map;
 
 /// Quantities by resource name.
 pub type ResourceList = BTreeMap<String, Quantity>;

@@ -9,7 +9,7 @@ mod tests;
 
 use serde_json::Value;
 
-use crate::validate::tree::text;
+use crate::unstructured::text;
 
 /// A node's taint.
 #[derive(Clone, Copy, Debug)]

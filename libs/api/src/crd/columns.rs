@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::get::{items, text};
 use crate::columns::{ColumnError, Printer};
 use crate::selector::Selectable;
+use crate::unstructured::{items, text};
 
 /// The columns of a version of a definition; without any of its own, the age. If the path of a column
 /// cannot be read, that is reported, and only the columns before it are there.

@@ -9,9 +9,9 @@ use std::collections::HashSet;
 use serde_json::{Map, Value, json};
 
 use super::definition::structural;
-use super::get::{items, text};
 use crate::status::field::{Error, Path, aggregate};
 use crate::status::text::quote;
+use crate::unstructured::{items, text};
 
 /// The finalizer that keeps a definition until its objects are gone.
 pub const FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";

@@ -20,9 +20,9 @@ pub(super) use labels::label_1035;
 pub use rules::RuleChecker;
 pub use shown::show_rule;
 
-use super::get::{items, text};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
+use crate::unstructured::{items, text};
 use crate::validate::{meta, name};
 
 const APPROVAL: &str = "api-approved.kubernetes.io";

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::get::empty;
+use crate::unstructured::empty;
 
 /// Resolves a rule's `fieldPath`, such as `.a['b.c']`, to its form in field errors. Returns `None` if it is malformed
 /// or leads to no field of `schema`.

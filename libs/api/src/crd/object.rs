@@ -5,9 +5,9 @@ mod tests;
 
 use serde_json::Value;
 
-use super::get::{items, text};
 use super::scale::ScalePaths;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 use crate::validate::{meta, name};
 
 /// Whether an object is of the kind and version that was asked for; if not, nothing else is looked at.

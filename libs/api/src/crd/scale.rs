@@ -5,7 +5,7 @@ mod tests;
 
 use serde_json::{Map, Value, json};
 
-use super::get::text;
+use crate::unstructured::text;
 use crate::wire::nesting::STORED_NESTING;
 
 /// What upstream puts where no replicas were given, to see whether a client put some.

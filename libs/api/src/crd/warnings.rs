@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::get::{items, text};
 use super::values::is_recognized_format;
 use crate::status::text::quote;
-use crate::validate::tree::map;
+use crate::unstructured::map;
+use crate::unstructured::{items, text};
 
 /// The warnings about a CRD's schemas. `old` is null on create.
 #[must_use]

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{ContainerSpec, Field, PodView, StatusResources};
 use crate::resource_list::{self, ResourceList};
-use crate::validate::tree::{items, text};
+use crate::unstructured::{items, text};
 
 /// An unstructured pod, or only its spec.
 #[derive(Clone, Copy, Debug)]

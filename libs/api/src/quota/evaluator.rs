@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{pod, pvc, resource_claim, scope};
 use crate::quantity::{Format, Quantity};
 use crate::resource_list::ResourceList;
-use crate::validate::tree::{items, text};
+use crate::unstructured::{items, text};
 
 /// Resources that quotas ignore, because they are not stored or are too numerous.
 const IGNORED: [(&str, &str); 10] = [

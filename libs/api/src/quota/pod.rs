@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::evaluator::count;
 use crate::pod_resources::{self, Field, JsonPod, Options, Resize};
 use crate::resource_list::{self, ResourceList};
-use crate::validate::tree::{items, text};
+use crate::unstructured::{items, text};
 
 const NAMES: [&str; 11] = [
     "count/pods",

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::evaluator::count;
 use crate::quantity::Quantity;
 use crate::resource_list::{self, ResourceList};
-use crate::validate::tree::text;
+use crate::unstructured::text;
 
 const COUNT: &str = "count/persistentvolumeclaims";
 const CLAIMS: &str = "persistentvolumeclaims";

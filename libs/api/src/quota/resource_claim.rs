@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::evaluator::count;
 use crate::resource_list::ResourceList;
-use crate::validate::tree::{items, text};
+use crate::unstructured::{items, text};
 
 const COUNT: &str = "count/resourceclaims.resource.k8s.io";
 /// Follows the name of a DeviceClass.

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
+use crate::unstructured::{items, text};
 use crate::validate::pod::qos_class;
-use crate::validate::tree::{items, text};
 
 /// An item of a quota's `scopes` or `scopeSelector`.
 #[derive(Clone, Debug, PartialEq, Eq)]

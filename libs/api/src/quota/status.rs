@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use super::evaluator::{ALIASES, Evaluator, count};
 use crate::resource_list::{self, ResourceList};
-use crate::validate::tree::map;
+use crate::unstructured::map;
 
 /// The evaluators that track a resource in a quota's `spec.hard`, without duplicates.
 #[must_use]

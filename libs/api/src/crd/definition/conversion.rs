@@ -4,8 +4,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::super::get::{items, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 use crate::validate::admission::webhook;
 
 pub(super) fn check(new: &Value, old: Option<&Value>, path: &Path<'_>, errors: &mut Vec<Error>) {

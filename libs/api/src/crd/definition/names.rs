@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::get::{items, text};
 use super::labels::label_1035;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 
 pub(super) fn check(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for key in ["plural", "singular", "kind", "listKind"] {

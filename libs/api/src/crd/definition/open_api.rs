@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 
-use super::super::get::{empty, items, text};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{empty, items, text};
 use crate::wire::MOST_NESTING;
 
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::super::field_path::rule_field_path;
-use super::super::get::{items, text};
 use super::super::values::Validator;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{items, text};
 
 const REASONS: [&str; 4] = [
     "FieldValueDuplicate",

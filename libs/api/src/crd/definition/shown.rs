@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::get::empty;
 use crate::status::text::json;
-use crate::validate::tree::map;
+use crate::unstructured::empty;
+use crate::unstructured::map;
 
 /// The fields of a Go type, as `Name[=apiName][:kind]`. The API name defaults to the name with a lower-case first
 /// letter. The kind is `s`, `b` or `i` for a string, bool or integer that cannot be null, and else names a type, in

@@ -3,9 +3,9 @@
 
 use serde_json::Value;
 
-use super::super::get::{empty, items, text};
 use crate::regexp;
 use crate::status::field::{Error, Path};
+use crate::unstructured::{empty, items, text};
 use crate::wire::MOST_NESTING;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

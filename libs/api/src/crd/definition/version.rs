@@ -5,11 +5,11 @@ use std::collections::HashSet;
 use serde_json::Value;
 
 use super::super::field_path;
-use super::super::get::{empty, items, text};
 use super::labels::label_1035;
 use super::rules::RuleChecker;
 use super::{defaults, open_api, shown, structural};
 use crate::status::field::{Error, Path};
+use crate::unstructured::{empty, items, text};
 
 const TYPES: [&str; 5] = ["boolean", "date", "integer", "number", "string"];
 const FORMATS: [&str; 8] = [

@@ -68,7 +68,7 @@ pub(super) fn definition(object: &mut Value) -> Converted {
             conversion.insert("webhook".to_owned(), webhook);
         }
     }
-    crate::crd::default_definition(object);
+    crate::defaults::crd::default_definition(object);
     Ok(())
 }
 
