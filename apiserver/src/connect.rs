@@ -36,9 +36,9 @@ use crate::serve::Body;
 
 /// A request for a connect subresource.
 pub struct Request<'a> {
-    /// What its path says.
+    /// The attributes parsed from the path.
     pub info: &'a Info,
-    /// What its query says.
+    /// The query parameters.
     pub query: &'a Query,
     /// The request's method, URI and headers.
     pub parts: Parts,

@@ -11,7 +11,7 @@ use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
-/// Names kinds to a generator, which finds all types that they are made of.
+/// Registers kinds with the schema generator, which finds their nested types.
 macro_rules! name {
     ($generator:ident: $($($step:ident)::+::{$($kind:ident),+};)+) => {
         $({
@@ -51,7 +51,7 @@ fn name_all(generator: &mut SchemaGenerator) {
     }
 }
 
-/// The texts of a type.
+/// The descriptions of a type and its fields.
 fn texts(schema: &Value) -> BTreeMap<&str, &str> {
     let fields = schema["properties"].as_object().into_iter().flatten();
     let fields = fields.map(|(name, field)| (name.as_str(), &field["description"]));

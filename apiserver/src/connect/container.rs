@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::fault::{Result, Status};
 use crate::object;
 
-/// The containers of a pod: those that run first, the others, those that were added. Upstream's order.
+/// The names of a pod's init, regular and ephemeral containers, in Kubernetes' order.
 fn names(pod: &Value) -> impl Iterator<Item = &str> {
     let kinds = ["initContainers", "containers", "ephemeralContainers"];
     let containers = kinds
@@ -14,7 +14,7 @@ fn names(pod: &Value) -> impl Iterator<Item = &str> {
     containers.flatten().filter_map(|it| it["name"].as_str())
 }
 
-/// The container that is asked for, or the only one.
+/// The requested container, or the only one.
 ///
 /// # Errors
 /// There is no such container; there are several and none is named.

@@ -15,13 +15,13 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The TLS settings and address preferences for connections to kubelets.
 #[derive(Debug)]
 pub struct Kubelets {
-    /// Shows this server's certificate; checks theirs if there is an authority.
+    /// Presents the kubelet client certificate. Verifies the kubelet's certificate if a CA is configured.
     checked: tls::Client,
     /// A TLS client that does not verify the server's certificate.
     unchecked: tls::Client,
-    /// Shows nothing and takes everybody's.
+    /// For pods and Services: presents no client certificate and does not verify the server's.
     plain: tls::Client,
-    /// The types of addresses, the best first.
+    /// The node address types, most preferred first.
     pub(super) preferred: Vec<String>,
 }
 
@@ -34,7 +34,7 @@ impl Kubelets {
     /// Builds the settings from the flags.
     ///
     /// # Errors
-    /// A file cannot be read, or does not hold what it should.
+    /// A certificate or key file is unreadable or malformed.
     pub fn new(flags: &Flags) -> Result<Self, tls::Error> {
         let path = |file: &Option<PathBuf>| file.clone().unwrap_or_default();
         let settings = tls::Settings {
@@ -84,12 +84,12 @@ pub(crate) async fn socket(host: &str, port: u16) -> Result<TcpStream, String> {
         Ok(Err(why)) => return Err(format!("{shown}: connect: {}", dial::os_error(&why))),
         Err(_) => return Err(format!("{shown}: i/o timeout")),
     };
-    // Only a hint: without it what is typed waits.
+    // Best effort: Nagle's algorithm would delay keystrokes.
     let _ = socket.set_nodelay(true);
     Ok(socket)
 }
 
-/// TLS over a connection with a server whose certificate is for `name`.
+/// Performs the TLS handshake with the server `name`.
 pub(crate) async fn secured(
     client: &tls::Client,
     name: &str,

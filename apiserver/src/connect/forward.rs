@@ -27,7 +27,7 @@ const REFUSAL_MAX: usize = 10 * 1024;
 /// Streams a container's log from its kubelet.
 ///
 /// # Errors
-/// The kubelet cannot be reached, or refuses.
+/// The kubelet is unreachable or rejects the request.
 pub(super) async fn log(
     kubelets: &Arc<Kubelets>,
     place: &Location,
@@ -64,7 +64,7 @@ pub(super) async fn log(
 /// Proxies a request to a pod, Service or node.
 ///
 /// # Errors
-/// It cannot be reached.
+/// The backend is unreachable.
 pub(super) async fn proxy<B>(
     kubelets: &Arc<Kubelets>,
     mut place: Location,
@@ -84,7 +84,7 @@ where
         return stream::tunnel(kubelets, &place, parts).await;
     }
     if rest.is_empty() && matches!(parts.method, Method::GET | Method::HEAD) {
-        // Links within the page would otherwise lead beside it.
+        // Without the trailing slash, relative links in the page would resolve outside the proxy path.
         let query = parts.uri.query().map(|query| format!("?{query}"));
         return moved(&format!("{path}/{}", query.unwrap_or_default()));
     }
@@ -133,8 +133,8 @@ where
     Ok(Response::from_parts(parts, shown_body(body)))
 }
 
-/// The path of this server that stands for the root of the other one, and what follows. Names may be
-/// `proxy` too, so steps are counted: `api`, version, (namespaces, one,) resource, name, `proxy`.
+/// Splits a path into the proxy prefix and the backend's path. An object may be named `proxy` too, so segments are
+/// counted: `api`, version, (`namespaces`, namespace,) resource, name, `proxy`.
 pub(super) fn split(path: &str, is_namespaced: bool) -> (&str, &str) {
     let mut left = if is_namespaced { 7 } else { 5 };
     let mut end = 0;

@@ -2,7 +2,7 @@
 
 use http::header::{CONNECTION, HeaderMap, HeaderName, TE, TRAILER, TRANSFER_ENCODING, UPGRADE};
 
-/// Whether a request wants to become a tunnel.
+/// Whether this is an upgrade request.
 pub(crate) fn is_upgrade(headers: &HeaderMap) -> bool {
     let wanted = headers.get_all(CONNECTION).iter();
     wanted

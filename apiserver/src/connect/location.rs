@@ -17,9 +17,9 @@ use crate::fault::{Result, Status};
 pub(super) enum Secured {
     /// No TLS.
     Plain,
-    /// A kubelet's, which sees this server's.
+    /// TLS with the kubelet client certificate.
     Kubelet,
-    /// A kubelet's, whose own is not checked.
+    /// TLS with the kubelet client certificate, without verifying the kubelet's.
     Unchecked,
     /// TLS without verifying the certificate.
     Anybody,
@@ -109,7 +109,7 @@ impl Location {
     }
 }
 
-/// An object of the cache.
+/// Gets an object from the watch cache.
 fn find(cache: &Cache, folder: &str, plural: &str, namespace: &str, name: &str) -> Result<Value> {
     let key = match namespace {
         "" => name.to_owned(),
@@ -140,7 +140,7 @@ fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Location> {
     })
 }
 
-/// The port of kubelets that do not say theirs.
+/// The port to use if the Node's status has none.
 const KUBELET: u16 = 10250;
 
 fn addresses(node: &Value) -> &[Value] {
@@ -295,7 +295,7 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
     Err(none(&info.name))
 }
 
-/// All items, beginning with any.
+/// All items, rotated by a random offset.
 fn turned(items: &[Value]) -> impl Iterator<Item = &Value> {
     let first = match items.len() {
         0 => 0,

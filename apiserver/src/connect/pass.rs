@@ -31,7 +31,7 @@ pub(crate) struct Way {
 }
 
 impl Way {
-    /// The request of these parts, but for what they say of this server.
+    /// Builds the backend request, replacing the URI and `Host`.
     fn request<B>(&self, parts: Parts, body: B) -> Result<Request<B>, String> {
         let mut request = Request::new(body);
         *request.method_mut() = parts.method;
@@ -47,7 +47,7 @@ fn error_text(why: impl std::fmt::Display) -> String {
     why.to_string()
 }
 
-/// Sends a request, and its body as it comes.
+/// Sends a request and streams its body.
 ///
 /// # Errors
 /// The backend did not respond.

@@ -25,7 +25,7 @@ pub(super) fn check(query: &Query, subresource: &str, pod: &str) -> Result<()> {
 /// The query for a log.
 ///
 /// # Errors
-/// A number is none, or too small.
+/// A numeric parameter is malformed or too small.
 pub(super) fn log(query: &Query, pod: &str) -> Result<String> {
     let number = |name: &str| query.number(name).map_err(Status::bad_request);
     let (since, tail, limit) = (
@@ -68,7 +68,7 @@ pub(super) fn log(query: &Query, pod: &str) -> Result<String> {
         return Err(Status::invalid("", "PodLogOptions", pod, &wrong));
     }
     let mut made = Serializer::new(String::new());
-    // By name, as Go's `url.Values` are written.
+    // Sorted by name, as Go's `url.Values` are encoded.
     if query.flag("follow") {
         made.append_pair("follow", "true");
     }
@@ -101,7 +101,7 @@ pub(super) fn run(query: &Query, part: &str) -> String {
             made.append_pair("command", word);
         }
     }
-    // What kubelets call them.
+    // The kubelet's names for these parameters.
     let streams = [
         ("stderr", "error"),
         ("stdin", "input"),
@@ -116,7 +116,7 @@ pub(super) fn run(query: &Query, part: &str) -> String {
     made.finish()
 }
 
-/// The query for ports.
+/// The query of a port-forward request.
 pub(super) fn ports(query: &Query) -> String {
     let mut made = Serializer::new(String::new());
     let ports: Vec<&str> = query.all("ports").collect();

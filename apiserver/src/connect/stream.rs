@@ -32,7 +32,7 @@ pub(super) async fn open(
 /// Opens a tunnel if the backend accepts the upgrade, and otherwise returns its response.
 ///
 /// # Errors
-/// They cannot be reached.
+/// The backend is unreachable.
 pub(super) async fn tunnel(
     kubelets: &Arc<Kubelets>,
     place: &Location,

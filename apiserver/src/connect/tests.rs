@@ -1,4 +1,4 @@
-//! What is decided without anybody being asked.
+//! Tests of the routing and query logic, without a backend.
 
 use serde_json::json;
 

@@ -34,7 +34,7 @@ pub use custom::ColumnError;
 use column::{AGE, CREATED, NAME};
 use get::Get as _;
 
-/// What of an object goes along with its row (`includeObject`).
+/// How much of the object each row includes (`includeObject`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Include {
     /// Rows carry no object.
@@ -47,8 +47,7 @@ pub enum Include {
 }
 
 impl Include {
-    /// From the parameter `includeObject`; empty means the metadata. `None` of any other text, which the
-    /// API responds with 400.
+    /// Parses `includeObject`; empty means the metadata. Returns `None` for an unknown value, which is a 400.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         match text {
@@ -60,18 +59,18 @@ impl Include {
     }
 }
 
-/// How a table is made.
+/// The options of a Table response.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// What goes along with each row.
+    /// How much of the object each row includes.
     pub include: Include,
     /// Whether the columns are described; in a watch only the first table does.
     pub headers: bool,
     /// `meta.k8s.io/v1beta1` instead of `v1`.
     pub beta: bool,
-    /// The items are those of a list, not one object that was asked for by name.
+    /// The request is a list, not a get.
     pub list: bool,
-    /// What ages are counted to.
+    /// The reference time for ages.
     pub now: Timestamp,
 }
 
@@ -94,7 +93,7 @@ struct Builtin {
     conditions: Option<fn(&Value) -> Option<Value>>,
 }
 
-/// What cells are made from besides the object.
+/// The inputs of a row besides its object.
 struct Moment<'a> {
     now: Timestamp,
     /// The name of the storage class that counts as the default among those of the list.
@@ -102,8 +101,7 @@ struct Moment<'a> {
 }
 
 impl Printer {
-    /// Of a built-in kind; those that have no columns of their own show their name and when they were
-    /// created.
+    /// The printer of a built-in kind. Kinds without their own columns show name and creation time.
     #[must_use]
     pub fn builtin(group: &str, kind: &str) -> Self {
         let found = match group {
@@ -131,8 +129,8 @@ impl Printer {
         Self(Kind::Builtin(found.unwrap_or(&DEFAULT)))
     }
 
-    /// Of a version of a custom resource with these `additionalPrinterColumns`; without any it shows its
-    /// age. If the path of a column cannot be read, that is reported, and only the columns before it are there.
+    /// The printer for a CRD version's `additionalPrinterColumns`; without any it shows the age. A malformed JSONPath
+    /// is returned as an error, and only the columns before it are kept.
     #[must_use]
     pub fn custom(columns: &Value) -> (Self, Option<ColumnError>) {
         let (columns, wrong) = custom::read(columns);
@@ -157,8 +155,8 @@ impl Printer {
         }
     }
 
-    /// A table of these objects. `metadata` is that of the list, or of the object itself: its resource
-    /// version, `continue` and number of remaining items go along.
+    /// Builds a Table. The resource version, `continue` and remaining item count are copied from `metadata`, which is
+    /// the list's or the single object's.
     #[must_use]
     pub fn table(&self, items: &[Value], metadata: &Value, options: Options) -> Value {
         let moment = Moment {
@@ -188,8 +186,7 @@ impl Printer {
         })
     }
 
-    /// What a row depends on besides its own object: among the storage classes of a list, the name of the default.
-    /// For other kinds the items are not looked at.
+    /// The name of the default StorageClass among `items`. For other kinds the items are not read.
     #[must_use]
     pub fn default_of(
         &self,
@@ -222,7 +219,7 @@ impl Printer {
             }
             Kind::Custom(columns) => (custom::cells(columns, item, moment), None),
         };
-        // The bookmark that ends the first events of a watch is known by an annotation.
+        // An annotation marks the bookmark that ends a watch's initial events.
         let ends = item["metadata"]["annotations"]["k8s.io/initial-events-end"] == "true";
         let object = match options.include {
             Include::Object => item.clone(),
@@ -289,7 +286,7 @@ fn core(kind: &str) -> Option<&'static Builtin> {
         .or_else(|| apps::core(kind))
 }
 
-/// Of kinds without columns of their own.
+/// For kinds without their own columns.
 static DEFAULT: Builtin = Builtin {
     columns: &[NAME, CREATED],
     cells: |object, _| {
@@ -305,7 +302,7 @@ static DEFAULT: Builtin = Builtin {
     conditions: None,
 };
 
-/// Of kinds that show nothing but their age.
+/// For kinds that show only their age.
 static AGED: Builtin = Builtin {
     columns: &[NAME, AGE],
     cells: |object, moment| vec![object.name(), object.age(moment)],

@@ -20,11 +20,10 @@ use crate::quantity::Quantity;
 use crate::schema::{Field, Schema, Shape, Slot, Type, TypeId, builtin};
 use crate::semantic;
 
-/// How deep objects are walked; no kind is deeper that has defaults.
+/// The depth limit of the walk. No kind has defaults below it.
 const DEPTH_MAX: usize = 64;
 
-/// Sets what is not set in an object of a built-in kind. The tree is canonical; it may not be after
-/// (`crate::wire::normalize` makes it so again).
+/// Defaults a canonical object of a built-in kind. The result may need `crate::wire::normalize` to be canonical again.
 pub fn apply(id: TypeId, object: &mut Value) {
     apply_to_request(id, object);
     semantic::drop_empty_lists(id, object);
@@ -38,12 +37,12 @@ pub fn apply_to_request(id: TypeId, object: &mut Value) {
 type Fields = Map<String, Value>;
 type Rule = fn(&mut Fields);
 
-/// What a type adds.
+/// The defaults of one type.
 #[derive(Default)]
 struct Rules {
-    /// Fields and what they hold if they hold nothing.
+    /// Fields with constant defaults.
     fields: Vec<(&'static Field, Value)>,
-    /// What depends on other fields; before the table's.
+    /// Sets the defaults that depend on other fields. Runs before the constant ones.
     rule: Option<Rule>,
     /// Whether this type, or one within it, changes anything.
     is_needed: bool,
@@ -193,7 +192,7 @@ fn round_to_milli(list: &mut Value) {
     }
 }
 
-/// Sets a field that holds nothing: is not there, `null`, or the empty text.
+/// Sets a field that is absent, `null` or an empty string.
 fn set(fields: &mut Fields, field: &str, value: impl FnOnce() -> Value) {
     if is_unset(fields, field) {
         fields.insert(field.to_owned(), value());
@@ -208,7 +207,7 @@ fn is_unset(fields: &Fields, field: &str) -> bool {
     }
 }
 
-/// An object in a field; made if it is not there.
+/// The object in a field, which is created if absent.
 fn inner<'a>(fields: &'a mut Fields, field: &str) -> Option<&'a mut Fields> {
     set(fields, field, || Value::Object(Map::new()));
     fields.get_mut(field)?.as_object_mut()

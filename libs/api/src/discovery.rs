@@ -22,7 +22,7 @@ use crate::resources::{Group, Registry, Resource, Subresource, Verb, Verbs, api_
 pub enum Aggregated {
     /// `apidiscovery.k8s.io/v2`.
     V2,
-    /// `apidiscovery.k8s.io/v2beta1`, which clients before 1.30 ask for.
+    /// `apidiscovery.k8s.io/v2beta1`, for clients before 1.30.
     V2Beta1,
 }
 
@@ -126,7 +126,7 @@ fn listed_below(resource: &Resource, sub: &Subresource) -> Value {
     made.into()
 }
 
-/// Those of custom resources have an order of their own.
+/// The verbs, which Kubernetes lists in another order for custom resources.
 fn verbs(of: Verbs, custom: bool) -> Value {
     let mut verbs: Vec<Verb> = of.iter().collect();
     if custom {
@@ -230,7 +230,7 @@ fn aggregated_resource(resource: &Resource) -> Value {
     made.into()
 }
 
-/// Upstream leaves group and version empty where they are those of the path.
+/// Kubernetes leaves group and version empty where they are those of the path.
 fn shown_kind(whole: bool, group: &str, version: &str, kind: &str) -> Value {
     if whole {
         json!({"group": group, "version": version, "kind": kind})

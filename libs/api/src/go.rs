@@ -18,7 +18,7 @@ pub(crate) enum Num {
     Float(f64),
 }
 
-/// What Go's decoder makes of a number.
+/// Converts a number as Go's decoder does.
 pub(crate) fn num(number: &Number) -> Num {
     match number.as_i64() {
         Some(int) => Num::Int(int),
@@ -62,7 +62,7 @@ pub(crate) fn plain_list(list: &[Value]) -> String {
     out
 }
 
-/// A value as `%s` prints it: what is no text is marked, `%!s(int64=5)`.
+/// A value as `%s` prints it, which marks non-strings: `%!s(int64=5)`.
 pub(crate) fn text(value: &Value) -> String {
     let mut out = String::new();
     write(&mut out, value, Verb::Text);

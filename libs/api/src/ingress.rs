@@ -21,7 +21,7 @@ const DOMAINS: &str =
 const HARMLESS: &str =
     "cors- limit- no-auth unauthenticated redirect-code redirect-port status-code";
 
-/// Parts of names, and what they ask for. The first row that matches decides.
+/// Substrings of annotation names, and the protections that they request. The first match decides.
 #[rustfmt::skip]
 const WORDS: [(&str, Protection); 8] = [
     ("snippet config-backend config-frontend config-global config-default", Protection::CustomConfiguration),
@@ -44,7 +44,7 @@ const SWITCHES: [(&str, &str); 5] = [
     ("router.tls", "router.tls."),
 ];
 
-/// What an annotation asks for.
+/// The protection that an annotation requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Protection {
@@ -88,7 +88,7 @@ pub fn is_controller_annotation(key: &str) -> bool {
         .is_some_and(|(domain, _)| contains_any(domain, DOMAINS))
 }
 
-/// The keys of the annotations that ask for a protection, sorted, each with what it asks for.
+/// The annotations that request a protection, sorted by key.
 #[must_use]
 pub fn protections<'a>(
     annotations: impl IntoIterator<Item = (&'a str, &'a str)>,

@@ -27,16 +27,16 @@ use crate::schema::TypeId;
 /// The media type of [`v2_protobuf`], as responses name it.
 pub const PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 
-/// What types and fields are for, in words.
+/// The descriptions of types and fields.
 pub trait Descriptions {
-    /// What a type is, by its OpenAPI name (`io.k8s.api.core.v1.Pod`).
+    /// The description of a type, by its OpenAPI name (`io.k8s.api.core.v1.Pod`).
     fn kind(&self, name: &str) -> Option<&str>;
 
-    /// What a field of a type is for.
+    /// The description of a field.
     fn field(&self, name: &str, field: &str) -> Option<&str>;
 }
 
-/// No words at all.
+/// Provides no descriptions.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Undescribed;
 
@@ -50,14 +50,14 @@ impl Descriptions for Undescribed {
     }
 }
 
-/// What documents are made from.
+/// The inputs of the OpenAPI documents.
 #[derive(Clone, Copy)]
 pub struct Source<'a> {
-    /// Which resources there are.
+    /// The served resources.
     pub registry: &'a Registry,
     /// The `openAPIV3Schema` of a custom resource in its version, if it has one.
     pub custom: &'a dyn Fn(&Resource) -> Option<Value>,
-    /// What types and fields are for.
+    /// The descriptions of types and fields.
     pub descriptions: &'a dyn Descriptions,
 }
 
@@ -79,14 +79,13 @@ pub fn path(group: &str, version: &str) -> String {
     }
 }
 
-/// The hash of a document's bytes, which is its entity tag and the `hash` of its address.
+/// The hash of a document, which is its ETag and the `hash` parameter of its URL.
 #[must_use]
 pub fn hash(document: &[u8]) -> String {
     crate::discovery::etag(document)
 }
 
-/// A hash that changes with what a group version's document is made from, without making it, so that the
-/// index can be served at once.
+/// A hash of the inputs of a group version's document, so that the index can be served without building the documents.
 #[must_use]
 pub fn fingerprint(source: Source<'_>, group: &str, version: &str) -> String {
     let mut digest = Sha512::new();
@@ -107,8 +106,7 @@ pub fn fingerprint(source: Source<'_>, group: &str, version: &str) -> String {
     text
 }
 
-/// `/openapi/v3`: where each document is; by [`path`] and hash. A document that is asked for by its hash
-/// never changes.
+/// The index `/openapi/v3`, from each document's [`path`] and hash. A URL with a hash is immutable.
 #[must_use]
 pub fn index<'a>(documents: impl IntoIterator<Item = (&'a str, &'a str)>) -> Value {
     let mut paths = Map::new();
@@ -129,7 +127,7 @@ pub fn group_version(source: Source<'_>, group: &str, version: &str) -> Option<V
         operations::add(&mut paths, &mut parts, resource);
     }
     let mut schemas = parts.schemas();
-    // Each group knows the options of deletions under its own version, too.
+    // `DeleteOptions` is also registered in each group version.
     let kinds = schemas
         .get_mut(&schemas::meta("DeleteOptions"))
         .and_then(|it| it.get_mut("x-kubernetes-group-version-kind"))

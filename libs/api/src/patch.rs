@@ -9,19 +9,19 @@ mod depth;
 
 pub use depth::{MAX_DEPTH, is_deep};
 
-/// A patch that cannot be applied. The texts are those that upstream's API server returns.
+/// A patch that cannot be applied. The texts are those that Kubernetes' API server returns.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PatchError {
-    /// Not a patch at all: HTTP status 400.
+    /// A malformed patch: HTTP status 400.
     #[error("{0}")]
     Malformed(String),
-    /// More than is accepted: HTTP status 413.
+    /// A patch that exceeds a limit: HTTP status 413.
     #[error("{0}")]
     TooLarge(String),
-    /// A patch that does not fit the object: HTTP status 422.
+    /// A patch that cannot be applied to the object: HTTP status 422.
     #[error("{0}")]
     Unfit(String),
-    /// What Kubernetes responds with HTTP status 500, among them faults of the client.
+    /// HTTP status 500, which Kubernetes also returns for some client errors.
     #[error("{0}")]
     Failed(String),
 }

@@ -15,7 +15,7 @@ use std::fmt;
 use amount::Amount;
 use decimal::Decimal;
 
-/// Why a text is no quantity; the texts are upstream's.
+/// A parse error, with Kubernetes' message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum QuantityError {
     /// Not a number with a suffix.
@@ -23,7 +23,7 @@ pub enum QuantityError {
         "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
     )]
     Format,
-    /// The number is none, or has more digits than are read.
+    /// The number is malformed or has too many digits.
     #[error("unable to parse numeric part of quantity")]
     Numeric,
     /// There is no such suffix.
@@ -43,12 +43,12 @@ pub enum Format {
     DecimalSi,
 }
 
-/// An amount of something.
+/// A Kubernetes resource quantity, such as `100m` or `1Gi`.
 #[derive(Clone, Debug)]
 pub struct Quantity {
     number: Number,
     format: Format,
-    /// The text it was read from, where that is its printed form as well.
+    /// The parsed text, if it is also the printed form.
     text: Option<Box<str>>,
 }
 
@@ -91,12 +91,12 @@ impl Quantity {
         }
     }
 
-    /// Reads one.
+    /// Parses a quantity.
     ///
     /// # Errors
     ///
-    /// If the text is none. Beyond upstream's rules, more than 10,000 digits and exponents beyond
-    /// ±10,000 are refused, so that no short text costs much.
+    /// The text is malformed. Unlike Kubernetes, this rejects more than 10,000 digits and exponents beyond ±10,000, to
+    /// bound the cost.
     pub fn parse(text: &str) -> Result<Self, QuantityError> {
         parse::parse(text)
     }
@@ -107,13 +107,13 @@ impl Quantity {
         self.format
     }
 
-    /// Whether it is nothing.
+    /// Whether the quantity is zero.
     #[must_use]
     pub fn is_zero(&self) -> bool {
         self.sign() == Ordering::Equal
     }
 
-    /// How it compares to nothing.
+    /// How the quantity compares to zero.
     #[must_use]
     pub fn sign(&self) -> Ordering {
         match &self.number {
@@ -122,7 +122,7 @@ impl Quantity {
         }
     }
 
-    /// The number, if it is a whole one that fits and was not read as a bigger one.
+    /// The value, if it is an integer that fits and is not held as a big decimal.
     #[must_use]
     pub fn as_i64(&self) -> Option<i64> {
         match &self.number {
@@ -168,12 +168,12 @@ impl Quantity {
         }
     }
 
-    /// Adds another one. Nothing takes the other's form of printing.
+    /// Adds `other`. A zero quantity adopts the format of `other`.
     pub fn add(&mut self, other: &Self) {
         self.combine(other, false);
     }
 
-    /// Takes another one away. Nothing takes the other's form of printing.
+    /// Subtracts `other`. A zero quantity adopts the format of `other`.
     pub fn sub(&mut self, other: &Self) {
         self.combine(other, true);
     }

@@ -18,7 +18,7 @@ pub use order::{compare_versions, priorities};
 
 use crate::schema::TypeId;
 
-/// What can be done with a resource.
+/// An API verb.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[allow(missing_docs, reason = "the names are those of the API")]
 pub enum Verb {
@@ -95,7 +95,7 @@ impl fmt::Debug for Verbs {
     }
 }
 
-/// Objects of one kind under one path, in one version.
+/// An API resource in one group and version.
 #[derive(Clone, Debug)]
 pub struct Resource {
     /// The API group, empty for the core group.
@@ -104,25 +104,25 @@ pub struct Resource {
     pub version: Box<str>,
     /// The name in paths, `pods` for example.
     pub plural: Box<str>,
-    /// The name of one, `pod` for example.
+    /// The singular name, such as `pod`.
     pub singular: Box<str>,
     /// The kind of its objects.
     pub kind: Box<str>,
-    /// Whether its objects lie in namespaces.
+    /// Whether the resource is namespaced.
     pub namespaced: bool,
-    /// What can be done with it.
+    /// The supported verbs.
     pub verbs: Verbs,
-    /// Short names for people.
+    /// The short names, such as `po`.
     pub short_names: Vec<Box<str>>,
     /// Groups of resources it belongs to, `all` for example.
     pub categories: Vec<Box<str>>,
-    /// The hash of the version that is stored; `None` of what is not stored.
+    /// The storage version hash; `None` if the resource is not stored.
     pub storage_hash: Option<Box<str>>,
-    /// Further paths below an object, by name.
+    /// The subresources, sorted by name.
     pub subresources: Vec<Subresource>,
     /// The type of its objects in [`crate::schema::builtin`]; `None` of custom resources.
     pub type_id: Option<TypeId>,
-    /// It comes from a custom resource definition.
+    /// Whether a CRD defines it.
     pub custom: bool,
 }
 
@@ -133,7 +133,7 @@ impl Resource {
         self.subresources.iter().find(|sub| &*sub.name == name)
     }
 
-    /// Group and version as objects write them: `v1`, `apps/v1`.
+    /// The `apiVersion`: `v1`, `apps/v1`.
     #[must_use]
     pub fn api_version(&self) -> String {
         api_version(&self.group, &self.version)
@@ -141,7 +141,7 @@ impl Resource {
 
     /// Whether the response to a delete is the object that was deleted, instead of a `Status`.
     ///
-    /// Source: the responses of `delete` in upstream's OpenAPI documents.
+    /// Source: the responses of `delete` in Kubernetes' OpenAPI documents.
     #[must_use]
     pub fn shows_deleted(&self) -> bool {
         let kinds: &[&str] = match &*self.group {
@@ -173,12 +173,12 @@ impl Resource {
     }
 }
 
-/// A path below an object, `pods/status` for example.
+/// A subresource, such as `pods/status`.
 #[derive(Clone, Debug)]
 pub struct Subresource {
-    /// Its name behind the slash.
+    /// The name, such as `status`.
     pub name: Box<str>,
-    /// The group of the kind it takes and gives.
+    /// The group of its request and response kind.
     pub group: Box<str>,
     /// The version of that kind.
     pub version: Box<str>,
@@ -186,9 +186,9 @@ pub struct Subresource {
     pub kind: Box<str>,
     /// The kind is of another group or version than the resource.
     pub foreign: bool,
-    /// What can be done with it.
+    /// The supported verbs.
     pub verbs: Verbs,
-    /// The type of that kind in [`crate::schema::builtin`], if it is there.
+    /// The type of that kind in [`crate::schema::builtin`], if any.
     pub type_id: Option<TypeId>,
 }
 
@@ -210,7 +210,7 @@ pub struct Group {
     pub versions: Vec<Version>,
 }
 
-/// All resources of a server, at one moment. A clone costs a count.
+/// An immutable snapshot of the served resources. Clones are cheap.
 #[derive(Clone, Debug)]
 pub struct Registry(Arc<Inner>);
 
@@ -236,7 +236,7 @@ impl Registry {
         BUILTIN.clone()
     }
 
-    /// Of these; of two under one path the last one counts.
+    /// Builds a registry. Of two resources with the same path, the last wins.
     #[must_use]
     pub fn of(resources: impl IntoIterator<Item = Arc<Resource>>) -> Self {
         let mut by_plural: HashMap<Box<str>, Vec<Arc<Resource>>> = HashMap::new();
@@ -273,14 +273,14 @@ impl Registry {
         Self(Arc::new(Inner { groups, by_plural }))
     }
 
-    /// One with these, too.
+    /// A copy with these resources added.
     #[must_use]
     pub fn with(&self, more: impl IntoIterator<Item = Resource>) -> Self {
         let all = self.resources().cloned();
         Self::of(all.chain(more.into_iter().map(Arc::new)))
     }
 
-    /// One without any version of this resource.
+    /// A copy without any version of this resource.
     #[must_use]
     pub fn without(&self, group: &str, plural: &str) -> Self {
         let stays = |it: &&Arc<Resource>| &*it.group != group || &*it.plural != plural;
@@ -328,7 +328,7 @@ impl Registry {
     }
 }
 
-/// Group and version as objects write them: `v1`, `apps/v1`.
+/// The `apiVersion`: `v1`, `apps/v1`.
 #[must_use]
 pub fn api_version(group: &str, version: &str) -> String {
     if group.is_empty() {

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 pub use table::TableError;
 
-/// The number of a type within its [`Schema`].
+/// The index of a type in its [`Schema`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TypeId(u32);
 
@@ -46,7 +46,7 @@ pub struct Gvk {
 }
 
 impl Gvk {
-    /// The three of them.
+    /// Creates a group, version and kind.
     #[must_use]
     pub fn new(group: &str, version: &str, kind: &str) -> Self {
         Self {
@@ -56,7 +56,7 @@ impl Gvk {
         }
     }
 
-    /// Group and version as objects write them: `v1`, `apps/v1`.
+    /// The `apiVersion`: `v1`, `apps/v1`.
     #[must_use]
     pub fn api_version(&self) -> String {
         if self.group.is_empty() {
@@ -79,7 +79,7 @@ impl Gvk {
 pub struct Type {
     /// The name in OpenAPI documents, `io.k8s.api.core.v1.Pod` for example.
     pub name: Box<str>,
-    /// The group, version and kinds that this type stands for in requests; most have none.
+    /// The kinds that have this type; empty for most types.
     pub kinds: Vec<Gvk>,
     /// The fields, by ascending protobuf numbers: those of the message itself first, then those of
     /// messages that JSON shows inlined.
@@ -90,9 +90,8 @@ pub struct Type {
     pub preserve: bool,
     /// An object with `apiVersion`, `kind` and `metadata` of its own (`x-kubernetes-embedded-resource`).
     pub embedded: bool,
-    /// Its fields hold whatever they are given (custom resources): values of another type and `null` stay
-    /// for validation to judge, empty ones stay, and absent fields are not filled. Types of its fields
-    /// that are not loose themselves, as that of `metadata`, are read by their own rules.
+    /// Decoded leniently, as a custom resource: mistyped, `null` and empty values are kept for validation, and absent
+    /// fields are not filled. Nested strict types, such as `metadata`, keep their own rules.
     pub loose: bool,
     /// Positions in `fields` by ascending JSON name.
     by_json: Vec<u16>,
@@ -115,12 +114,12 @@ fn tag(name: &str) -> u8 {
     (len * 37 + at(0) * 11 + at(len / 2) * 5 + at(len.wrapping_sub(1))).to_le_bytes()[0]
 }
 
-/// What comes next in the protobuf form of a type.
+/// An entry of a type's protobuf layout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// The field at this position.
     Field(u16),
-    /// A message of this number that JSON does not show, and what is in it.
+    /// The field number and layout of a message that JSON inlines.
     Inlined(u32, Vec<Step>),
 }
 
@@ -187,7 +186,7 @@ impl Type {
         self.always.iter().map(|at| &self.fields[usize::from(*at)])
     }
 
-    /// The field of this protobuf number in the messages of these numbers.
+    /// The field with this protobuf number, inside the inlined messages `within`.
     #[must_use]
     pub fn number(&self, within: &[u32], number: u32) -> Option<&Field> {
         let found = self
@@ -202,7 +201,7 @@ impl Type {
     }
 }
 
-/// The steps within the messages of these numbers.
+/// The layout inside the inlined messages `within`.
 fn layout(fields: &[Field], within: &[u32]) -> Vec<Step> {
     let mut steps = std::collections::BTreeMap::new();
     for (at, field) in fields.iter().enumerate() {
@@ -234,15 +233,15 @@ pub struct Field {
     pub json: Box<str>,
     /// The number in protobuf; 0 if the field has no protobuf form.
     pub number: u32,
-    /// The numbers of the messages that the field lies in in protobuf, outermost first, where JSON shows
-    /// them inlined (Go's `json:",inline"`); mostly empty.
+    /// The protobuf numbers of the enclosing messages that JSON inlines (Go's `json:",inline"`), outermost first.
+    /// Usually empty.
     pub within: Box<[u32]>,
     /// The type and constraints of the field's value.
     pub slot: Slot,
-    /// Has to be there (OpenAPI's `required`).
+    /// OpenAPI's `required`.
     pub required: bool,
-    /// Can be absent in Go: a pointer, a slice or a map. What is none of them is written by protobuf
-    /// even where it is empty, and by JSON unless `omit` is set.
+    /// Nilable in Go: a pointer, slice or map. Other fields are encoded even when empty: always in protobuf, and in
+    /// JSON unless `omit` is set.
     pub pointer: bool,
     /// Left out of JSON when empty (`omitempty`, `omitzero`).
     pub omit: bool,
@@ -250,21 +249,21 @@ pub struct Field {
     pub patch: Patch,
 }
 
-/// A place for a value: in a field, a list, a map.
+/// The schema of a field's value, a list's items or a map's values.
 #[derive(Clone, Debug)]
 pub struct Slot {
-    /// What may stand there.
+    /// The value's type.
     pub shape: Shape,
-    /// What stands there if nothing is given.
+    /// The default value.
     pub default: Option<Value>,
-    /// `null` may stand there (custom resources).
+    /// Whether `null` is allowed (custom resources).
     pub nullable: bool,
-    /// What a value must fulfil besides its shape (custom resources, enums).
+    /// Constraints beyond the type (custom resources, enums).
     pub rules: Option<Box<Rules>>,
 }
 
 impl Slot {
-    /// A place for such a value, without default or rules.
+    /// A slot without default or constraints.
     #[must_use]
     pub fn of(shape: Shape) -> Self {
         Self {
@@ -276,7 +275,7 @@ impl Slot {
     }
 }
 
-/// What a value is made of.
+/// The type of a value.
 #[derive(Clone, Debug)]
 pub enum Shape {
     /// `true` or `false`.
@@ -291,9 +290,9 @@ pub enum Shape {
     String,
     /// Bytes, base64 in JSON.
     Bytes,
-    /// A moment to the second, RFC 3339 in JSON, seconds and nanoseconds in protobuf; may be `null`.
+    /// A timestamp to the second: RFC 3339 in JSON, seconds and nanoseconds in protobuf. May be `null`.
     Time,
-    /// A moment to the microsecond; the same otherwise.
+    /// Like `Time`, but to the microsecond.
     MicroTime,
     /// A duration: Go's text in JSON, nanoseconds in protobuf.
     Duration,
@@ -327,16 +326,16 @@ pub enum Shape {
 /// The item type and list type of a list.
 #[derive(Clone, Debug)]
 pub struct List {
-    /// What its items are.
+    /// The schema of the items.
     pub item: Slot,
-    /// What an item is known by.
+    /// How items are identified.
     pub kind: ListKind,
 }
 
-/// What makes two items of a list the same one (`x-kubernetes-list-type`).
+/// The `x-kubernetes-list-type`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListKind {
-    /// Nothing: the list is one value.
+    /// The list is one value.
     Atomic,
     /// Items are identified by their value (`set`).
     Set,
@@ -347,7 +346,7 @@ pub enum ListKind {
 /// The value type and map type of a map with string keys.
 #[derive(Clone, Debug)]
 pub struct Map {
-    /// What its values are.
+    /// The schema of the values.
     pub value: Slot,
     /// Merged as a whole by server-side apply.
     pub atomic: bool,
@@ -358,15 +357,15 @@ pub struct Map {
 pub struct Patch {
     /// A list is merged by key, or by value if it has none, instead of replaced.
     pub merge: bool,
-    /// Fields that the patch does not name go (`retainKeys`).
+    /// Fields that the patch does not list are removed (`retainKeys`).
     pub retain_keys: bool,
     /// An object is replaced instead of merged.
     pub replace: bool,
-    /// The field an item is known by.
+    /// The merge key.
     pub key: Option<Box<str>>,
 }
 
-/// What a value must fulfil besides its shape: the value validations of JSON schema.
+/// The value validations of a JSON schema.
 #[derive(Clone, Debug, Default)]
 pub struct Rules {
     /// The allowed values (`enum`).
@@ -392,8 +391,7 @@ impl Schema {
         id
     }
 
-    /// The number a type of this name has or will have, so that types can refer to one another before
-    /// they are there.
+    /// Allocates the ID of a named type, so that types can refer to each other before they are added.
     pub fn reserve(&mut self, name: &str) -> TypeId {
         if let Some(id) = self.names.get(name) {
             return *id;
@@ -404,7 +402,7 @@ impl Schema {
         id
     }
 
-    /// The type of this number.
+    /// The type with this ID.
     #[must_use]
     pub fn get(&self, id: TypeId) -> &Type {
         &self.types[id.0 as usize]

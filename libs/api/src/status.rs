@@ -13,7 +13,7 @@ use std::fmt;
 
 pub use reason::Reason;
 
-/// One of several things that led to a failure.
+/// A `StatusCause`: one reason for a failure.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cause {
     /// Its kind, `FieldValueRequired` for example.
@@ -24,7 +24,7 @@ pub struct Cause {
     pub field: String,
 }
 
-/// What a status is about. Empty fields are not written.
+/// The `StatusDetails`. Empty fields are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Details {
     /// The name of the object.
@@ -35,7 +35,7 @@ pub struct Details {
     pub kind: String,
     /// The object's UID.
     pub uid: String,
-    /// What led to it.
+    /// The causes of the failure.
     pub causes: Vec<Cause>,
     /// The delay before the client should retry, in seconds.
     pub retry_after_seconds: u32,
@@ -46,15 +46,15 @@ pub struct Details {
 pub struct Status {
     /// The HTTP status; 0 is not written.
     pub code: u16,
-    /// Whether the request did what it should.
+    /// Whether the request succeeded.
     pub success: bool,
     /// The machine-readable reason.
     pub reason: Reason,
     /// A human-readable description of the status.
     pub message: String,
-    /// What it is about.
+    /// The affected object and the causes.
     pub details: Option<Box<Details>>,
-    /// `metadata.continue`: where an expired list can go on, at the newest revision.
+    /// `metadata.continue`: the token that resumes an expired list at the latest revision.
     pub continue_at: String,
 }
 
@@ -169,7 +169,7 @@ impl Status {
         Self::about(Reason::Forbidden, group, resource, name, message)
     }
 
-    /// 409: the object is not as the request supposes.
+    /// 409: the request conflicts with the object's state.
     #[must_use]
     pub fn conflict(group: &str, resource: &str, name: &str, error: impl fmt::Display) -> Self {
         let message = format!(
@@ -207,7 +207,7 @@ impl Status {
         Self::failure(Reason::Expired, message)
     }
 
-    /// 422: the object is malformed. `kind` is the object's kind, in one word.
+    /// 422: the object failed validation. `kind` is its kind, without the group.
     #[must_use]
     pub fn invalid(group: &str, kind: &str, name: &str, errors: &[field::Error]) -> Self {
         let subject = format!("{} {} is invalid", full(group, kind), text::quote(name));
@@ -235,7 +235,7 @@ impl Status {
         Self::failure(Reason::BadRequest, reason)
     }
 
-    /// 405: resources of this kind do not do that.
+    /// 405: the resource does not support the action.
     #[must_use]
     pub fn method_not_supported(group: &str, resource: &str, action: &str) -> Self {
         let subject = text::quote(&full(group, resource));
@@ -243,7 +243,7 @@ impl Status {
         Self::about(Reason::MethodNotAllowed, group, resource, "", message)
     }
 
-    /// 406: the client takes none of these media types.
+    /// 406: the client accepts none of these media types.
     #[must_use]
     pub fn not_acceptable(accepted: &[&str]) -> Self {
         let message = format!("{NOT_ACCEPTED}: {}", accepted.join(", "));
@@ -301,7 +301,7 @@ impl Status {
         Self::failure(Reason::TooManyRequests, message).retry_after(retry)
     }
 
-    /// 500: the operation did not come to its end; it may be tried again.
+    /// 500: the operation did not complete, and may be retried.
     #[must_use]
     pub fn server_timeout(group: &str, resource: &str, operation: &str, retry: u32) -> Self {
         let message = format!(
@@ -352,8 +352,8 @@ pub fn full(group: &str, name: &str) -> String {
     }
 }
 
-/// Several errors as one text: each once, more than one in brackets; `None` of none
-/// (apimachinery's `errors.Aggregate`).
+/// Joins distinct messages, in brackets if there are several; `None` if there are none (apimachinery's
+/// `errors.Aggregate`).
 #[must_use]
 pub fn aggregate(texts: impl IntoIterator<Item = String>) -> Option<String> {
     let mut seen = HashSet::new();

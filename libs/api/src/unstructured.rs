@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-/// The text, or nothing.
+/// The string, or `""`.
 #[must_use]
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
@@ -25,13 +25,13 @@ pub fn map(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
 }
 
-/// Whether it is there.
+/// Whether the value is not `null`.
 #[must_use]
 pub fn is_set(value: &Value) -> bool {
     !value.is_null()
 }
 
-/// Whether it is there and true.
+/// Whether the value is `true`.
 #[must_use]
 pub fn is_true(value: &Value) -> bool {
     *value == Value::Bool(true)

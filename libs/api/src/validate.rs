@@ -317,7 +317,7 @@ fn updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Er
     }
 }
 
-/// Some kinds ask once more for the version that a status is of.
+/// Some kinds require `resourceVersion` a second time on status updates.
 fn versioned(object: &Value) -> Vec<Error> {
     let missing = text(&object["metadata"]["resourceVersion"]).is_empty();
     let missing = missing.then(|| Error::required(&Path::new("resourceVersion"), ""));

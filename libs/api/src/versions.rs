@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::schema::{Gvk, TypeId, builtin};
 use crate::wire::{self, DecodeError};
 
-/// A kind, the version in which its objects are kept, and the other one.
+/// The kinds with two versions: kind, storage version, other version.
 const TWINS: [(&str, &str, &str); 2] = [
     ("Event", "v1", "events.k8s.io/v1"),
     (
@@ -26,7 +26,7 @@ const TWINS: [(&str, &str, &str); 2] = [
     ),
 ];
 
-/// The version in which objects of a kind are kept, if that is another one than this.
+/// The kind's storage version, if it differs from `api_version`.
 #[must_use]
 pub fn kept_as(api_version: &str, kind: &str) -> Option<&'static str> {
     let mut twins = TWINS.iter();
@@ -51,10 +51,10 @@ pub fn type_of(api_version: &str, kind: &str) -> Option<TypeId> {
     is_one.then(|| builtin().kind(&kind)).flatten()
 }
 
-/// Makes an object that says what it is one of the version in which its kind is kept. Most are already.
+/// Converts an object with `apiVersion` and `kind` to its storage version. Usually a no-op.
 ///
 /// # Errors
-/// A value is not of its field's type. The object is damaged then.
+/// A value does not match its field's type. The object is left partly converted.
 pub fn to_kept(object: &mut Value) -> Result<(), DecodeError> {
     let text = |key: &str| object[key].as_str().unwrap_or_default();
     match kept_as(text("apiVersion"), text("kind")) {
@@ -63,11 +63,11 @@ pub fn to_kept(object: &mut Value) -> Result<(), DecodeError> {
     }
 }
 
-/// Makes an object that says what it is, and is canonical, one of another version. Where there is no way to
-/// that version nothing but the version's name changes.
+/// Converts a canonical object with `apiVersion` and `kind`. If no conversion to that version exists, only `apiVersion`
+/// changes.
 ///
 /// # Errors
-/// A value is not of its field's type. The object is damaged then.
+/// A value does not match its field's type. The object is left partly converted.
 pub fn convert(object: &mut Value, to: &str) -> Result<(), DecodeError> {
     let text = |key: &str| object[key].as_str().unwrap_or_default().to_owned();
     let (from, kind) = (text("apiVersion"), text("kind"));

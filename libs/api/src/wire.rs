@@ -48,12 +48,11 @@ pub fn check_time(text: &str) -> Result<(), String> {
     time::parse(text).map(drop)
 }
 
-/// An object that was read.
+/// A decoded object.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Read {
     /// The canonical tree.
     pub value: Value,
-    /// What a strict decoder says about it, with Kubernetes' messages and order, at most 100 of them: fields
-    /// that are unknown, and fields that are there twice.
+    /// The strict decoding errors for unknown and duplicate fields, at most 100, with Kubernetes' messages and order.
     pub problems: Vec<String>,
 }

@@ -1,6 +1,5 @@
-//! Whatever comes from outside and is only nearly right is refused or read, and never breaks the reader: each
-//! decoder for a moment, or for `PINTLE_FUZZ_SECONDS`. What was read has to keep its meaning when it is
-//! written and read again.
+//! Mutation fuzzing of the decoders: nearly valid input is accepted or rejected, and never panics. Accepted input must
+//! round-trip. Each decoder runs briefly, or for `PINTLE_FUZZ_SECONDS`.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
@@ -28,7 +27,7 @@ fn objects() -> Vec<Vec<u8>> {
     bytes(&[POD, DEPLOYMENT, SECRET, DEFINITION])
 }
 
-/// The type that an object says to be of; a pod's if it says none that there is.
+/// The object's declared type, or Pod if that is unknown.
 fn type_of(value: &Value) -> (Gvk, TypeId) {
     let text = |key: &str| value[key].as_str().unwrap_or_default();
     let kind = Gvk::parse(text("apiVersion"), text("kind"));
@@ -42,12 +41,12 @@ fn type_of(value: &Value) -> (Gvk, TypeId) {
     }
 }
 
-/// A canonical tree comes back as itself through each encoding, and again after defaults.
+/// Checks that a canonical tree round-trips through each encoding, also after defaulting.
 fn holds(id: TypeId, tree: &Value) {
     let text = serde_json::to_vec(tree).unwrap();
     assert_eq!(json::read(builtin(), id, &text).unwrap().value, *tree);
     let sealed = protobuf::write(builtin(), id, tree).unwrap();
-    // Which kind it is stands around it, not in it.
+    // In protobuf the kind is in the envelope, not in the message.
     let mut bare = tree.clone();
     if let Some(fields) = bare.as_object_mut() {
         fields.retain(|name, _| name != "apiVersion" && name != "kind");
@@ -233,7 +232,7 @@ fn quantities_and_durations_are_read_or_refused() {
         };
         let _ = parse_duration(text);
         if let Ok(quantity) = Quantity::parse(text) {
-            // What is told can be read; as with Go's, `62.5Ki` is told as `64000`, and that as `64k`.
+            // The output must parse, but need not be stable: as in Go, `62.5Ki` prints as `64000`, and that as `64k`.
             Quantity::parse(&quantity.to_string()).unwrap();
             let _ = (quantity.value(), quantity.milli_value(), quantity.as_i64());
         }
@@ -290,7 +289,7 @@ fn definitions_are_used_or_refused() {
             let Ok((schema, id)) = crd::schema(&definition, name) else {
                 continue;
             };
-            // Those that are refused are never served.
+            // Invalid CRDs are never served.
             if faults.is_empty() {
                 let text = serde_json::to_vec(&object).unwrap();
                 if let Ok(mut read) = json::read(&schema, id, &text) {

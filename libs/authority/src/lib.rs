@@ -29,17 +29,17 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// What every client of HTTP/2 sends first (RFC 9113 §3.4).
+/// The HTTP/2 client connection preface (RFC 9113 §3.4).
 pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The largest header block that is inspected.
 const BLOCK_BYTES_MAX: usize = 64 * 1024;
 /// The largest payload a frame may have unless the server allows more, which it does not.
 const FRAME_BYTES_MAX: usize = 16 * 1024;
-/// How much is read at once while frames are looked at.
+/// The read size while frames are inspected.
 const READ_BYTES: usize = 16 * 1024;
-/// The bytes in front of each frame.
+/// The size of a frame header.
 const FRAME_HEADER_BYTES: usize = 9;
-/// What stands in for an authority that is none.
+/// The replacement for an invalid authority.
 const STAND_IN: &[u8] = b"localhost";
 
 const TYPE_HEADERS: u8 = 0x1;
@@ -49,12 +49,12 @@ const FLAG_END_HEADERS: u8 = 0x4;
 const FLAG_PADDED: u8 = 0x8;
 const FLAG_PRIORITY: u8 = 0x20;
 
-/// A connection whose header blocks are made fit for `h2` where needed.
+/// A connection whose header blocks are rewritten if `h2` would reject them.
 pub struct Lenient<S> {
     socket: S,
-    /// Bytes read and ready to be handed on.
+    /// Processed bytes that the caller has not read yet.
     ready: BytesMut,
-    /// Looks at frames; gone once all bytes may pass.
+    /// The frame inspector; `None` once all bytes pass through.
     frames: Option<Frames>,
 }
 
@@ -67,14 +67,14 @@ impl<S> Lenient<S> {
             frames: None,
         };
         let mut frames = Frames::new();
-        // The preface alone cannot fail: it only passes.
+        // The preface is only passed through, so it cannot fail.
         if frames.feed(&start, &mut this.ready).is_ok() && !frames.done {
             this.frames = Some(frames);
         }
         this
     }
 
-    /// A connection of HTTP/1, or of somebody whose authority is fine, of which `start` was read already.
+    /// A connection that needs no rewriting, such as HTTP/1, of which `start` was already read.
     pub fn untouched(socket: S, start: BytesMut) -> Self {
         Self {
             socket,
@@ -105,7 +105,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Lenient<S> {
             let mut chunk = ReadBuf::new(&mut chunk);
             ready!(Pin::new(&mut this.socket).poll_read(context, &mut chunk))?;
             if chunk.filled().is_empty() {
-                // The end. A block cut short is of no use to anyone.
+                // End of stream. A truncated header block is discarded.
                 return Poll::Ready(Ok(()));
             }
             frames.feed(chunk.filled(), &mut this.ready)?;
@@ -146,11 +146,11 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Lenient<S> {
     }
 }
 
-/// Where in the stream of frames the next byte lies.
+/// The parser's position in the frame stream.
 enum State {
-    /// In the preface or a frame that passes: this many bytes are left of it.
+    /// Passing through the preface or a frame, with this many bytes left.
     Passing(usize),
-    /// In the nine bytes in front of a frame.
+    /// In a frame header.
     Header,
     /// In a frame of a header block; its payload has this many bytes.
     Block { length: usize, kind: u8, flags: u8 },
@@ -161,7 +161,7 @@ struct Frames {
     state: State,
     /// Bytes of a frame that is not complete yet.
     held: BytesMut,
-    /// The frames of the block that is being put together, as they came.
+    /// The original frames of the incomplete header block.
     raw: BytesMut,
     /// The block itself, without frames, padding and priority.
     block: BytesMut,
@@ -170,7 +170,7 @@ struct Frames {
     decoder: hpack::Decoder<'static>,
     /// Whether blocks are rewritten; settled by the first one.
     rewrites: bool,
-    /// Whether everything that comes may pass.
+    /// Whether all further bytes pass through.
     done: bool,
 }
 
@@ -192,7 +192,7 @@ impl Frames {
         }
     }
 
-    /// Takes the next bytes and appends to `out` what may go on.
+    /// Consumes input, and appends the bytes to forward to `out`.
     fn feed(&mut self, mut input: &[u8], out: &mut BytesMut) -> io::Result<()> {
         while !input.is_empty() {
             if self.done {
@@ -237,7 +237,7 @@ impl Frames {
         Ok(())
     }
 
-    /// Moves bytes to `held` until it has `wanted`; whether it has.
+    /// Buffers input in `held` up to the given length, and returns whether that is reached.
     fn hold(&mut self, input: &mut &[u8], wanted: usize) -> bool {
         let count = (wanted - self.held.len()).min(input.len());
         self.held.extend_from_slice(&input[..count]);
@@ -245,7 +245,7 @@ impl Frames {
         self.held.len() == wanted
     }
 
-    /// Reads the nine bytes in front of a frame.
+    /// Parses a frame header.
     fn begin(&mut self, out: &mut BytesMut) -> io::Result<()> {
         let header = self.held.split();
         let length =
@@ -286,7 +286,7 @@ impl Frames {
         Ok(())
     }
 
-    /// Takes a whole frame of a block, and the block with it if this was its last.
+    /// Handles a complete frame of a header block, and the block if this is its last frame.
     fn end(&mut self, kind: u8, flags: u8, out: &mut BytesMut) -> io::Result<()> {
         let payload = self.held.split();
         self.raw.extend_from_slice(&payload);
@@ -352,8 +352,8 @@ impl Frames {
         }
     }
 
-    /// Leaves bytes that make no sense to `h2`, which words the error; or ends the connection if
-    /// `h2` could no longer read them, because earlier blocks did not reach it as they were.
+    /// Passes malformed input to `h2`, which reports the error. If earlier blocks were rewritten, `h2` could not decode
+    /// it, so the connection fails instead.
     fn give_up(&mut self, header: &[u8], out: &mut BytesMut) -> io::Result<()> {
         if self.rewrites {
             let why = "cannot decode HTTP/2 header block";
@@ -382,7 +382,7 @@ fn fragment(payload: &[u8], flags: u8) -> Option<&[u8]> {
     rest.get(..rest.len().checked_sub(padding)?)
 }
 
-/// Whether `h2` would take this authority.
+/// Whether `h2` accepts this authority.
 fn is_authority(value: &[u8]) -> bool {
     http::uri::Authority::from_maybe_shared(Bytes::copy_from_slice(value)).is_ok()
 }

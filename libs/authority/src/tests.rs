@@ -1,11 +1,11 @@
-//! Hand-made connections: what goes in, and what `h2` would get to read.
+//! Tests with synthetic frames, which compare the input with the bytes that `h2` would read.
 
 use super::*;
 use proptest::prelude::*;
 
 const BAD: &str = "#initially=[127.0.0.1:2379]";
 
-/// A frame with its nine bytes in front.
+/// Encodes a frame with its header.
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).unwrap();
     let mut bytes = (length << 8 | u32::from(kind)).to_be_bytes().to_vec();
@@ -39,7 +39,7 @@ fn start() -> Vec<u8> {
     bytes
 }
 
-/// What comes out if the input arrives in pieces of `size`.
+/// The output when the input arrives in chunks of `size`.
 fn pass(input: &[u8], size: usize) -> io::Result<Vec<u8>> {
     let mut frames = Frames::new();
     let mut out = BytesMut::new();

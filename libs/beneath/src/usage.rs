@@ -14,7 +14,7 @@ use crate::{Error, HANDLE, Visit, walk};
 /// The levels of directories that are measured.
 pub const USAGE_DEPTH_MAX: usize = 256;
 
-/// What a tree takes of its file system.
+/// The disk usage of a directory tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Usage {

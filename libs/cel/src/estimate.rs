@@ -1,6 +1,6 @@
 //! Static bounds of the cost of an expression.
 //!
-//! A CRD is accepted or rejected by these figures, so they equal cel-go's also where those are too low or too high.
+//! These estimates decide whether a CRD is accepted, so they equal cel-go's even where those are too low or too high.
 
 mod bounds;
 mod calls;
@@ -43,7 +43,7 @@ struct Estimate<'e> {
 #[derive(Clone, Copy, Default)]
 struct Origin {
     path: Path,
-    /// The size to assume if the path and the type tell none.
+    /// The size to assume if neither the path nor the type gives one.
     fallback_size: Option<Bounds>,
     entries: Option<Entries>,
 }

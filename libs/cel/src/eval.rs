@@ -170,7 +170,7 @@ impl<'a> Evaluator<'a, '_> {
         self.apply(call, &mut values[..call.operands.len()], error)
     }
 
-    /// Charges before the call where the operands tell the cost, so that a call that is too costly never starts.
+    /// Charges before the call if the operands determine the cost, so that a call that is too costly never starts.
     fn apply(
         &mut self,
         call: &'a Call,

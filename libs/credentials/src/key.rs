@@ -25,7 +25,7 @@ pub(crate) enum Kind {
     Rsa,
 }
 
-/// The beginnings of public keys as a SubjectPublicKeyInfo; the point follows.
+/// The SubjectPublicKeyInfo prefixes of EC keys; the point follows.
 const P256: &[u8] = b"\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x03\x42\x00";
 const P384: &[u8] =
     b"\x30\x76\x30\x10\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x05\x2b\x81\x04\x00\x22\x03\x62\x00";
@@ -39,7 +39,7 @@ pub struct PublicKey {
     kind: Kind,
     /// The SubjectPublicKeyInfo, DER.
     der: Vec<u8>,
-    /// What ring wants of it: the point, or the RSAPublicKey.
+    /// The form that ring needs: the point, or the RSAPublicKey.
     raw: Vec<u8>,
     id: String,
 }
@@ -108,7 +108,7 @@ impl PublicKey {
     /// Reads a SubjectPublicKeyInfo.
     ///
     /// # Errors
-    /// It is none, or of no kind that is known here.
+    /// The key is malformed, or its algorithm is unsupported.
     pub fn from_der(der: &[u8]) -> Result<Self, TokenError> {
         let unknown = || TokenError::Key("unknown public key type".into());
         let (rest, parsed) = SubjectPublicKeyInfo::from_der(der)
@@ -174,7 +174,7 @@ impl PublicKey {
         jwk
     }
 
-    /// Whether a signature by this algorithm is of the key.
+    /// Verifies a signature.
     #[must_use]
     pub fn verifies(&self, algorithm: &str, message: &[u8], signature: &[u8]) -> bool {
         use Algorithm::{ES256, ES384, PS256, PS384, PS512, RS256, RS384, RS512};
@@ -240,7 +240,7 @@ fn tagged(tag: u8, content: &[u8]) -> Vec<u8> {
     element
 }
 
-/// A number without zeros before it.
+/// Strips leading zero bytes.
 fn stripped(number: &[u8]) -> &[u8] {
     let zeros = number.iter().take_while(|byte| **byte == 0).count();
     &number[zeros..]

@@ -10,7 +10,7 @@ const SECRET: &str = "kubernetes.io/serviceaccount/secret.name";
 const ACCOUNT: &str = "kubernetes.io/serviceaccount/service-account.name";
 const UID: &str = "kubernetes.io/serviceaccount/service-account.uid";
 
-/// What a legacy token says about its holder.
+/// The claims of a legacy ServiceAccount token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Claims<'a> {
     /// The namespace of the ServiceAccount and the Secret.

@@ -16,7 +16,7 @@ use flate2::read::DeflateDecoder;
 
 const TABLE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptions"));
 
-/// A type whose fields `apiVersion` and `kind` are described as those of all.
+/// The type whose descriptions of `apiVersion` and `kind` are used for all kinds.
 const COMMON: &str = "io.k8s.api.core.v1.Pod";
 
 /// The descriptions of all built-in types, about 2 MB. Load them to build an OpenAPI document, then drop them.
@@ -43,7 +43,7 @@ impl Descriptions for BuiltinDescriptions {
 
     fn field(&self, name: &str, field: &str) -> Option<&str> {
         let found = self.0.get(name).and_then(|of| of.get(field));
-        // Lists have no type of their own there.
+        // k8s-openapi has no separate types for lists.
         let found = found.or_else(|| match field {
             "apiVersion" | "kind" => self.0.get(COMMON)?.get(field),
             _ => None,

@@ -22,7 +22,7 @@ fn every_type_is_described_but_for_lists_and_options_of_calls() {
         // Never served by themselves.
         "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.ConversionRequest",
         "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.ConversionResponse",
-        // Upstream says nothing of its fields.
+        // Kubernetes does not describe its fields.
         "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.ExternalDocumentation",
         "io.k8s.apimachinery.pkg.apis.meta.v1.GroupResource",
         "io.k8s.apimachinery.pkg.apis.meta.v1.WatchEvent",

@@ -16,16 +16,16 @@ const ATTEMPT_MAX: Duration = Duration::from_secs(20);
 /// gRPC does not probe more often than this.
 const KEEPALIVE_MIN: Duration = Duration::from_secs(10);
 
-/// How a server that is silent is found out.
+/// The HTTP/2 keepalive settings.
 #[derive(Debug, Clone, Copy)]
 pub struct Pings {
-    /// After how much silence it is asked; more often than every 10 s it is not.
+    /// The idle time before a ping; at least 10 s is used.
     pub interval: Duration,
-    /// How long it may take to answer.
+    /// The timeout for the ping's acknowledgement.
     pub timeout: Duration,
 }
 
-/// A connection that is up, as far as is known.
+/// An established gRPC connection.
 #[derive(Debug, Clone)]
 pub struct Connection {
     /// The gRPC channel for requests.
@@ -37,7 +37,7 @@ pub struct Connection {
     security: &'static str,
 }
 
-/// A connection's ends, as log lines show them.
+/// Formats the connection's addresses for logs.
 #[must_use]
 pub fn peer(live: Option<&Connection>) -> String {
     match live {
@@ -52,10 +52,10 @@ pub fn peer(live: Option<&Connection>) -> String {
 }
 
 impl Connection {
-    /// Opens one, which is used until it is lost. It is open when the server has spoken.
+    /// Connects and waits for the server's preface. The connection does not reconnect.
     ///
     /// # Errors
-    /// What Go's library would say of it.
+    /// Dialing or the handshake failed. The message is that of the Go client.
     pub async fn open(
         target: &Target,
         tls: Option<&tls::Client>,
@@ -84,7 +84,7 @@ async fn open(
         .keep_alive_timeout(pings.timeout)
         .initial_stream_window_size(1 << 20)
         .initial_connection_window_size(4 << 20);
-    // The socket is used once: whoever asks again gets another connection.
+    // The connector yields the socket only once; to reconnect, callers open a new connection.
     let (stream, heard) = PrefaceDetector::new(socket.stream);
     let socket_once = Arc::new(Mutex::new(Some(stream)));
     let connector = tower::service_fn(move |_: http::Uri| {

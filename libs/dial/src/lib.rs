@@ -20,7 +20,7 @@ pub use target::{ReadWrite, Stream, Target};
 
 use std::io;
 
-/// An operating system error as Go words it: `connection refused`.
+/// Go's message for an OS error, such as `connection refused`.
 #[must_use]
 pub fn os_error(why: &io::Error) -> String {
     let text = why.to_string();

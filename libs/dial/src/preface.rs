@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 /// The record type of a TLS alert (RFC 8446 §5.1).
 const TLS_ALERT: u8 = 21;
 
-/// What came instead of the server's preface.
+/// Why the server's preface was not received.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PrefaceError {
@@ -70,7 +70,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for PrefaceDetector<S> {
         let before = buffer.filled().len();
         let read = ready!(Pin::new(&mut self.stream).poll_read(context, buffer));
         if let Some(heard) = self.heard.take() {
-            // Whoever waited for it may have given up.
+            // The receiver may have been dropped.
             let _ = heard.send(match (&read, &buffer.filled()[before..]) {
                 (Err(error), _) => Err(PrefaceError::of(error)),
                 (Ok(()), []) => Err(PrefaceError::Closed),

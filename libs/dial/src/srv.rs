@@ -4,7 +4,7 @@
 use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::RData;
 
-/// A server that DNS names.
+/// The target of an SRV record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Server {
     /// `http` or `https`, by the record's name.
@@ -13,9 +13,9 @@ pub struct Server {
     pub host: String,
     /// The port.
     pub port: u16,
-    /// The lower, the earlier it is asked.
+    /// Lower priorities are tried first.
     pub priority: u16,
-    /// How often it is asked, against others of its priority.
+    /// The relative weight among records of equal priority.
     pub weight: u16,
 }
 
@@ -40,7 +40,7 @@ pub fn service(base: &str, suffix: &str, scheme: &str) -> String {
     }
 }
 
-/// The servers for clients of a domain, those that speak TLS first.
+/// Looks up a domain's client endpoints, those with TLS first.
 ///
 /// # Errors
 /// There are records of neither kind.
@@ -53,16 +53,16 @@ pub async fn clients(domain: &str, suffix: &str) -> Result<Vec<Server>, String> 
     }
 }
 
-/// The records of one service, those of least priority first.
+/// Looks up one service's records, sorted by priority.
 ///
 /// # Errors
-/// There are none, or DNS does not answer.
+/// The lookup failed or found no records.
 pub async fn of(scheme: &'static str, service: &str, domain: &str) -> Result<Vec<Server>, String> {
     let name = format!("_{service}._tcp.{}", domain.trim_end_matches('.'));
     let failed = |why: &dyn std::fmt::Display| format!("lookup {name}: {why}");
     let resolver = TokioResolver::builder_tokio().map_err(|why| failed(&why))?;
     let resolver = resolver.build().map_err(|why| failed(&why))?;
-    // With the dot no domain of the machine is tried behind it.
+    // The trailing dot disables the resolver's search domains.
     let found = resolver.srv_lookup(format!("{name}.")).await;
     let found = found.map_err(|why| match why.is_no_records_found() {
         true => failed(&"no such host"),

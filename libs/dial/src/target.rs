@@ -19,7 +19,7 @@ pub enum Target {
 }
 
 impl Target {
-    /// Reads an endpoint as typed.
+    /// Parses an endpoint.
     #[must_use]
     pub fn parse(endpoint: &str) -> Self {
         for scheme in ["unix:", "unixs:"] {
@@ -33,14 +33,14 @@ impl Target {
         }
     }
 
-    /// The form of log lines.
+    /// Formats the target for logs.
     #[must_use]
     pub fn shown(&self) -> String {
         let (Self::Tcp(address) | Self::Unix(address)) = self;
         format!("etcd-endpoints:///{address}")
     }
 
-    /// What stands in `:authority`; of a socket's path the last part, as in etcd's client.
+    /// The `:authority`. For a Unix socket it is the file name, as in etcd's client.
     fn authority(&self) -> &str {
         match self {
             Self::Tcp(address) => address,
@@ -48,7 +48,7 @@ impl Target {
         }
     }
 
-    /// The name that a server's certificate has to have.
+    /// The server name to verify.
     fn host(&self) -> &str {
         let authority = self.authority();
         authority
@@ -56,7 +56,7 @@ impl Target {
             .map_or(authority, |(host, _)| host)
     }
 
-    /// Connects, and shakes hands where TLS is spoken.
+    /// Connects, and performs the TLS handshake if `tls` is given.
     pub(crate) async fn connect(&self, tls: Option<&tls::Client>) -> Result<Socket, String> {
         let socket = self.dial().await;
         let socket = socket.map_err(|why| format!("transport: Error while dialing: {why}"))?;
@@ -70,10 +70,10 @@ impl Target {
         }
     }
 
-    /// A stream for HTTP/1, for what is not gRPC.
+    /// Connects for HTTP/1 instead of gRPC.
     ///
     /// # Errors
-    /// As those of a connection.
+    /// Dialing or the handshake failed. The message is that of the Go client.
     pub async fn stream(&self, tls: Option<&tls::Client>) -> Result<Stream, String> {
         let socket = self.dial().await?;
         let Some(tls) = tls else {
@@ -104,7 +104,7 @@ impl Target {
     pub(crate) fn uri(&self, is_secure: bool) -> String {
         let scheme = if is_secure { "https" } else { "http" };
         let authority = self.authority();
-        // A file may have any name.
+        // A socket's file name need not be a valid authority.
         let is_one = authority.parse::<http::uri::Authority>().is_ok();
         let authority = if is_one { authority } else { "localhost" };
         format!("{scheme}://{authority}")
@@ -146,11 +146,11 @@ async fn tcp(address: &str) -> Result<Socket, String> {
     })
 }
 
-/// What is read from and written to.
+/// A bidirectional byte stream.
 pub trait ReadWrite: AsyncRead + AsyncWrite + Send {}
 impl<T: AsyncRead + AsyncWrite + Send> ReadWrite for T {}
 
-/// A stream, whatever it goes over.
+/// A TCP, Unix or TLS stream.
 pub type Stream = Pin<Box<dyn ReadWrite>>;
 
 /// A stream and the addresses of its ends.

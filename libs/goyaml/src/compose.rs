@@ -16,7 +16,7 @@ pub(super) struct Node {
     pub(super) kind: Kind,
 }
 
-/// What a node is. Others are known by their positions in the document.
+/// The content of a node. Other nodes are referenced by index.
 pub(super) enum Kind {
     Scalar {
         text: String,

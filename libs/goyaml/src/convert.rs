@@ -15,7 +15,7 @@ use crate::{Document, Error};
 /// The bytes that aliases may expand to: several times the largest object. go-yaml's rule counts only nodes.
 const ALIASED_BYTES_MAX: usize = 16 << 20;
 
-/// The value of a document, and messages about keys that are there twice.
+/// Converts the nodes of a document.
 pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Document, Error> {
     let mut converter = Converter {
         nodes,
@@ -52,16 +52,16 @@ struct Converter<'d> {
     made: u64,
     made_by_alias: u64,
     aliased_bytes: usize,
-    /// What JSON has no form for is reported when all is read: a key first, then a number.
+    /// Keys and numbers without a JSON form are reported after the whole document is read, keys first.
     key: Option<String>,
     number: Option<String>,
 }
 
-/// A map that is being made.
+/// A mapping under construction.
 #[derive(Default)]
 struct Made {
     map: Map<String, Value>,
-    /// Its keys as go-yaml tells them apart.
+    /// The keys in Go syntax, by which go-yaml detects duplicates.
     keys: HashSet<String>,
 }
 
@@ -110,7 +110,7 @@ impl<'d> Converter<'d> {
         }
     }
 
-    /// Counts what is made, and stops where nearly all of it comes from aliases: go-yaml's rule.
+    /// Counts a decoded node, and fails if nearly all nodes come from aliases, by go-yaml's rule.
     fn count(&mut self, at: usize) -> Result<(), Error> {
         const ALIAS_RATIO_RANGE_LOW: f64 = 400_000.0;
         const ALIAS_RATIO_RANGE_HIGH: f64 = 4_000_000.0;
@@ -207,7 +207,7 @@ impl<'d> Converter<'d> {
         Ok(())
     }
 
-    /// A key as Go shows it, and as JSON has it, or what upstream says of one that JSON cannot have.
+    /// A key in Go syntax, and as a JSON key or the error for a key without a JSON form.
     fn key(&mut self, at: usize) -> Result<(String, Result<String, String>), Error> {
         self.count(at)?;
         let (text, tag, plain) = match &self.nodes[at].kind {
@@ -227,7 +227,7 @@ impl<'d> Converter<'d> {
             Scalar::Null => ("<nil>".into(), Err("%!s(<nil>), key: <nil>".into())),
             Scalar::Bool(value) => (value.to_string(), Ok(value.to_string())),
             Scalar::Int(value) => (value.to_string(), Ok(value.to_string())),
-            // Upstream has no case for these.
+            // Kubernetes has no case for these.
             Scalar::Unsigned(value) => {
                 let shown = format!("{value:#x}");
                 let text = format!("uint64, key: {shown}");
@@ -248,7 +248,7 @@ impl<'d> Converter<'d> {
         }
     }
 
-    /// The entries of another map, or of several; those of the first count most.
+    /// Merges one or several mappings (`<<`). Earlier ones take precedence.
     fn merge(&mut self, at: usize, made: &mut Made) -> Result<(), Error> {
         match &self.nodes[at].kind {
             Kind::List(items) => {

@@ -18,7 +18,7 @@ pub(super) fn general_32(value: f64) -> String {
 /// Rust's `1.25e-7` in Go's layout.
 fn layout(scientific: &str) -> String {
     let Some((mantissa, exponent)) = scientific.split_once('e') else {
-        // Neither a number nor finite.
+        // NaN or infinite.
         return scientific.to_owned();
     };
     let exponent: i32 = exponent.parse().unwrap_or(0);

@@ -7,7 +7,7 @@ pub(super) fn is_plainly_text(text: &str) -> bool {
     matches!(resolve::plain(text), Scalar::Text(_)) && !needs_quotes(text)
 }
 
-/// Texts that other readers of YAML 1.1 take for something else: times and numbers in base 60.
+/// Whether other YAML 1.1 parsers would read the string as a timestamp or a base-60 number.
 fn needs_quotes(text: &str) -> bool {
     is_base_60(text) || is_timestamp(text)
 }
@@ -33,7 +33,7 @@ fn is_base_60(text: &str) -> bool {
     first && rest && more > 0 && digits(fraction)
 }
 
-/// A date, or a moment in one of the forms that YAML has for them.
+/// Whether the string is a YAML date or timestamp.
 fn is_timestamp(text: &str) -> bool {
     let mut rest = text;
     let Some(year) = take_digits(&mut rest, 4) else {

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-/// go-yaml's order of keys: letters after all else, numbers within by their value.
+/// go-yaml's key order: letters sort last, and runs of digits by their value.
 pub(super) fn order(a: &str, b: &str) -> Ordering {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
     let Some(at) = a.iter().zip(&b).position(|(a, b)| a != b) else {
@@ -16,7 +16,7 @@ pub(super) fn order(a: &str, b: &str) -> Ordering {
     }
     let mut start = 0;
     if a[at] == '0' || b[at] == '0' {
-        // Zeros within a number are digits of it, not at its beginning.
+        // Zeros after a non-zero digit are not leading zeros.
         let before = a[..at]
             .iter()
             .rev()

@@ -8,9 +8,9 @@ use self::scalar::{Analysis, Style};
 use crate::order::order;
 use crate::{float, lookalike};
 
-/// A key longer than this stands on a line of its own, after a question mark.
+/// A longer key is written in the explicit form, after a question mark.
 const MOST_KEY: usize = 128;
-/// How much deeper what is held is indented.
+/// The indentation per level.
 const STEP: usize = 2;
 
 pub(super) fn print(value: &Value) -> String {
@@ -27,7 +27,7 @@ pub(super) fn print(value: &Value) -> String {
     printer.out
 }
 
-/// Text that is being printed.
+/// The output and the emitter's state.
 pub(super) struct Printer {
     pub(super) out: String,
     /// Characters in the last line.
@@ -38,10 +38,10 @@ pub(super) struct Printer {
     indention: bool,
 }
 
-/// Where a value stands.
+/// The context of a value.
 #[derive(Clone, Copy)]
 struct Position {
-    /// The indent of what holds it; nothing around the outermost one.
+    /// The parent's indentation; `None` at the root.
     indent: Option<usize>,
     /// It is a value, or a key, of a map.
     in_map: bool,
@@ -74,7 +74,7 @@ impl Printer {
     fn list(&mut self, items: &[Value], position: Position) {
         let indent = match position.indent {
             None => 0,
-            // Items stand under their key, not deeper.
+            // List items are not indented below their key.
             Some(indent) if position.in_map && !self.indention => indent,
             Some(indent) => indent + STEP,
         };
@@ -133,7 +133,7 @@ impl Printer {
     /// A key, in one line with its value or not.
     fn key(&mut self, key: &str, position: Position) {
         if key == "<<" {
-            // As it is, it would merge another map into this one.
+            // Unquoted, it would be a merge key.
             self.scalar(key, Style::Double, position);
         } else {
             self.text(key, position);

@@ -8,13 +8,13 @@ use base64::engine::general_purpose::STANDARD;
 use crate::Error;
 use crate::error::yaml_error;
 
-/// What a scalar stands for.
+/// A resolved scalar.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Scalar<'t> {
     Null,
     Bool(bool),
     Int(i64),
-    /// An integer beyond those.
+    /// An integer above `i64::MAX`.
     Unsigned(u64),
     Float(f64),
     Text(Cow<'t, str>),
@@ -22,7 +22,7 @@ pub(super) enum Scalar<'t> {
 
 const TAGS: &str = "tag:yaml.org,2002:";
 
-/// What a scalar with such a tag stands for.
+/// Resolves a scalar with an optional tag.
 ///
 /// # Errors
 ///
@@ -75,7 +75,7 @@ pub(super) fn tagged<'t>(
     )))
 }
 
-/// What a scalar without tag and quotes stands for.
+/// Resolves an untagged, unquoted scalar.
 pub(super) fn plain(text: &str) -> Scalar<'_> {
     match text {
         "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {

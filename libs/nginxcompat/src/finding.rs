@@ -9,9 +9,9 @@ use api::ingress::Protection;
 pub struct Finding {
     /// Its key.
     pub key: String,
-    /// What follows for the Ingress.
+    /// The consequence for the Ingress.
     pub effect: Effect,
-    /// What a valid value is, if the annotation is supported.
+    /// A description of the valid values, if the annotation is supported.
     pub expected: Option<&'static str>,
     pub(crate) protection: Option<Protection>,
 }

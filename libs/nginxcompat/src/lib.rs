@@ -30,7 +30,7 @@ pub use routing::Routing;
 pub use template::{Template, cookies};
 pub use upstream::{Upstream, UpstreamTls};
 
-/// What the keys of the annotations begin with.
+/// The prefix of the annotation keys.
 pub const PREFIX: &str = "nginx.ingress.kubernetes.io/";
 
 /// The options of one Ingress. They are serialized as the annotations that they come from.
@@ -39,7 +39,7 @@ pub const PREFIX: &str = "nginx.ingress.kubernetes.io/";
 pub struct Options {
     /// Redirects and rewrites.
     pub routing: Routing,
-    /// Who may send requests.
+    /// Access control.
     pub access: Access,
     /// How many requests a client may send.
     pub limits: Limits,

@@ -32,7 +32,7 @@ pub struct ResponseChanges {
 /// Cross-origin resource sharing.
 #[derive(Debug)]
 pub struct Cors {
-    /// What an allowed origin gets, apart from `Access-Control-Allow-Origin`.
+    /// The response headers for an allowed origin, apart from `Access-Control-Allow-Origin`.
     pub headers: Vec<(HeaderName, HeaderValue)>,
     /// In lower case.
     origins: Vec<String>,

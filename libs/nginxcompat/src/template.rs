@@ -11,7 +11,7 @@ use crate::value::MAX_TEXT;
 
 /// Each may expand to the size of a request's header.
 const MAX_VARIABLES: usize = 16;
-/// What no URL contains.
+/// The characters that are percent-encoded in a URL.
 const URL: &AsciiSet = &CONTROLS
     .add(b' ')
     .add(b'"')

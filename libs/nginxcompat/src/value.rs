@@ -72,7 +72,7 @@ pub(crate) fn header(text: &str) -> Option<HeaderValue> {
     text.parse().ok().filter(|_| text.len() <= MAX_TEXT)
 }
 
-/// What can follow `=` in an attribute of a cookie.
+/// Validates the value of a cookie attribute.
 pub(crate) fn attribute(text: &str) -> Option<String> {
     let is_plain = text
         .bytes()

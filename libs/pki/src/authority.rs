@@ -12,17 +12,16 @@ use crate::ensure::Pair;
 use crate::inspect::CertificateInfo;
 use crate::{PkiError, files, leaf};
 
-/// How long an authority counts, as kubeadm has it.
+/// The validity of a CA, as in kubeadm.
 const VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
-/// An authority that can sign.
+/// A CA with its private key.
 pub(crate) struct Authority {
     pub(crate) pair: Pair,
     pub(crate) issuer: Issuer<'static, KeyPair>,
 }
 
-/// The authority of this name in a folder, made or renewed where that is due. `stem` is the name of
-/// its files without their ends.
+/// Loads a CA from a directory, and creates or renews it if needed. `stem` is its file name without the extension.
 pub(crate) fn ensure(
     folder: &Path,
     stem: &str,
@@ -58,7 +57,7 @@ pub(crate) fn ensure(
                 }
             }
         }
-        // A crash between the two writes leaves the key alone.
+        // A crash between the two writes leaves only the key.
         (None, key_pem) => {
             let pair = match &key_pem {
                 Some(pem) => {
@@ -115,7 +114,7 @@ pub(crate) fn params(name: &str, now: SystemTime) -> Result<CertificateParams, P
         KeyUsagePurpose::KeyEncipherment,
         KeyUsagePurpose::KeyCertSign,
     ];
-    // As kubeadm: verifiers that look at alternative names only find the name here.
+    // As in kubeadm, the name is also a SAN, for verifiers that ignore the common name.
     let host = name.try_into().map_err(PkiError::make(name))?;
     params.subject_alt_names = vec![SanType::DnsName(host)];
     Ok(params)

@@ -8,7 +8,7 @@ use rcgen::KeyPair;
 use crate::leaf::{self, CertificateSpec};
 use crate::{Names, PkiError, authority, files};
 
-/// A certificate and its key: where they lie, and what they are (PEM).
+/// The paths and PEM contents of a certificate and its key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Pair {
     /// The certificate's path.
@@ -21,7 +21,7 @@ pub struct Pair {
     pub key_pem: String,
 }
 
-/// What signs the tokens of service accounts.
+/// The key that signs ServiceAccount tokens.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SigningKey {
     /// The private key's path.
@@ -34,20 +34,20 @@ pub struct SigningKey {
     pub public_pem: String,
 }
 
-/// Everything that [`ensure`] sees to.
+/// The certificates and keys that [`ensure`] maintains.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pki {
     /// The cluster CA.
     pub ca: Pair,
-    /// The authority of proxies that authenticate for the API server.
+    /// The front proxy CA.
     pub front_proxy_ca: Pair,
     /// The etcd CA.
     pub store_ca: Pair,
-    /// What the API server shows its clients.
+    /// The API server's serving certificate.
     pub api_server: Pair,
-    /// What the API server shows kubelets.
+    /// The API server's client certificate for kubelets.
     pub kubelet_client: Pair,
-    /// What the API server shows aggregated API servers.
+    /// The API server's client certificate for aggregated API servers.
     pub front_proxy_client: Pair,
     /// `kubernetes-admin` of `system:masters`.
     pub admin: Pair,
@@ -59,24 +59,22 @@ pub struct Pki {
     pub kubelet: Pair,
     /// The kubelet's serving certificate.
     pub kubelet_server: Pair,
-    /// What the store shows its clients.
+    /// The store's serving certificate.
     pub store_server: Pair,
-    /// What the store's members show each other.
+    /// The store's peer certificate.
     pub store_peer: Pair,
-    /// What the API server shows the store.
+    /// The API server's client certificate for the store.
     pub store_client: Pair,
-    /// What signs the tokens of service accounts.
+    /// The key that signs ServiceAccount tokens.
     pub service_account: SigningKey,
 }
 
-/// Makes under `folder` what is missing of a cluster's certificates and keys, and renews what comes
-/// to its end at `now`: certificates of servers and clients after two thirds of their year, or when
-/// `names` changed; authorities after two thirds of ten years, with the key they have. The key of
-/// service accounts stays.
+/// Creates a cluster's missing certificates and keys in a directory, and renews those that are due at `now`. Leaf
+/// certificates are renewed after two thirds of their year, or when `names` changed; CAs after two thirds of ten years,
+/// with the same key. The ServiceAccount key is never replaced.
 ///
 /// # Errors
-/// A file cannot be read or written; an authority's files are damaged or incomplete; a name cannot
-/// stand in a certificate.
+/// An I/O error, a damaged or incomplete CA, or a name that is invalid in a certificate.
 pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiError> {
     ensure_with_lifetime(folder, names, now, leaf::VALIDITY)
 }
@@ -118,7 +116,7 @@ pub fn ensure_with_lifetime(
     })?;
     let node = format!("system:node:{}", names.node);
     let (hosts, addresses) = names.of_store();
-    // Members are clients of each other, and of themselves when they ask for their own health.
+    // Members are clients of each other, and of themselves for health checks.
     let member = |stem| CertificateSpec {
         stem,
         common_name: names.node.clone(),
@@ -168,7 +166,7 @@ pub fn ensure_with_lifetime(
     })
 }
 
-/// The key of service accounts' tokens: tokens that it signed must stay readable, so it is made once.
+/// Loads or creates the ServiceAccount key. It is never replaced, so that issued tokens stay valid.
 fn signing_key(folder: &Path) -> Result<SigningKey, PkiError> {
     let (private, public) = (folder.join("sa.key"), folder.join("sa.pub"));
     let pair = match files::read(&private)? {

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The certificates cannot be made or kept.
+/// Why certificates cannot be issued or stored.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
     /// A file cannot be read.
@@ -22,8 +22,7 @@ pub enum PkiError {
         /// The underlying I/O error.
         why: io::Error,
     },
-    /// A file of an authority does not hold what it should. It is never replaced: everything that
-    /// it signed would be lost.
+    /// A CA file is malformed. It is never replaced, since that would invalidate all certificates that it signed.
     #[error("{}: {why}", .path.display())]
     Malformed {
         /// The malformed file.
@@ -31,12 +30,12 @@ pub enum PkiError {
         /// A description of the problem.
         why: String,
     },
-    /// Only one of an authority's certificate and key is there.
+    /// Only one of a CA's certificate and key exists.
     #[error("{} exists, but {} is missing", .found.display(), .missing.display())]
     Half {
-        /// The one that is there.
+        /// The existing file.
         found: PathBuf,
-        /// The one that is not.
+        /// The missing file.
         missing: PathBuf,
     },
     /// A certificate or key cannot be made.

@@ -6,12 +6,12 @@ use std::path::Path;
 
 use crate::PkiError;
 
-/// Makes a folder, and those above it, for the owner only.
+/// Creates a directory and its parents, accessible only to the owner.
 pub(crate) fn folder(path: &Path) -> Result<(), PkiError> {
     osutil::fs::create_private_dir(path).map_err(PkiError::write(path))
 }
 
-/// What a file holds, or nothing if there is none.
+/// Reads a file; `None` if it does not exist.
 pub(crate) fn read(path: &Path) -> Result<Option<String>, PkiError> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
@@ -20,7 +20,7 @@ pub(crate) fn read(path: &Path) -> Result<Option<String>, PkiError> {
     }
 }
 
-/// Replaces a file by way of another beside it, and sees both the file and its name to the disk.
+/// Replaces a file atomically, and syncs it and its directory.
 pub(crate) fn write(path: &Path, text: &str) -> Result<(), PkiError> {
     osutil::fs::write_private(path, text.as_bytes()).map_err(PkiError::write(path))
 }

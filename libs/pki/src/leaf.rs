@@ -16,13 +16,13 @@ use crate::{PkiError, files};
 
 /// How long a certificate of a server or client counts by default, as kubeadm has it.
 pub(crate) const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
-/// By how much the clocks of machines may differ.
+/// The tolerated clock skew between machines.
 pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
 
 /// The subject, SANs and usages that a certificate must have.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CertificateSpec {
-    /// The name of its files, without their ends, within the folder.
+    /// The relative file name without the extension.
     pub(crate) stem: &'static str,
     pub(crate) common_name: String,
     pub(crate) organization: Option<String>,
@@ -49,7 +49,7 @@ pub(crate) fn ensure(
         Some(kept) => kept,
         None => {
             let (cert_pem, key_pem) = make(wanted, authority, now, lifetime)?;
-            // A certificate that is there means that both are.
+            // The key is written first, so that a certificate never exists without it.
             files::write(&key, &key_pem)?;
             files::write(&cert, &cert_pem)?;
             tracing::info!(path = %cert.display(), "issued certificate");
@@ -134,7 +134,7 @@ fn make(
     Ok((made.pem(), key.serialize_pem()))
 }
 
-/// A serial number that no other certificate has: what is renewed with its key must not look the same.
+/// A random serial number, so that a certificate renewed with the same key is distinguishable.
 pub(crate) fn serial(what: &str) -> Result<SerialNumber, PkiError> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(PkiError::make(what))?;

@@ -2,8 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Whom the certificates are made out to. [`Default`] has the addresses that kubeadm assumes; `node`
-/// and `host` are to be filled in.
+/// The names and addresses in the certificates. [`Default`] has kubeadm's addresses; the caller sets `node` and `host`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Names {
     /// The name of this machine's node, as the kubelet registers it.
@@ -14,7 +13,7 @@ pub struct Names {
     pub addresses: Vec<IpAddr>,
     /// Further names that clients reach the API server and the store by.
     pub hosts: Vec<String>,
-    /// The first address of the service range, that of the service `kubernetes`.
+    /// The ClusterIP of the Service `kubernetes`, the first address of the service CIDR.
     pub service: IpAddr,
     /// The domain of the cluster's services.
     pub domain: String,
@@ -34,7 +33,7 @@ impl Default for Names {
 }
 
 impl Names {
-    /// By what the API server is reached.
+    /// The SANs of the API server.
     pub(crate) fn of_api_server(&self) -> (Vec<String>, Vec<IpAddr>) {
         let mut hosts = vec![
             "kubernetes".to_owned(),
@@ -47,7 +46,7 @@ impl Names {
         (hosts, addresses)
     }
 
-    /// By what the store is reached.
+    /// The SANs of the store.
     pub(crate) fn of_store(&self) -> (Vec<String>, Vec<IpAddr>) {
         let (mut hosts, mut addresses) = (Vec::new(), Vec::new());
         self.add_machine(&mut hosts, &mut addresses);

@@ -15,10 +15,10 @@ pub struct Request {
 }
 
 impl Request {
-    /// For this subject, with a new key.
+    /// Creates a CSR for this subject, with a new key.
     ///
     /// # Errors
-    /// A name cannot stand in a certificate.
+    /// A name is invalid in a certificate.
     pub fn new(
         common_name: &str,
         organization: Option<&str>,
@@ -64,7 +64,7 @@ impl Request {
         &self.key_pem
     }
 
-    /// Keeps what came of it: `<folder>/<stem>.crt` and `.key`.
+    /// Stores the issued certificate and the key as `<stem>.crt` and `<stem>.key`.
     ///
     /// # Errors
     /// A file cannot be written.

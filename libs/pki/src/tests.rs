@@ -118,7 +118,7 @@ fn every_certificate_serves_its_end() {
         assert!(is_client(member, &pki.store_ca));
     }
     assert!(is_client(&pki.store_client, &pki.store_ca));
-    // Who administers the cluster has no way into the store.
+    // The cluster admin's certificate gives no access to the store.
     assert!(!is_client(&pki.admin, &pki.store_ca));
 }
 

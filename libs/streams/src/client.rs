@@ -15,22 +15,22 @@ use crate::server::{End, Size, Upgraded, Wanted};
 use crate::spdy::{Connection, Role};
 use crate::upgrade::{PROTOCOL, SPDY};
 
-/// Most that is read of a refusal, in bytes.
+/// The maximum bytes read of an error response.
 const REFUSAL_MAX: usize = 64 * 1024;
 
-/// Why there are no streams.
+/// Why the streams could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The connection does not stand.
+    /// The HTTP request failed.
     #[error("error sending request: {0}")]
     Http(#[from] hyper::Error),
-    /// It has broken off.
+    /// The connection broke.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The URL is none.
+    /// The URL is invalid.
     #[error("invalid url: {0}")]
     Url(#[from] http::Error),
-    /// The other side refuses.
+    /// The server rejected the upgrade.
     #[error("unable to upgrade connection: {text}")]
     Refused {
         /// The HTTP status of the response.
@@ -43,7 +43,7 @@ pub enum Error {
 /// Upgrades a connection to SPDY, offering these stream protocols.
 ///
 /// # Errors
-/// The other side refuses, or breaks off.
+/// The server rejects the upgrade, or the connection breaks.
 pub async fn upgrade<T>(io: T, url: &Uri, protocols: &[&str]) -> Result<Upgraded, Error>
 where
     T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -72,22 +72,22 @@ where
     Ok(TokioIo::new(hyper::upgrade::on(&mut answer).await?))
 }
 
-/// A command that runs elsewhere.
+/// A remote command.
 #[derive(Debug)]
 pub struct Command {
-    /// What it reads. Ended by `shutdown`, or by being dropped.
+    /// The command's standard input. `shutdown` or dropping closes it.
     pub stdin: Option<Writer>,
     /// The command's standard output.
     pub stdout: Option<Reader>,
-    /// What it complains about.
+    /// The command's standard error.
     pub stderr: Option<Reader>,
-    /// The terminal that it has.
+    /// The command's terminal, if it has one.
     pub terminal: Option<Terminal>,
-    /// To learn how it ended.
+    /// Yields the exit status.
     pub ending: Ending,
 }
 
-/// A terminal that follows another one.
+/// The resize stream of a remote terminal.
 #[derive(Debug)]
 pub struct Terminal(Writer);
 
@@ -95,7 +95,7 @@ impl Terminal {
     /// Sends a new terminal size.
     ///
     /// # Errors
-    /// The other side is gone.
+    /// The connection is closed.
     pub async fn resize(&mut self, size: Size) -> io::Result<()> {
         let Size { width, height } = size;
         let text = format!("{{\"Width\":{width},\"Height\":{height}}}\n");
@@ -103,7 +103,7 @@ impl Terminal {
     }
 }
 
-/// The end of a command. Dropping it breaks the streams off.
+/// A handle to the command's exit status. Dropping it aborts the streams.
 pub struct Ending {
     errors: Reader,
     _connection: Connection,
@@ -116,7 +116,7 @@ impl std::fmt::Debug for Ending {
 }
 
 impl Ending {
-    /// Waits until the command has ended. What it has written may still be read after that.
+    /// Waits for the command to exit. Its output may still be read afterwards.
     pub async fn wait(&mut self) -> End {
         let mut text = Vec::new();
         let mut errors = (&mut self.errors).take(REFUSAL_MAX as u64);
@@ -127,7 +127,7 @@ impl Ending {
     }
 }
 
-/// The header that says what a stream is for.
+/// The header with a stream's type.
 const KIND: &str = "streamtype";
 
 async fn open(connection: &Connection, kind: &str, is_wanted: bool) -> io::Result<Option<Duplex>> {
@@ -137,10 +137,10 @@ async fn open(connection: &Connection, kind: &str, is_wanted: bool) -> io::Resul
     }
 }
 
-/// Opens the streams of a command, or of one that runs already.
+/// Opens the streams of an exec or attach request.
 ///
 /// # Errors
-/// The other side refuses, or breaks off.
+/// The server rejects the upgrade, or the connection breaks.
 pub async fn exec<T>(io: T, url: &Uri, wanted: Wanted) -> Result<Command, Error>
 where
     T: AsyncRead + AsyncWrite + Unpin + Send + 'static,

@@ -20,10 +20,10 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::PollSemaphore;
 
-/// Most that is sent or passed on at once, in bytes. Go's `io.Copy` takes as much.
+/// The maximum bytes per write, as in Go's `io.Copy`.
 pub(crate) const CHUNK_SIZE: usize = 32 * 1024;
 
-/// What a piece takes besides its bytes, about.
+/// The approximate memory overhead per chunk.
 const OVERHEAD: usize = 128;
 
 /// The limit on buffered bytes in one direction of a connection.
@@ -34,7 +34,7 @@ pub(crate) struct ByteBudget {
 }
 
 impl ByteBudget {
-    /// For as many bytes.
+    /// A budget of `size` bytes.
     pub(crate) fn new(size: usize) -> Self {
         Self {
             left: Arc::new(Semaphore::new(size)),
@@ -42,7 +42,7 @@ impl ByteBudget {
         }
     }
 
-    /// What a piece of `len` bytes takes of it. The longest get all there is.
+    /// The cost of a chunk of `len` bytes, capped at the whole budget.
     fn cost(&self, len: usize) -> u32 {
         u32::try_from((len + OVERHEAD).min(self.size)).unwrap_or(u32::MAX)
     }
@@ -53,7 +53,7 @@ impl ByteBudget {
         left.acquire_many_owned(self.cost(len)).await.ok()
     }
 
-    /// What is left of it.
+    /// The remaining budget.
     #[cfg(test)]
     pub(crate) fn left(&self) -> usize {
         self.left.available_permits()
@@ -80,7 +80,7 @@ struct Piece {
     _room: OwnedSemaphorePermit,
 }
 
-/// Where a connection puts what comes for a stream. Dropping it ends what is read.
+/// The connection's sender for a stream's incoming data. Dropping it signals EOF to the reader.
 #[derive(Clone)]
 pub(crate) struct Inlet(mpsc::UnboundedSender<Piece>);
 
@@ -144,7 +144,7 @@ impl AsyncRead for Reader {
     }
 }
 
-/// What a connection has to send.
+/// An entry of a connection's send queue.
 pub(crate) enum Item {
     /// Bytes of a stream.
     Data {
@@ -152,23 +152,23 @@ pub(crate) enum Item {
         stream: u32,
         /// The payload.
         bytes: Bytes,
-        /// Given back once they are sent.
+        /// Released once the bytes are sent.
         _room: OwnedSemaphorePermit,
     },
-    /// Nothing more comes by a stream.
+    /// The end of a stream.
     End(u32),
-    /// A whole frame, for connections that have others than the above.
+    /// An encoded control frame.
     Frame {
         /// The bytes to send.
         bytes: Bytes,
         /// The share of the byte budget, released on drop.
         _room: Option<OwnedSemaphorePermit>,
     },
-    /// Nothing more comes at all.
+    /// The end of the connection.
     Close,
 }
 
-/// What goes by a stream. `shutdown` ends it.
+/// The write half of a stream. `shutdown` closes it.
 pub struct Writer {
     stream: u32,
     items: mpsc::UnboundedSender<Item>,
@@ -187,7 +187,7 @@ impl std::fmt::Debug for Writer {
 }
 
 impl Writer {
-    /// For a stream of a connection that sends `items`. `is_reset` says that nobody wants its bytes any more.
+    /// A writer into the send queue `items`. `is_reset` is set when the peer resets the stream.
     pub(crate) fn new(
         stream: u32,
         items: mpsc::UnboundedSender<Item>,
@@ -206,7 +206,7 @@ impl Writer {
 
     fn end(&mut self) {
         if !std::mem::replace(&mut self.is_ended, true) {
-            // Whoever is gone needs no end.
+            // A closed connection needs no end of stream.
             let _ = self.items.send(Item::End(self.stream));
         }
     }
@@ -241,7 +241,7 @@ impl AsyncWrite for Writer {
         }
     }
 
-    /// What was written is on its way already.
+    /// Written data is already queued.
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }

@@ -23,7 +23,7 @@ pub async fn relay(session: Session, command: Command) {
         ending: mut ended,
     } = command;
     let gone = ending.gone();
-    // These end when the client does, or with the connection to the command; nobody waits for them.
+    // These tasks are not awaited: they end with the client or with the command's connection.
     let reading = tokio::spawn(pass(stdin, input));
     let resizing = tokio::spawn(async move {
         if let Some(mut terminal) = terminal {
@@ -47,10 +47,10 @@ pub async fn relay(session: Session, command: Command) {
     resizing.abort();
 }
 
-/// Passes bytes on, and their end.
+/// Copies a stream and propagates its EOF.
 async fn pass(from: Option<Reader>, to: Option<Writer>) {
     if let (Some(mut from), Some(mut to)) = (from, to) {
-        // Either side may go away at any time.
+        // Either side may disconnect at any time.
         let _ = copy(&mut from, &mut to).await;
         let _ = to.shutdown().await;
     }

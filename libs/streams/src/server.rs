@@ -16,10 +16,10 @@ pub use exec::{Ending, Session, Size, Sizes, Wanted, exec};
 pub use forward::{Forward, Forwards, forward};
 pub use tunnel::{TUNNEL, Tunnelled, tunnel};
 
-/// What comes once the answer is sent.
+/// The connection after the 101 response.
 pub(crate) type Upgraded = TokioIo<hyper::upgrade::Upgraded>;
 
-/// Waits until the answer is sent.
+/// Waits for the upgrade to complete.
 async fn upgraded(upgrade: Option<OnUpgrade>) -> io::Result<Upgraded> {
     let Some(upgrade) = upgrade else {
         return Err(io::Error::other("the connection cannot be upgraded"));
@@ -27,7 +27,7 @@ async fn upgraded(upgrade: Option<OnUpgrade>) -> io::Result<Upgraded> {
     upgrade.await.map(TokioIo::new).map_err(io::Error::other)
 }
 
-/// Takes the connection of a request.
+/// Takes the upgrade handle out of a request.
 fn taken(parts: &mut Parts) -> Option<OnUpgrade> {
     parts.extensions.remove::<OnUpgrade>()
 }

@@ -12,22 +12,22 @@ mod headers;
 
 pub(crate) use connection::{Connection, Role, Stream};
 
-/// Why what comes cannot be read. The connection ends by it.
+/// A protocol violation, which closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Malformed {
-    /// A frame is too short for what it is.
+    /// A frame is too short for its type.
     #[error("SPDY frame is too short")]
     Short,
     /// A frame or its headers are too long.
     #[error("SPDY frame is too long")]
     TooLong,
-    /// It is no SPDY/3.
+    /// The version is not SPDY/3.
     #[error("unsupported SPDY version")]
     Version,
-    /// They cannot be unpacked.
+    /// A header block cannot be decompressed.
     #[error("invalid SPDY header block")]
     Headers,
-    /// Many frames that ask for an answer, and nobody reads the answers.
+    /// The peer sends many frames that need a reply, and does not read the replies.
     #[error("too many unsent SPDY control frames")]
     Flood,
 }

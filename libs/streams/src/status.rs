@@ -88,7 +88,7 @@ impl End {
         }
     }
 
-    /// As it is sent.
+    /// Encodes the status for the error stream.
     pub(crate) fn write(&self, is_json: bool) -> Vec<u8> {
         let message = self.message();
         if !is_json {

@@ -12,9 +12,9 @@ use http::{Response, StatusCode};
 use http_body_util::Full;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-/// The protocols within SPDY that a client offers, and the one that is taken.
+/// The header with the stream protocols that a client offers, or the one that the server selects.
 pub(crate) const PROTOCOL: HeaderName = HeaderName::from_static("x-stream-protocol-version");
-/// Those that a server would have taken.
+/// The header with the protocols that the server supports.
 const ACCEPTED: HeaderName = HeaderName::from_static("x-accepted-stream-protocol-versions");
 
 /// SPDY, as `Upgrade` calls it.
@@ -28,7 +28,7 @@ pub struct Refused {
     pub code: StatusCode,
     /// The response body.
     pub text: String,
-    /// Headers that it has, besides that for its type.
+    /// Response headers besides `Content-Type`.
     headers: Vec<(HeaderName, String)>,
 }
 
@@ -71,19 +71,19 @@ pub fn is_upgrade(headers: &HeaderMap) -> bool {
     listed(headers, &CONNECTION).any(|it| it.eq_ignore_ascii_case("upgrade"))
 }
 
-/// Whether that is a WebSocket.
+/// Whether the request is a WebSocket upgrade.
 #[must_use]
 pub fn is_websocket(headers: &HeaderMap) -> bool {
     let wanted = headers.get(UPGRADE);
     is_upgrade(headers) && wanted.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
 
-/// The protocols that a WebSocket may carry, the dearest first.
+/// The offered WebSocket subprotocols, most preferred first.
 pub fn subprotocols(headers: &HeaderMap) -> impl Iterator<Item = &str> {
     listed(headers, &SEC_WEBSOCKET_PROTOCOL)
 }
 
-/// What stands in all headers of a name, between commas.
+/// The comma-separated values of all headers with this name.
 fn listed<'a>(
     headers: &'a HeaderMap,
     name: &HeaderName,
@@ -94,14 +94,14 @@ fn listed<'a>(
     parts.map(str::trim).filter(|part| !part.is_empty())
 }
 
-/// Answers a request for SPDY. The first protocol of the client's that is supported is taken.
+/// Accepts a SPDY upgrade, with the client's first supported protocol.
 pub(crate) fn spdy(
     headers: &HeaderMap,
     supported: &[&'static str],
 ) -> Result<(Response<Full<Bytes>>, &'static str), Refused> {
     let offered: Vec<&str> = listed(headers, &PROTOCOL).collect();
     if offered.is_empty() {
-        // Go keeps the host apart.
+        // Go does not count `Host` as a header.
         let count = headers.keys().filter(|name| *name != HOST).count();
         let text = match headers.contains_key(&PROTOCOL) {
             true => format!("unable to upgrade: header {SHOWN} is empty"),
@@ -137,14 +137,14 @@ pub(crate) fn spdy(
     Ok((response, taken))
 }
 
-/// How upstream writes the header's name.
+/// How Kubernetes writes the header's name.
 const SHOWN: &str = "X-Stream-Protocol-Version";
 
-/// Answers a request for a WebSocket. The first protocol of the client's that is supported is taken; who offers
-/// none gets none, if `""` is supported.
+/// Accepts a WebSocket upgrade, with the client's first supported protocol. A client may offer none if `""` is
+/// supported.
 ///
 /// # Errors
-/// The request is none for a WebSocket, or offers only protocols that are not supported.
+/// The request is not a WebSocket upgrade, or offers no supported protocol.
 pub fn websocket(
     headers: &HeaderMap,
     supported: &[&'static str],

@@ -28,13 +28,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::pipe::{ByteBudget, CHUNK_SIZE, Duplex, Inlet, Item, Reader, Writer, queue};
 
-/// The longest message that is read, in bytes; upstream's.
+/// The longest message that is read, in bytes; Kubernetes'.
 const MESSAGE_MAX: usize = 32 * 1024 * 1024;
-/// Bytes that wait, in each direction.
+/// The buffer size in each direction, in bytes.
 const WAITING: usize = 256 * 1024;
 /// How long the other side may take to read the rest.
 const LINGER: Duration = Duration::from_secs(600);
-/// "Nothing more comes by the channel that follows."
+/// The signal that closes the channel named by the next byte.
 const CLOSE: u8 = 255;
 
 /// The encoding of WebSocket messages.
@@ -42,13 +42,13 @@ const CLOSE: u8 = 255;
 pub(crate) enum Coding {
     /// Binary messages.
     Plain,
-    /// Bytes, and channels can be ended.
+    /// Binary, with the close signal.
     PlainWithEnds,
     /// Text messages in base64.
     Base64,
 }
 
-/// The server's side of a WebSocket that has been agreed on.
+/// The server's side of a WebSocket after the handshake.
 pub(crate) async fn accepted<T>(io: T) -> WebSocketStream<T>
 where
     T: AsyncRead + AsyncWrite + Unpin,
@@ -66,7 +66,7 @@ pub(crate) struct Channels {
 }
 
 impl Channels {
-    /// Makes as many channels of a WebSocket.
+    /// Multiplexes a number of channels on a WebSocket.
     pub(crate) fn start<T>(
         socket: WebSocketStream<T>,
         coding: Coding,
@@ -111,7 +111,7 @@ impl Channels {
         (Self { items, gone }, channels)
     }
 
-    /// Sends a message without bytes, which tells that the connection stands.
+    /// Sends an empty message, which signals that the connection is established.
     pub(crate) fn greet(&self, channel: u8) {
         let _ = self.items.send(Item::Frame {
             bytes: Bytes::from(vec![channel]),
@@ -119,7 +119,7 @@ impl Channels {
         });
     }
 
-    /// Set once the other side is gone.
+    /// Cancelled when the peer disconnects.
     pub(crate) fn gone(&self) -> CancellationToken {
         self.gone.clone()
     }
@@ -159,7 +159,7 @@ async fn read<T>(
                     [channel] if usize::from(channel) < inlets.len() => {
                         inlets[usize::from(channel)] = None;
                     }
-                    // As upstream: it is not clear what the other side wants.
+                    // A malformed close signal ends the connection, as in Kubernetes.
                     _ => return,
                 }
                 continue;
@@ -197,7 +197,7 @@ where
             Item::Frame { bytes, .. } => {
                 sink.send(message(coding, bytes[0], &bytes[1..])).await?;
             }
-            // Clients are not told of the end of a channel, but of that of all.
+            // Clients get no close signal per channel, only the final close frame.
             Item::End(_) => open -= 1,
             Item::Close => break,
         }
@@ -207,7 +207,7 @@ where
     Ok(())
 }
 
-/// The last message. Go's clients take any other code than this one for a failure.
+/// The close frame. Go's clients treat any other code as a failure.
 fn end() -> Message {
     Message::Close(Some(CloseFrame {
         code: CloseCode::Normal,
@@ -226,7 +226,7 @@ fn message(coding: Coding, channel: u8, bytes: &[u8]) -> Message {
     Message::Binary(made.freeze())
 }
 
-/// Bytes of another protocol in binary messages, whose borders mean nothing.
+/// A byte stream carried in binary messages, whose boundaries are ignored.
 pub struct Tunnel<T> {
     socket: WebSocketStream<T>,
     current: Bytes,

@@ -1,5 +1,5 @@
-//! kubectl of every version that is at hand, and the client of this crate, against a server that says of itself
-//! that it is an API server with one pod. What runs in the pod is decided here.
+//! Runs each available kubectl version, and this crate's client, against a fake API server with one pod and simulated
+//! commands.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
@@ -75,7 +75,7 @@ fn json(text: &'static str) -> Response<Full<Bytes>> {
     response
 }
 
-/// What stands for commands.
+/// Simulates a command.
 async fn run(mut session: Session, command: &[String]) {
     let command: Vec<&str> = command.iter().map(String::as_str).collect();
     let mut end = End::Exited(0);
@@ -106,7 +106,7 @@ async fn run(mut session: Session, command: &[String]) {
     session.ending.finish(end).await;
 }
 
-/// Port 80 says what it hears, in capitals; others are closed.
+/// Port 80 echoes in upper case; other ports are closed.
 async fn forward(mut forwards: Forwards) {
     while let Some(mut forward) = forwards.next().await {
         tokio::spawn(async move {
@@ -139,8 +139,8 @@ async fn serve() -> String {
     address
 }
 
-/// The same, again where kubectl threw away what came before it had opened its streams: on a busy machine it is
-/// slower than a command that is over at once.
+/// Runs kubectl, and retries if it dropped output that arrived before its streams were open, as happens on a busy
+/// machine.
 fn patiently(program: &Path, server: &str, line: &str, input: &[u8]) -> (Vec<u8>, String, i32) {
     let mut told = kubectl(program, server, line, input);
     for _ in 0..9 {
@@ -152,7 +152,7 @@ fn patiently(program: &Path, server: &str, line: &str, input: &[u8]) -> (Vec<u8>
     told
 }
 
-/// What a command writes, what it complains about, its code.
+/// Runs kubectl, and returns its stdout, stderr and exit code.
 fn kubectl(program: &Path, server: &str, line: &str, input: &[u8]) -> (Vec<u8>, String, i32) {
     let mut child = Command::new(program)
         .args(["--kubeconfig", "/dev/null", "--server", server])
@@ -164,7 +164,7 @@ fn kubectl(program: &Path, server: &str, line: &str, input: &[u8]) -> (Vec<u8>, 
         .unwrap();
     let mut stdin = child.stdin.take().unwrap();
     let input = input.to_vec();
-    // It may end without having read it.
+    // kubectl may exit without reading its input.
     let writing = std::thread::spawn(move || stdin.write_all(&input));
     let output = child.wait_with_output().unwrap();
     let _ = writing.join().unwrap();
@@ -211,7 +211,7 @@ async fn kubectl_tells_the_size_of_its_terminal() {
             let line = format!(
                 "stty rows 33 cols 99; {shown} --kubeconfig /dev/null --server {server} exec -it p -- size"
             );
-            // It gives its command a terminal.
+            // `script` runs its command in a terminal.
             let output = Command::new("script")
                 .args(["-qec", &line, "/dev/null"])
                 .stdin(Stdio::null())
@@ -254,7 +254,7 @@ async fn kubectl_forwards_ports() {
             assert_eq!(heard, "HELLO\n", "{shown}");
         }
         let mut socket = TcpStream::connect(&closed).await.unwrap();
-        // It says nothing, or breaks off.
+        // The read ends with EOF or a reset.
         let _ = socket.read(&mut [0; 8]).await;
         let mut errors = BufReader::new(child.stderr.take().unwrap()).lines();
         let line = loop {
@@ -264,7 +264,7 @@ async fn kubectl_forwards_ports() {
             }
         };
         assert!(
-            // The newest one begins with a capital.
+            // The latest kubectl capitalizes the message.
             line.contains("n error occurred forwarding"),
             "{shown}: {line}"
         );

@@ -109,8 +109,8 @@ impl Instruction {
     }
 }
 
-/// One block per rule, which returns 1 if all its comparisons hold and otherwise jumps to the next
-/// block. Every comparison loads its operand anew, so the verifier never finds a block unreachable.
+/// One block per rule, which returns 1 if all its comparisons hold and otherwise jumps to the next block. Every
+/// comparison reloads its operand, so the verifier never finds a block unreachable.
 fn compile(rules: &[Rule]) -> Vec<Instruction> {
     let load = |offset| Instruction::new(LOAD_WORD, SCRATCH, CONTEXT, offset, 0);
     let apply = |opcode, operand| Instruction::new(opcode, SCRATCH, 0, 0, operand);

@@ -10,7 +10,7 @@ use std::mem::MaybeUninit;
 
 use unsafe_libyaml_norway as unsafe_libyaml;
 
-/// What the parser found next.
+/// A parser event.
 #[derive(Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {

@@ -17,15 +17,15 @@ use crate::signature::is_signed_by;
 /// Signatures that are checked for one chain at most; Go has the same bound.
 const SIGNATURES_MAX: usize = 100;
 
-/// What a certificate is presented for.
+/// The purpose for which a certificate is verified.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Usage {
     Client,
     Server,
 }
 
-/// Whether a client's certificate leads to one of `roots` by Go's rules. For callers that have asked webpki
-/// first: a chain with name or policy constraints is never accepted.
+/// Whether a client certificate chains to one of `roots` by Go's rules. A fallback after webpki: a chain with name or
+/// policy constraints is never accepted.
 #[must_use]
 pub fn is_client_of(
     roots: &[CertificateDer<'_>],
@@ -111,7 +111,7 @@ impl Search<'_> {
         false
     }
 
-    /// What every certificate of a path must satisfy, the root included.
+    /// The checks for every certificate of a path, including the root.
     fn check(&self, certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
         let validity = certificate.validity();
         if self.now < validity.not_before.timestamp() {

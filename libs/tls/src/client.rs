@@ -22,9 +22,9 @@ pub type ClientStream<S> = tokio_rustls::client::TlsStream<S>;
 /// Which servers are trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trust<'a> {
-    /// Those whom the authorities vouch for.
+    /// Verify the server against the configured CA bundle, or the system's.
     Checked,
-    /// Those whom these authorities vouch for (PEM), whatever the settings name.
+    /// Verify the server against this PEM bundle instead of the configured one.
     Those(&'a [u8]),
     /// Any server certificate, without verification.
     Anybody,
@@ -34,7 +34,7 @@ pub enum Trust<'a> {
 #[derive(Clone)]
 pub struct Client {
     connector: TlsConnector,
-    /// The same for HTTP/1.
+    /// The connector for HTTP/1.
     old_http: TlsConnector,
     /// The same, offering both.
     any_http: TlsConnector,
@@ -47,10 +47,10 @@ impl std::fmt::Debug for Client {
 }
 
 impl Client {
-    /// Reads all files. Without a certificate none is shown.
+    /// Loads the configured files. The client certificate is optional.
     ///
     /// # Errors
-    /// A file cannot be read or does not hold what it should, or rustls refuses the settings.
+    /// A file is unreadable or malformed, or rustls rejects the settings.
     pub fn new(settings: &Settings, trust: Trust<'_>) -> Result<Self, Error> {
         Self::configure(settings, trust).map(Self::of)
     }
@@ -108,7 +108,7 @@ impl Client {
         }
     }
 
-    /// Shakes hands with the server at `host`, a name or an address.
+    /// Performs the handshake with the server `host`, a DNS name or IP address.
     ///
     /// # Errors
     /// [`Rejected::Handshake`].
@@ -119,7 +119,7 @@ impl Client {
         shake(&self.connector, host, socket).await
     }
 
-    /// The same for HTTP/1, which is spoken inside then.
+    /// Like [`Self::connect`], for HTTP/1.
     ///
     /// # Errors
     /// [`Rejected::Handshake`].

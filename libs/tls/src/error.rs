@@ -41,19 +41,19 @@ pub enum Error {
     /// A file holds no certificate.
     #[error("tls: {}", no_certificate(.instead))]
     NoCertificate {
-        /// The kinds of what it holds.
+        /// The types of the PEM blocks found instead.
         instead: Vec<String>,
     },
     /// A file holds no key.
     #[error("tls: {}", no_key(.instead))]
     NoKey {
-        /// The kinds of what it holds.
+        /// The types of the PEM blocks found instead.
         instead: Vec<String>,
     },
-    /// The key is that of another certificate.
+    /// The key does not match the certificate.
     #[error("tls: private key does not match public key")]
     WrongKey,
-    /// A file does not hold what it should.
+    /// A file is malformed.
     #[error("{}: {why}", .path.display())]
     Malformed {
         /// The malformed file.
@@ -64,10 +64,10 @@ pub enum Error {
     /// The cipher suite name is unknown.
     #[error("unexpected TLS cipher suite \"{0}\"")]
     Suite(String),
-    /// A certificate made here would never be valid.
+    /// The validity period of a self-signed certificate is invalid.
     #[error("selfSignedCertValidity is invalid,it should be greater than 0")]
     Validity,
-    /// rustls refuses the settings.
+    /// rustls rejects the settings.
     #[error("tls: {0}")]
     Rustls(#[from] rustls::Error),
     /// A certificate cannot be made.
@@ -94,7 +94,7 @@ impl Error {
     }
 }
 
-/// A connection did not come about.
+/// Why a TLS connection was not established.
 #[derive(Debug, thiserror::Error)]
 pub enum Rejected {
     /// It ended during the handshake, or the handshake failed.
@@ -103,19 +103,19 @@ pub enum Rejected {
     /// The handshake took too long.
     #[error("i/o timeout")]
     Timeout,
-    /// The certificate names other addresses.
+    /// The certificate's SANs do not cover the client's address.
     #[error("{0}")]
     Name(String),
-    /// The certificate does not count any more; its serial number.
+    /// The certificate with this serial number is revoked.
     #[error("transport: certificate serial {0} revoked")]
     Revoked(String),
-    /// Whether it counts cannot be told.
+    /// The CRL cannot be read.
     #[error("{0}")]
     Unreadable(Error),
 }
 
 impl Rejected {
-    /// Whether the other end just went away.
+    /// Whether the peer merely closed the connection.
     #[must_use]
     pub fn is_end(&self) -> bool {
         matches!(self, Self::Handshake(error) if error.kind() == io::ErrorKind::UnexpectedEof)
@@ -146,7 +146,7 @@ fn no_key(instead: &[String]) -> String {
     }
 }
 
-/// Go's words for an error of the operating system.
+/// Go's message for an OS error.
 fn words(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::NotFound => "no such file or directory".into(),
@@ -164,7 +164,7 @@ pub fn go_error_text(error: &io::Error) -> Option<String> {
     inner.is::<rustls::Error>().then(|| handshake(error))
 }
 
-/// Go's words for what went wrong in a handshake.
+/// Go's message for a handshake error.
 fn handshake(error: &io::Error) -> String {
     use rustls::{AlertDescription, CertificateError, Error as Tls, InvalidMessage};
     let inner = error.get_ref().and_then(|e| e.downcast_ref::<Tls>());

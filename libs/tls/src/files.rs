@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::Error;
 
-/// By what a file is known to have changed.
+/// File metadata for detecting changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stamp {
     modified: SystemTime,
@@ -37,7 +37,7 @@ pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
         .map_err(|why| Error::malformed(path, why))
 }
 
-/// The certificates in a file that has to hold some.
+/// Reads a certificate chain, which must not be empty.
 pub(crate) fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let found = certificates(path)?;
     if found.is_empty() {
@@ -49,7 +49,7 @@ pub(crate) fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> 
     Ok(found)
 }
 
-/// The kinds of all that lies in a PEM file.
+/// The types of the blocks in a PEM file.
 fn kinds(pem: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(pem);
     let begin = |line: &str| {
@@ -71,10 +71,10 @@ pub(crate) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     })
 }
 
-/// Authorities as rustls wants them, and as they are: a certificate that is its own authority counts for what it is.
+/// A CA bundle, as rustls' root store and as DER. The latter is for peers that present a root itself.
 pub(crate) type Authorities = (RootCertStore, Vec<CertificateDer<'static>>);
 
-/// The authorities in a file, or those of the machine where there is none.
+/// Loads a CA bundle, or the system's if the path is empty.
 pub(crate) fn roots(path: &Path) -> Result<Authorities, Error> {
     if path.as_os_str().is_empty() {
         let mut store = RootCertStore::empty();
@@ -85,7 +85,7 @@ pub(crate) fn roots(path: &Path) -> Result<Authorities, Error> {
     vouching(certificates(path)?, path)
 }
 
-/// The authorities in a PEM text.
+/// Parses a PEM CA bundle.
 pub(crate) fn authorities(pem: &[u8]) -> Result<Authorities, Error> {
     let path = Path::new("authorities");
     let found = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>();

@@ -41,7 +41,7 @@ impl Keys {
         }))
     }
 
-    /// What the files hold now.
+    /// The key pair, reloaded if its files have changed.
     fn current(&self) -> Result<Arc<CertifiedKey>, Error> {
         let stamps = stamps(&self.cert, &self.key)?;
         let mut kept = self.kept.lock();

@@ -9,7 +9,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use crate::{Error, files};
 
-/// The common name of whom a certificate was made out to; of several the last, as in Go.
+/// The subject's common name; the last of several, as in Go.
 pub(crate) fn common_name(der: &CertificateDer<'_>) -> Option<String> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let names = certificate.subject().iter_common_name();
@@ -48,7 +48,7 @@ fn matches(pattern: &str, host: &str) -> bool {
     }
 }
 
-/// The addresses and hosts that a certificate names.
+/// The IP and DNS SANs of a certificate.
 #[derive(Debug, Default)]
 pub(crate) struct Names {
     pub(crate) addresses: Vec<IpAddr>,
@@ -74,8 +74,7 @@ impl Names {
         names
     }
 
-    /// Refuses a client that calls from where its certificate does not name. One that names nothing
-    /// may call from anywhere.
+    /// Rejects a client whose address no SAN covers. A certificate without SANs is accepted from any address.
     pub(crate) async fn check(self, remote: IpAddr) -> Result<(), String> {
         let remote = remote.to_canonical();
         if self.addresses.is_empty() && self.hosts.is_empty() || self.addresses.contains(&remote) {
@@ -111,8 +110,7 @@ fn address(bytes: &[u8]) -> Option<IpAddr> {
     }
 }
 
-/// Whether an address belongs to one of the hosts: by its own names, which wildcards may match, or by
-/// theirs.
+/// Whether an address matches a DNS SAN, by reverse lookup (with wildcards) or by forward lookup.
 fn is_among(address: IpAddr, hosts: &[String]) -> bool {
     if let Ok(name) = dns_lookup::lookup_addr(&address) {
         let name = name.trim_end_matches('.');

@@ -18,7 +18,7 @@ use rustls::sign::{self, Signer};
 use rustls::{Error, SignatureAlgorithm, SignatureScheme};
 use sha2::{Digest as _, Sha256, Sha384, Sha512};
 
-/// What is signed of a message.
+/// The digest algorithm of a signature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Hash {
     Sha256,
@@ -61,8 +61,7 @@ impl SignatureVerificationAlgorithm for Verification {
     }
 }
 
-/// A digest as long as the order of the curve, which keeps its value: the library refuses those that
-/// are less than half as long.
+/// Left-pads a digest to the size of the curve's order, because the library rejects digests of less than half that.
 fn padded(digest: Vec<u8>) -> Vec<u8> {
     const ORDER_BYTES: usize = 66;
     let mut padded = vec![0; ORDER_BYTES.saturating_sub(digest.len())];

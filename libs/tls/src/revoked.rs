@@ -18,7 +18,7 @@ use crate::{Error, Rejected};
 
 type Serials = HashSet<Vec<u8>>;
 
-/// A list, read again when its file changes.
+/// A CRL, reloaded when its file changes.
 #[derive(Debug)]
 pub(crate) struct Revoked {
     path: PathBuf,
@@ -33,8 +33,7 @@ impl Revoked {
         }
     }
 
-    /// Refuses a chain one of whose certificates does not count any more, or any if the list cannot
-    /// be read.
+    /// Rejects a chain with a revoked certificate, and every chain if the CRL is unreadable.
     pub(crate) fn check(&self, chain: &[CertificateDer<'_>]) -> Result<(), Rejected> {
         let serials = self.current().map_err(Rejected::Unreadable)?;
         for der in chain {
@@ -69,7 +68,7 @@ impl Revoked {
 
     fn read(&self) -> Result<Serials, Error> {
         let bytes = fs::read(&self.path).map_err(Error::read(&self.path))?;
-        // etcd takes DER alone; a list in PEM, which most tools write, can mean nothing else.
+        // etcd accepts only DER. PEM, which most tools write, is unambiguous and accepted too.
         let der = match CertificateRevocationListDer::from_pem_slice(&bytes) {
             Ok(der) => der.to_vec(),
             Err(_) => bytes,
@@ -83,7 +82,7 @@ impl Revoked {
     }
 }
 
-/// A serial number without the zeros in front.
+/// Strips leading zero bytes.
 fn plain(serial: &[u8]) -> &[u8] {
     let zeros = serial.iter().take_while(|byte| **byte == 0).count();
     serial.get(zeros..).unwrap_or_default()

@@ -12,11 +12,10 @@ use rcgen::{
 
 use crate::{Error, Settings};
 
-/// What etcd counts as a year.
+/// A year as etcd defines it.
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// The certificate in `dir`, made there if there is none: for so many years, and for hosts, of which
-/// those that are addresses count as such.
+/// Returns the certificate in `dir`, and generates it if it is missing. `hosts` become IP or DNS SANs.
 ///
 /// # Errors
 /// The files cannot be written, or a certificate cannot be made.
@@ -41,7 +40,7 @@ pub fn in_directory(dir: &Path, hosts: &[String], years: u64) -> Result<Settings
 }
 
 fn make(dir: &Path, cert: &Path, key: &Path, hosts: &[String], years: u64) -> Result<(), Error> {
-    // As private as the data directory that it lies in.
+    // As private as the data directory that contains it.
     osutil::fs::create_private_dir(dir).map_err(Error::write(dir))?;
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -53,7 +52,7 @@ fn make(dir: &Path, cert: &Path, key: &Path, hosts: &[String], years: u64) -> Re
         .ok()
         .and_then(|years| YEAR.checked_mul(years))
         .and_then(|validity| now.checked_add(validity));
-    // Beyond what a date can say.
+    // The date overflows.
     let end = end.ok_or(Error::Validity)?;
     params.not_before = now.into();
     params.not_after = end.into();
@@ -76,7 +75,7 @@ fn make(dir: &Path, cert: &Path, key: &Path, hosts: &[String], years: u64) -> Re
     tracing::warn!("automatically generate certificates");
     let pair = KeyPair::generate()?;
     let made = params.self_signed(&pair)?;
-    // The key first: a certificate that is there means that both are.
+    // The key is written first, so that a certificate never exists without it.
     if fs::remove_file(cert).is_ok() {
         osutil::fs::sync_name(cert).map_err(Error::write(cert))?;
     }

@@ -18,10 +18,10 @@ use crate::suites::{provider, versions};
 use crate::verify::Clients;
 use crate::{Error, Rejected, Settings};
 
-/// How long a handshake may take; etcd gives as long.
+/// The handshake timeout, as in etcd.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What is spoken inside.
+/// The ALPN protocols.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
 /// A connection to a client.
@@ -44,7 +44,7 @@ impl Server {
     /// Creates the acceptor, loading the files that `settings` names.
     ///
     /// # Errors
-    /// A file cannot be read or does not hold what it should, or rustls refuses the settings.
+    /// A file is unreadable or malformed, or rustls rejects the settings.
     pub fn new(settings: &Settings) -> Result<Self, Error> {
         settings.check()?;
         let provider = provider(settings);
@@ -69,7 +69,7 @@ impl Server {
     /// later ([`Self::shown`]).
     ///
     /// # Errors
-    /// A file cannot be read or does not hold what it should, or rustls refuses the settings.
+    /// A file is unreadable or malformed, or rustls rejects the settings.
     pub fn asking(settings: &Settings) -> Result<Self, Error> {
         settings.check()?;
         let provider = provider(settings);
@@ -85,16 +85,16 @@ impl Server {
         })
     }
 
-    /// The certificates that a client has shown, its own first.
+    /// The client's certificate chain, leaf first.
     pub fn shown<S>(stream: &ServerStream<S>) -> Vec<CertificateDer<'static>> {
         let chain = stream.get_ref().1.peer_certificates();
         chain.map(<[_]>::to_vec).unwrap_or_default()
     }
 
-    /// Shakes hands with a client.
+    /// Performs the handshake with a client.
     ///
     /// # Errors
-    /// The handshake fails or takes too long, or the client's certificate does not count any more.
+    /// The handshake fails or times out, or the client's certificate is revoked.
     pub async fn accept<S>(&self, socket: S) -> Result<ServerStream<S>, Rejected>
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -120,7 +120,7 @@ impl Server {
         Some(common_name(leaf).unwrap_or_default())
     }
 
-    /// Refuses a client whose certificate does not name the address that it calls from.
+    /// Rejects a client whose certificate's SANs do not cover its address.
     ///
     /// # Errors
     /// [`Rejected::Name`].

@@ -13,42 +13,42 @@ pub enum Version {
     Tls13,
 }
 
-/// Whose certificates pass, beyond being signed by the authority.
+/// Restrictions on a peer's certificate, beyond being signed by the CA.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Allowed {
     /// Any name is allowed.
     #[default]
     All,
-    /// Those of one of these common names.
+    /// It must have one of these common names.
     CommonNames(Vec<String>),
-    /// Those that are valid for one of these hosts.
+    /// It must be valid for one of these hosts.
     Hosts(Vec<String>),
 }
 
 /// TLS settings for client or peer connections. Paths are empty where there is no such file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Settings {
-    /// The certificate, shown as a server; as a client too, unless there is another for that.
+    /// The serving certificate; also the client certificate, unless `client_cert` is set.
     pub cert: PathBuf,
     /// The private key file of the certificate.
     pub key: PathBuf,
-    /// The certificate shown as a client.
+    /// The client certificate.
     pub client_cert: PathBuf,
     /// The private key file of the client certificate.
     pub client_key: PathBuf,
-    /// The authorities that sign the certificates of others.
+    /// The CA bundle that verifies peers.
     pub trusted_ca: PathBuf,
-    /// Whether clients must show a certificate. They must, too, where authorities are given.
+    /// Whether clients must present a certificate. Setting `trusted_ca` implies it.
     pub client_cert_auth: bool,
-    /// Certificates that do not count any more.
+    /// The certificate revocation list.
     pub crl: PathBuf,
     /// The names that the remote side's certificate may have.
     pub allowed: Allowed,
-    /// Whether a client's certificate need not name the address that it calls from.
+    /// Whether to skip checking the client's address against its certificate's SANs.
     pub skip_client_san: bool,
     /// Whether the certificate is auto-generated, in which case those of other members cannot be verified.
     pub is_self_signed: bool,
-    /// The suites of TLS 1.2, where they were chosen; those of 1.3 are not open to choice, as in Go.
+    /// The TLS 1.2 cipher suites, if restricted. Those of TLS 1.3 are not configurable, as in Go.
     pub suites: Vec<Suite>,
     /// The minimum TLS version; 1.2 by default.
     pub min: Option<Version>,

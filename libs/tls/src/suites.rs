@@ -7,7 +7,7 @@ use rustls::{CipherSuite, SupportedCipherSuite};
 
 use crate::{Error, Settings, Version, curves};
 
-/// A suite that Go knows; nothing where rustls does not offer it.
+/// A cipher suite of Go; `None` if rustls does not implement it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Suite(Option<CipherSuite>);
 
@@ -51,7 +51,7 @@ const OFFERED: [(&str, CipherSuite); 9] = [
     ),
 ];
 
-/// Names that Go knows too. They are taken, since configurations have them, and not offered.
+/// Go's other suites. They are accepted in configurations, but never negotiated.
 const NOT_OFFERED: [&str; 16] = [
     "TLS_RSA_WITH_RC4_128_SHA",
     "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
@@ -86,7 +86,7 @@ pub fn is_known_but_not_offered(name: &str) -> bool {
 }
 
 fn parse(name: &str) -> Result<Suite, Error> {
-    // etcd takes the names that Go had for these two once.
+    // etcd also accepts Go's legacy names of these two.
     let full = match name {
         "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305" => "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
         "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305" => "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
@@ -101,7 +101,7 @@ fn parse(name: &str) -> Result<Suite, Error> {
     }
 }
 
-/// What rustls is to use.
+/// The crypto provider with the configured suites.
 pub(crate) fn provider(settings: &Settings) -> Arc<CryptoProvider> {
     let mut provider = ring::default_provider();
     curves::add_to(&mut provider);
@@ -116,7 +116,7 @@ pub(crate) fn provider(settings: &Settings) -> Arc<CryptoProvider> {
     Arc::new(provider)
 }
 
-/// The versions that are spoken.
+/// The enabled TLS versions.
 pub(crate) fn versions(settings: &Settings) -> Vec<&'static rustls::SupportedProtocolVersion> {
     let min = settings.min.unwrap_or(Version::Tls12);
     let max = settings.max.unwrap_or(Version::Tls13);

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use super::*;
 
-/// An authority, and a directory for what it signs.
+/// A CA, and a directory for its certificates.
 struct Authority {
     dir: TempDir,
     issuer: CertifiedIssuer<'static, KeyPair>,
@@ -35,7 +35,7 @@ impl Authority {
         self.dir.path().join("ca.pem")
     }
 
-    /// Signs a certificate for a common name and hosts; it lies in files named after `file`.
+    /// Issues a certificate for a common name and hosts, in files named after `file`.
     fn sign(&self, file: &str, name: &str, hosts: &[&str], serial: u64) -> (PathBuf, PathBuf) {
         let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
         let mut params = CertificateParams::new(hosts).unwrap();
@@ -54,7 +54,7 @@ impl Authority {
         (cert, key)
     }
 
-    /// A server's or client's settings with a certificate of this authority.
+    /// Server or client settings with a certificate from this CA.
     fn settings(&self, file: &str, name: &str, hosts: &[&str], serial: u64) -> Settings {
         let (cert, key) = self.sign(file, name, hosts, serial);
         Settings {
@@ -65,7 +65,7 @@ impl Authority {
         }
     }
 
-    /// Writes a list that revokes these serial numbers, as DER.
+    /// Writes a DER CRL with these serial numbers.
     fn revoke(&self, path: &Path, serials: &[u64]) {
         let now = std::time::SystemTime::now();
         let revoked = serials.iter().map(|serial| RevokedCertParams {
@@ -87,7 +87,7 @@ impl Authority {
     }
 }
 
-/// What a server and a client see of each other: an error, or nothing.
+/// Runs a handshake, and returns the errors of the server and the client.
 async fn meet(server: &Server, client: &Settings) -> (Option<String>, Option<String>) {
     let client = Client::new(client, Trust::Checked).unwrap();
     meet_as(server, &client, "localhost").await
@@ -103,7 +103,7 @@ async fn meet_as(server: &Server, client: &Client, host: &str) -> (Option<String
     };
     let calling = async {
         let mut stream = client.connect(host, near).await?;
-        // With TLS 1.3 a client hears only now that it was refused.
+        // With TLS 1.3, a client sees a rejection only on its first read.
         stream.read_u8().await.map_err(Rejected::Handshake)?;
         Ok::<_, Rejected>(())
     };
@@ -139,7 +139,7 @@ async fn both_show_who_they_are() {
         "tls: failed to verify certificate: x509: certificate signed by unknown authority"
     );
 
-    // Authorities can be told as they are, too.
+    // A CA bundle can also be passed as bytes.
     let pem = fs::read(authority.ca()).unwrap();
     let others = fs::read(other.ca()).unwrap();
     let trusting = |pem| Client::new(&client, Trust::Those(pem)).unwrap();
@@ -328,10 +328,10 @@ async fn a_member_makes_its_own_certificate_once() {
     assert_eq!(mode & 0o777, 0o700);
     assert_eq!(self_signed::in_directory(&dir, &hosts, 1).unwrap(), made);
     assert_eq!(fs::read(&made.cert).unwrap(), first);
-    // Nobody vouches for it, and its own side does not ask.
+    // No CA has signed it, and a client with the same settings does not verify it.
     let server = Server::new(&made).unwrap();
     assert_eq!(meet(&server, &made).await, (None, None));
-    // Whoever was given it as an authority may check it, too.
+    // A client that has it in its CA bundle can verify it.
     let checking = Settings {
         trusted_ca: made.cert.clone(),
         ..Settings::default()

@@ -20,7 +20,7 @@ use crate::files::{Authorities, roots};
 use crate::names::{Names, common_name, is_for_host};
 use crate::{Allowed, Settings, signature};
 
-/// Clients of a server.
+/// Verifies client certificates.
 #[derive(Debug)]
 pub(crate) struct Clients {
     chains: Arc<dyn ClientCertVerifier>,
@@ -93,7 +93,7 @@ impl ClientCertVerifier for Clients {
     }
 }
 
-/// The server of a client.
+/// Verifies server certificates.
 #[derive(Debug)]
 pub(crate) struct Servers {
     chains: Chains,
@@ -112,7 +112,7 @@ enum Chains {
 }
 
 impl Servers {
-    /// Trusts those whom the authorities vouch for.
+    /// Verifies against a CA bundle.
     pub(crate) fn new(
         (store, roots): Authorities,
         settings: &Settings,
@@ -200,7 +200,7 @@ impl ServerCertVerifier for Servers {
     }
 }
 
-/// What a certificate is shown as.
+/// The purpose for which a certificate is verified.
 #[derive(Clone, Copy)]
 enum Role<'a> {
     Client,
@@ -230,13 +230,13 @@ fn second_check(
         }),
     };
     second.map_err(|second| match first {
-        // rustls stopped at the form of a certificate, which is not what is wrong.
+        // rustls rejected only the certificate's form, so the second error is the relevant one.
         CertificateError::Other(_) => second,
         first => first,
     })
 }
 
-/// Whether a certificate is one of the authorities, valid now and made for this.
+/// Whether a certificate is itself in the CA bundle, currently valid, and usable for this purpose.
 fn is_root(
     leaf: &CertificateDer<'_>,
     roots: &[CertificateDer<'static>],
@@ -280,8 +280,8 @@ fn is_allowed(leaf: &CertificateDer<'_>, allowed: &Allowed) -> Result<(), Error>
     };
     match passes {
         true => Ok(()),
-        // The other end is told what Go tells it: bad_certificate. Chains that are checked by rustls fail with
-        // the names they have instead.
+        // The peer gets the alert bad_certificate, as from Go. rustls' own name errors use the variant that lists the
+        // presented names.
         false => Err(CertificateError::NotValidForName.into()),
     }
 }

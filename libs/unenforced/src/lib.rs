@@ -63,7 +63,7 @@ pub const CLIENT_FLAGS: [Rule; 2] = [
 ];
 
 impl Rule {
-    /// Names the value that asks for what happens anyway, and so needs no warning.
+    /// Names the value that matches the actual behaviour, and so needs no warning.
     #[must_use]
     pub const fn unless(mut self, value: &'static str) -> Self {
         self.unless = Some(value);

@@ -23,7 +23,7 @@ pub const DESCRIPTORS_MAX: usize = 5;
 /// The default limit of a message; a container's whole description has some ten thousand bytes.
 const LENGTH_MAX: usize = 16 << 20;
 
-/// Sends a message over a socket that blocks.
+/// Sends a message on a blocking socket.
 pub fn send(
     socket: impl AsFd,
     message: &impl Serialize,
@@ -93,7 +93,7 @@ impl Channel {
         Self { length_max, ..self }
     }
 
-    /// A channel, and its other end as a descriptor for another process, which blocks.
+    /// A channel, and its other end as a blocking descriptor for another process.
     pub fn pair() -> io::Result<(Self, OwnedFd)> {
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
         ours.set_nonblocking(true)?;
@@ -116,7 +116,7 @@ impl Channel {
         Ok(())
     }
 
-    /// The next message; none if the other side is gone. Not to be cancelled in the midst of one.
+    /// The next message; `None` if the peer has closed. Not cancel safe.
     pub async fn receive<T: DeserializeOwned>(&self) -> io::Result<Option<(T, Vec<OwnedFd>)>> {
         let mut descriptors = Vec::new();
         let mut length = [0; 4];

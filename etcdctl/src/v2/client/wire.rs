@@ -13,16 +13,16 @@ use tls::{Settings, Trust};
 
 use super::{Error, HttpResponse, Url};
 
-/// What TLS is set up from.
+/// The TLS settings, and the client built from them.
 pub(crate) struct Secure {
     settings: Settings,
-    /// The name that certificates have to have, if it is not that of the host.
+    /// The server name to verify, if it differs from the host.
     name: Option<String>,
     client: Option<tls::Client>,
 }
 
 impl Secure {
-    /// Whether the files are good is seen at once; without any, TLS is set up when it is spoken.
+    /// Loads the configured files at once, to report errors early. Without any, the client is built on first use.
     pub(crate) fn new(settings: Settings, name: Option<String>) -> Result<Self, String> {
         let is_plain = settings == Settings::default();
         let mut secure = Self {
@@ -47,7 +47,7 @@ impl Secure {
         Ok(self.client.insert(client))
     }
 
-    /// Shakes hands with the server at `url`.
+    /// Performs the TLS handshake with the server at `url`.
     async fn shake(&mut self, url: &Url, stream: Stream) -> Result<Stream, Error> {
         let name = self.name.clone();
         let name = name.unwrap_or_else(|| url.hostname().to_owned());
@@ -65,7 +65,7 @@ fn untrusted(text: &str) -> Error {
     Error::other(text.strip_prefix(doing).unwrap_or(text))
 }
 
-/// Sends a request; the beginning of the answer is given back.
+/// Sends a request, and returns when the response headers have arrived.
 pub(super) async fn send(
     url: &Url,
     secure: &mut Secure,
@@ -97,7 +97,7 @@ async fn connect(url: &Url, secure: &mut Secure) -> Result<Stream, Error> {
     }
 }
 
-/// Reads the rest of an answer.
+/// Reads the response body.
 pub(super) async fn read(response: Response<Incoming>) -> Result<HttpResponse, Error> {
     let (head, body) = response.into_parts();
     let body = body.collect().await;
@@ -109,7 +109,7 @@ pub(super) async fn read(response: Response<Incoming>) -> Result<HttpResponse, E
     })
 }
 
-/// What went wrong with an exchange; `end` is said if the other side just went away.
+/// Converts a transport error to Go's message; `end` is the message for a closed connection.
 fn broken(why: &hyper::Error, end: &str) -> Error {
     let inner = why.source().and_then(|why| why.downcast_ref::<io::Error>());
     match inner {

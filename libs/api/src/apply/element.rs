@@ -9,7 +9,7 @@ use super::value;
 use crate::go::{self, Num};
 use crate::wire::json;
 
-/// One step of a path through an object.
+/// One element of a field path.
 #[derive(Clone, Debug)]
 pub enum PathElement {
     /// The field of this name: `f:name`, shown as `.name`.
@@ -19,20 +19,20 @@ pub enum PathElement {
     Key(Vec<(Box<str>, Value)>),
     /// The item of a list that is this value: `v:"x"`, shown as `[="x"]`.
     Value(Value),
-    /// The item at this place: `i:0`, shown as `[0]`.
+    /// The item at this index: `i:0`, shown as `[0]`.
     Index(i64),
 }
 
 /// A path through an object.
 pub type Path = Vec<PathElement>;
 
-/// A key that is no path element.
+/// Why a `FieldsV1` key is not a path element.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ElementError {
-    /// One of a kind that may come to be; it is to be ignored.
+    /// An unknown prefix, which is ignored for forward compatibility.
     #[error("unknown path element type")]
     Unknown,
-    /// One that cannot be read.
+    /// A syntax error.
     #[error("{0}")]
     Malformed(String),
 }
@@ -44,7 +44,7 @@ impl PathElement {
         Self::Field(name.into())
     }
 
-    /// The step a key of managed fields stands for.
+    /// Parses a `FieldsV1` key.
     pub(super) fn parse(key: &str) -> Result<Self, ElementError> {
         let malformed = |reason: String| ElementError::Malformed(reason);
         let (kind, rest) = match key.as_bytes() {
@@ -81,7 +81,7 @@ impl PathElement {
         }
     }
 
-    /// The key of managed fields that stands for this step.
+    /// Encodes the element as a `FieldsV1` key.
     pub(super) fn key(&self) -> String {
         match self {
             Self::Field(name) => ["f:", name].concat(),
@@ -108,7 +108,7 @@ impl PathElement {
     }
 }
 
-/// Numbers of managed fields are floating-point ones upstream.
+/// Converts numbers to floats, as Kubernetes does in managed fields.
 fn floating(value: Value) -> Value {
     match &value {
         Value::Number(number) => {
@@ -126,7 +126,7 @@ fn write_json(out: &mut String, value: &Value) {
     }
 }
 
-/// Text in JSON as the library writes it that upstream uses for managed fields.
+/// Writes a JSON string, escaped as Kubernetes does in managed fields.
 pub(super) fn quote_json(out: &mut String, text: &str, html: bool) {
     out.push('"');
     for c in text.chars() {

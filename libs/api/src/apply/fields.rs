@@ -11,9 +11,9 @@ use super::element::{Path, PathElement};
 /// A set of fields of an object. A field may be in it without its children, and the other way round.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FieldSet {
-    /// Steps from here that are in the set.
+    /// The paths of length one.
     members: BTreeSet<PathElement>,
-    /// Steps from here with more of the set behind them; none of these is empty.
+    /// The longer paths, by their first element. No child is empty.
     children: BTreeMap<PathElement, FieldSet>,
 }
 
@@ -34,7 +34,7 @@ impl FieldSet {
         set
     }
 
-    /// Adds a path, but none of the steps on its way; the empty path, which is the whole object, is not added.
+    /// Adds a path, but not its prefixes. The empty path, which is the whole object, is not added.
     pub fn insert(&mut self, mut path: Path) {
         let Some(last) = path.pop() else {
             return;
@@ -46,12 +46,12 @@ impl FieldSet {
         set.members.insert(last);
     }
 
-    /// Adds a step from here.
+    /// Adds a direct member.
     pub(super) fn add(&mut self, element: PathElement) {
         self.members.insert(element);
     }
 
-    /// Adds what lies behind a step from here.
+    /// Merges `set` into the subtree below `element`.
     pub(super) fn add_below(&mut self, element: PathElement, set: Self) {
         if set.is_empty() {
             return;
@@ -64,7 +64,7 @@ impl FieldSet {
         }
     }
 
-    /// Puts a set in the place of what lies behind a step from here.
+    /// Replaces the subtree below `element`, unless `set` is empty.
     pub(super) fn put_below(&mut self, element: PathElement, set: Self) {
         if !set.is_empty() {
             self.children.insert(element, set);
@@ -93,27 +93,27 @@ impl FieldSet {
         set.members.contains(last)
     }
 
-    /// Whether a step from here is in the set.
+    /// Whether `element` is a direct member.
     pub(super) fn has_member(&self, element: &PathElement) -> bool {
         self.members.contains(element)
     }
 
-    /// What lies behind a step from here.
+    /// The subtree below `element`.
     pub(super) fn below(&self, element: &PathElement) -> Option<&Self> {
         self.children.get(element)
     }
 
-    /// The steps from here that are in the set, in order.
+    /// The direct members, sorted.
     pub(super) fn members(&self) -> impl Iterator<Item = &PathElement> {
         self.members.iter()
     }
 
-    /// The steps from here with more behind them, in order.
+    /// The subtrees, sorted.
     pub(super) fn children(&self) -> impl Iterator<Item = (&PathElement, &Self)> {
         self.children.iter()
     }
 
-    /// What is in either set.
+    /// The paths in either set.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
         let mut both = self.clone();
@@ -133,7 +133,7 @@ impl FieldSet {
         }
     }
 
-    /// What is in both sets.
+    /// The paths in both sets.
     #[must_use]
     pub fn intersection(&self, other: &Self) -> Self {
         Self {
@@ -142,8 +142,7 @@ impl FieldSet {
         }
     }
 
-    /// What is in this set, but not in the other: a field stays if only its children are in the other set,
-    /// and the children stay if only the field is.
+    /// The paths that are not in `other`. A field and its children are separate paths.
     #[must_use]
     pub fn difference(&self, other: &Self) -> Self {
         let mut rest = self.clone();
@@ -159,7 +158,7 @@ impl FieldSet {
         self.update_common_children(other, Self::subtract);
     }
 
-    /// What is in this set, but neither in the other nor below a field that is.
+    /// The paths that are neither in `other` nor below one of its paths.
     #[must_use]
     pub fn recursive_difference(&self, other: &Self) -> Self {
         let mut rest = self.clone();
@@ -198,7 +197,7 @@ impl FieldSet {
         });
     }
 
-    /// The fields of the set below which there are no others of it.
+    /// The paths that have no descendant in the set.
     #[must_use]
     pub fn leaves(&self) -> Self {
         let leaves = self
@@ -222,7 +221,7 @@ impl FieldSet {
         children.collect()
     }
 
-    /// The paths of the set: at each step first those that end there.
+    /// All paths; at each level, members precede subtrees.
     #[must_use]
     pub fn paths(&self) -> Vec<Path> {
         let mut paths = Vec::new();

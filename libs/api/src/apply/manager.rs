@@ -29,14 +29,14 @@ use std::sync::LazyLock;
 use super::fields::FieldSet;
 use crate::schema::{Schema, TypeId};
 
-/// A request as far as fields are concerned.
+/// The attributes of a write that field management needs.
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     /// The schema of the kind.
     pub schema: &'a Schema,
     /// The type of the object in the version of the request.
     pub id: TypeId,
-    /// The version of the request as objects write it: `apps/v1`.
+    /// The request's `apiVersion`, such as `apps/v1`.
     pub api_version: &'a str,
     /// The kind: `Deployment`.
     pub kind: &'a str,
@@ -44,13 +44,14 @@ pub struct Request<'a> {
     pub subresource: &'a str,
     /// The name of the client (`fieldManager`).
     pub manager: &'a str,
-    /// The time of the request in seconds, as objects write it: `2026-01-02T03:04:05Z`.
+    /// The time of the request in RFC 3339, to the second.
     pub now: &'a str,
-    /// Fields the request may not own, with all below them: what the resource's strategy takes back.
+    /// The subtrees that the registry strategy resets, which the request cannot own.
     pub reset: &'a FieldSet,
-    /// The object in other versions, in which owners may have seen it.
+    /// Converts the object to the versions that other managers wrote.
     pub versions: &'a dyn Versions,
-    /// A custom resource, whose new object has no fields yet; one of a built-in kind has those that Go's has.
+    /// Whether this is a custom resource. Its empty object has no fields; a built-in kind's has those of Go's zero
+    /// value.
     pub custom: bool,
 }
 

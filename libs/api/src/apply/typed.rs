@@ -26,7 +26,7 @@ pub(super) use self::validate::Duplicates;
 use super::fields::FieldSet;
 use crate::schema::{Schema, TypeId};
 
-/// A tree that follows a type of a schema.
+/// An object that conforms to a schema type.
 #[derive(Clone)]
 pub(super) struct Typed<'a> {
     pub(super) schema: &'a Schema,
@@ -35,7 +35,7 @@ pub(super) struct Typed<'a> {
 }
 
 impl<'a> Typed<'a> {
-    /// The tree, if it follows the type.
+    /// Validates a value against the type.
     pub(super) fn new(
         schema: &'a Schema,
         id: TypeId,
@@ -86,7 +86,7 @@ impl<'a> Typed<'a> {
         SchemaNode::root(self.schema, self.id)
     }
 
-    /// The same type with another tree.
+    /// Another value of the same type.
     fn with(&self, value: Value) -> Self {
         Self {
             value: Cow::Owned(value),
@@ -94,14 +94,14 @@ impl<'a> Typed<'a> {
         }
     }
 
-    /// The fields that the tree sets: scalars, items of lists, lists and objects that are taken as a whole.
+    /// The fields that the object sets: scalars, list items, and atomic lists and maps.
     pub(super) fn to_set(&self) -> Result<FieldSet, Errors> {
         let mut errors = Errors::default();
         let subtree = to_set::to_set(self.node(), &self.value, &mut errors);
         errors.or(subtree.set)
     }
 
-    /// What the other tree adds, changes and takes away.
+    /// The fields that `other` adds, modifies and removes.
     pub(super) fn compare(&self, other: &Self) -> Result<Comparison, Errors> {
         let mut errors = Errors::default();
         let comparison = compare::compare(self.node(), &self.value, &other.value, &mut errors);

@@ -71,7 +71,7 @@ fn float(number: Num) -> f64 {
         Num::Int(int) => int as f64,
         Num::Float(float) => float,
     };
-    // Zero is zero.
+    // Normalizes -0.0, which `total_cmp` orders before 0.0.
     if float == 0.0 { 0.0 } else { float }
 }
 

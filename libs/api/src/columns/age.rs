@@ -34,7 +34,7 @@ fn two(many: i128, unit: &str, few: i128, smaller: &str) -> String {
     }
 }
 
-/// The moment that a text in RFC 3339 tells; `None` of no such text, and of Go's zero time.
+/// Parses an RFC 3339 time; `None` if it is malformed or Go's zero time.
 pub(super) fn moment(text: &str) -> Option<Timestamp> {
     if text.is_empty() || text.starts_with("0001-01-01T00:00:00") {
         return None;

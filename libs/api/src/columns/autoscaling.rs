@@ -63,7 +63,7 @@ static SCALE: Builtin = Builtin {
 const UNKNOWN: &str = "<unknown>";
 
 fn metrics(object: &Value) -> String {
-    // Version 1 knows the use of CPU time alone.
+    // `autoscaling/v1` has only CPU utilization.
     if let Some(target) = object.at("spec.targetCPUUtilizationPercentage").as_i64() {
         let current = object.at("status.currentCPUUtilizationPercentage").as_i64();
         let current = current.map_or_else(|| UNKNOWN.into(), |it| format!("{it}%"));

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 /// A column of a table (`TableColumnDefinition`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
-    /// What stands above it.
+    /// The column's header.
     pub name: Cow<'static, str>,
     /// The type of its cells, an OpenAPI type or `date`.
     pub kind: Cow<'static, str>,
@@ -20,7 +20,7 @@ pub struct Column {
 }
 
 impl Column {
-    /// As the API writes it.
+    /// Encodes the column definition.
     #[must_use]
     pub fn to_value(&self) -> Value {
         json!({

@@ -137,7 +137,7 @@ static QUOTA: Builtin = Builtin {
         let hard = object.at("status.hard").as_object().into_iter().flatten();
         let used = object.at("status.used");
         for (resource, _) in hard {
-            // The names have dots of their own, so that they are no paths.
+            // Resource names contain dots, so they cannot be looked up as paths.
             let amount = |of: &Value| of.get(resource).map_or("0".into(), super::get::shown);
             let text = format!(
                 "{resource}: {}/{}",

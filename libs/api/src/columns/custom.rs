@@ -10,7 +10,7 @@ use super::jsonpath::Path;
 use super::{Moment, age};
 use crate::status::text;
 
-/// A column whose path cannot be read.
+/// A column with a malformed JSONPath.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unrecognized column definition {}", text::quote(path))]
 pub struct ColumnError {
@@ -24,7 +24,7 @@ pub(super) struct CustomColumn {
     path: Path,
 }
 
-/// Those of a list of `additionalPrinterColumns`, up to the first that cannot be read.
+/// Parses `additionalPrinterColumns`, up to the first malformed one.
 pub(super) fn read(definitions: &Value) -> (Vec<CustomColumn>, Option<ColumnError>) {
     let mut columns = Vec::new();
     let definitions = definitions.as_array().map_or(&[][..], Vec::as_slice);
@@ -72,7 +72,7 @@ pub(super) fn cells(columns: &[CustomColumn], object: &Value, moment: &Moment<'_
 
 fn cell(kind: &str, value: &Value, moment: &Moment<'_>) -> Value {
     match (kind, value) {
-        // Go's text of no value at all.
+        // Go's text for a missing value.
         ("string", Value::Null) => "<no value>".into(),
         ("string", value) => printed(value).into(),
         ("integer", Value::Number(number)) => match (number.as_i64(), number.as_f64()) {

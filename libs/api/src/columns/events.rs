@@ -27,7 +27,7 @@ static EVENT: Builtin = Builtin {
     conditions: None,
 };
 
-/// The text at the first of two paths that has one: `events.k8s.io` calls some fields otherwise.
+/// The string at the first of two paths that has one, since `events.k8s.io` renames some fields.
 fn either<'a>(event: &'a Value, core: &str, new: &str) -> &'a str {
     match event.text(core) {
         "" => event.text(new),

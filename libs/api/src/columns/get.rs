@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::{Moment, age};
 
-/// The fields of an object; a path is made of names parted by dots.
+/// Field access by dotted path.
 pub(super) trait Get {
-    /// What stands at a path; `null` if nothing does.
+    /// The value at a path, or `null`.
     fn at(&self, path: &str) -> &Value;
 
     /// The text at a path.
@@ -36,10 +36,10 @@ pub(super) trait Get {
     /// The integer at a path, or this.
     fn int_or(&self, path: &str, absent: i64) -> i64;
 
-    /// Whether `true` stands at a path.
+    /// Whether the value at a path is `true`.
     fn is(&self, path: &str) -> bool;
 
-    /// Whether anything but `null` stands at a path.
+    /// Whether the value at a path is not `null`.
     fn has(&self, path: &str) -> bool;
 
     /// The items of the list at a path.
@@ -66,7 +66,7 @@ pub(super) trait Get {
         self.since("metadata.creationTimestamp", moment).into()
     }
 
-    /// The time since the moment at a path; `<unknown>` without one.
+    /// The time since the timestamp at a path; `<unknown>` without one.
     fn since(&self, path: &str, moment: &Moment<'_>) -> String {
         age::since(self.text(path), moment.now)
     }

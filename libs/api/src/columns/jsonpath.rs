@@ -23,7 +23,7 @@ enum Node {
     Union(Vec<Path>),
     Filter(Path, Operator, Path),
     Constant(Value),
-    /// A word that means nothing; it fails when it is evaluated, not when it is read.
+    /// An unknown identifier, which fails on evaluation and not on parsing.
     Word,
 }
 
@@ -50,8 +50,7 @@ enum Operator {
 
 type Found<'a> = Vec<Cow<'a, Value>>;
 
-/// What was found; else what the failing step was given, which is how Kubernetes decides whether something is
-/// there at all.
+/// The matches, or else the input of the failing step, which Kubernetes uses for existence filters.
 type Walk<'a> = Result<Found<'a>, Found<'a>>;
 
 impl Path {
@@ -125,7 +124,7 @@ impl Node {
 }
 
 impl Slice {
-    /// Which items, and how far from one to the next; `None` if it does not fit.
+    /// The index range and step; `None` if the slice does not apply to the value.
     fn bounds(self, value: &Value) -> Option<(std::ops::Range<usize>, usize)> {
         let len = i64::try_from(value.as_array()?.len()).ok()?;
         let mut start = self.start.unwrap_or(0);
@@ -169,13 +168,13 @@ fn children(value: Cow<'_, Value>) -> Found<'_> {
     }
 }
 
-/// All that has something below it, from the top down.
+/// Recursive descent: all values that have children, in pre-order.
 fn descend(from: Found<'_>) -> Found<'_> {
     let mut found = Vec::new();
     let mut waiting: Vec<_> = from.into_iter().rev().collect();
     while let Some(value) = waiting.pop() {
         let below = children(value.clone());
-        // To upstream a text is a list of bytes, too.
+        // Kubernetes treats a string as a list of bytes.
         if !below.is_empty() || value.as_str().is_some_and(|text| !text.is_empty()) {
             found.push(value);
             waiting.extend(below.into_iter().rev());
@@ -209,7 +208,7 @@ fn passes(item: &Value, left: &Path, operator: Operator, right: &Path) -> Option
     }
 }
 
-/// Only values of one type can be compared; whole and other numbers are two.
+/// Only values of one type are comparable; integers and floats are different types.
 fn equal(left: &Value, right: &Value) -> Option<bool> {
     match (left, right) {
         (Value::Bool(left), Value::Bool(right)) => Some(left == right),

@@ -18,7 +18,7 @@ pub(super) fn labels(of: &Value) -> String {
     }
 }
 
-/// A `LabelSelector` as a query; `<none>` of one that says nothing.
+/// A `LabelSelector` in query syntax; `<none>` if it is empty.
 pub(super) fn selector(of: &Value) -> String {
     match LabelSelector::from_object(of) {
         Ok(selector) => match selector.to_string() {
@@ -29,7 +29,7 @@ pub(super) fn selector(of: &Value) -> String {
     }
 }
 
-/// The selector of a deployment, which upstream shows in its own way.
+/// The selector of a deployment, which Kubernetes shows in its own way.
 pub(super) fn plain(of: &Value) -> String {
     LabelSelector::from_object(of).map_or_else(|_| "<invalid>".into(), |it| it.to_string())
 }

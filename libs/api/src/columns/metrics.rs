@@ -48,7 +48,7 @@ static POD: Builtin = Builtin {
     conditions: None,
 };
 
-/// What all containers use together.
+/// The total usage of all containers.
 fn sum(object: &Value, path: &str) -> String {
     let mut sum = Quantity::default();
     let containers = object.list("containers").iter();

@@ -61,7 +61,7 @@ fn hosts(rules: &[Value]) -> String {
     match (hosts.join(","), more) {
         (hosts, _) if hosts.is_empty() => "*".into(),
         (hosts, false) => hosts,
-        // Upstream counts all rules here, those without a host, too.
+        // Kubernetes counts all rules here, those without a host, too.
         (hosts, true) => format!("{hosts} + {} more...", rules.len() - 3),
     }
 }
@@ -141,7 +141,7 @@ static CIDR: Builtin = Builtin {
     conditions: None,
 };
 
-/// Upstream gives its rows an age, but describes no column for it.
+/// Kubernetes gives its rows an age, but describes no column for it.
 static ADDRESS: Builtin = Builtin {
     columns: &[NAME, text("ParentRef", "The object that has the address.")],
     cells: |object, moment| {

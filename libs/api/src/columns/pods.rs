@@ -64,7 +64,7 @@ static TEMPLATE: Builtin = Builtin {
     conditions: None,
 };
 
-/// The row of a pod that has ended.
+/// The row conditions of a terminated pod.
 fn completed(pod: &Value) -> Option<Value> {
     let (reason, message) = match pod.text("status.phase") {
         "Succeeded" => ("Succeeded", "The pod has completed successfully."),
@@ -76,7 +76,7 @@ fn completed(pod: &Value) -> Option<Value> {
     ]))
 }
 
-/// What the containers of a pod add up to.
+/// A summary of a pod's container statuses.
 struct Sum {
     reason: String,
     ready: usize,
@@ -142,7 +142,7 @@ fn pod(pod: &Value, moment: &Moment<'_>) -> Vec<Value> {
     ]
 }
 
-/// The init containers; whether one of them is still to be done.
+/// Adds the init containers, and returns whether the pod is still initializing.
 fn init(pod: &Value, sum: &mut Sum) -> bool {
     let containers = pod.list("spec.initContainers");
     let sidecars: HashSet<&str> = containers
@@ -187,7 +187,7 @@ fn init(pod: &Value, sum: &mut Sum) -> bool {
         initializing = true;
         break;
     }
-    // Once they are done, those that go on running are all that count.
+    // After initialization, only sidecars count.
     let conditions = pod.list("status.conditions");
     if !initializing || holds(conditions, "Initialized") {
         (sum.restarts, sum.last) = (restarts, last);
@@ -230,7 +230,7 @@ fn main(pod: &Value, sum: &mut Sum) {
     }
 }
 
-/// Why a container ended.
+/// A container's termination reason.
 fn why(ended: &Value) -> String {
     match (ended.text("reason"), ended.int("signal")) {
         ("", 0) => format!("ExitCode:{}", ended.int("exitCode")),
@@ -239,7 +239,7 @@ fn why(ended: &Value) -> String {
     }
 }
 
-/// Moves `last` on to when the container last ended before it was started again.
+/// Advances `last` to the container's last termination time.
 fn later(last: &mut Option<Timestamp>, container: &Value) {
     let ended = age::moment(container.text("lastState.terminated.finishedAt"));
     *last = (*last).max(ended);

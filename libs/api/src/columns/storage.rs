@@ -111,7 +111,7 @@ fn phase(object: &Value) -> Value {
     }
 }
 
-/// The annotation of the first versions goes before the field.
+/// The beta annotation takes precedence over the field.
 fn class(object: &Value) -> Value {
     let old = &object.at("metadata.annotations")["volume.beta.kubernetes.io/storage-class"];
     match old.as_str() {
@@ -169,8 +169,7 @@ pub(super) static CLASS: Builtin = Builtin {
     conditions: None,
 };
 
-/// The name of the class that claims without one get: of those that say so the newest, then the first by
-/// name.
+/// The default StorageClass: of those marked as default the newest, then the first by name.
 pub(super) fn default_class(classes: &[Value]) -> Option<&str> {
     let says = |class: &&Value| {
         let annotations = class.at("metadata.annotations");

@@ -105,7 +105,7 @@ fn a_table_has_columns_rows_and_the_version_of_the_list() {
     let table = printer.table(std::slice::from_ref(&object), &list, options);
     assert_eq!(table["rows"][0]["object"], object);
 
-    // The bookmark at the end of the first events is never without its metadata.
+    // The bookmark that ends the initial events always has its metadata.
     options.include = Include::None;
     object["metadata"]["annotations"] = json!({"k8s.io/initial-events-end": "true"});
     let table = printer.table(&[object], &list, options);
@@ -120,7 +120,7 @@ fn every_kind_fills_its_columns_even_with_an_empty_object() {
         let printer = Printer::builtin(&resource.group, &resource.kind);
         let table = printer.table(&[json!({})], &json!({}), options());
         let cells = table["rows"][0]["cells"].as_array().unwrap().len();
-        // Upstream has no column for the age of addresses.
+        // Kubernetes has no column for the age of addresses.
         let extra = usize::from(&*resource.kind == "IPAddress");
         assert_eq!(cells, printer.columns().len() + extra, "{}", resource.kind);
         let _ = printer.table(&[json!(null), json!([1])], &json!(null), options());

@@ -8,14 +8,14 @@ use crate::columns::{ColumnError, Printer};
 use crate::selector::Selectable;
 use crate::unstructured::{items, text};
 
-/// The columns of a version of a definition; without any of its own, the age. If the path of a column
-/// cannot be read, that is reported, and only the columns before it are there.
+/// The printer of a CRD version; without columns it shows the age. A malformed JSONPath is returned as an error, and
+/// only the columns before it are kept.
 #[must_use]
 pub fn columns(version: &Value) -> (Printer, Option<ColumnError>) {
     Printer::custom(&version["additionalPrinterColumns"])
 }
 
-/// What field selectors may name of the objects of a definition, in whichever version.
+/// The fields that field selectors support, across all versions of a CRD.
 #[must_use]
 pub fn selectable(definition: &Value) -> Selectable {
     let versions = items(&definition["spec"]["versions"]).iter();

@@ -13,12 +13,12 @@ use crate::status::field::{Error, Path, aggregate};
 use crate::status::text::quote;
 use crate::unstructured::{items, text};
 
-/// The finalizer that keeps a definition until its objects are gone.
+/// The finalizer that keeps a CRD until its custom resources are deleted.
 pub const FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";
 
-/// The status that a definition should have, given all definitions (its own may be among them) and the
-/// present moment in RFC 3339. Names that another definition of the group was given before are rejected.
-/// Once all are accepted, it is established, and stays so. Equal to the present status if nothing changes.
+/// Computes a CRD's status from all CRDs (which may include it) and the time in RFC 3339. Names that another CRD of the
+/// group already has are rejected. Once all are accepted, the CRD is established, and stays so. Returns the current
+/// status if nothing changes.
 #[must_use]
 pub fn conditions(definition: &Value, others: &[&Value], now: &str) -> Value {
     let mut status = definition["status"]
@@ -53,16 +53,16 @@ pub fn conditions(definition: &Value, others: &[&Value], now: &str) -> Value {
     Value::Object(status)
 }
 
-/// What the finalizer of a definition is at.
+/// The progress of a CRD's finalizer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Termination {
-    /// The definition was deleted; its objects are still there.
+    /// The CRD is marked for deletion, and its objects still exist.
     Pending,
     /// Its objects are being deleted.
     InProgress,
     /// All custom resources have been deleted.
     Completed,
-    /// There never were any.
+    /// The CRD was never established, so it has no objects.
     NeverEstablished,
 }
 
@@ -116,7 +116,7 @@ impl Conditions<'_> {
             .is_some_and(|at| self.list[at]["status"] == "True")
     }
 
-    /// The moment changes only with the status.
+    /// Sets a condition. `lastTransitionTime` changes only with its status.
     fn set(&mut self, of: &str, status: &str, reason: &str, message: &str) {
         let mut since = self.now.to_owned();
         let at = self.find(of);
@@ -179,7 +179,7 @@ fn names(definition: &Value, others: &[&Value]) -> (Value, Option<(&'static str,
     let clashes = fresh.map(text).filter(|name| resources.contains(name));
     let clashes: Vec<_> = clashes.map(used).collect();
     match crate::status::aggregate(clashes) {
-        // A conflict of kinds is told before that of short names, as those are looked at later.
+        // A conflict of kinds takes precedence over one of short names, since Kubernetes checks kinds later.
         Some(message) if conflict.as_ref().is_none_or(|(it, _)| !it.contains("Kind")) => {
             conflict = Some(("ShortNamesConflict", message));
         }

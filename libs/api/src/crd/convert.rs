@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-/// Makes an object one of another version by the strategy `None`: only its `apiVersion` changes. What the
-/// other version does not know has to be pruned by its schema afterwards.
+/// Converts an object with the strategy `None`, which changes only `apiVersion`. The caller must then prune it by the
+/// target version's schema.
 pub fn convert(object: &mut Value, group: &str, version: &str) {
     if let Value::Object(map) = object {
         map.insert("apiVersion".into(), format!("{group}/{version}").into());

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::schema::{Schema, Shape, Slot, TypeId};
 
-/// Puts defaults where nothing is given, or `null` where it may not be, also within what defaults put
-/// there; then takes away each `null` that may not be and has no default. `metadata` is left alone.
+/// Defaults absent fields and non-nullable `null`s, also within default values, then removes the remaining non-nullable
+/// `null`s. `metadata` is left alone.
 pub fn defaults(schema: &Schema, id: TypeId, object: &mut Value) {
     fill(schema, &Shape::Object(id), object);
     drop_nulls(schema, &Shape::Object(id), object);

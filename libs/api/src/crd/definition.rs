@@ -192,7 +192,7 @@ fn stored_versions(new: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// How a definition of a group of the Kubernetes project says that it may be.
+/// The state of the `api-approved.kubernetes.io` annotation, which CRDs in Kubernetes' own groups need.
 #[derive(PartialEq)]
 enum Approval {
     Missing,

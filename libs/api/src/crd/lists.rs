@@ -7,8 +7,7 @@ use serde_json::{Map, Value};
 use crate::schema::{List, ListKind, Schema, Shape, TypeId};
 use crate::status::field::{Error, Path};
 
-/// One error for each item of a set, or key of a list by keys, that stands twice or more, and one for an
-/// item of a list by keys that is no object.
+/// Reports each duplicate item of a set, each duplicate key of a map list, and a map list's item that is not an object.
 #[must_use]
 pub fn duplicates(schema: &Schema, id: TypeId, object: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -71,7 +70,7 @@ fn check(list: &List, items: &[Value], path: &Path<'_>, errors: &mut Vec<Error>)
     }
 }
 
-/// The second of each value that stands more than once, and where it stands.
+/// Finds the second occurrence of each duplicate value, with its index.
 fn again(values: impl Iterator<Item = Value>, found: &mut Vec<(usize, Value)>) {
     let mut seen: HashMap<String, u32> = HashMap::new();
     for (at, value) in values.enumerate() {

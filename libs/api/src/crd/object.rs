@@ -10,7 +10,7 @@ use crate::status::field::{Error, Path};
 use crate::unstructured::{items, text};
 use crate::validate::{meta, name};
 
-/// Whether an object is of the kind and version that was asked for; if not, nothing else is looked at.
+/// Checks that an object has the request's kind and version. If not, no other validation applies.
 #[must_use]
 pub fn validate_kind(definition: &Value, version: &str, object: &Value) -> Vec<Error> {
     let spec = &definition["spec"];
@@ -30,7 +30,7 @@ pub fn validate_kind(definition: &Value, version: &str, object: &Value) -> Vec<E
     errors
 }
 
-/// Whether the numbers that a version's scale shows are such that it can; the status alone if `status`.
+/// Validates the fields that the scale subresource exposes; with `status`, only those in the status.
 #[must_use]
 pub fn validate_scale(version: &Value, object: &Value, status: bool) -> Vec<Error> {
     let mut errors = Vec::new();

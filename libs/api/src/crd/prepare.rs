@@ -8,9 +8,8 @@ use serde_json::{Map, Value};
 use crate::defaults::crd::default_definition;
 use crate::unstructured::items;
 
-/// Defaults a definition that is created (`old` is `None`) or that replaces another one, and sets what is
-/// the server's: the status, with the version that is stored, and the generation. A new one has no status
-/// but that.
+/// Defaults a CRD on create (`old` is `None`) or update, and sets the server's fields: the generation, and the status
+/// with its stored versions. A new CRD has no other status.
 pub fn prepare(new: &mut Value, old: Option<&Value>) {
     default_definition(new);
     let generation = match old {

@@ -8,10 +8,10 @@ use serde_json::{Map, Value, json};
 use crate::unstructured::text;
 use crate::wire::nesting::STORED_NESTING;
 
-/// What upstream puts where no replicas were given, to see whether a client put some.
+/// Kubernetes' sentinel for absent replicas, which shows whether the client set them.
 const UNSET: i64 = i32::MIN as i64;
 
-/// Where an object keeps what a scale shows: `subresources.scale` of a version.
+/// The field paths of a CRD version's `subresources.scale`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScalePaths {
     spec: Vec<String>,
@@ -23,7 +23,7 @@ pub struct ScalePaths {
 /// Why an object has no scale, or why one cannot be put into it; a bad request, with Kubernetes' messages.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScaleError {
-    /// Something else stands where a value was expected.
+    /// A field has an unexpected type.
     #[error("{path} accessor error: {value} is of the type {found}, expected {wanted}")]
     Type {
         /// The JSON path of the field.
@@ -35,13 +35,13 @@ pub enum ScaleError {
         /// The type that was expected.
         wanted: &'static str,
     },
-    /// The scale says no replicas.
+    /// The `Scale` does not set the replicas.
     #[error("the spec replicas field {0:?} cannot be empty")]
     Empty(String),
 }
 
 impl ScalePaths {
-    /// Those of a version of a definition; none if it has no scale.
+    /// The paths of a CRD version, if it has the subresource.
     #[must_use]
     pub fn of_version(version: &Value) -> Option<Self> {
         let scale = version["subresources"]["scale"].as_object()?;
@@ -59,7 +59,7 @@ impl ScalePaths {
         })
     }
 
-    /// The steps to the replicas wanted.
+    /// The path of the desired replica count.
     #[must_use]
     pub fn spec_replicas(&self) -> &[String] {
         &self.spec
@@ -80,11 +80,11 @@ impl ScalePaths {
         }
     }
 
-    /// The scale (`autoscaling/v1`) of an object, and whether it says how many replicas it wants.
+    /// The object's `Scale` (`autoscaling/v1`), and whether its desired replica count is set.
     ///
     /// # Errors
     ///
-    /// If other values stand at the paths.
+    /// A field on one of the paths has an unexpected type.
     pub fn read(&self, object: &Value) -> Result<(Value, bool), ScaleError> {
         let wanted = number(object, &self.spec)?;
         let there = number(object, &self.status)?;
@@ -118,8 +118,7 @@ impl ScalePaths {
         Ok((scale, wanted.is_some()))
     }
 
-    /// The scale that a patch or update is applied to: as [`Self::read`], but with a number that nobody
-    /// means where the object says none.
+    /// The `Scale` that a patch or update applies to: as [`Self::read`], but with a sentinel for absent replicas.
     ///
     /// # Errors
     ///
@@ -132,11 +131,11 @@ impl ScalePaths {
         Ok(scale)
     }
 
-    /// Puts the replicas of a scale into an object, and its resource version as the one to replace.
+    /// Copies the replica count of a `Scale` into the object, and its resource version as the precondition.
     ///
     /// # Errors
     ///
-    /// If the scale is the one of [`Self::read_for_update`] without replicas, or if the object has no room.
+    /// The `Scale` still has the sentinel of [`Self::read_for_update`], or a parent of the field is not an object.
     pub fn write(&self, object: &mut Value, scale: &Value) -> Result<(), ScaleError> {
         let replicas = scale["spec"]["replicas"].as_i64().unwrap_or(0);
         if replicas == UNSET {
@@ -163,7 +162,7 @@ impl ScalePaths {
     }
 }
 
-/// Go cuts what is wider than 32 bits.
+/// Truncates to 32 bits, as Go does.
 #[allow(clippy::cast_possible_truncation, reason = "cut, as upstream does")]
 fn narrowed(replicas: i64) -> i32 {
     replicas as i32

@@ -13,7 +13,7 @@ const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
 /// Why there is no schema of a version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaError {
-    /// The definition has no version of this name.
+    /// The CRD has no version of this name.
     #[error("no version {0:?} in the CRD")]
     NoVersion(String),
     /// Its schema nests too deeply.
@@ -21,21 +21,21 @@ pub enum SchemaError {
     TooDeep(String),
 }
 
-/// The version of this name of a definition (`apiextensions.k8s.io/v1`).
+/// Finds a version of a CRD by name.
 #[must_use]
 pub fn version<'d>(definition: &'d Value, name: &str) -> Option<&'d Value> {
     let versions = definition["spec"]["versions"].as_array()?;
     versions.iter().find(|it| it["name"] == name)
 }
 
-/// The schema of one version of a definition, and the type of its objects within it. The meta types it
-/// refers to are copied from the built-in kinds. A version without a schema keeps all fields.
+/// Builds the schema of a CRD version, and returns its root type. The meta types are copied from the built-in schema. A
+/// version without a schema preserves all fields.
 ///
-/// Value validations are in [`Rules::schema`] of each place that has some, as the definition gives them.
+/// Value validations are kept verbatim in [`Rules::schema`] of their slots.
 ///
 /// # Errors
 ///
-/// If the definition has no such version, or if its schema nests deeper than [`MOST_NESTING`].
+/// The CRD has no such version, or its schema nests deeper than [`MOST_NESTING`].
 pub fn schema(definition: &Value, version: &str) -> Result<(Schema, TypeId), SchemaError> {
     build(definition, version, true)
 }
@@ -248,7 +248,7 @@ fn field(json: &str, slot: Slot, required: bool) -> Field {
     }
 }
 
-/// What of a schema restricts values, without what lies below it.
+/// A schema's own value validations, without those of its children.
 fn rules(schema: &Value) -> Option<Box<Rules>> {
     const KEYS: [&str; 18] = [
         "allOf",

@@ -12,14 +12,14 @@ pub use self::correlate::Correlation;
 use super::schema::{SchemaError, version};
 use crate::status::field::{Error, Path};
 
-/// A schema made ready to check many objects.
+/// A compiled schema, for validating many objects.
 #[derive(Clone, Debug)]
 pub struct Validator {
     node: compile::Node,
 }
 
 impl Validator {
-    /// Of a schema in the notation of `openAPIV3Schema`; `null` takes everything.
+    /// Compiles an `openAPIV3Schema`; `null` accepts everything.
     ///
     /// # Errors
     ///
@@ -30,7 +30,7 @@ impl Validator {
         Ok(Self { node })
     }
 
-    /// Of the schema of one version of a definition.
+    /// Compiles the schema of a CRD version.
     ///
     /// # Errors
     ///
@@ -42,15 +42,13 @@ impl Validator {
             .map_err(|_| SchemaError::TooDeep(name.into()))
     }
 
-    /// What is wrong with a new object, with Kubernetes' messages; errors of one object stand in the order of
-    /// its fields, where upstream's order is that of Go's maps.
+    /// Validates a new object, with Kubernetes' messages. Errors are in field order, where Kubernetes' order is random.
     #[must_use]
     pub fn validate(&self, object: &Value) -> Vec<Error> {
         run::run(&self.node, object, None)
     }
 
-    /// What is wrong with an object that replaces another one. What is wrong with parts that did not
-    /// change is not reported (`CRDValidationRatcheting`).
+    /// Validates an update. Errors in unchanged values are not reported (`CRDValidationRatcheting`).
     #[must_use]
     pub fn validate_update(&self, object: &Value, old: &Value) -> Vec<Error> {
         run::run(&self.node, object, Some(old))
@@ -81,7 +79,7 @@ impl Validator {
     }
 }
 
-/// What is wrong with an object by the schema of one version; for many objects, keep a [`Validator`].
+/// Validates an object against a CRD version. For many objects, keep a [`Validator`].
 ///
 /// # Errors
 ///

@@ -71,7 +71,7 @@ fn the_next_time_is_found() {
             "2026-07-01T00:00:00Z",
             "2026-07-01T07:00:00Z",
         ),
-        // There is no half past two in this night.
+        // Daylight saving time skips 02:30 on this day.
         (
             "30 2 * * *",
             "Europe/Berlin",

@@ -11,7 +11,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("api.batch.v1.Job", job),
 ];
 
-/// How pods are replaced: one after the other, within these bounds.
+/// Defaults the update strategy to `RollingUpdate` with these bounds.
 fn rolling(fields: &mut Fields, strategy: &str, bounds: &[(&str, Value)]) {
     let Some(strategy) = inner(fields, strategy) else {
         return;
@@ -75,7 +75,7 @@ fn job(fields: &mut Fields) {
     }
 }
 
-/// Of a job only: what lies in a template of jobs gets this when a job is made of it.
+/// For Jobs only: a job template gets these defaults when a Job is created from it.
 fn job_defaults(spec: &mut Fields) {
     if is_unset(spec, "completions") && is_unset(spec, "parallelism") {
         set(spec, "completions", || 1.into());

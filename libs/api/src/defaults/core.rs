@@ -34,7 +34,7 @@ fn image(fields: &mut Fields) {
     set(fields, "pullPolicy", || policy.into());
 }
 
-/// What a secret says as text is kept as bytes with the rest, in whose place it comes.
+/// Merges `stringData` into `data`, overwriting equal keys.
 fn secret(fields: &mut Fields) {
     let Some(Value::Object(texts)) = fields.remove("stringData") else {
         return;
@@ -48,7 +48,7 @@ fn secret(fields: &mut Fields) {
     }
 }
 
-/// A volume that says nothing of itself is an empty folder.
+/// A volume without a source is an `emptyDir`.
 fn volume(fields: &mut Fields) {
     let says = fields
         .iter()
@@ -59,7 +59,7 @@ fn volume(fields: &mut Fields) {
 }
 
 fn pod_spec(fields: &mut Fields) {
-    // The old name and the new one say the same.
+    // `serviceAccount` is a deprecated alias of `serviceAccountName`.
     if is_unset(fields, "serviceAccountName") {
         let old = text(fields, "serviceAccount").to_owned();
         if !old.is_empty() {
@@ -111,7 +111,7 @@ fn requests(container: &mut Value) {
     }
 }
 
-/// On the host's network ports are the host's.
+/// With `hostNetwork`, `hostPort` defaults to `containerPort`.
 fn host_ports(container: &mut Value) {
     let ports = container.get_mut("ports").and_then(Value::as_array_mut);
     for port in ports.into_iter().flatten().filter_map(Value::as_object_mut) {
@@ -122,7 +122,7 @@ fn host_ports(container: &mut Value) {
     }
 }
 
-/// The first of a pod's addresses is its address.
+/// Keeps `podIP` and the first of `podIPs` in sync.
 fn pod_status(fields: &mut Fields) {
     let address = text(fields, "podIP").to_owned();
     let first = fields
@@ -205,7 +205,7 @@ fn replication_controller(fields: &mut Fields) {
     }
 }
 
-/// The most that a container may have is what it gets; that, or the least, is what it asks for.
+/// In a LimitRange, the default limit falls back to `max`, and the default request to that limit or to `min`.
 fn limits(fields: &mut Fields) {
     if text(fields, "type") != "Container" {
         return;

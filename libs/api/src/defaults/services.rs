@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{Fields, Rule, set, text};
 
-/// How long a client keeps its pod, in seconds.
+/// The default timeout of `ClientIP` session affinity.
 const AFFINITY_SECONDS: i64 = 10_800;
 
 pub(super) const RULES: &[(&str, Rule)] = &[

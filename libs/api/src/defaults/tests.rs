@@ -59,7 +59,7 @@ fn a_template_gets_what_a_pod_gets_but_for_what_is_the_pods_own() {
         container["ports"],
         json!([{"containerPort": 80, "protocol": "TCP"}])
     );
-    // Only pods ask for what they are limited to.
+    // Requests default to limits only in pods, not in templates.
     assert_eq!(container["resources"], json!({"limits": {"cpu": "1"}}));
     let probe = json!({"httpGet": {"path": "/", "port": 80, "scheme": "HTTP"}, "failureThreshold": 3, "periodSeconds": 10, "successThreshold": 1, "timeoutSeconds": 1});
     assert_eq!(container["livenessProbe"], probe);

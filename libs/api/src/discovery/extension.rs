@@ -13,23 +13,23 @@ pub struct Extension {
     pub group: String,
     /// The API version that it serves.
     pub version: String,
-    /// `groupPriorityMinimum`: where the group stands among others.
+    /// `groupPriorityMinimum`, which orders the groups.
     pub group_priority: i64,
-    /// `versionPriority`: where the version stands within its group.
+    /// `versionPriority`, which orders the versions of a group.
     pub version_priority: i64,
-    /// What that server lists (`APIResource`); nothing while it is not reached.
+    /// The extension server's `APIResource`s; `None` while it is unreachable.
     pub resources: Option<Vec<Value>>,
 }
 
 /// The field names by which a discovery document describes a group.
 pub(super) struct Shape {
-    /// Where its name stands.
+    /// The location of the group's name.
     pub(super) name: &'static str,
-    /// Whether it names the version that it prefers.
+    /// Whether the group has a `preferredVersion`.
     pub(super) has_preferred: bool,
-    /// One without versions, of this name.
+    /// Builds a group without versions.
     pub(super) group: fn(&str) -> Value,
-    /// One of its versions.
+    /// Builds a version entry.
     pub(super) version: fn(&Extension) -> Value,
 }
 
@@ -56,7 +56,7 @@ pub(super) const AGGREGATED: Shape = Shape {
     },
 };
 
-/// Puts extensions among groups, which stay in their order: by falling priority, then by name.
+/// Inserts extension APIs into the groups, which stay sorted by descending priority, then by name.
 pub(super) fn add(groups: &mut Vec<Value>, extensions: &[&Extension], shape: &Shape) {
     if extensions.is_empty() {
         return;
@@ -93,7 +93,7 @@ pub(super) fn add(groups: &mut Vec<Value>, extensions: &[&Extension], shape: &Sh
     });
 }
 
-/// By falling priority, then the newest first.
+/// Sorts by descending priority, then newest first.
 fn sort_versions(versions: &mut [Value], group: &str, extensions: &[&Extension]) {
     let rank = |version: &Value| {
         let name = version["version"].as_str().unwrap_or_default().to_owned();
@@ -109,8 +109,8 @@ fn sort_versions(versions: &mut [Value], group: &str, extensions: &[&Extension])
     });
 }
 
-/// The resources of an `APIResourceList` as aggregated discovery tells them: parts stand below what they are parts
-/// of. Source: `ConvertGroupVersionIntoToDiscovery` in upstream's `pkg/endpoints`.
+/// Converts an `APIResourceList` for aggregated discovery, which nests subresources in their resources. Source:
+/// `ConvertGroupVersionIntoToDiscovery` in Kubernetes' `pkg/endpoints`.
 fn aggregated(plain: &[Value]) -> Vec<Value> {
     let mut made: Vec<Value> = Vec::new();
     let scope = |it: &Value| match it["namespaced"] == true {

@@ -177,7 +177,7 @@ fn extensions_stand_among_the_groups() {
         resources: listed.as_array().cloned(),
         ..of("metrics.k8s.io", "v1beta1", 100)
     };
-    // One stands between built-in groups, one in a built-in group.
+    // One sorts between built-in groups, and one extends a built-in group.
     let (between, within) = (of("a.example", "v2", 17_250), of("policy", "v2", 100));
     let extensions = [&metrics, &between, &within];
     let list = groups(&all, &extensions);

@@ -1,7 +1,7 @@
 use super::Protection::*;
 use super::*;
 
-/// What `key=value` pairs ask for. `N/` and `T/` stand for the prefixes of ingress-nginx and Traefik.
+/// The protections that `key=value` pairs request. `N/` and `T/` abbreviate the prefixes of ingress-nginx and Traefik.
 fn asked(annotations: &str) -> Vec<Protection> {
     let text = annotations
         .replace("N/", "nginx.ingress.kubernetes.io/")

@@ -54,7 +54,7 @@ pub(super) struct Info {
     pub(super) version: String,
 }
 
-/// A value, written as YAML, of which JSON is a part.
+/// A value as YAML, of which JSON is a subset.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Any {
     #[prost(string, tag = "2")]
@@ -109,7 +109,7 @@ pub(super) struct ParametersItem {
     pub(super) parameter: Option<Parameter>,
 }
 
-/// One of the two.
+/// A protobuf `oneof`: exactly one field is set.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Parameter {
     #[prost(message, optional, tag = "1")]
@@ -132,7 +132,7 @@ pub(super) struct BodyParameter {
     pub(super) schema: Option<Schema>,
 }
 
-/// One of the two.
+/// A protobuf `oneof`: exactly one field is set.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct NonBodyParameter {
     #[prost(message, optional, tag = "3")]
@@ -247,7 +247,7 @@ pub(super) struct Schema {
     pub(super) extensions: Vec<NamedAny>,
 }
 
-/// One of the two.
+/// A protobuf `oneof`: exactly one field is set.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Additional {
     #[prost(message, optional, tag = "1")]

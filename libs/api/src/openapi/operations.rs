@@ -177,7 +177,7 @@ fn methods(verbs: Verbs) -> impl Iterator<Item = (Verb, &'static str)> {
     })
 }
 
-/// Puts the item of a path, with the parameters of all its operations.
+/// Adds a path item, with the parameters common to its operations.
 fn put(
     paths: &mut Map<String, Value>,
     path: &str,
@@ -204,7 +204,7 @@ fn parts_meta(parts: &mut Parts<'_>, name: &str) -> String {
     name
 }
 
-/// What operations of a resource are called and refer to.
+/// The names and schema references in a resource's operations.
 #[derive(Clone)]
 struct Names {
     kind: Gvk,

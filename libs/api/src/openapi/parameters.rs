@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::schema::{Shape, Type};
 
-/// Name, type, and what it is for, in our own words.
+/// A parameter's name, type and description.
 type Row = (&'static str, &'static str, &'static str);
 
 const PRETTY: Row = ("pretty", "string", "If 'true', the response is indented.");
@@ -110,7 +110,7 @@ const DELETE: [Row; 4] = [
     ),
 ];
 
-/// What a request does, as far as its parameters go.
+/// The kind of request, which determines its parameters.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Of {
     Read,
@@ -121,7 +121,7 @@ pub(super) enum Of {
     DeleteCollection,
 }
 
-/// The parameters of such requests in the query.
+/// The query parameters of a kind of request.
 pub(super) fn of(what: Of) -> Vec<Value> {
     let rows: Vec<Row> = match what {
         Of::Read => Vec::new(),
@@ -149,7 +149,7 @@ pub(super) fn of_path(path: &str, kind: &str, plain: bool) -> Vec<Value> {
     made
 }
 
-/// The fields of a type of options, which stand in the query.
+/// The fields of an options type, as query parameters.
 pub(super) fn of_options(options: &Type) -> Vec<Value> {
     let own = options
         .by_name()

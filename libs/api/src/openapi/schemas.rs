@@ -39,12 +39,12 @@ pub(super) fn reached(
     made
 }
 
-/// Where in a document a schema stands.
+/// A `$ref` to a named schema.
 pub(super) fn reference(name: &str) -> Value {
     json!({"$ref": format!("#/components/schemas/{name}")})
 }
 
-/// The types that are made of one value in JSON.
+/// The schemas of types with a custom JSON encoding.
 fn special(name: &str) -> Option<Value> {
     Some(match name.rsplit('.').next()? {
         "Time" | "MicroTime" => json!({"type": "string", "format": "date-time"}),
@@ -138,7 +138,7 @@ fn property(field: &Field, description: Option<&str>, refers: &mut Refers<'_>) -
         return schema;
     }
     match schema {
-        // Nothing may stand beside a reference.
+        // A `$ref` cannot have sibling keys.
         Value::Object(schema) if schema.contains_key("$ref") => {
             more.insert("allOf".into(), json!([schema]));
         }

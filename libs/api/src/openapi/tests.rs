@@ -101,7 +101,7 @@ fn schemas_have_what_clients_merge_by() {
         schemas["io.k8s.apimachinery.pkg.api.resource.Quantity"],
         json!({"oneOf": [{"type": "string"}, {"type": "number"}]})
     );
-    // The items of a list are no list that anybody merges.
+    // The items of a list kind have no merge strategy.
     let items = &schemas["io.k8s.api.core.v1.PodList"]["properties"]["items"];
     assert_eq!(items.get("x-kubernetes-list-type"), None);
 }
@@ -149,7 +149,7 @@ fn paths_tell_what_can_be_asked_of_whom() {
         names.contains(&"command") && names.contains(&"name"),
         "{names:?}"
     );
-    // A pod that is deleted is shown, a config map is not.
+    // DELETE returns the object for a pod, but a Status for a ConfigMap.
     let deleted = |plural: &str| {
         let path = format!("/api/v1/namespaces/{{namespace}}/{plural}/{{name}}");
         let answer = &core["paths"][path]["delete"]["responses"]["200"];
@@ -165,7 +165,7 @@ fn paths_tell_what_can_be_asked_of_whom() {
     );
 }
 
-/// Each `$ref` of a document leads somewhere.
+/// Checks that each `$ref` resolves.
 fn check_references(document: &Value) {
     let mut waiting = vec![document];
     while let Some(value) = waiting.pop() {

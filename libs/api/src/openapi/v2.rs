@@ -50,7 +50,7 @@ pub fn document(source: Source<'_>) -> Value {
     })
 }
 
-/// Adds the kinds that a type stands for in another group version.
+/// Adds the kinds that a type has in another group version.
 fn kinds_of(known: &mut Value, other: &Value) {
     let kinds = "x-kubernetes-group-version-kind";
     let more = other.get(kinds).and_then(Value::as_array);
@@ -79,7 +79,7 @@ fn path_item(item: Value) -> Value {
     Value::Object(made.collect())
 }
 
-/// The schema of a parameter stands in the parameter itself.
+/// In OpenAPI v2, a parameter's schema is inlined.
 fn parameter(of: Value) -> Value {
     let Value::Object(mut of) = of else {
         return of;
@@ -145,8 +145,8 @@ fn content_of(content: Value) -> (Vec<String>, Option<Value>) {
     (forms, found.map(|it| schema(it, DEPTH)))
 }
 
-/// Version 2 knows no alternatives and no `nullable`; clients of it take such a field for anything, and so
-/// do they with fields beside which unknown ones may stand.
+/// OpenAPI v2 has no alternatives and no `nullable`. Such fields, and those that preserve unknown fields, become
+/// untyped.
 fn schema(of: Value, depth: usize) -> Value {
     let Value::Object(mut of) = of else {
         return of;
@@ -163,7 +163,7 @@ fn schema(of: Value, depth: usize) -> Value {
         return of.into();
     }
     of.remove("default");
-    // A reference with words beside it.
+    // A reference with sibling keys.
     if let Some(Value::Array(mut all)) = of.remove("allOf")
         && all.len() == 1
         && let Some(Value::Object(only)) = all.pop()

@@ -18,7 +18,7 @@ use super::{MAX_DEPTH, PatchError, is_deep};
 use crate::go;
 use crate::wire::nesting::STORED_NESTING;
 
-/// The most operations of one patch.
+/// The maximum number of operations in a patch.
 pub const MAX_OPERATIONS: usize = 10_000;
 
 /// The most bytes of JSON that the `copy` operations of one patch may add together.
@@ -27,10 +27,9 @@ pub const MAX_COPIED: usize = 3 * 1024 * 1024;
 /// The document after all operations of the patch.
 ///
 /// # Errors
-/// - [`PatchError::Malformed`] for bytes that are no list of operations;
-/// - [`PatchError::TooLarge`] for more than [`MAX_OPERATIONS`];
-/// - [`PatchError::Unfit`] for an operation that fails: a path that is not there, a `test` that does not
-///   hold, an unknown operation, more than [`MAX_COPIED`].
+/// [`PatchError::Malformed`] if the patch is not a list of operations, and [`PatchError::TooLarge`] beyond
+/// [`MAX_OPERATIONS`]. [`PatchError::Unfit`] for a missing path, a failed `test`, an unknown operation, or copies
+/// beyond [`MAX_COPIED`].
 pub fn apply(doc: &Value, patch: &[u8]) -> Result<Value, PatchError> {
     let operations = operation::parse(patch)?;
     if operations.len() > MAX_OPERATIONS {
@@ -110,7 +109,7 @@ impl State {
         let value = operation.value();
         if path.is_empty() {
             if !value.is_object() && !value.is_array() {
-                // The last words are Go's, for an error that is not there.
+                // The message ends as Go formats a nil error.
                 return Err("replace operation value must be object or array: %!w(<nil>)".into());
             }
             self.doc = value;
@@ -191,7 +190,7 @@ impl State {
             .path()
             .map_err(|_| format!("copy operation failed to decode path: {MISSING}"))?;
         let size = value.as_ref().map_or(0, |value| match value {
-            // Upstream does not count what is absent or null.
+            // Kubernetes does not count what is absent or null.
             Value::Null => 0,
             value => go::json(value).len(),
         });
@@ -214,7 +213,7 @@ impl State {
     }
 }
 
-/// The path, unless the value would lie too deep there.
+/// Returns the path, unless the value would exceed the depth limit there.
 fn shallow<'a>(path: &'a str, value: &Value) -> Result<Path<'a>, String> {
     let above = path.matches('/').count();
     if above > MAX_DEPTH || is_deep(value, MAX_DEPTH - above) {

@@ -10,9 +10,8 @@ use crate::wire::nesting::STORED_NESTING;
 
 /// The document with the patch merged into it.
 ///
-/// As in RFC 7396, but for what upstream's library (evanphx/json-patch) does its own way: a list that
-/// is added, or stands where no object stood, loses the `null` fields of objects within it; a patch that
-/// is a list replaces the document.
+/// Follows RFC 7396, except where Kubernetes' library (evanphx/json-patch) differs: a list that is added, or replaces a
+/// non-object, loses the `null` fields of its objects; and a patch that is a list replaces the document.
 ///
 /// # Errors
 /// [`PatchError::Malformed`] for a patch that is neither an object nor a list, or is too deep.
@@ -56,7 +55,7 @@ fn merge(doc: &mut Map<String, Value>, patch: Map<String, Value>) {
     }
 }
 
-/// Takes away the `null` fields of all objects within.
+/// Removes `null` fields recursively.
 fn prune(value: &mut Value) {
     match value {
         Value::Object(map) => {

@@ -8,8 +8,8 @@
 //! $deleteFromPrimitiveList/<list>: […]  values that leave the list
 //! ```
 //!
-//! What a field's patch strategy is stands in [`crate::schema::Patch`]. Upstream's function of the same purpose
-//! visits fields in random order; where that matters here the order is that of their names.
+//! [`crate::schema::Patch`] has each field's patch strategy. Kubernetes visits fields in random order; here they are
+//! visited by name.
 
 mod directive;
 mod identity;
@@ -31,9 +31,8 @@ use crate::wire::nesting::STORED_NESTING;
 /// The object of this type with the patch merged into it.
 ///
 /// # Errors
-/// Upstream's, with their texts and the status its API server returns: a directive that is malformed, an
-/// item of a merged list without its key, a field of the patch that has to be merged but is not in the schema,
-/// trees nested too deep.
+/// With Kubernetes' messages and status codes: a malformed directive, a list item without its merge key, a field to
+/// merge that is not in the schema, or excessive nesting.
 pub fn apply(
     schema: &Schema,
     id: TypeId,
@@ -155,7 +154,7 @@ fn merge_field(
     Ok(())
 }
 
-/// A value of the patch as it stands where nothing stood: without `null` fields and what is to be deleted.
+/// Prepares a patch value that has no counterpart in the original: drops `null` fields and deletions.
 fn fresh(mut value: Value) -> Option<Value> {
     drop_nulls(&mut value);
     clean(value)

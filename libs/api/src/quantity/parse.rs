@@ -6,7 +6,7 @@ use super::amount::Amount;
 use super::decimal::{Decimal, power};
 use super::{Format, Number, Quantity, QuantityError};
 
-/// So many digits of an `i64` are never too many.
+/// Any number with this many digits fits an `i64`.
 const SAFE_DIGITS: usize = 18;
 /// More digits than this are rejected.
 const MOST_DIGITS: usize = 10_000;
@@ -80,7 +80,7 @@ fn small(
         })?;
     let value = shifted.checked_mul(factor)?;
     let value = if parts.negative { -value } else { value };
-    // The text is what would be printed, or near enough for upstream, which prints it as it came.
+    // Kubernetes prints the input unchanged if it is canonical or nearly so.
     let kept = match format {
         Format::BinarySi => shifted & 7 != 0,
         Format::DecimalSi | Format::DecimalExponent => {

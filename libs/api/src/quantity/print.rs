@@ -24,7 +24,7 @@ pub(super) fn print(of: &Quantity, out: &mut fmt::Formatter<'_>) -> fmt::Result 
     match of.format {
         Format::DecimalExponent if exponent == 0 => Ok(()),
         Format::DecimalExponent => write!(out, "e{exponent}"),
-        // A number beyond the suffixes is printed without one, as upstream does.
+        // A number beyond the suffixes is printed without one, as Kubernetes does.
         Format::BinarySi | Format::DecimalSi => out.write_str(match exponent {
             -9 => "n",
             -6 => "u",

@@ -18,7 +18,7 @@ fn quantities_are_read_and_printed_as_upstream_does() {
         ("12E-3", "12E-3", 1, 12),
         ("-", "0", 0, 0),
         ("m", "0", 0, 0),
-        // Upstream prints these as they came.
+        // Kubernetes prints these unchanged.
         ("+1", "+1", 1, 1000),
         ("001", "001", 1, 1000),
         ("1.500", "1.500", 2, 1500),
@@ -43,7 +43,7 @@ fn quantities_are_read_and_printed_as_upstream_does() {
         ("-.5", "-500m", -1, -500),
         ("1E", "1E", 1_000_000_000_000_000_000, i64::MAX),
         ("0Ki", "0", 0, 0),
-        // There is no suffix for it, and upstream prints none.
+        // There is no suffix for it, and Kubernetes prints none.
         ("1000000000000000000000", "1", i64::MAX, i64::MAX),
         ("1.1Ki", "1126400m", 1127, 1_126_400),
         ("0.001Ki", "1024m", 2, 1024),
@@ -117,7 +117,7 @@ proptest! {
         if let Ok(quantity) = Quantity::parse(&text) {
             let printed = quantity.to_string();
             let again = Quantity::parse(&printed).unwrap();
-            // Beyond the greatest suffix, upstream prints what it does not read again.
+            // Beyond the largest suffix, Kubernetes' output does not round-trip.
             if quantity.value().unsigned_abs() < 1_000_000_000_000_000_000 {
                 prop_assert_eq!(&again, &quantity, "{} {}", text, printed);
             }

@@ -8,9 +8,8 @@ use sha2::{Digest as _, Sha256};
 use super::{Resource, Subresource, Verb, Verbs};
 use crate::schema::{Gvk, builtin};
 
-/// One resource for each version that a definition (`apiextensions.k8s.io/v1`) serves; none before it is
-/// established. Names are those that the server accepted (`status.acceptedNames`). While it is being
-/// deleted, objects can be read and deleted only.
+/// One resource per served version of an established CRD, named by `status.acceptedNames`. While the CRD is
+/// terminating, its objects can only be read and deleted.
 #[must_use]
 pub fn custom(definition: &Value) -> Vec<Resource> {
     let (spec, status) = (&definition["spec"], &definition["status"]);
@@ -30,7 +29,7 @@ pub fn custom(definition: &Value) -> Vec<Resource> {
     };
     let versions = spec["versions"].as_array().map_or(&[][..], Vec::as_slice);
     let stored = versions.iter().find(|it| it["storage"] == true);
-    // Upstream writes the hash only if the stored version is served, too.
+    // Kubernetes writes the hash only if the stored version is served, too.
     let stored = stored.filter(|it| it["served"] == true);
     let hash =
         stored.map(|it| storage_hash(group, text(&it["name"]), text(&spec["names"]["kind"])));
@@ -84,7 +83,7 @@ fn subresources(declared: &Value, group: &str, version: &str, kind: &str) -> Vec
     made
 }
 
-/// What discovery shows of a stored version: clients see when it changes.
+/// The `storageVersionHash` of discovery.
 fn storage_hash(group: &str, version: &str, kind: &str) -> Box<str> {
     let digest = Sha256::digest(format!("{group}/{version}/{kind}"));
     STANDARD.encode(&digest[..8]).into()

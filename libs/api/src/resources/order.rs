@@ -7,7 +7,7 @@ const CUSTOM: u16 = 1000;
 
 /// The priority of an API group; the higher ones are shown first.
 ///
-/// Source: the priorities of API services in upstream's `cmd/kube-apiserver` and
+/// Source: the priorities of API services in Kubernetes' `cmd/kube-apiserver` and
 /// `pkg/controlplane/apiserver`.
 pub(crate) fn priority(group: &str) -> u16 {
     match group {
@@ -36,10 +36,10 @@ pub(crate) fn priority(group: &str) -> u16 {
     }
 }
 
-/// The priorities of a group version among groups, and among the versions of its group, as the APIService tells them
-/// that a server makes for what it serves itself; nothing of the group of APIServices, which has none.
+/// The group and version priorities of the local APIService for a group version. `None` for `apiregistration.k8s.io`,
+/// which has no APIService.
 ///
-/// Source: `DefaultGenericAPIServicePriorities` in upstream's `pkg/controlplane/apiserver`, `apiVersionPriorities` in
+/// Source: `DefaultGenericAPIServicePriorities` in Kubernetes' `pkg/controlplane/apiserver`, `apiVersionPriorities` in
 /// `cmd/kube-apiserver`, and `crdregistration` for custom resources.
 #[must_use]
 pub fn priorities(group: &str, version: &str) -> Option<(u16, u16)> {
@@ -55,8 +55,8 @@ pub fn priorities(group: &str, version: &str) -> Option<(u16, u16)> {
     Some((of_group, of_version))
 }
 
-/// The order of versions: `v1alpha1` < `v1beta1` < `v1beta2` < `v1` < `v2`; what is no such version comes
-/// before them, from `z` to `a` (apimachinery's `CompareKubeAwareVersionStrings`).
+/// Orders versions: `v1alpha1` < `v1beta1` < `v1beta2` < `v1` < `v2`. Other names sort before these, from `z` to `a`
+/// (apimachinery's `CompareKubeAwareVersionStrings`).
 #[must_use]
 pub fn compare_versions(a: &str, b: &str) -> Ordering {
     match (parse(a), parse(b)) {

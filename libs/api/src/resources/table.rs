@@ -9,7 +9,7 @@
 use super::{Resource, Subresource, Verb, Verbs};
 use crate::schema::{Gvk, builtin};
 
-/// The resources of a table; else what is wrong with which line.
+/// Parses the table. An error names its line.
 pub(super) fn read(table: &str) -> Result<Vec<Resource>, String> {
     let mut made: Vec<Resource> = Vec::new();
     let (mut group, mut version) = ("", "");

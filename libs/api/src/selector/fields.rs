@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Selectable, SelectorError};
 
-/// What some fields of an object must be: all that is required.
+/// A field selector: a conjunction of requirements.
 #[derive(Clone, Debug, Default)]
 pub struct FieldSelector {
     terms: Vec<Term>,
@@ -15,14 +15,14 @@ pub struct FieldSelector {
 #[derive(Clone, Debug)]
 struct Term {
     label: Box<str>,
-    /// The number of the field in [`Selectable`].
+    /// The index of the field in [`Selectable`].
     field: usize,
     equal: bool,
     value: Box<str>,
 }
 
 impl FieldSelector {
-    /// From a query: `a=b,c!=d,e==f`; `\`, `,` and `=` of values stand behind a `\`.
+    /// Parses `a=b,c!=d,e==f`. In values, `\`, `,` and `=` are escaped with `\`.
     ///
     /// # Errors
     ///
@@ -47,7 +47,7 @@ impl FieldSelector {
         self.terms.is_empty()
     }
 
-    /// The only value that a field may have, if the selector asks for one.
+    /// The value that the selector requires a field to equal, if any.
     #[must_use]
     pub fn exact(&self, label: &str) -> Option<&str> {
         let mut equal = self.terms.iter().filter(|term| term.equal);
@@ -73,7 +73,7 @@ impl FieldSelector {
     }
 }
 
-/// What a selector requires, whatever kind it is for: a field, whether it must be equal, and to what.
+/// Parses a selector for any kind into triples of field, whether it must be equal, and value.
 ///
 /// # Errors
 ///
@@ -89,7 +89,7 @@ pub fn requirements(text: &str) -> Result<Vec<(String, bool, String)>, SelectorE
             )));
         };
         let value = unescape(value)?;
-        // As upstream has it, a term of nothing requires nothing.
+        // As in Kubernetes, an empty term is ignored.
         if !label.is_empty() || !value.is_empty() {
             read.push((label.to_owned(), equal, value));
         }
@@ -114,7 +114,7 @@ impl fmt::Display for FieldSelector {
     }
 }
 
-/// At commas that do not stand behind a backslash.
+/// Splits at unescaped commas.
 fn split(text: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let (mut start, mut escaped) = (0, false);
@@ -164,7 +164,7 @@ fn unescape(value: &str) -> Result<String, SelectorError> {
                 Some(c) => return bad(format!("invalid escape sequence: \\{c}")),
                 None => return bad("invalid escape sequence: \\".to_owned()),
             },
-            // Upstream prints the number of the character.
+            // Kubernetes prints the number of the character.
             ',' | '=' => {
                 return bad(format!("unescaped character in value: {}", u32::from(c)));
             }

@@ -12,38 +12,38 @@ use crate::status::text::quote;
 /// How the value of a label is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Operator {
-    /// The label is there with one of the values.
+    /// The label has one of the values.
     In,
-    /// The label is not there, or has another value.
+    /// The label is absent, or has none of the values.
     NotIn,
-    /// The label is there with this value.
+    /// The label has this value.
     Equals,
     /// The same, written `==`.
     DoubleEquals,
-    /// The label is not there, or has another value, written `!=`.
+    /// `!=`: the label is absent, or has another value.
     NotEquals,
-    /// The label is there.
+    /// The label exists.
     Exists,
-    /// The label is not there.
+    /// The label is absent.
     DoesNotExist,
-    /// The label is there with a larger integer.
+    /// The label is a larger integer.
     GreaterThan,
-    /// The label is there with a smaller integer.
+    /// The label is a smaller integer.
     LessThan,
 }
 
-/// What one label must be.
+/// A requirement on one label.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requirement {
     /// The key of the label.
     pub key: Box<str>,
     /// How it is compared.
     pub operator: Operator,
-    /// With what; sorted where it was read from a query.
+    /// The operands; sorted if parsed from a query.
     pub values: Vec<Box<str>>,
 }
 
-/// What the labels of an object must be: all that is required.
+/// A label selector: a conjunction of requirements.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LabelSelector {
     requirements: Vec<Requirement>,
@@ -79,7 +79,7 @@ impl LabelSelector {
     ///
     /// # Errors
     ///
-    /// If an operator is unknown, or a key or value is none that labels can have.
+    /// An operator is unknown, or a label key or value is invalid.
     pub fn from_object(object: &Value) -> Result<Self, SelectorError> {
         if object.is_null() {
             return Ok(Self::nothing());
@@ -109,8 +109,8 @@ impl LabelSelector {
         Ok(Self::of(requirements))
     }
 
-    /// From labels that all have to be there, as services and replication controllers have them: no map or
-    /// an empty one selects everything here; what it means is for those to say.
+    /// From a label map, as in Services and ReplicationControllers. An absent or empty map selects everything; callers
+    /// that differ must check for it.
     #[must_use]
     pub fn from_map(labels: &Value) -> Self {
         let labels = labels.as_object().into_iter().flatten();
@@ -149,7 +149,7 @@ impl LabelSelector {
         self.requirements.is_empty() && !self.nothing
     }
 
-    /// What is required, by key; none if it selects nothing.
+    /// The requirements, sorted by key; empty if it selects nothing.
     #[must_use]
     pub fn requirements(&self) -> &[Requirement] {
         &self.requirements
@@ -276,7 +276,7 @@ impl fmt::Display for Requirement {
     }
 }
 
-/// What is wrong with the key of a label.
+/// Validates a label key.
 pub(super) fn key_error(key: &str, path: &Path<'_>) -> Option<Error> {
     let wrong = syntax::label_key(key);
     (!wrong.is_empty()).then(|| Error::invalid(path, key, wrong.join("; ")))

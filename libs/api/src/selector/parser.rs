@@ -22,7 +22,7 @@ const WHITESPACE: [char; 4] = [' ', '\t', '\r', '\n'];
 /// The token after the last one.
 const END: &str = "";
 
-/// What has been read so far.
+/// The state of the parser.
 #[derive(Clone, Copy)]
 enum State {
     Nothing,

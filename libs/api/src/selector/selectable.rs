@@ -18,9 +18,9 @@ pub struct Selectable {
 #[derive(Clone, Debug)]
 struct Field {
     label: Box<str>,
-    /// Where its value lies; of several the first that is not empty counts.
+    /// The paths of the value; the first non-empty one wins.
     paths: Vec<Box<[Box<str>]>>,
-    /// What it reads as where the object does not have it.
+    /// The value of an absent field.
     zero: &'static str,
 }
 
@@ -35,7 +35,7 @@ enum ErrorStyle {
 const NAME: Row = ("metadata.name", "metadata.name", "");
 const NAMESPACE: Row = ("metadata.namespace", "metadata.namespace", "");
 
-/// Label, paths parted by `|`, zero value.
+/// Label, paths separated by `|`, zero value.
 type Row = (&'static str, &'static str, &'static str);
 
 const POD: [Row; 11] = [
@@ -46,15 +46,15 @@ const POD: [Row; 11] = [
     ("spec.hostNetwork", "spec.hostNetwork", "false"),
     ("status.phase", "status.phase", ""),
     ("status.podIP", "status.podIP|status.podIPs.0.ip", ""),
-    // Upstream takes the label, but gives it no value.
+    // Kubernetes takes the label, but gives it no value.
     ("status.podIPs", "", ""),
     ("status.nominatedNodeName", "status.nominatedNodeName", ""),
-    // What the first clients of v1 sent.
+    // A legacy alias from early v1 clients.
     ("spec.host", "spec.nodeName", ""),
     NAMESPACE,
 ];
 
-/// Both versions of an event show the same object under other names, and either may be at hand.
+/// The two Event APIs name their fields differently, and the object may be in either.
 const EVENT: [Row; 12] = [
     (
         "involvedObject.kind",
@@ -95,7 +95,7 @@ const EVENT: [Row; 12] = [
     ),
     ("type", "type", ""),
     NAMESPACE,
-    // Last, since the other version does not have it, and the values of both stand in one order.
+    // Last, because only this API has it and both share one order of values.
     (
         "source",
         "source.component|deprecatedSource.component|reportingComponent|reportingController",
@@ -104,7 +104,7 @@ const EVENT: [Row; 12] = [
 ];
 
 impl Selectable {
-    /// Those of a built-in kind.
+    /// The selectable fields of a built-in kind.
     #[must_use]
     pub fn builtin(group: &str, kind: &str) -> Self {
         match (group, kind) {
@@ -161,7 +161,7 @@ impl Selectable {
         }
     }
 
-    /// Those of a custom resource: the `jsonPath`s of its version's `selectableFields` (`.spec.color`).
+    /// The selectable fields of a custom resource, from the `jsonPath`s of `selectableFields` (`.spec.color`).
     #[must_use]
     pub fn custom<'a>(namespaced: bool, paths: impl IntoIterator<Item = &'a str>) -> Self {
         let mut made = if namespaced {
@@ -204,7 +204,7 @@ impl Selectable {
         self.fields.iter().map(|field| &*field.label)
     }
 
-    /// The number of a label in [`Self::labels`].
+    /// The index of a label in [`Self::labels`].
     ///
     /// # Errors
     ///
@@ -230,7 +230,7 @@ impl Selectable {
         })
     }
 
-    /// What the fields of an object read as. A field it does not have reads as its zero value.
+    /// The object's field values. An absent field has its zero value.
     #[must_use]
     pub fn values(&self, object: &Value) -> Vec<String> {
         let values = self.fields.iter().map(|field| field.read(object));

@@ -8,8 +8,7 @@ const SUBDOMAIN_TEXT: &str = "a lowercase RFC 1123 subdomain must consist of low
                               character (e.g. 'example.com', regex used for validation is \
                               '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
 
-/// What is wrong with the key of a label (or any qualified name), with Kubernetes' messages; nothing if it is
-/// well formed.
+/// Validates a label key or other qualified name, and returns Kubernetes' messages.
 #[must_use]
 pub fn label_key(key: &str) -> Vec<String> {
     let mut wrong = Vec::new();
@@ -44,7 +43,7 @@ pub fn label_key(key: &str) -> Vec<String> {
     wrong
 }
 
-/// What is wrong with the value of a label, with Kubernetes' messages; nothing if it is well formed.
+/// Validates a label value, and returns Kubernetes' messages.
 #[must_use]
 pub fn label_value(value: &str) -> Vec<String> {
     let mut wrong = Vec::new();

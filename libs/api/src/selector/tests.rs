@@ -40,7 +40,7 @@ fn labels_are_matched() {
     for (text, expected) in told {
         let selector = LabelSelector::parse(text).unwrap();
         assert_eq!(selector.matches_labels(&labels), expected, "{text}");
-        // What is printed is read as the same.
+        // The printed form round-trips.
         let again = LabelSelector::parse(&selector.to_string()).unwrap();
         assert_eq!(again.matches_labels(&labels), expected, "{selector}");
     }

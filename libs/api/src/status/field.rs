@@ -6,10 +6,9 @@ use serde_json::Value;
 
 use super::text;
 
-/// Where in an object a field lies: `spec.containers[0].name`, `metadata.labels[a]`.
+/// A field path: `spec.containers[0].name`, `metadata.labels[a]`.
 ///
-/// A path refers to the one it goes on from, so that making one costs nothing; it becomes text with
-/// [`ToString`]. The empty path alone reads `<nil>`, as upstream's.
+/// A path borrows its parent, so building one does not allocate. The empty path prints as `<nil>`, as in Kubernetes.
 #[derive(Clone, Copy, Debug)]
 pub struct Path<'a> {
     parent: Option<&'a Path<'a>>,
@@ -77,7 +76,7 @@ impl<'a> Path<'a> {
         for step in steps.into_iter().rev() {
             match step {
                 Step::Nothing => continue,
-                // As upstream prints a path whose one step has no name.
+                // As Kubernetes prints a path whose one step has no name.
                 Step::Name("") => f.write_str("[]")?,
                 Step::Name(name) if any => write!(f, ".{name}")?,
                 Step::Name(name) => f.write_str(name)?,
@@ -100,20 +99,20 @@ impl fmt::Display for Path<'_> {
     }
 }
 
-/// What kind of wrong it is.
+/// The type of a field error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kind {
-    /// What it refers to is not there.
+    /// The referenced value does not exist.
     NotFound,
-    /// It has to be there.
+    /// A required value is missing.
     Required,
-    /// It has to be the only one.
+    /// The value must be unique.
     Duplicate,
     /// The value is malformed.
     Invalid,
-    /// It is none of the known values.
+    /// The value is not among the supported ones.
     NotSupported,
-    /// It may not be there, or not now.
+    /// The field is not allowed, at least in this state.
     Forbidden,
     /// It is too long.
     TooLong,
@@ -173,18 +172,18 @@ impl Kind {
     }
 }
 
-/// A field that is wrong.
+/// A validation error of one field.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Error {
-    /// What kind of wrong it is.
+    /// The type of a field error.
     pub kind: Kind,
     /// The path of the field.
     pub path: String,
-    /// What stands there; `None` leaves it out of the text. Not shown for some kinds.
+    /// The rejected value; `None` omits it from the message. Some error types never show it.
     pub bad_value: Option<Value>,
-    /// The value as text where it does not print as itself: upstream shows some of its own structs.
+    /// Overrides how the value is printed, where Kubernetes prints one of its internal structs.
     pub shown: Option<String>,
-    /// More words; may be empty.
+    /// An explanation; may be empty.
     pub detail: String,
 }
 
@@ -206,7 +205,7 @@ impl Error {
         }
     }
 
-    /// A field that has to be there is not, or is empty.
+    /// A required field is missing or empty.
     #[must_use]
     pub fn required(path: &Path<'_>, detail: impl Into<String>) -> Self {
         Self::new(Kind::Required, path, None, detail)
@@ -237,7 +236,7 @@ impl Error {
         Self::new(Kind::TypeInvalid, path, Some(value.into()), detail)
     }
 
-    /// A value that is none of these, reported in this order (upstream sorts most of its sets).
+    /// A value that is none of these, reported in this order (Kubernetes sorts most of its sets).
     #[must_use]
     pub fn not_supported<'a>(
         path: &Path<'_>,
@@ -253,13 +252,13 @@ impl Error {
         Self::new(Kind::NotSupported, path, Some(value.into()), detail)
     }
 
-    /// A field that may not be there.
+    /// A field that is not allowed.
     #[must_use]
     pub fn forbidden(path: &Path<'_>, detail: impl Into<String>) -> Self {
         Self::new(Kind::Forbidden, path, None, detail)
     }
 
-    /// A value that stands twice.
+    /// A duplicate value.
     #[must_use]
     pub fn duplicate(path: &Path<'_>, value: impl Into<Value>) -> Self {
         Self::new(Kind::Duplicate, path, Some(value.into()), "")
@@ -352,7 +351,7 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// Several errors as one text: the same text once, several in brackets; `None` of none.
+/// Joins the distinct messages, in brackets if there are several; `None` if there are none.
 #[must_use]
 pub fn aggregate(errors: &[Error]) -> Option<String> {
     super::aggregate(errors.iter().map(ToString::to_string))

@@ -15,8 +15,7 @@ impl Status {
         Self::generic(404, "", "", "", "", "", 0)
     }
 
-    /// A generic error for an HTTP status code. `verb` is the HTTP method; `said` is what a
-    /// server said in its body.
+    /// A generic error for an HTTP status code, from the HTTP method and the server's response body.
     #[must_use]
     pub fn generic(
         code: u16,

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{Cause, Details, Status};
 
 impl Status {
-    /// The JSON of it, of `v1`.
+    /// Encodes a `v1` Status.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut metadata = Map::new();

@@ -12,7 +12,7 @@ pub fn quote(text: &str) -> String {
     gocompat::quote::quote(text)
 }
 
-/// Texts in quotes, parted by a comma and a space.
+/// Quotes the strings and joins them with `, `.
 #[must_use]
 pub fn quoted_list<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     let quoted: Vec<String> = texts.into_iter().map(quote).collect();
@@ -30,7 +30,7 @@ pub fn number(of: &Number) -> String {
     }
 }
 
-/// A float with an exponent from `most` on and below `least`; `padded` exponents have two digits.
+/// Formats a float, with an exponent if it is outside the given bounds. `padded` exponents have two digits.
 fn float64(value: f64, least: f64, most: f64, padded: bool) -> String {
     let size = value.abs();
     if size == 0.0 || (size >= least && size < most) {
@@ -94,7 +94,7 @@ fn write_json(out: &mut String, value: &Value) {
     }
 }
 
-/// Text in JSON with what matters to HTML escaped.
+/// Writes a JSON string with HTML characters escaped.
 pub(crate) fn json_text(out: &mut String, text: &str) {
     out.push('"');
     for c in text.chars() {

@@ -9,7 +9,7 @@ use crate::quantity::Quantity;
 use crate::status::field::{Error, Path};
 
 const HUGE: &str = "hugepages-";
-/// Names without a domain that quotas count as whole objects.
+/// The unprefixed quota resources that are object counts.
 const COUNTED: [&str; 9] = [
     "pods",
     "resourcequotas",
@@ -21,7 +21,7 @@ const COUNTED: [&str; 9] = [
     "services.nodeports",
     "services.loadbalancers",
 ];
-/// All that have no domain, beside those of [`COUNTED`].
+/// The other unprefixed resources, besides [`COUNTED`].
 const STANDARD: [&str; 11] = [
     "cpu",
     "memory",
@@ -36,12 +36,12 @@ const STANDARD: [&str; 11] = [
     "requests.storage",
 ];
 
-/// The amount that a text says.
+/// Parses a quantity.
 pub(super) fn amount(value: &Value) -> Quantity {
     Quantity::parse(text(value)).unwrap_or_default()
 }
 
-/// Pages of memory of a size of their own.
+/// Whether this is a `hugepages-<size>` resource.
 pub(super) fn is_huge(name: &str) -> bool {
     name.starts_with(HUGE)
 }
@@ -63,13 +63,13 @@ fn is_extended(resource: &str) -> bool {
         && name::qualified(&in_quota).is_empty()
 }
 
-/// Whether quotas know a name without a domain.
+/// Whether this is a standard quota resource.
 pub(super) fn is_quota(name: &str) -> bool {
     let is_known = COUNTED.contains(&name) || STANDARD.contains(&name) && name != "storage";
     is_known || is_huge(name) || name.starts_with("requests.hugepages-")
 }
 
-/// The name of a resource: one that is known, or one with a domain.
+/// Validates a resource name: a standard one, or one with a domain prefix.
 pub(super) fn resource(value: &str, path: &Path<'_>) -> Vec<Error> {
     let mut wrong = invalid_each(name::qualified(value), path, value);
     if wrong.is_empty() && !value.contains('/') && value != "storage" && !is_quota(value) {
@@ -94,7 +94,7 @@ pub(super) fn of_container(value: &str, path: &Path<'_>) -> Vec<Error> {
     wrong
 }
 
-/// The amount of a resource: not negative, and whole where it is counted.
+/// Validates a resource quantity: non-negative, and an integer for counted resources.
 pub(super) fn well(resource: &str, value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let amount = amount(value);
     if amount.sign().is_lt() {
@@ -107,13 +107,13 @@ pub(super) fn well(resource: &str, value: &Value, path: &Path<'_>, errors: &mut 
     }
 }
 
-/// An amount above nothing.
+/// Requires a quantity above zero.
 pub(super) fn positive(value: &Value, path: &Path<'_>) -> Option<Error> {
     let detail = "must be greater than zero";
     (!amount(value).sign().is_gt()).then(|| Error::invalid(path, text(value), detail))
 }
 
-/// Whether an amount of huge pages is made of whole ones.
+/// Whether a quantity of huge pages is a multiple of the page size.
 pub(super) fn is_divisible(resource: &str, value: &Value) -> bool {
     let size = resource.strip_prefix(HUGE).unwrap_or_default();
     let Ok(size) = Quantity::parse(size) else {

@@ -81,7 +81,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// How many bytes a text in base64 stands for.
+/// The decoded length of a base64 string.
 fn length(base64: &str) -> usize {
     base64.trim_end_matches('=').len() * 3 / 4
 }

@@ -12,9 +12,9 @@ use crate::status::field::{Error, Path};
 use crate::versions;
 
 const SPEC: Path<'static> = Path::new("spec");
-/// The longest windows of time, in seconds: of a policy, and to calm down.
+/// The maximum policy period and stabilization window, in seconds.
 const LONGEST: (i64, i64) = (1800, 3600);
-/// Kinds of metrics and the fields that they are described in, in upstream's order.
+/// Kinds of metrics and the fields that they are described in, in Kubernetes' order.
 const SOURCES: [(&str, &str); 5] = [
     ("Object", "object"),
     ("External", "external"),
@@ -23,9 +23,9 @@ const SOURCES: [(&str, &str); 5] = [
     ("ContainerResource", "containerResource"),
 ];
 
-/// An autoscaler of `autoscaling/v2`, in the place of another one (or of null).
+/// Validates a HorizontalPodAutoscaler as `autoscaling/v2`; `old` is null on create.
 ///
-/// Either may be of version 1.
+/// Either object may be `autoscaling/v1`.
 pub(super) fn check(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let (object, old) = (&newest(object), &newest(old));
@@ -63,7 +63,7 @@ pub(super) fn check(object: &Value, old: &Value) -> Vec<Error> {
         ));
     }
     match most {
-        // What is new is told in other words.
+        // Kubernetes has a different message on create.
         0 if int(&before["maxReplicas"]) == 0 && is_set(before) => {
             errors.push(Error::required(&at, "must be set and greater than 0"));
         }
@@ -77,7 +77,7 @@ pub(super) fn check(object: &Value, old: &Value) -> Vec<Error> {
 fn newest(object: &Value) -> Cow<'_, Value> {
     let mut newer = Cow::Borrowed(object);
     if object["apiVersion"] == "autoscaling/v1" {
-        // Values that cannot be of their type do not come here.
+        // Decoding has already rejected mistyped values.
         let _ = versions::convert(newer.to_mut(), "autoscaling/v2");
     }
     newer
@@ -101,7 +101,7 @@ pub(super) fn status(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// What the version of an object that is referred to has to be.
+/// The constraint on the `apiVersion` of an object reference.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Version {
     /// `apiVersion` is not checked.

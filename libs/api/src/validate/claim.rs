@@ -9,14 +9,14 @@ use super::{amounts, diff, name};
 use crate::status::field::{Error, Path};
 
 const SPEC: Path<'static> = Path::new("spec");
-/// How a volume may be mounted.
+/// The access modes.
 const ACCESS: [&str; 4] = [
     "ReadOnlyMany",
     "ReadWriteMany",
     "ReadWriteOnce",
     "ReadWriteOncePod",
 ];
-/// The annotation that named the class once.
+/// The beta annotation for the storage class.
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 
 pub(super) fn create(object: &Value) -> Vec<Error> {
@@ -25,7 +25,7 @@ pub(super) fn create(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// The template of a claim that is made for a volume of a pod: labels, annotations and what is wanted.
+/// Validates the PVC template of an ephemeral volume: labels, annotations and spec.
 pub(super) fn template(template: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (meta, at) = (&template["metadata"], path.child("metadata"));
     errors.extend(annotations(&meta["annotations"], &at.child("annotations")));
@@ -35,7 +35,7 @@ pub(super) fn template(template: &Value, path: &Path<'_>, errors: &mut Vec<Error
         .map(|(key, _)| &**key)
         .collect();
     others.retain(|key| !matches!(*key, "annotations" | "labels"));
-    // In the order of upstream's struct.
+    // In the order of Kubernetes' struct.
     let order = [
         "name",
         "generateName",
@@ -53,7 +53,7 @@ pub(super) fn template(template: &Value, path: &Path<'_>, errors: &mut Vec<Error
     check(&template["spec"], &Value::Null, &path.child("spec"), errors);
 }
 
-/// Ways to mount: all are known, and one excludes the others.
+/// Validates access modes. `ReadWriteOncePod` excludes the others.
 pub(super) fn access(modes: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let modes: Vec<&str> = items(modes).iter().map(text).collect();
     for mode in &modes {
@@ -72,7 +72,7 @@ pub(super) fn access(modes: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// Block devices or files.
+/// Validates `volumeMode`.
 pub(super) fn mode(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let known = ["Block", "Filesystem"];
     if is_set(&spec["volumeMode"]) && !known.contains(&text(&spec["volumeMode"])) {
@@ -93,7 +93,7 @@ pub(super) fn class(spec: &Value, field: &str, path: &Path<'_>, errors: &mut Vec
     }
 }
 
-/// What is wanted, in the place of an old spec.
+/// Validates a PVC spec; `old` is null on create.
 pub(super) fn check(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let at = path.child("accessModes");
     if items(&spec["accessModes"]).is_empty() {
@@ -119,7 +119,7 @@ pub(super) fn check(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec
     class(spec, "volumeAttributesClassName", path, errors);
 }
 
-/// What the volume has in it from the start.
+/// Validates `dataSource` and `dataSourceRef`.
 fn sources(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (source, reference) = (&spec["dataSource"], &spec["dataSourceRef"]);
     for (field, of) in [("dataSource", source), ("dataSourceRef", reference)] {
@@ -169,11 +169,11 @@ fn sources(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) 
     } else {
         "must match dataSourceRef"
     };
-    // Upstream gives the path as the value, and that has nothing to show.
+    // Kubernetes passes the path as the value, which prints as `{}`.
     errors.push(Error::invalid_shown(path, "{}".to_owned(), detail));
 }
 
-/// A claim in the place of another one: what is wanted stays, but for the size of a bound one.
+/// Validates a PVC update. The spec is mostly immutable, but a bound PVC may be resized.
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let (spec, before) = (&new["spec"], &old["spec"]);
@@ -251,7 +251,7 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// Sets a field, or takes it away.
+/// Sets or removes a field.
 fn put(object: &mut Value, field: &str, value: &Value) {
     if let Some(object) = object.as_object_mut() {
         match value {
@@ -261,7 +261,7 @@ fn put(object: &mut Value, field: &str, value: &Value) {
     }
 }
 
-/// The status of a claim: sizes, and how far a change of them is.
+/// Validates a PVC's status: capacity and resize progress.
 pub(super) fn status(new: &Value) -> Vec<Error> {
     let mut errors = super::versioned(new);
     let status = &new["status"];
@@ -301,7 +301,7 @@ pub(super) fn status(new: &Value) -> Vec<Error> {
     errors
 }
 
-/// Volumes have a size, and what drivers add under names of their own.
+/// Validates a PVC resource name: `storage`, or one with a driver's prefix.
 fn of_volume(name: &str, path: &Path<'_>) -> Vec<Error> {
     let mut wrong = invalid_each(name::qualified(name), path, name);
     if wrong.is_empty() && amounts::is_native(name) && name != "storage" {

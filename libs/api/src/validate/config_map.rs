@@ -8,7 +8,7 @@ use super::name;
 use super::tree::{map, text};
 use crate::status::field::{Error, Path};
 
-/// The most that the values of a config map or a secret take together, in bytes.
+/// The maximum total size of a ConfigMap's or Secret's values, in bytes.
 pub(super) const MAX: usize = 1024 * 1024;
 
 pub(super) fn check(object: &Value) -> Vec<Error> {
@@ -40,7 +40,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// How many bytes Base64 stands for.
+/// The decoded length of a base64 string.
 pub(super) fn decoded(text: &str) -> usize {
     text.trim_end_matches('=').len() * 3 / 4
 }
@@ -51,7 +51,7 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// What does not change any more once `immutable` is set.
+/// Rejects changes to `fields` once `immutable` is set.
 pub(super) fn frozen(new: &Value, old: &Value, fields: &[&str]) -> Vec<Error> {
     let mut errors = Vec::new();
     if old["immutable"] != true {

@@ -13,7 +13,7 @@ use crate::cron;
 use crate::status::field::{Error, Path};
 
 const SPEC: Path<'static> = Path::new("spec");
-/// How long a name may be in bytes: jobs add eleven to it.
+/// The maximum length of a name, to which the names of Jobs add 11 characters.
 const NAME: usize = 52;
 
 pub(super) fn check(object: &Value) -> Vec<Error> {

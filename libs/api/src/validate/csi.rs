@@ -15,10 +15,10 @@ use super::{name, persistent_volume};
 use crate::status::field::{Error, Path};
 
 const SPEC: Path<'static> = Path::new("spec");
-/// How long what a driver says of an error may be, and what it says of an attachment, in bytes.
+/// The maximum sizes of an error message and of attachment metadata, in bytes.
 const LONGEST: (usize, usize) = (1024, 256 * 1024);
 
-/// A `CSIDriver`, in the place of another one (or of null).
+/// Validates a `CSIDriver`; `old` is null on create.
 pub(super) fn driver(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let spec = &object["spec"];
@@ -88,7 +88,7 @@ pub(super) fn driver(object: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// Tokens that a driver gets: one of an audience.
+/// Validates `tokenRequests`: at most one per audience.
 fn tokens(requests: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut audiences = HashSet::new();
     for (at, request) in items(requests).iter().enumerate() {
@@ -114,7 +114,7 @@ fn tokens(requests: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// A `CSINode`, in the place of another one (or of null).
+/// Validates a `CSINode`; `old` is null on create.
 pub(super) fn node(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let path = SPEC.child("drivers");
@@ -151,7 +151,7 @@ pub(super) fn node(object: &Value, old: &Value) -> Vec<Error> {
             errors.extend(invalid_each(name::qualified(key), &path, key));
         }
     }
-    // Only how many volumes a node takes changes.
+    // Only `allocatable` is mutable.
     let rest = |driver: &Value| {
         let mut driver = driver.clone();
         driver
@@ -170,14 +170,14 @@ pub(super) fn node(object: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// A `VolumeAttachment`, in the place of another one (or of null).
+/// Validates a `VolumeAttachment`; `old` is null on create.
 pub(super) fn attachment(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let spec = &object["spec"];
     let (attacher, at) = (&spec["attacher"], SPEC.child("attacher"));
     csi_name(text(attacher), &at, &mut errors);
     if !is_set(old) {
-        // What is new is told in other words.
+        // Kubernetes has a different message on create.
         for error in &mut errors {
             error.detail = error.detail.replace("a lowercase RFC", "an RFC");
             error.detail = error.detail.replace("of lower case", "of");

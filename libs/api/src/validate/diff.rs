@@ -11,14 +11,14 @@ use serde_json::{Map, Value};
 use super::shown::lines;
 use crate::quantity::Quantity;
 
-/// Lines around what is different.
+/// The lines of context around a change.
 const AROUND: usize = 3;
 /// With more lines than that, the difference is not reported: it would take too long.
 const MOST: usize = 5_000;
-/// From so many lines on, those that come often do not count as equal by themselves.
+/// From this many lines on, frequent lines do not start a match.
 const MANY: usize = 200;
 
-/// Whether two parts of canonical objects mean the same to Kubernetes: amounts are compared as numbers.
+/// Semantic equality of canonical values: quantities are compared numerically.
 pub(super) fn same(a: &Value, b: &Value) -> bool {
     a == b || same_in("", a, b)
 }
@@ -49,7 +49,7 @@ fn same_in(field: &str, a: &Value, b: &Value) -> bool {
     }
 }
 
-/// The lines in which two objects of a type differ.
+/// The unified diff of two objects of a type.
 pub(super) fn of(name: &str, old: &Value, new: &Value) -> String {
     let (old, new) = (lines(name, old), lines(name, new));
     let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
@@ -59,7 +59,7 @@ pub(super) fn of(name: &str, old: &Value, new: &Value) -> String {
     unified(&old, &new)
 }
 
-/// Lines that are the same in both: where they begin in each, and how many they are.
+/// A matching block: its start in each text, and its length.
 type Block = (usize, usize, usize);
 
 fn unified(old: &[&str], new: &[&str]) -> String {
@@ -71,7 +71,7 @@ fn unified(old: &[&str], new: &[&str]) -> String {
         places.retain(|_, at| at.len() <= new.len() / 100 + 1);
     }
     let mut blocks = Vec::new();
-    // Parts that are still to be compared; the first one is on top.
+    // A stack of the ranges that remain to be compared.
     let mut parts = vec![((0, old.len()), (0, new.len()))];
     while let Some((a, b)) = parts.pop() {
         let (in_old, in_new, count) = longest(old, new, &places, a, b);
@@ -90,7 +90,7 @@ fn unified(old: &[&str], new: &[&str]) -> String {
     hunks(old, new, &blocks)
 }
 
-/// The longest run of lines that both parts have, the first one of several.
+/// The first longest matching block of two ranges.
 fn longest(
     old: &[&str],
     new: &[&str],
@@ -128,7 +128,7 @@ fn longest(
 }
 
 fn hunks(old: &[&str], new: &[&str], blocks: &[Block]) -> String {
-    // Each line with its sign, and where it stands in both.
+    // Each line with its diff marker and its position in both texts.
     let mut all: Vec<(char, &str, usize, usize)> = Vec::new();
     let (mut a, mut b) = (0, 0);
     for &(in_old, in_new, count) in blocks.iter().chain([&(old.len(), new.len(), 0)]) {

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// What a document has to be, unless it is `null`.
+/// The required JSON type of a document, unless it is `null`.
 #[derive(Clone, Copy)]
 pub(super) enum Root {
     List,

@@ -41,7 +41,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// Subsets that stay as they are may be wrong.
+/// Validates an update. Unchanged subsets are not validated again.
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     if new["subsets"] == old["subsets"] {
         return Vec::new();
@@ -106,7 +106,7 @@ pub(super) fn slice(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// Endpoints that stay as they are may be wrong; the type of their addresses stays.
+/// Validates an update. Unchanged endpoints are not validated again, and `addressType` is immutable.
 pub(super) fn slice_update(new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = slice_frame(new);
     if new["endpoints"] != old["endpoints"] {

@@ -217,7 +217,7 @@ fn service_backend(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// What names an object of some kind.
+/// Validates a typed object reference.
 fn reference(of: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if let Some(group) = of["apiGroup"].as_str() {
         let at = path.child("apiGroup");
@@ -233,7 +233,7 @@ fn reference(of: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// Where load balancers lead from; addresses that were there stay.
+/// Validates the load balancer status. Existing addresses are tolerated.
 pub(super) fn status(new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let list = |of: &Value| items(&of["status"]["loadBalancer"]["ingress"]).to_vec();

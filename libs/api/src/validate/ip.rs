@@ -16,7 +16,7 @@ fn is_mapped(ip: &IpAddr) -> bool {
     matches!(ip, IpAddr::V6(ip) if ip.to_ipv4_mapped().is_some())
 }
 
-/// An address; not one of IPv4 within IPv6.
+/// Validates an IP address, which must not be IPv4-mapped.
 pub(super) fn ip(value: &str, path: &Path<'_>, errors: &mut Vec<Error>) -> Option<IpAddr> {
     let Some(found) = parse_ip_sloppy(value) else {
         let detail = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
@@ -34,7 +34,7 @@ pub(super) fn ip(value: &str, path: &Path<'_>, errors: &mut Vec<Error>) -> Optio
     None
 }
 
-/// An address in its shortest form.
+/// Requires an IP address in canonical form.
 pub(super) fn canonical(value: &str, path: &Path<'_>, errors: &mut Vec<Error>) -> Option<IpAddr> {
     let found = ip(value, path, errors)?;
     if found.to_string() == value {
@@ -45,7 +45,7 @@ pub(super) fn canonical(value: &str, path: &Path<'_>, errors: &mut Vec<Error>) -
     None
 }
 
-/// A block of addresses whose own bits are none but those in common.
+/// Validates a CIDR, whose host bits must be zero.
 pub(super) fn cidr(value: &str, path: &Path<'_>, errors: &mut Vec<Error>) -> Option<IpNet> {
     let parts = value.split_once('/');
     let found = parse_cidr_sloppy(value).and_then(|(ip, length)| IpNet::new(ip, length).ok());
@@ -71,7 +71,7 @@ pub(super) fn cidr(value: &str, path: &Path<'_>, errors: &mut Vec<Error>) -> Opt
     Some(found)
 }
 
-/// An address that others can reach.
+/// Rejects unspecified, loopback and link-local addresses.
 pub(super) fn reachable(ip: IpAddr, own: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (is_local, is_local_multicast) = match ip {
         IpAddr::V4(it) => (it.is_link_local(), it.octets()[..3] == [224, 0, 0]),

@@ -13,9 +13,9 @@ use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 
 const SPEC: Path<'static> = Path::new("spec");
-/// The most pods that a job with indexes runs at once.
+/// The maximum parallelism of an indexed Job.
 const PARALLEL: i64 = 100_000;
-/// Of more completions than `PARALLEL`, the most pods at once and the most that may fail.
+/// The limit on parallelism and failed indexes with more than `PARALLEL` completions.
 const PARALLEL_OF_MANY: i64 = 10_000;
 
 pub(super) fn check(job: &Value) -> Vec<Error> {
@@ -63,8 +63,8 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// The template stays, but while the job is suspended and has no pods: then where pods run and what they
-/// take may change.
+/// The template is immutable, except for scheduling directives and resources while the Job is suspended and has no
+/// pods.
 fn template_update(new: &Value, old: &Value, errors: &mut Vec<Error>) {
     let template = &new["spec"]["template"];
     let mut before = old["spec"]["template"].clone();
@@ -109,7 +109,7 @@ fn template_update(new: &Value, old: &Value, errors: &mut Vec<Error>) {
     stays("PodSpec", &template["spec"], &before["spec"], &path, errors);
 }
 
-/// A struct of upstream's that cannot change.
+/// Rejects a change to an immutable struct.
 fn stays(of: &str, new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if new != old {
         errors.push(Error::invalid_shown(
@@ -120,7 +120,7 @@ fn stays(of: &str, new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<E
     }
 }
 
-/// Which nodes are wanted may change, nothing else of the affinity.
+/// Of the affinity, only `nodeAffinity` is mutable.
 fn affinity(before: &mut Value, now: &Value) {
     let Some(spec) = before.as_object_mut() else {
         return;
@@ -159,7 +159,7 @@ fn hostnames(job: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// What the server has made of the selector and the labels that it selects.
+/// Validates the generated selector and its labels.
 fn generated(job: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let spec = &job["spec"];
@@ -227,7 +227,7 @@ fn with_selector(spec: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// What a job wants, also in a template of jobs.
+/// Validates the spec of a Job or job template.
 pub(super) fn of_spec(spec: &Value, old: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     for field in [
@@ -320,7 +320,7 @@ pub(super) fn of_spec(spec: &Value, old: &Value, path: &Path<'_>) -> Vec<Error> 
     errors
 }
 
-/// A job whose completions have an index each.
+/// Validates the fields of an indexed Job.
 fn indexed(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let [completions, parallelism, failed] =
         ["completions", "parallelism", "maxFailedIndexes"].map(|field| spec[field].as_i64());
@@ -363,7 +363,7 @@ fn indexed(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// A name with a domain before it: `acme.io/foo`.
+/// Validates a domain-prefixed path, such as `acme.io/foo`.
 pub(super) fn domain_path(value: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     if value.is_empty() {
         errors.push(Error::required(path, ""));

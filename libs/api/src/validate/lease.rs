@@ -32,7 +32,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     }
     let strategy = text(&spec["strategy"]);
     if !spec["strategy"].is_null() {
-        // Upstream names the field twice.
+        // Kubernetes names the field twice.
         let path = SPEC.child("strategy.strategy");
         let known = "OldestEmulationVersion";
         if strategy.contains('/') {

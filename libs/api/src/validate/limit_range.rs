@@ -81,7 +81,7 @@ fn one(limit: &Value, kind: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// What is given of one resource fits together.
+/// Checks that the minimum, defaults and maximum of a resource are consistent.
 fn in_order(limit: &Value, kind: &str, resource: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let get = |field: &str| {
         let value = &limit[field][resource];
@@ -162,7 +162,7 @@ fn in_order(limit: &Value, kind: &str, resource: &str, path: &Path<'_>, errors: 
     }
 }
 
-/// The ratio that is wanted and the one that is possible; in thousandths where they fit.
+/// The configured ratio and the largest possible one; in thousandths where they fit.
 #[expect(clippy::cast_precision_loss, reason = "upstream compares them so")]
 fn ratios(ratio: &Quantity, least: &Quantity, most: &Quantity) -> (f64, f64) {
     let all = [ratio, least, most];

@@ -13,7 +13,7 @@ pub use crate::deprecated::in_meta::*;
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 
-/// The most that keys and values of annotations take together, in bytes.
+/// The maximum total size of an object's annotations, in bytes.
 pub(super) const ANNOTATIONS: usize = 256 * 1024;
 /// The most errors that each show the whole list of owners.
 const MAX_REPEATS: usize = 10;
@@ -22,7 +22,7 @@ const MAX_SHOWN_MANAGER: usize = 1024;
 const ORPHAN: &str = "orphan";
 const FOREGROUND: &str = "foregroundDeletion";
 
-/// What is wrong with the metadata of a new object whose name has been made if need be.
+/// Validates the metadata of a new object, after name generation.
 #[must_use]
 pub fn create(meta: &Value, namespaced: bool, rule: Rule, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -62,7 +62,7 @@ pub fn create(meta: &Value, namespaced: bool, rule: Rule, path: &Path<'_>) -> Ve
     errors
 }
 
-/// What is wrong with metadata that takes the place of others.
+/// Validates a metadata update.
 #[must_use]
 pub fn update(new: &Value, old: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -270,7 +270,7 @@ fn managed(entries: &Value, path: &Path<'_>) -> Vec<Error> {
     errors
 }
 
-/// The name of who changes fields (`fieldManager`).
+/// Validates a `fieldManager`.
 #[must_use]
 pub fn manager(manager: &str, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
@@ -313,7 +313,7 @@ pub fn selector(of: &Value, path: &Path<'_>) -> Vec<Error> {
     selector_with(of, false, path)
 }
 
-/// A `LabelSelector` whose values may be such as no label has: there are some from before that was checked.
+/// Validates a `LabelSelector`, but tolerates invalid label values, which old objects may have.
 #[must_use]
 pub fn selector_of_any(of: &Value, path: &Path<'_>) -> Vec<Error> {
     selector_with(of, true, path)
@@ -357,7 +357,7 @@ fn selector_with(selector: &Value, any_value: bool, path: &Path<'_>) -> Vec<Erro
     errors
 }
 
-/// Whether a `LabelSelector` has values that no label has.
+/// Whether a selector contains an invalid label value.
 #[must_use]
 pub fn has_odd_value(of: &Value) -> bool {
     let expressions = items(&of["matchExpressions"]).iter();

@@ -3,7 +3,7 @@
 
 use crate::selector;
 
-/// What a name is allowed to be; the second argument says that it is the beginning of one that is made.
+/// Validates a name. The second argument is true for a `generateName` prefix.
 pub type Rule = fn(&str, bool) -> Vec<String>;
 
 const LABEL: &str = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
@@ -24,19 +24,19 @@ fn is_subdomain(text: &str) -> bool {
     text.split('.').all(is_label)
 }
 
-/// Longer than it may be.
+/// The message for a value that is too long.
 #[must_use]
 pub fn max_length(max: usize) -> String {
     format!("must be no more than {max} characters")
 }
 
-/// Outside of a range.
+/// The message for a value outside a range.
 #[must_use]
 pub fn range(least: i64, most: i64) -> String {
     format!("must be between {least} and {most}, inclusive")
 }
 
-/// Not of a form.
+/// The message for a value that does not match a pattern.
 #[must_use]
 pub fn form(text: &str, regex: &str, examples: &[&str]) -> String {
     if examples.is_empty() {
@@ -161,7 +161,7 @@ pub fn label_value(value: &str) -> Vec<String> {
     selector::label_value(value)
 }
 
-/// One step of a path: what every name is at least.
+/// A URL path segment, which every object name must be.
 #[must_use]
 pub fn path_segment(value: &str, prefix: bool) -> Vec<String> {
     if !prefix && matches!(value, "." | "..") {
@@ -173,7 +173,7 @@ pub fn path_segment(value: &str, prefix: bool) -> Vec<String> {
         .collect()
 }
 
-/// The beginning of a name may end in a dash.
+/// Masks the trailing dash that a `generateName` prefix may have.
 fn masked(value: &str, prefix: bool) -> std::borrow::Cow<'_, str> {
     match value.strip_suffix('-') {
         Some(rest) if prefix && !rest.is_empty() => {
@@ -218,7 +218,7 @@ pub fn in_range(number: i64, least: i64, most: i64) -> Vec<String> {
     }
 }
 
-/// The number of a user or a group.
+/// A UID or GID.
 #[must_use]
 pub fn id(number: i64) -> Vec<String> {
     in_range(number, 0, i64::from(i32::MAX))
@@ -288,7 +288,7 @@ pub fn env_var(value: &str) -> Vec<String> {
     wrong
 }
 
-/// A name in C.
+/// A C identifier.
 #[must_use]
 pub fn c_identifier(value: &str) -> Vec<String> {
     let is_well = |it: u8| it.is_ascii_alphanumeric() || it == b'_';

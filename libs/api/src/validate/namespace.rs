@@ -22,7 +22,7 @@ pub(super) fn finalize(object: &Value) -> Vec<Error> {
         .collect()
 }
 
-/// The phase says whether it is being deleted.
+/// Checks that the phase agrees with `deletionTimestamp`.
 pub(super) fn status(object: &Value) -> Vec<Error> {
     let phase = text(&object["status"]["phase"]);
     let path = Path::new("status.Phase");

@@ -18,7 +18,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     judge(object, &[])
 }
 
-/// Blocks of addresses that were let in before stay.
+/// Validates an update. CIDRs that the old object had are tolerated.
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     let spec = &old["spec"];
     let rules = [(&spec["ingress"], "from"), (&spec["egress"], "to")];

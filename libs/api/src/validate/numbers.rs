@@ -16,7 +16,7 @@ pub(super) fn count_or_percent(value: &Value, path: &Path<'_>, errors: &mut Vec<
     }
 }
 
-/// A percentage is at most the whole.
+/// Rejects a percentage above 100.
 pub(super) fn not_more_than_all(value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if share(value).is_some_and(|share| share > 100) {
         let detail = "must not be greater than 100%";
@@ -24,9 +24,9 @@ pub(super) fn not_more_than_all(value: &Value, path: &Path<'_>, errors: &mut Vec
     }
 }
 
-/// Whether it comes to nothing, in whichever form.
+/// Whether an integer or percentage is zero.
 pub(super) fn is_zero(value: &Value) -> bool {
-    // Text that is neither comes to nothing as well.
+    // A malformed string counts as zero.
     let number = value.as_i64().or_else(|| text(value).parse().ok());
     share(value).or(number).unwrap_or(0) == 0
 }

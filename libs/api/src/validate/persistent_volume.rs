@@ -13,7 +13,8 @@ use crate::status::text::json;
 
 const SPEC: Path<'static> = Path::new("spec");
 const INLINE: &str = "may not be specified in the context of inline volumes";
-/// Where volumes come from, in upstream's order: the name, what errors about a second one call it, what other errors do.
+/// The volume sources in Kubernetes' order: the field, its name in the error about a second source, its name in other
+/// errors, and its check.
 const SOURCES: [(&str, &str, &str, Check); 21] = [
     ("hostPath", "hostPath", "hostPath", paths::host),
     (
@@ -95,7 +96,7 @@ fn check(object: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// What stands for a volume that is none of its own, but attached as one: only drivers' volumes do.
+/// Validates the inline volume spec of a VolumeAttachment, which must be a CSI volume.
 pub(super) fn inline(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for field in ["claimRef", "capacity"] {
         if is_set(&spec[field]) {
@@ -109,7 +110,7 @@ pub(super) fn inline(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     of_spec(spec, &Value::Null, None, path, errors);
 }
 
-/// Without a name the volume stands inline.
+/// Validates a PV spec. A spec without a name is inline.
 fn of_spec(
     spec: &Value,
     old: &Value,
@@ -161,7 +162,7 @@ fn of_spec(
             errors.push(Error::forbidden(&path.child("volumeMode"), detail));
         }
     }
-    // Volumes that stand inline do not have the feature on.
+    // Kubernetes validates inline volumes with this feature off.
     if is_set(&spec["volumeAttributesClassName"]) && name.is_some() {
         if text(&spec["volumeAttributesClassName"]).is_empty() {
             let at = path.child("volumeAttributesClassName");
@@ -175,7 +176,7 @@ fn of_spec(
     }
 }
 
-/// Whether a path comes to `/`.
+/// Whether a path normalizes to `/`.
 fn is_root(path: &str) -> bool {
     let mut depth = 0_usize;
     for step in path.split('/') {
@@ -230,7 +231,7 @@ fn source(spec: &Value, name: Option<&str>, path: &Path<'_>, errors: &mut Vec<Er
         if !is_set(source) {
             continue;
         }
-        // Upstream does not count others before this one.
+        // Kubernetes does not check `flexVolume` for an earlier source.
         if has_one && field != "flexVolume" {
             errors.push(Error::forbidden(&path.child(twice), ONE));
             continue;
@@ -252,9 +253,9 @@ fn source(spec: &Value, name: Option<&str>, path: &Path<'_>, errors: &mut Vec<Er
     }
 }
 
-/// A volume in the place of another one: it comes from the same place.
+/// Validates a PV update. The source is immutable.
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
-    // Upstream looks twice.
+    // Kubernetes validates twice, so errors repeat.
     let mut errors = check(new, old);
     errors.extend_from_within(..);
     let (spec, before) = (&new["spec"], &old["spec"]);
@@ -306,7 +307,7 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// Whether two affinities are the same but for labels that have other names now.
+/// Whether two node affinities are equal, apart from renamed beta labels.
 fn is_same_place(now: &Value, was: &Value) -> bool {
     let newer = |key: &str| match key {
         "failure-domain.beta.kubernetes.io/zone" => "topology.kubernetes.io/zone",

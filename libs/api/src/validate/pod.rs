@@ -54,38 +54,38 @@ pub(super) use toleration::all as tolerations;
 
 const SPEC: Path<'static> = Path::new("spec");
 
-/// A spec, and what the checks of its parts need to know of the rest.
+/// A pod spec, with the context that its checks share.
 struct Pod<'a> {
     spec: &'a Value,
-    /// The spec that it takes the place of; null if there is none.
+    /// The old spec; null on create.
     old: &'a Value,
     /// The metadata of a pod; templates have none.
     meta: Option<&'a Value>,
-    /// The volumes without faults, by name.
+    /// The valid volumes, by name.
     volumes: HashMap<&'a str, &'a Value>,
-    /// The names of its claims for devices.
+    /// The names in `resourceClaims`.
     claims: BTreeSet<&'a str>,
 }
 
 impl Pod<'_> {
-    /// Whether its users are those of the host.
+    /// Whether the pod uses the host's user namespace.
     fn has_host_users(&self) -> bool {
         self.spec["hostUsers"] != false
     }
 
-    /// How long it may take to end, in seconds.
+    /// `terminationGracePeriodSeconds`.
     fn grace(&self) -> Option<i64> {
         self.spec["terminationGracePeriodSeconds"].as_i64()
     }
 
-    /// The system that it says it is for.
+    /// `spec.os.name`.
     fn os(&self) -> Option<&str> {
         let os = &self.spec["os"];
         is_set(os).then(|| text(&os["name"]))
     }
 }
 
-/// Each container with its path, in upstream's order: those that run first come first.
+/// Visits each container with its path, init containers first, as Kubernetes does.
 fn containers<'a>(spec: &'a Value, path: &Path<'_>, mut visit: impl FnMut(&'a Value, &Path<'_>)) {
     for list in ["initContainers", "containers", "ephemeralContainers"] {
         let path = path.child(list);
@@ -95,7 +95,7 @@ fn containers<'a>(spec: &'a Value, path: &Path<'_>, mut visit: impl FnMut(&'a Va
     }
 }
 
-/// What is wrong with a new pod, beside its metadata.
+/// Validates a new pod, except for its metadata.
 pub(super) fn create(pod: &Value) -> Vec<Error> {
     let mut errors = whole(pod, &Value::Null);
     let spec = &pod["spec"];
@@ -111,7 +111,7 @@ pub(super) fn create(pod: &Value) -> Vec<Error> {
     errors
 }
 
-/// What is wrong with a pod as it is, beside its metadata.
+/// The checks that create and update share, except for metadata.
 fn whole(pod: &Value, old: &Value) -> Vec<Error> {
     let (meta, spec) = (&pod["metadata"], &pod["spec"]);
     let mut errors = Vec::new();
@@ -132,7 +132,7 @@ fn whole(pod: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// What is wrong with a template, that takes the place of another one (or of null).
+/// Validates a pod template; `old` is null on create.
 pub(super) fn template(template: &Value, old: &Value, path: &Path<'_>) -> Vec<Error> {
     let (meta, spec) = (&template["metadata"], &template["spec"]);
     let mut errors = super::meta::labels(&meta["labels"], &path.child("labels"));
@@ -149,7 +149,7 @@ pub(super) fn template(template: &Value, old: &Value, path: &Path<'_>) -> Vec<Er
     errors
 }
 
-/// What is wrong with the annotations of a template that takes the place of another one (or of null).
+/// Validates a pod template's annotations; `old` is null on create.
 pub(super) fn template_annotations(
     template: &Value,
     old: &Value,
@@ -177,7 +177,7 @@ pub(super) fn overhead(limits: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
     resources::of_container(&pod, &serde_json::json!({"limits": limits}), path, errors);
 }
 
-/// Whether a container may do all that the host's root may.
+/// Whether a container is privileged.
 fn is_privileged(container: &Value) -> bool {
     is_true(&container["securityContext"]["privileged"])
 }

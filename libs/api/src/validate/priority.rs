@@ -9,9 +9,9 @@ use super::meta::immutable;
 use super::tree::{int, text};
 use crate::status::field::{Error, Path};
 
-/// What begins so is Kubernetes' own.
+/// The prefix reserved for system classes.
 const PREFIX: &str = "system-";
-/// The highest value that is not Kubernetes' own.
+/// The highest user-defined priority.
 const MOST: i64 = 1_000_000_000;
 /// Kubernetes' own classes.
 const KNOWN: [(&str, i64); 2] = [

@@ -16,7 +16,7 @@ const PAIRS: [[&str; 2]; 2] = [
     ["NotTerminating", "Terminating"],
 ];
 
-/// A quota, in the place of another one (or of null).
+/// Validates a ResourceQuota; `old` is null on create.
 pub(super) fn check(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let spec = &object["spec"];
@@ -43,7 +43,7 @@ pub(super) fn check(object: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// What is taken of a quota.
+/// Validates a ResourceQuota's status.
 pub(super) fn status(object: &Value) -> Vec<Error> {
     let mut errors = super::versioned(object);
     for (field, path) in [
@@ -75,7 +75,7 @@ fn is_scope(scope: &str) -> bool {
         )
 }
 
-/// Whether objects of a scope take of a resource.
+/// Whether a scope applies to a resource.
 fn takes(scope: &str, resource: &str) -> bool {
     let is_pod = resource == "pods";
     let computes = matches!(
@@ -92,7 +92,7 @@ fn takes(scope: &str, resource: &str) -> bool {
     }
 }
 
-/// How many resources of a quota a scope has nothing to do with.
+/// The number of the quota's resources that a scope does not apply to.
 fn foreign(spec: &Value, scope: &str) -> usize {
     let names = map(&spec["hard"]).map(|(name, _)| name);
     names
@@ -129,7 +129,7 @@ fn scopes(spec: &Value, errors: &mut Vec<Error>) {
     conflicts(&scopes, spec, &path, errors);
 }
 
-/// Upstream leaves the index out of its paths.
+/// Kubernetes leaves the index out of its paths.
 fn selector(spec: &Value, errors: &mut Vec<Error>) {
     let path = SPEC.child("scopeSelector.matchExpressions");
     let all = items(&spec["scopeSelector"]["matchExpressions"]);

@@ -10,7 +10,7 @@ use crate::status::field::{Error, Path};
 
 const SPEC: Path<'static> = Path::new("spec");
 
-/// A `ReplicationController`, in the place of another one (or of null).
+/// Validates a `ReplicationController`; `old` is null on create.
 pub(super) fn controller(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let spec = &object["spec"];
@@ -40,7 +40,7 @@ pub(super) fn controller(object: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// A `PodTemplate`, in the place of another one (or of null).
+/// Validates a `PodTemplate`; `old` is null on create.
 pub(super) fn pod_template(object: &Value, old: &Value) -> Vec<Error> {
     pod::template(
         &object["template"],

@@ -55,7 +55,7 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// A value that has to be JSON; it is not shown.
+/// Requires valid JSON. The error redacts the value.
 fn json(data: &Value, key: &str, path: &Path<'_>) -> Option<Error> {
     let path = path.key(key);
     let Some(value) = data.get(key) else {

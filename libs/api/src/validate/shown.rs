@@ -35,7 +35,7 @@ pub(super) fn shown(of: &str, value: &Value) -> String {
     out
 }
 
-/// The same over several lines, as Go's `MarshalIndent` makes them with one blank a level.
+/// Formats the value as Go's `MarshalIndent` does with one space per level.
 pub(super) fn lines(of: &str, value: &Value) -> String {
     let mut out = String::new();
     write(&make(of, value), Some(0), &mut out);

@@ -44,7 +44,7 @@ pub(super) fn check(signer: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// What is wrong with the first part that is wrong.
+/// The errors of the first invalid segment.
 fn first_wrong(of: &str, rule: fn(&str) -> Vec<String>, path: &Path<'_>) -> Vec<Error> {
     let parts = of.split('.').map(|part| (part, rule(part)));
     let found = parts.into_iter().find(|(_, wrong)| !wrong.is_empty());
@@ -54,7 +54,7 @@ fn first_wrong(of: &str, rule: fn(&str) -> Vec<String>, path: &Path<'_>) -> Vec<
     invalid_each(wrong.collect(), path, of)
 }
 
-/// The name of a bundle as pods refer to it; what stands before the last colon is its signer.
+/// Validates a reference to a ClusterTrustBundle. The text before the last colon is its signer.
 pub(super) fn bundle(called: &str) -> Vec<String> {
     match called.rsplit_once(':') {
         Some((signer, rest)) if !signer.is_empty() => name::subdomain(rest),
@@ -62,7 +62,7 @@ pub(super) fn bundle(called: &str) -> Vec<String> {
     }
 }
 
-/// The name of a bundle of this signer, which begins with it.
+/// Validates the name of a ClusterTrustBundle, which must start with its signer.
 pub(super) fn bundle_of(signer: &str, called: &str) -> Vec<String> {
     if signer.is_empty() {
         if called.contains(':') {

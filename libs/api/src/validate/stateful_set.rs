@@ -37,7 +37,7 @@ fn check(spec: &Value, old: &Value, with_template: bool) -> Vec<Error> {
             errors.push(Error::not_supported(&path.child(field), value, known));
         }
     }
-    // Those of a set that is there do not change.
+    // These are immutable, so they are validated only on create.
     if old.is_null() {
         let path = SPEC.child("volumeClaimTemplates");
         for (at, template) in items(&spec["volumeClaimTemplates"]).iter().enumerate() {
@@ -133,7 +133,7 @@ fn pods(spec: &Value, old: &Value, with_template: bool, errors: &mut Vec<Error>)
     if with_template {
         errors.extend(pod::template(&as_made(spec), &old["template"], &path));
     }
-    // Upstream looks at these once more.
+    // Kubernetes validates these a second time.
     let meta = &template["metadata"];
     errors.extend(labels(&meta["labels"], &path.child("labels")));
     let at = path.child("annotations");
@@ -141,7 +141,7 @@ fn pods(spec: &Value, old: &Value, with_template: bool, errors: &mut Vec<Error>)
     pod::template_annotations(template, &old["template"], &at, errors);
 }
 
-/// The template with what the set gives to each of its pods: volumes for its claims, and a name.
+/// The template with the fields that the controller sets in each pod: PVC volumes and the host name.
 fn as_made(spec: &Value) -> Value {
     let mut template = spec["template"].clone();
     let claims = items(&spec["volumeClaimTemplates"]).iter();
@@ -171,10 +171,10 @@ fn as_made(spec: &Value) -> Value {
     template
 }
 
-/// A set in the place of another one: what its pods are called and where their data lies stays.
+/// Validates a StatefulSet update. The fields that determine pod identity and storage are immutable.
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     let (spec, before) = (&new["spec"], &old["spec"]);
-    // Pods that would not be let in today are left alone.
+    // A template that was already invalid is tolerated.
     let was_well = check(before, before, true).is_empty();
     let mut errors = check(spec, before, was_well);
     for field in [

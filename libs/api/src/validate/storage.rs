@@ -14,10 +14,10 @@ use crate::status::field::{Error, Path};
 
 /// How many parameters a class has at most.
 const PARAMETERS: usize = 512;
-/// The most that they take together, in bytes.
+/// The maximum total size of the parameters, in bytes.
 const SIZE: usize = 256 * 1024;
 
-/// The name of who makes volumes.
+/// Validates a provisioner's name.
 fn provisioner(object: &Value, field: &str, errors: &mut Vec<Error>) {
     let (provisioner, path) = (text(&object[field]), Path::new(field));
     if provisioner.is_empty() {
@@ -75,7 +75,7 @@ pub(super) fn class(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// Where volumes may lie: labels of nodes with their values, each combination once.
+/// Validates `allowedTopologies`, whose terms must be unique.
 fn topologies(terms: &Value, errors: &mut Vec<Error>) {
     let path = Path::new("allowedTopologies");
     let mut known: Vec<BTreeMap<&str, BTreeSet<&str>>> = Vec::new();
@@ -101,7 +101,7 @@ fn topologies(terms: &Value, errors: &mut Vec<Error>) {
                 errors.push(Error::duplicate(&at, key));
             }
         }
-        // Upstream begins with as many empty ones as there are terms.
+        // Kubernetes starts with a list of empty terms, so an empty term is a duplicate.
         let empty = if labels.is_empty() {
             items(terms).len()
         } else {

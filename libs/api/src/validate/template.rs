@@ -7,7 +7,7 @@ use super::tree::text;
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
 
-/// The labels of the pods are such as the selector finds.
+/// Checks that the selector matches the template's labels.
 pub(super) fn selected(
     template: &Value,
     selector: &LabelSelector,
@@ -22,7 +22,7 @@ pub(super) fn selected(
     }
 }
 
-/// The template of what keeps pods running, in the place of an old one (or of null).
+/// Validates the pod template of a long-running workload; `old` is null on create.
 pub(super) fn of_running(
     template: &Value,
     old: &Value,
@@ -34,7 +34,7 @@ pub(super) fn of_running(
     always(template, owner, path, errors);
 }
 
-/// Its pods are started again always.
+/// Requires `restartPolicy: Always`.
 pub(super) fn always(template: &Value, owner: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let path = path.child("spec");
     let policy = text(&template["spec"]["restartPolicy"]);

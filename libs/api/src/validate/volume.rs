@@ -14,13 +14,13 @@ use super::name;
 use super::tree::{is_set, text};
 use crate::status::field::{Error, Path};
 
-/// Looks at one source.
+/// Validates one volume source.
 pub(super) type Check = fn(&Value, &Path<'_>, &mut Vec<Error>);
 
-/// Detail of what comes after the first source.
+/// The error detail for a second source.
 pub(super) const ONE: &str = "may not specify more than 1 volume type";
 
-/// Texts that have to be there.
+/// Requires non-empty strings in these fields.
 fn required(source: &Value, fields: &[&str], path: &Path<'_>, errors: &mut Vec<Error>) {
     for field in fields {
         if text(&source[*field]).is_empty() {
@@ -29,7 +29,7 @@ fn required(source: &Value, fields: &[&str], path: &Path<'_>, errors: &mut Vec<E
     }
 }
 
-/// A reference to a secret, if there is one, names it by these fields.
+/// Requires these fields in the Secret reference, if there is one.
 fn secret(source: &Value, fields: &[&str], path: &Path<'_>, errors: &mut Vec<Error>) {
     if is_set(&source["secretRef"]) {
         let path = path.child("secretRef");

@@ -15,10 +15,10 @@ const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";
 const MOUNTABLE: &str = "kubernetes.io/enforce-mountable-secrets";
 const NAMES: &str = "Pod names and hostnames";
-/// From here on an indexed job may lose count: completions, and pods at once.
+/// The completions and parallelism above which an indexed Job may fail to track its indexes.
 const MANY: (i64, i64) = (100_000, 10_000);
 
-/// The warnings about an object in the place of another one (or of null).
+/// The warnings for a write; `old` is null on create.
 #[must_use]
 pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
     let mut all = Vec::new();
@@ -60,7 +60,7 @@ pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
     match (of.group, of.kind) {
         ("", "Pod") if is_new => all.extend(pod::warnings::of(new, &Path::EMPTY, false)),
         ("", "PodTemplate") => template(&new["template"], "template", &mut all),
-        // Upstream takes the old one for the new one.
+        // Kubernetes swaps the old and the new object here.
         ("", "ReplicationController") if !is_new => {
             template(&old["spec"]["template"], "spec.template", &mut all);
         }
@@ -225,7 +225,7 @@ fn volume(volume: &Value, all: &mut Vec<String>) {
     }
 }
 
-/// Why a label of nodes should not be used any more.
+/// The deprecation message of a node label.
 pub(super) fn label(key: &str) -> Option<&'static str> {
     Some(match key {
         "beta.kubernetes.io/arch" => "deprecated since v1.14; use \"kubernetes.io/arch\" instead",
@@ -248,7 +248,7 @@ pub(super) fn label(key: &str) -> Option<&'static str> {
     })
 }
 
-/// The expressions of a term; its values matter if it is only preferred.
+/// Warns about a node selector term. Its values are checked only if it is preferred.
 pub(super) fn term(term: &Value, is_preferred: bool, path: &Path<'_>, all: &mut Vec<String>) {
     for (at, one) in items(&term["matchExpressions"]).iter().enumerate() {
         let path = path.child("matchExpressions");
@@ -265,7 +265,7 @@ pub(super) fn term(term: &Value, is_preferred: bool, path: &Path<'_>, all: &mut 
     }
 }
 
-/// Parts of a byte.
+/// Warns about a fractional number of bytes.
 pub(super) fn fraction(value: &Value, path: &Path<'_>, all: &mut Vec<String>) {
     let amount = amounts::amount(value);
     if amount.milli_value() % 1000 != 0 {

@@ -18,7 +18,7 @@ fn numbers(spec: &Value, fields: &[&str], errors: &mut Vec<Error>) {
     }
 }
 
-/// A selector that is there and selects something by itself.
+/// Requires a valid, non-empty selector.
 fn selector(spec: &Value, owner: &str, errors: &mut Vec<Error>) {
     let path = SPEC.child("selector");
     let selector = &spec["selector"];
@@ -43,7 +43,7 @@ fn not_empty(selector: &Value, owner: &str, errors: &mut Vec<Error>) {
     }
 }
 
-/// The template, unless the selector is none.
+/// Validates the template, unless the selector is invalid.
 fn template_of(spec: &Value, old: &Value, errors: &mut Vec<Error>) {
     let (selector, path) = (&spec["selector"], SPEC.child("template"));
     match LabelSelector::from_object(selector) {
@@ -115,7 +115,7 @@ pub(super) fn deployment(spec: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// A strategy of another type; upstream shows all of it.
+/// The error for an unsupported strategy type. Kubernetes prints the whole strategy.
 fn unknown(strategy: &Value, of: &str, known: [&str; 2], path: &Path<'_>) -> Error {
     let mut wrong = Error::not_supported(path, Value::Null, known);
     wrong.shown = Some(shown(of, strategy));
@@ -202,7 +202,7 @@ pub(super) fn daemon_set(spec: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// A workload that takes the place of another one: what it selects stays.
+/// Validates a workload update. The selector is immutable.
 pub(super) fn update(
     check: fn(&Value, &Value) -> Vec<Error>,
     new: &Value,

@@ -10,10 +10,10 @@ const CURRENT: &str = "autoscaling.alpha.kubernetes.io/current-metrics";
 const BEHAVIOR: &str = "autoscaling.alpha.kubernetes.io/behavior";
 const CONDITIONS: &str = "autoscaling.alpha.kubernetes.io/conditions";
 
-/// How much of its processors a pod may use where nothing is said, in percent.
+/// The default target CPU utilization, in percent.
 const DEFAULT_CPU: u32 = 80;
 
-/// One of version 1.
+/// Converts to `autoscaling/v1`.
 pub(super) fn to_v1(object: &mut Value) {
     forget(object);
     let spec = take(object, "spec");
@@ -43,7 +43,7 @@ pub(super) fn to_v1(object: &mut Value) {
         annotate(object, CONDITIONS, &conditions.into());
     }
     let mut made = only(&spec, &["scaleTargetRef", "minReplicas", "maxReplicas"]);
-    // Upstream looks at the first metric of the processors alone.
+    // Kubernetes uses only the first CPU metric.
     if let Some(first) = metrics.iter().find(|metric| is_cpu(metric))
         && let Some(percent) = cpu(first, "target")
     {
@@ -70,13 +70,13 @@ pub(super) fn to_v1(object: &mut Value) {
     object["status"] = made.into();
 }
 
-/// One of version 2.
+/// Converts to `autoscaling/v2`.
 pub(super) fn to_v2(object: &mut Value) {
     let spec = take(object, "spec");
     let status = take(object, "status");
     let read = |key: &str| -> Option<Value> {
         let text = object["metadata"]["annotations"][key].as_str()?;
-        // What cannot be read counts for nothing.
+        // A malformed annotation is ignored.
         serde_json::from_str(text).ok()
     };
     let each = |found: Option<Value>, of: &str| -> Option<Vec<Value>> {
@@ -126,12 +126,12 @@ pub(super) fn to_v2(object: &mut Value) {
     object["status"] = made.into();
 }
 
-/// Whether a metric of version 2 is that of the processors.
+/// Whether a v2 metric is the CPU resource metric.
 fn is_cpu(metric: &Value) -> bool {
     metric["type"] == "Resource" && metric["resource"]["name"] == "cpu"
 }
 
-/// The percentage in a metric of the processors, if it has one.
+/// The utilization of a CPU metric, if it has one.
 fn cpu<'v>(metric: &'v Value, part: &str) -> Option<&'v Value> {
     let percent = metric["resource"][part].get("averageUtilization")?;
     (is_cpu(metric) && !percent.is_null()).then_some(percent)
@@ -161,7 +161,7 @@ fn annotate(object: &mut Value, key: &str, value: &Value) {
     object["metadata"]["annotations"][key] = value.to_string().into();
 }
 
-/// Drops the annotations that stand for fields of the other version.
+/// Drops the round-trip annotations.
 fn forget(object: &mut Value) {
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else {
         return;

@@ -8,12 +8,12 @@ pub(super) fn to_go(behavior: &Value) -> Value {
     named(behavior, char::to_ascii_uppercase)
 }
 
-/// With the names of the API.
+/// Converts Go's field names to those of the API.
 pub(super) fn of_go(behavior: &Value) -> Value {
     named(behavior, char::to_ascii_lowercase)
 }
 
-/// The same with the first letter of each name changed.
+/// Changes the first letter of each key, recursively.
 fn named(value: &Value, change: fn(&char) -> char) -> Value {
     match value {
         Value::Object(fields) => {

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::rename;
 
-/// What a field is called in the core group, and in the other one.
+/// Each renamed field, in the core group and in `events.k8s.io`.
 const NAMES: [(&str, &str); 7] = [
     ("involvedObject", "regarding"),
     ("message", "note"),
@@ -15,7 +15,7 @@ const NAMES: [(&str, &str); 7] = [
     ("reportingComponent", "reportingController"),
 ];
 
-/// One of the core group.
+/// Converts an Event to the core group.
 pub(super) fn to_core(event: &mut Value) {
     for (core, other) in NAMES {
         rename(event, other, core);

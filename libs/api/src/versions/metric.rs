@@ -3,8 +3,8 @@
 
 use serde_json::{Map, Value, json};
 
-/// What a source of metrics is called, and whether version 1 calls what is measured `metricName` and
-/// `metricSelector`, `metricName` and `selector`, or has neither.
+/// The metric sources, and how v1 identifies their metric: by `metricName` and `metricSelector`, by `metricName` and
+/// `selector`, or not at all.
 const SOURCES: [(&str, Naming); 5] = [
     ("object", Naming::Selector),
     ("pods", Naming::Selector),
@@ -30,7 +30,7 @@ impl Naming {
     }
 }
 
-/// What version 1 calls a value.
+/// The v1 name of a value's field.
 fn field(source: &str, part: &str, value: &str) -> String {
     if source == "object" && value == "averageValue" {
         return value.to_owned();
@@ -43,7 +43,7 @@ fn field(source: &str, part: &str, value: &str) -> String {
 
 const VALUES: [&str; 3] = ["averageUtilization", "averageValue", "value"];
 
-/// One of version 1.
+/// Converts to `autoscaling/v1`.
 pub(super) fn to_v1(metric: &Value, part: &str) -> Value {
     let mut made = Map::new();
     made.insert("type".to_owned(), metric["type"].clone());
@@ -68,7 +68,7 @@ pub(super) fn to_v1(metric: &Value, part: &str) -> Value {
             set(&field(source, part, value), found[part].get(value));
         }
         for value in needed(source, part) {
-            // Version 1 cannot leave them out.
+            // These are not optional in v1.
             fields.entry(value).or_insert_with(|| "0".into());
         }
         made.insert(source.to_owned(), fields.into());
@@ -76,7 +76,7 @@ pub(super) fn to_v1(metric: &Value, part: &str) -> Value {
     made.into()
 }
 
-/// One of version 2.
+/// Converts to `autoscaling/v2`.
 pub(super) fn to_v2(metric: &Value, part: &str) -> Value {
     let mut made = Map::new();
     made.insert("type".to_owned(), metric["type"].clone());
@@ -116,7 +116,7 @@ pub(super) fn to_v2(metric: &Value, part: &str) -> Value {
     made.into()
 }
 
-/// Values that version 1 always has of a source.
+/// The values of a source that are not optional in v1.
 fn needed(source: &str, part: &str) -> Vec<String> {
     let values: &[&str] = match (source, part) {
         ("object", _) | ("external", "current") => &["value"],
@@ -126,7 +126,7 @@ fn needed(source: &str, part: &str) -> Vec<String> {
     values.iter().map(|it| field(source, part, it)).collect()
 }
 
-/// What kind of target these values are.
+/// The v2 target type that these values imply.
 fn kind(source: &str, values: &Map<String, Value>) -> &'static str {
     match source {
         "pods" => "AverageValue",

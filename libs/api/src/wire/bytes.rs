@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::alphabet::STANDARD;
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 
-/// Go's standard encoding: padded, but forgiving about the bits that no byte takes.
+/// Go's standard encoding: padded, but tolerant of non-zero trailing bits.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
@@ -19,7 +19,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 ///
 /// # Errors
 ///
-/// Go's text, if it is none.
+/// The input is malformed. The message is Go's.
 pub(super) fn from_base64(text: &str) -> Result<Vec<u8>, String> {
     let joined: Cow<'_, [u8]> = if text.bytes().any(is_break) {
         text.bytes().filter(|byte| !is_break(*byte)).collect()
@@ -41,7 +41,7 @@ fn is_break(byte: u8) -> bool {
     matches!(byte, b'\n' | b'\r')
 }
 
-/// Where Go sees that a text is no base64.
+/// The offset at which Go reports invalid base64.
 fn fault(text: &[u8]) -> usize {
     let mut letters = text
         .iter()

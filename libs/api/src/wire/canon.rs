@@ -4,7 +4,7 @@ use serde_json::{Map, Number, Value};
 
 use crate::schema::{Field, Schema, Shape, Type, TypeId};
 
-/// Puts a value into its field of a type that is loose or not, or leaves it out if Go would.
+/// Sets a field, or omits it if Go would.
 pub(super) fn place(
     schema: &Schema,
     loose: bool,
@@ -20,7 +20,7 @@ pub(super) fn place(
 /// Whether a value counts as not set.
 pub(super) fn is_absent(schema: &Schema, loose: bool, field: &Field, value: &Value) -> bool {
     match value {
-        // What Go has a struct for is not there if it is null.
+        // A null for a Go struct counts as absent.
         Value::Null if loose => matches!(&field.slot.shape,
             Shape::Object(id) if !schema.get(*id).loose),
         _ if loose => false,
@@ -29,10 +29,10 @@ pub(super) fn is_absent(schema: &Schema, loose: bool, field: &Field, value: &Val
     }
 }
 
-/// Whether Go leaves the value out of a field that is left out when empty.
+/// Whether `omitempty` omits the value.
 fn empty(schema: &Schema, field: &Field, value: &Value) -> bool {
     match &field.slot.shape {
-        // Lists and maps are left out by their length; pointers only if there is nothing.
+        // Lists and maps are omitted if empty, pointers only if nil.
         Shape::List(_) | Shape::Strings | Shape::Map(_) | Shape::Bytes => blank(value),
         _ if field.pointer => false,
         Shape::Object(id) => *value == zero_object(schema, *id),
@@ -52,7 +52,7 @@ fn blank(value: &Value) -> bool {
     }
 }
 
-/// Adds what Go prints though it is not there.
+/// Adds the zero values that Go encodes for absent fields.
 pub(super) fn fill(schema: &Schema, of: &Type, map: &mut Map<String, Value>) {
     if of.loose {
         return;
@@ -73,7 +73,7 @@ pub(super) fn unset(schema: &Schema, field: &Field) -> Value {
     }
 }
 
-/// What Go prints for a value that nothing was read into.
+/// The JSON of Go's zero value.
 pub(super) fn zero(schema: &Schema, shape: &Shape) -> Value {
     match shape {
         Shape::Bool => Value::Bool(false),
@@ -114,7 +114,7 @@ pub(super) fn double(value: f64) -> Value {
         )]
         return Value::from(value as i64);
     }
-    // Beyond what a float holds there is only the greatest one.
+    // Infinities saturate.
     let bounded = value.clamp(f64::MIN, f64::MAX);
     Number::from_f64(bounded).map_or(Value::Null, Value::Number)
 }

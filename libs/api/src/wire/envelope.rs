@@ -11,7 +11,7 @@ use super::protobuf::{Buffer, Input, Wire};
 use super::{DecodeError, EncodeError, protobuf};
 use crate::schema::{Gvk, Schema, Shape, TypeId};
 
-/// What an object in protobuf begins with.
+/// The prefix of a protobuf-encoded object.
 pub const MAGIC: &[u8] = b"k8s\0";
 
 /// An object in its envelope.
@@ -23,9 +23,9 @@ pub struct Envelope<'a> {
     pub kind: &'a str,
     /// The message, for [`protobuf::read`].
     pub raw: &'a [u8],
-    /// How the message is encoded further; empty for not at all.
+    /// The content encoding; empty for none.
     pub content_encoding: &'a str,
-    /// What the message is; empty for protobuf.
+    /// The content type; empty for protobuf.
     pub content_type: &'a str,
 }
 
@@ -146,8 +146,8 @@ pub fn list_item(
     Ok(())
 }
 
-/// What [`write()`] puts before and after the items of a list, if they take `items` bytes. `empty` is the list without
-/// them; they are the last field of every list.
+/// The bytes that [`write()`] puts before and after a list's items, whose length is `items`. `empty` is the list
+/// without items, which are the last field of every list.
 ///
 /// # Errors
 ///
@@ -169,12 +169,12 @@ pub fn around_items(
     Ok((before.into_bytes(), after.into_bytes()))
 }
 
-/// Reads an object in its envelope into a canonical tree, `apiVersion` and `kind` included. The schema
-/// tells the type by them.
+/// Decodes an enveloped object into a canonical tree. The envelope's `apiVersion` and `kind` select the type, and are
+/// included.
 ///
 /// # Errors
 ///
-/// If the bytes are no such object, or if its kind is not in the schema.
+/// The bytes are malformed, or the kind is not in the schema.
 pub fn read(schema: &Schema, bytes: &[u8]) -> Result<Value, DecodeError> {
     let around = split(bytes)?;
     let kind = Gvk::parse(around.api_version, around.kind);
@@ -191,7 +191,7 @@ pub(super) fn unknown(around: &Envelope<'_>) -> DecodeError {
     ))
 }
 
-/// The object with what its envelope tells.
+/// Adds the envelope's `apiVersion` and `kind`.
 pub(super) fn with_kind(value: Value, around: &Envelope<'_>) -> Value {
     let mut map = match value {
         Value::Object(map) => map,
@@ -216,7 +216,7 @@ pub fn watch_frame(event: &str, object: &[u8]) -> Vec<u8> {
 }
 
 fn frame(mut buffer: Buffer) -> Vec<u8> {
-    // No message is that long: lengths in protobuf end below it.
+    // Protobuf messages are smaller than 4 GiB.
     let length = u32::try_from(buffer.len()).unwrap_or(u32::MAX);
     buffer.put(&length.to_be_bytes());
     buffer.into_bytes()
@@ -231,12 +231,12 @@ pub struct WatchEvent<'a> {
     pub object: &'a [u8],
 }
 
-/// Takes the first event off bytes of a watch: the event, and how many bytes it took. Nothing if it is
-/// not there as a whole yet.
+/// Decodes the first event of a watch stream, and returns it with the frame's length; `None` if the frame is
+/// incomplete.
 ///
 /// # Errors
 ///
-/// If the frame is longer than `most` bytes, or no event.
+/// The frame exceeds the size limit or is malformed.
 pub fn watch_event(
     bytes: &[u8],
     most: usize,

@@ -17,13 +17,12 @@ use crate::schema::{Schema, TypeId};
 
 /// Reads an object of a type.
 ///
-/// Names of fields match by case. Where a field is there twice, the second is read over the first, as
-/// Go does it: objects and lists are merged, all else is replaced.
+/// Field names are case-sensitive. A duplicate field is decoded into the earlier value, as in Go: objects and lists are
+/// merged, and other values replaced.
 ///
 /// # Errors
 ///
-/// With Kubernetes' message: if the text is no JSON, which is reported before all else, or if a value is not of
-/// its field's type.
+/// A syntax error, which takes precedence, or a type mismatch. The messages are Kubernetes'.
 pub fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Read, DecodeError> {
     decode::read(schema, id, bytes).map_err(|error| match error {
         DecodeError::Value(_) if schema.get(id).loose => {
@@ -33,7 +32,7 @@ pub fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Read, DecodeErr
     })
 }
 
-/// Reads any JSON value as it is; problems are keys that are there twice.
+/// Decodes JSON without a schema. Duplicate keys are reported as problems.
 ///
 /// # Errors
 ///

@@ -14,14 +14,14 @@ pub(super) enum Token<'t> {
     Bool(bool),
     /// A number's literal.
     Number(&'t str),
-    /// A text, and what stands between its quotes.
+    /// A string, unescaped and raw.
     Text(&'t str, &'t [u8]),
     Array,
     Object,
 }
 
 impl Token<'_> {
-    /// What Go's errors call it.
+    /// The name in Go's error messages.
     pub(super) fn word(&self) -> &'static str {
         match self {
             Token::Null => "null",
@@ -34,7 +34,7 @@ impl Token<'_> {
     }
 }
 
-/// Why a token is no value of a shape.
+/// Why a token does not match a shape.
 pub(super) enum LeafError {
     /// It is not of the type; this is what it is. The first of these is reported when all is read.
     Type(String),
@@ -78,7 +78,7 @@ fn mismatch(token: &Token<'_>) -> LeafError {
     LeafError::Type(token.word().into())
 }
 
-/// A whole number, of 32 or 64 bits; otherwise what the token is.
+/// Parses a 32-bit or 64-bit integer. The error describes the token.
 fn integer(token: &Token<'_>, short: bool) -> Result<Value, String> {
     let Token::Number(literal) = token else {
         return Err(token.word().into());
@@ -113,7 +113,7 @@ fn bytes(token: &Token<'_>) -> Result<Value, LeafError> {
 ///
 /// # Errors
 ///
-/// The first number that is no byte.
+/// The first number outside the range of a byte.
 pub(super) fn from_numbers(numbers: &Value) -> Result<Value, i64> {
     let mut bytes = Vec::new();
     for number in numbers.as_array().into_iter().flatten() {
@@ -129,7 +129,7 @@ fn quantity(token: &Token<'_>) -> Result<Value, LeafError> {
         Token::Bool(true) => "true",
         Token::Bool(false) => "false",
         Token::Number(literal) => literal,
-        // Upstream reads what stands between the quotes as it is, escapes and all.
+        // Kubernetes parses the raw string without unescaping it.
         Token::Text(_, raw) => std::str::from_utf8(raw).unwrap_or("?"),
         Token::Array | Token::Object => "?",
     };
@@ -175,7 +175,7 @@ fn moment(token: &Token<'_>, micro: bool) -> Result<Value, LeafError> {
     Ok(print_moment(moment, micro))
 }
 
-/// A moment's text; `Null` for Go's zero time.
+/// Formats a timestamp; `Null` for Go's zero time.
 pub(super) fn print_moment(moment: time::Moment, micro: bool) -> Value {
     let moment = moment.clamped();
     match (moment.is_zero(), micro) {

@@ -7,8 +7,8 @@ use super::names::{self, Step};
 use super::{DecodeError, MOST_NESTING, canon};
 use crate::schema::{Schema, Shape, Slot, TypeId};
 
-/// Makes a tree canonical, as if it had been printed as JSON and read by [`super::json::read`]: fields
-/// that the type does not know go, and so on.
+/// Makes a tree canonical, as if it were encoded as JSON and decoded by [`super::json::read`]. This drops unknown
+/// fields, for example.
 ///
 /// # Errors
 ///
@@ -50,7 +50,7 @@ struct Normalizer<'s> {
     root: TypeId,
     path: Vec<Step<'s, 's>>,
     depth: usize,
-    /// Within a loose type, values of another type stay.
+    /// Whether mistyped values are kept, as inside a custom resource.
     loose: bool,
     /// Whether a strict decoder would have accepted everything so far.
     is_strict: bool,
@@ -87,7 +87,7 @@ impl Normalizer<'_> {
         Ok(())
     }
 
-    /// Whether what is no object stays where one of this type belongs.
+    /// Whether a non-object is kept where this type is expected.
     fn keeps(&self, id: TypeId) -> bool {
         self.loose && self.schema.get(id).loose
     }

@@ -23,7 +23,7 @@ pub(super) use input::{Input, Wire};
 ///
 /// # Errors
 ///
-/// If the bytes are no such message.
+/// A malformed protobuf message.
 pub fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Value, DecodeError> {
     read::root(schema, id, bytes)
 }
@@ -39,7 +39,7 @@ pub fn write(schema: &Schema, id: TypeId, value: &Value) -> Result<Vec<u8>, Enco
     Ok(buffer.into_bytes())
 }
 
-/// Writes a message before what is in the buffer.
+/// Prepends a message to the buffer.
 pub(super) fn write_to(
     schema: &Schema,
     id: TypeId,

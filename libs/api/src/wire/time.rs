@@ -6,14 +6,14 @@ pub(super) use gocompat::duration::{format as print_duration, parse as parse_dur
 
 use std::fmt::Write;
 
-/// Seconds of the year 1, Go's zero time, from 1970.
+/// Go's zero time, the year 1, as Unix time.
 const ZERO: i64 = -62_135_596_800;
 const DAY: i64 = 86_400;
 /// The first second of the year 0 and the last of 9999, which bound what RFC 3339 can express.
 const EARLIEST: i64 = ZERO - 366 * DAY;
 const LATEST: i64 = 253_402_300_799;
 
-/// A moment in UTC.
+/// A timestamp in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Moment {
     /// Seconds since 1970.
@@ -67,7 +67,7 @@ impl Moment {
 ///
 /// # Errors
 ///
-/// Go's text, if it is none.
+/// The input is malformed. The message is Go's.
 pub(super) fn parse(text: &str) -> Result<Moment, String> {
     layout::parse(text, false)
 }
@@ -76,7 +76,7 @@ pub(super) fn parse(text: &str) -> Result<Moment, String> {
 ///
 /// # Errors
 ///
-/// Go's text, if it is none.
+/// The input is malformed. The message is Go's.
 pub(super) fn parse_micro(text: &str) -> Result<Moment, String> {
     layout::parse(text, true)
 }

@@ -9,21 +9,20 @@ const _: () = assert!(goyaml::NESTING_MAX == super::nesting::STORED_NESTING);
 
 /// Reads an object of a type.
 ///
-/// A key that is there twice in one map is the first problem, with Kubernetes' messages; the last one counts.
+/// Duplicate keys are reported as the first problem, with Kubernetes' messages. The last value wins.
 ///
 /// # Errors
 ///
-/// With Kubernetes' message: if the text is no YAML, if aliases expand beyond measure, and otherwise as
-/// [`json::read`].
+/// Malformed YAML or excessive aliasing, with Kubernetes' message, and the errors of [`json::read`].
 pub fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Read, DecodeError> {
     strictly(bytes, |json| json::read(schema, id, json))
 }
 
-/// Reads any YAML value as it is.
+/// Decodes YAML without a schema.
 ///
 /// # Errors
 ///
-/// As [`read`], without those of types.
+/// As [`read`], except for type mismatches.
 pub fn read_any(bytes: &[u8]) -> Result<Read, DecodeError> {
     strictly(bytes, json::read_any)
 }
@@ -41,11 +40,11 @@ fn strictly(
     Ok(read)
 }
 
-/// The JSON text of a document, and upstream's messages about keys that are there twice.
+/// Converts a document to JSON, and returns Kubernetes' messages about duplicate keys.
 ///
 /// # Errors
 ///
-/// If the text is no YAML.
+/// Malformed YAML.
 pub fn to_json(bytes: &[u8]) -> Result<(Vec<u8>, Vec<String>), DecodeError> {
     let document = goyaml::read(bytes).map_err(|error| DecodeError::Yaml(error.to_string()))?;
     let json = serde_json::to_vec(&document.value)

@@ -72,7 +72,7 @@ impl Step {
         }
     }
 
-    /// What differs, if anything does.
+    /// Describes how the result differs from Kubernetes', if it does.
     fn difference(&self, result: &Result<Value, ApplyError>) -> Option<String> {
         let error = match result {
             Ok(object) => {
@@ -87,7 +87,7 @@ impl Step {
             Err(error) => error,
         };
         let (wanted, ours) = (self.error.as_deref().unwrap_or_default(), error.to_string());
-        // At an unknown field upstream stops looking, wherever it comes to it.
+        // Kubernetes stops at the first unknown field, in random order.
         let unknown = |text: &str| text.contains("field not declared in schema");
         let same = same_lines(wanted, &ours) || unknown(wanted) && unknown(&ours);
         if !same {
@@ -108,13 +108,13 @@ impl Step {
         if status != self.status {
             return Some("the status".into());
         }
-        // Upstream goes through managers in random order.
+        // Kubernetes goes through managers in random order.
         let same = causes.len() == self.causes.len()
             && causes.iter().all(|cause| self.causes.contains(cause));
         (!same).then(|| "the causes".into())
     }
 
-    /// Upstream's bytes have to be the same ones.
+    /// Compares the `FieldsV1` encoding byte for byte.
     fn bytes(&self, object: &Value) -> Option<String> {
         let none = Vec::new();
         let entries = object["metadata"]["managedFields"]
@@ -134,7 +134,7 @@ impl Step {
     }
 }
 
-/// Whether two texts have the same lines: upstream goes through fields in random order.
+/// Whether two texts have the same lines: Kubernetes goes through fields in random order.
 fn same_lines(left: &str, right: &str) -> bool {
     let sorted = |text: &str| {
         let mut lines: Vec<String> = text.lines().map(String::from).collect();

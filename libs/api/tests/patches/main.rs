@@ -1,5 +1,5 @@
-//! Patches against upstream: a program in Go (`tests/interop/go/patches`) makes random objects and patches and says
-//! what upstream's own libraries make of them; here the same is done to them, and nothing may differ.
+//! Differential tests of patches. A Go program (`tests/interop/go/patches`) generates random objects and patches, with
+//! the results of Kubernetes' libraries. Pintle's results must be equal.
 //!
 //! `PINTLE_PATCH_CASES` sets how many cases of each sort there are, `PINTLE_PATCH_SEED` their seed.
 

@@ -1,4 +1,4 @@
-//! Random objects of every built-in kind, filled by upstream's fuzzers and written by upstream's codecs.
+//! Random objects of every built-in kind, filled by Kubernetes' fuzzers and written by Kubernetes' codecs.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ struct Case {
     protobuf: String,
 }
 
-/// What is wrong with our side of an object.
+/// Compares Pintle's encodings of an object with Kubernetes'.
 fn judge(case: &Case) -> Result<(), String> {
     let schema = builtin();
     let kind = Gvk::parse(&case.api_version, &case.kind);

@@ -24,7 +24,7 @@ fn compare(sort: &str, apply: impl Fn(&Case) -> Result<Value, PatchError>) {
         let result = apply(case).map_err(|error| error.to_string());
         let same = match (&result, &case.error) {
             (Ok(object), None) => *object == case.object,
-            // Where upstream's library panics, anything goes that does not.
+            // Where Kubernetes' library panics, any result is accepted.
             (_, Some(_)) if case.panic => true,
             (Err(error), Some(wanted)) => error == wanted,
             _ => false,

@@ -19,7 +19,7 @@ static BINARY: LazyLock<PathBuf> = LazyLock::new(|| {
     binary
 });
 
-/// The cases of a sort: `PINTLE_PATCH_CASES` of them, or so many.
+/// Generates `count` cases of one category, or `PINTLE_PATCH_CASES`.
 pub(crate) fn cases<T: DeserializeOwned>(sort: &str, count: usize) -> Vec<T> {
     let setting = |name: &str, default: usize| {
         std::env::var(name).map_or(default, |value| value.parse().expect("a whole number"))

@@ -1,4 +1,4 @@
-//! Managed fields on their way to a scale and back.
+//! Translation of managed fields to a `Scale` and back.
 
 use api::apply::{Replicas, parent_of, scale_of};
 use serde::Deserialize;

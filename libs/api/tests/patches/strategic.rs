@@ -48,7 +48,7 @@ fn strategic_merge_patches() {
         let result = strategic::apply(builtin(), id, &case.original, &case.patch);
         let result = result.map_err(|error| error.to_string());
         if !case.outcomes.iter().any(|outcome| outcome.is(&result)) {
-            // Of several mistakes upstream tells the one it comes to first, which not all runs have shown.
+            // Kubernetes reports a random one of several errors, and the recorded runs may not cover all.
             if result.is_err() && case.outcomes.iter().all(|outcome| outcome.error.is_some()) {
                 other_errors += 1;
                 continue;

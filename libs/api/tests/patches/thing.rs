@@ -113,7 +113,7 @@ pub(crate) fn thing() -> (Schema, TypeId) {
     (schema, root)
 }
 
-/// A schema that knows nothing of its objects.
+/// A schema that declares no fields and preserves unknown ones.
 pub(crate) fn loose() -> (Schema, TypeId) {
     let mut schema = Schema::new();
     let mut of = Type::new("Loose", Vec::new());

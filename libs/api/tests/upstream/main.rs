@@ -1,5 +1,5 @@
-//! Upstream's own objects: k8s.io/api comes with one full object of every kind in all three encodings.
-//! What we write has to be what Go wrote, byte for byte.
+//! Tests against the fixtures of k8s.io/api, which has a full object of every kind in all three encodings. Pintle's
+//! output must equal Go's byte for byte.
 //!
 //! The objects are taken from the folder that `PINTLE_K8S_API_TESTDATA` names, or from the Go module.
 
@@ -98,7 +98,7 @@ fn schema() -> &'static Schema {
     builtin()
 }
 
-/// Runs a check over all objects, and tells all that fail at once.
+/// Runs a check on all objects, and reports all failures together.
 fn each(check: impl Fn(&Object) -> Result<(), String>) {
     let mut failed = Vec::new();
     let objects = objects();
@@ -123,7 +123,7 @@ fn same(ours: &Value, theirs: &Value) -> Result<(), String> {
     }
 }
 
-/// The first place where two trees differ.
+/// The first path at which two trees differ.
 fn difference(path: &str, ours: &Value, theirs: &Value) -> Option<String> {
     match (ours, theirs) {
         (Value::Object(a), Value::Object(b)) => {

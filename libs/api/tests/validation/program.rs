@@ -22,7 +22,7 @@ static BINARY: LazyLock<PathBuf> = LazyLock::new(|| {
     binary
 });
 
-/// The cases: `PINTLE_VALIDATION_CASES` of each kind, or so many.
+/// Generates the given number of cases per kind, or `PINTLE_VALIDATION_CASES`.
 pub(crate) fn cases<T: DeserializeOwned>(count: usize) -> Vec<T> {
     let setting = |name: &str, default: usize| {
         std::env::var(name).map_or(default, |value| value.parse().expect("a whole number"))

@@ -203,7 +203,7 @@ fn escape_at(text: &str, at: usize) -> Result<&[u8], String> {
     }
 }
 
-/// The path as written if that is a valid encoding, and encoded anew otherwise.
+/// The path as written if that is a valid encoding, and re-encoded otherwise.
 fn escape_path(path: &str) -> String {
     if only(path, &[PATH, ENCODED_PATH].concat()) {
         return path.to_owned();

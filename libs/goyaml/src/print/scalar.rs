@@ -18,7 +18,7 @@ pub(super) enum Style {
     Literal,
 }
 
-/// What styles cannot hold a text.
+/// The styles that cannot represent a string.
 #[derive(Default)]
 pub(super) struct Analysis {
     not_plain: bool,
@@ -58,7 +58,7 @@ impl Analysis {
                 found.not_single |= before == Some('\n');
             } else if *char == '\n' {
                 found.not_plain = true;
-                // One at the end.
+                // A space at the end of a line.
                 if before == Some(' ') {
                     found.not_single = true;
                     found.not_literal = true;
@@ -68,7 +68,7 @@ impl Analysis {
         found
     }
 
-    /// The style that a text gets if this one is wanted; keys are in one line.
+    /// The closest usable style to the preferred one. Keys must fit on one line.
     pub(super) fn style(&self, wanted: Style, key: bool) -> Style {
         let style = match wanted {
             Style::Plain if self.not_plain => Style::Single,
@@ -197,7 +197,7 @@ impl Printer {
     }
 }
 
-/// Whether a character is written as it is. What YAML takes for the end of a line is not, but `\n`.
+/// Whether a character needs no escape. Of YAML's line breaks, only `\n` does not.
 fn is_printable(char: char) -> bool {
     matches!(char, '\n' | ' '..='~' | '\u{a0}'..='\u{2027}' | '\u{202a}'..='\u{d7ff}'
         | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}')

@@ -46,7 +46,7 @@ fn cas_and_service_account_keys_load_from_pkcs1_and_sec1() {
         assert_eq!(pki.service_account.public_pem, public);
         fs::write(folder.join("converted.key"), &pki.ca.key_pem).unwrap();
         assert_eq!(openssl(folder, "pkey -in converted.key -pubout"), public);
-        // What an RSA CA has signed is recognized, and not issued again.
+        // Certificates signed by an RSA CA are recognized, and not reissued.
         assert_eq!(ensure(folder, &names, SystemTime::now()).unwrap(), pki);
     }
 }

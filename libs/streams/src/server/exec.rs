@@ -38,14 +38,14 @@ const SUBPROTOCOLS: [&str; 6] = [
     "v5.channel.k8s.io",
 ];
 
-/// Which streams there are to be.
+/// The requested streams.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
-    /// What the command reads.
+    /// Standard input.
     pub stdin: bool,
     /// Whether stdout is streamed.
     pub stdout: bool,
-    /// What it complains about; never with a terminal.
+    /// Standard error; never with a terminal.
     pub stderr: bool,
     /// Whether it has a terminal.
     pub tty: bool,
@@ -61,14 +61,14 @@ pub struct Size {
     pub height: u16,
 }
 
-/// What a client has opened.
+/// The streams that a client has opened.
 #[derive(Debug)]
 pub struct Session {
     /// The client's input. It reaches EOF when the client closes it or disconnects.
     pub stdin: Option<Reader>,
-    /// What the client shows.
+    /// Standard output, to the client.
     pub stdout: Option<Writer>,
-    /// What the client shows as errors.
+    /// Standard error, to the client.
     pub stderr: Option<Writer>,
     /// The sizes of the client's terminal.
     pub sizes: Sizes,
@@ -76,14 +76,14 @@ pub struct Session {
     pub ending: Ending,
 }
 
-/// Sizes as a client sends them.
+/// The client's terminal resize events.
 #[derive(Debug)]
 pub struct Sizes {
     from: Option<Reader>,
     buffer: BytesMut,
 }
 
-/// The longest that is taken for a size, in bytes.
+/// The maximum length of a resize message, in bytes.
 const SIZE_MAX: usize = 1024;
 
 impl Sizes {
@@ -92,7 +92,7 @@ impl Sizes {
         Self { from, buffer }
     }
 
-    /// The next one; nothing once there are no more. No size is lost if this is dropped while it waits.
+    /// The next size; `None` at the end of the stream. Cancel safe.
     pub async fn next(&mut self) -> Option<Size> {
         loop {
             let mut sizes = serde_json::Deserializer::from_slice(&self.buffer).into_iter();
@@ -113,16 +113,17 @@ impl Sizes {
     }
 }
 
-/// What carries a session.
+/// The transport of a session.
 enum Carrier {
     Spdy(Connection),
     WebSocket(Channels),
 }
 
-/// The end of a session. Dropping it breaks the session off.
+/// A handle for reporting the exit status. Dropping it aborts the session.
 pub struct Ending {
     errors: Writer,
-    /// The other halves of what only the client writes. Go's clients take the end of such a one for their own.
+    /// The unused write halves of the client's input streams. They stay open, because Go's clients would close their
+    /// half too.
     _silent: Vec<Writer>,
     is_json: bool,
     carrier: Carrier,
@@ -137,7 +138,7 @@ impl std::fmt::Debug for Ending {
 impl Ending {
     /// Sends the exit status after all output written so far; later writes fail.
     pub async fn finish(mut self, end: End) {
-        // Whoever is gone does not want to know.
+        // The client may have disconnected.
         let _ = self.errors.write_all(&end.write(self.is_json)).await;
         let _ = self.errors.shutdown().await;
     }
@@ -155,7 +156,7 @@ impl Ending {
 /// Accepts an exec or attach request. The session starts once the caller has sent the response.
 ///
 /// # Errors
-/// The request is none for streams, or for others than are spoken here.
+/// The request is not an upgrade, or offers no supported protocol.
 pub fn exec(parts: &mut Parts, wanted: Wanted) -> Taken<Session> {
     if upgrade::is_websocket(&parts.headers) {
         let (response, protocol) = upgrade::websocket(&parts.headers, &SUBPROTOCOLS)?;
@@ -253,7 +254,7 @@ where
     let mut channels = channels.into_iter();
     let mut next = || channels.next().expect("there are five");
     let (stdin, stdout, stderr, errors, sizes) = (next(), next(), next(), next(), next());
-    // Clients before `v5` wait for a first message. Those since may not be ready for any yet, and complain.
+    // Clients before `v5` wait for an initial message. Later ones may not be ready for one, and log an error.
     if coding != Coding::PlainWithEnds {
         carrier.greet(match wanted {
             Wanted { stdout: true, .. } => 1,

@@ -15,7 +15,7 @@ use crate::websocket::{self, Channels, Coding};
 
 /// The protocol name over SPDY.
 const PROTOCOL: &str = "portforward.k8s.io";
-/// Within WebSockets: the old way, where the ports are known before.
+/// The legacy WebSocket protocols, in which the request lists the ports.
 const SUBPROTOCOLS: [&str; 3] = ["", "v4.channel.k8s.io", "v4.base64.channel.k8s.io"];
 
 /// A connection to a port.
@@ -23,19 +23,19 @@ const SUBPROTOCOLS: [&str; 3] = ["", "v4.channel.k8s.io", "v4.base64.channel.k8s
 pub struct Forward {
     /// The target port in the pod.
     pub port: u16,
-    /// What comes and goes.
+    /// The forwarded data.
     pub data: Duplex,
     /// The error stream; it stays empty unless forwarding fails.
     pub errors: Writer,
 }
 
-/// Connections as they come. Dropping it breaks all of them off.
+/// The incoming forwarded connections. Dropping it aborts them all.
 pub struct Forwards(Source);
 
 enum Source {
     Spdy {
         connection: Connection,
-        /// Streams that wait for the other one of their pair, by request.
+        /// Data or error streams whose counterpart is not open yet, by request ID.
         halves: HashMap<String, Stream>,
     },
     WebSocket {
@@ -75,7 +75,7 @@ impl Forwards {
     }
 }
 
-/// Takes a stream, and gives the connection if it was the second one of it.
+/// Registers a stream, and returns the connection once both of its streams are open.
 fn paired(halves: &mut HashMap<String, Stream>, stream: Stream) -> Option<Forward> {
     let port = port(&stream)?;
     let is_data = match stream.headers.get("streamtype") {
@@ -87,7 +87,7 @@ fn paired(halves: &mut HashMap<String, Stream>, stream: Stream) -> Option<Forwar
         }
     };
     let request = match stream.headers.get("requestid") {
-        // Old clients open the stream of errors first, that of data next.
+        // Old clients send no request ID: they open the error stream, then the data stream.
         "" => stream
             .id
             .wrapping_sub(if is_data { 2 } else { 0 })
@@ -122,7 +122,7 @@ fn port(stream: &Stream) -> Option<u16> {
 /// apply to clients that do not name a port per stream.
 ///
 /// # Errors
-/// The request is none for streams, or for others than are spoken here.
+/// The request is not an upgrade, or offers no supported protocol.
 pub fn forward(parts: &mut Parts, ports: &[u16]) -> Taken<Forwards> {
     if !upgrade::is_websocket(&parts.headers) {
         let (response, _) = upgrade::spdy(&parts.headers, &[PROTOCOL])?;
@@ -144,7 +144,7 @@ pub fn forward(parts: &mut Parts, ports: &[u16]) -> Taken<Forwards> {
         _ => Coding::Plain,
     };
     let upgrade = taken(parts);
-    // Two channels each, and a channel is a byte.
+    // Each port needs two channels, and a channel number is one byte.
     let ports: Vec<u16> = ports.iter().copied().take(127).collect();
     let forwards = async move {
         let socket = websocket::accepted(upgraded(upgrade).await?).await;
@@ -157,7 +157,7 @@ pub fn forward(parts: &mut Parts, ports: &[u16]) -> Taken<Forwards> {
             let (Some(mut data), Some(mut errors)) = pair else {
                 break;
             };
-            // Which port it is, is told first on both.
+            // Both channels start with the port number.
             data.writer.write_all(&port.to_le_bytes()).await?;
             errors.writer.write_all(&port.to_le_bytes()).await?;
             ready.push(Forward {

@@ -7,16 +7,16 @@ use super::{Upgraded, taken, upgraded};
 use crate::upgrade::{self, Taken};
 use crate::websocket::{self, Tunnel};
 
-/// The protocol for ports.
+/// The WebSocket subprotocol that tunnels SPDY port forwarding.
 pub const TUNNEL: &str = "SPDY/3.1+portforward.k8s.io";
 
-/// The bytes that come and go within.
+/// The tunnelled byte stream.
 pub type Tunnelled = Tunnel<Upgraded>;
 
 /// Accepts a request to tunnel SPDY over WebSocket.
 ///
 /// # Errors
-/// The request is none for [`TUNNEL`].
+/// The request is not a WebSocket upgrade for [`TUNNEL`].
 pub fn tunnel(parts: &mut Parts) -> Taken<Tunnelled> {
     let (response, _) = upgrade::websocket(&parts.headers, &[TUNNEL])?;
     let upgrade = taken(parts);

@@ -17,25 +17,25 @@ use super::frame::{self, Decoder, Frame, Status};
 use super::headers::{Deflater, Headers};
 use crate::pipe::{ByteBudget, CHUNK_SIZE, Duplex, Inlet, Item, Reader, Writer, queue};
 
-/// Bytes that wait for their readers, on one connection.
+/// The receive buffer of a connection, in bytes.
 const INCOMING: usize = 1024 * 1024;
-/// Bytes that wait to be sent, on one connection.
+/// The send buffer of a connection, in bytes.
 const OUTGOING: usize = 256 * 1024;
-/// Answers to frames that wait to be sent.
+/// The maximum number of queued control replies.
 const ANSWERS: usize = 4096;
-/// Streams that are open at once.
+/// The maximum number of concurrent streams.
 const STREAMS: usize = 1024;
-/// So many bytes are granted at once; half of the window that everybody begins with.
+/// The threshold for a window update: half of the initial window.
 const GRANT: u32 = 32 * 1024;
-/// How long a client may take to read the rest: people look at it page by page.
+/// How long a client may take to read the remaining output, which may go to a pager.
 const LINGER: Duration = Duration::from_secs(600);
 
 /// Which side this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It opens odd streams.
+    /// Opens streams with odd IDs.
     Client,
-    /// It opens even ones.
+    /// Opens streams with even IDs.
     Server,
 }
 
@@ -44,7 +44,7 @@ pub(crate) enum Role {
 pub(crate) struct Stream {
     /// The stream ID.
     pub(crate) id: u32,
-    /// What it is for.
+    /// The headers of its `SYN_STREAM`.
     pub(crate) headers: Headers,
     /// The stream's data, in both directions.
     pub(crate) io: Duplex,
@@ -66,14 +66,14 @@ struct Shared {
     gone: CancellationToken,
 }
 
-/// What has to be in order on the wire.
+/// State that must change in the order of the frames on the wire.
 struct Numbers {
     deflater: Deflater,
-    /// The next stream of this side.
+    /// The next local stream ID.
     next: u32,
-    /// The last one of the other side.
+    /// The peer's last stream ID.
     last: u32,
-    /// Bytes that have come since the other side was last told that it may send more.
+    /// Bytes received since the last window update.
     taken: u32,
 }
 
@@ -84,14 +84,14 @@ struct Entry {
     /// Whether this side has ended it.
     is_sent: bool,
     is_reset: Arc<AtomicBool>,
-    /// Who waits for the other side to take it.
+    /// Notified when the peer accepts the stream.
     reply: Option<oneshot::Sender<()>>,
-    /// As in [`Numbers`].
+    /// Bytes received since the stream's last window update.
     taken: u32,
 }
 
 impl Connection {
-    /// Speaks SPDY from here on.
+    /// Starts a SPDY session on an upgraded connection.
     pub(crate) fn start<T>(io: T, role: Role) -> Self
     where
         T: AsyncRead + AsyncWrite + Send + 'static,
@@ -142,17 +142,17 @@ impl Connection {
         Self { shared, opened }
     }
 
-    /// The next stream that the other side opens; nothing once it is gone.
+    /// The next stream that the peer opens; `None` once it has disconnected.
     pub(crate) async fn accept(&mut self) -> Option<Stream> {
         self.opened.recv().await
     }
 
-    /// No more streams are taken from the other side.
+    /// Refuses all further streams from the peer.
     pub(crate) fn refuse_more(&mut self) {
         self.opened.close();
     }
 
-    /// Opens a stream and waits until the other side has taken it.
+    /// Opens a stream and waits for the peer to accept it.
     pub(crate) async fn open(&self, headers: &[(&str, &str)]) -> io::Result<Duplex> {
         let (inlet, reader) = Reader::new();
         let (reply, replied) = oneshot::channel();
@@ -182,13 +182,13 @@ impl Connection {
         }
     }
 
-    /// Bytes that may still be written before somebody reads.
+    /// The free space in the send buffer, in bytes.
     #[cfg(test)]
     pub(super) fn room(&self) -> usize {
         self.shared.outgoing.left()
     }
 
-    /// Set once the other side is gone.
+    /// Cancelled when the peer disconnects.
     pub(crate) fn gone(&self) -> CancellationToken {
         self.shared.gone.clone()
     }
@@ -223,7 +223,7 @@ impl Shared {
         }
     }
 
-    /// Sends an answer, if there is room for one.
+    /// Queues a control reply, and fails if too many are queued.
     fn answer(&self, bytes: Bytes) -> Result<(), Malformed> {
         let room = self.answers.clone().try_acquire_owned();
         let _room = Some(room.map_err(|_| Malformed::Flood)?);
@@ -231,14 +231,14 @@ impl Shared {
         Ok(())
     }
 
-    /// Sends an answer without which the connection can go on.
+    /// Queues an optional control frame, unless too many are queued.
     fn offer(&self, frame: Bytes) {
         if self.answers.available_permits() > ANSWERS / 2 {
             let _ = self.answer(frame);
         }
     }
 
-    /// Tells who keeps windows that there is room again, by a stream and by all of them.
+    /// Sends window updates for a stream and the session, for peers that use flow control.
     fn grant(&self, stream: u32, count: u32) {
         let mut granted = [(0, 0); 2];
         {
@@ -301,7 +301,7 @@ impl Shared {
         Ok(())
     }
 
-    /// The other side wants a stream.
+    /// Handles a `SYN_STREAM`.
     fn opened(
         &self,
         stream: u32,
@@ -329,7 +329,7 @@ impl Shared {
         if self.insert(stream, entry).is_err() {
             return Ok(());
         }
-        // Before anybody can write: Go's client drops what comes earlier.
+        // The reply must precede all data, which Go's client would otherwise drop.
         self.answer(frame::reply(stream, &mut numbers.deflater))?;
         let writer = self.writer(stream, is_reset);
         let _ = opened.try_send(Stream {
@@ -340,7 +340,7 @@ impl Shared {
         Ok(())
     }
 
-    /// The other side has ended a stream, if it `is_last`.
+    /// Closes the peer's half of a stream if `is_last`.
     fn ended(&self, stream: u32, is_last: bool) {
         let mut streams = self.streams.lock();
         if is_last && let Some(entry) = streams.get_mut(&stream) {
@@ -351,7 +351,7 @@ impl Shared {
         }
     }
 
-    /// This side has ended a stream. Whether the other one still knows it.
+    /// Closes the local half of a stream. Returns whether the stream still existed.
     fn sent(&self, stream: u32) -> bool {
         let mut streams = self.streams.lock();
         let Some(entry) = streams.get_mut(&stream) else {
@@ -424,8 +424,8 @@ async fn write<W: AsyncWrite + Unpin>(
         items.clear();
     }
     if role == Role::Server {
-        // The client closes when it has read all. If this side did while something comes in, the system would take
-        // from the client what it has not read yet.
+        // Let the client close first. Closing with incoming data sends a TCP reset, which discards the client's unread
+        // output.
         let _ = tokio::time::timeout(LINGER, shared.gone.cancelled()).await;
     }
     io.shutdown().await

@@ -19,7 +19,7 @@ const CONTROL_MAX: usize = 64 * 1024;
 /// The only version.
 const VERSION: u16 = 3;
 
-/// "Nothing more comes by this stream from here."
+/// The flag on the sender's last frame of a stream.
 const FIN: u8 = 1;
 
 const SYN_STREAM: u16 = 1;
@@ -30,10 +30,10 @@ const GOAWAY: u16 = 7;
 const HEADERS: u16 = 8;
 const WINDOW_UPDATE: u16 = 9;
 
-/// Why a stream is refused or broken off.
+/// The status code of `RST_STREAM`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {
-    /// Its number is wrong.
+    /// The stream ID is invalid.
     Protocol = 1,
     /// `REFUSED_STREAM`: the receiver does not accept the stream.
     Refused = 3,
@@ -42,21 +42,21 @@ pub(super) enum Status {
 /// A decoded incoming frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
-    /// A new stream.
+    /// `SYN_STREAM`.
     Open {
         stream: u32,
         headers: Headers,
         is_last: bool,
     },
-    /// A stream that was opened here is taken.
+    /// `SYN_REPLY`.
     Reply { stream: u32, is_last: bool },
-    /// More headers, which nobody uses.
+    /// `HEADERS`, whose content is ignored.
     Headers { stream: u32, is_last: bool },
-    /// A stream is broken off, or not taken.
+    /// `RST_STREAM`.
     Reset(u32),
-    /// To be sent back.
+    /// `PING`.
     Ping(u32),
-    /// No new streams.
+    /// `GOAWAY`.
     GoAway,
     /// Bytes of a stream.
     Data {
@@ -64,11 +64,11 @@ pub(super) enum Frame {
         bytes: Bytes,
         is_last: bool,
     },
-    /// Settings, windows, what is not known.
+    /// `SETTINGS`, `WINDOW_UPDATE` and unknown frames.
     Other,
 }
 
-/// Makes frames of bytes.
+/// An incremental frame decoder.
 pub(super) struct Decoder {
     headers: Inflater,
     /// The data frame that is being read: its stream, how much is left, whether it is the last one.
@@ -83,7 +83,7 @@ impl Decoder {
         }
     }
 
-    /// Takes the next frame, or a piece of one, off the buffer; nothing if that is not all there yet.
+    /// Decodes the next frame, or a chunk of a data frame; `None` if more input is needed.
     pub(super) fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Frame>, Malformed> {
         if let Some((stream, left, is_last)) = self.data.take() {
             let count = left.min(buffer.len()).min(CHUNK_SIZE);
@@ -94,7 +94,7 @@ impl Decoder {
                     return Ok(None);
                 }
             }
-            // A copy, so that no small piece keeps a large buffer.
+            // Copied, so that a small chunk does not keep a large buffer alive.
             let bytes = Bytes::copy_from_slice(&buffer[..count]);
             buffer.advance(count);
             let is_last = is_last && is_whole;
@@ -136,7 +136,7 @@ impl Decoder {
         Ok(match kind {
             SYN_STREAM => {
                 let stream = number()? & 0x7fff_ffff;
-                // The stream that it belongs to, its priority, its slot.
+                // Skips the associated stream ID, priority and slot.
                 let block = rest.get(6..).ok_or(Malformed::Short)?;
                 let headers = self.headers.read(block)?;
                 Frame::Open {
@@ -163,7 +163,7 @@ impl Decoder {
     }
 }
 
-/// The beginning of a control frame.
+/// Writes the header of a control frame.
 fn control(kind: u16, flags: u8, length: usize, into: &mut BytesMut) {
     into.put_u16(0x8000 | VERSION);
     into.put_u16(kind);
@@ -183,7 +183,7 @@ pub(super) fn open(stream: u32, headers: &[(&str, &str)], deflater: &mut Deflate
     frame.freeze()
 }
 
-/// A stream is taken.
+/// Encodes `SYN_REPLY`.
 pub(super) fn reply(stream: u32, deflater: &mut Deflater) -> Bytes {
     let mut block = BytesMut::new();
     deflater.write(&[], &mut block);
@@ -194,7 +194,7 @@ pub(super) fn reply(stream: u32, deflater: &mut Deflater) -> Bytes {
     frame.freeze()
 }
 
-/// A frame of two numbers.
+/// Encodes a control frame with two 32-bit fields.
 fn pair(kind: u16, first: u32, second: u32) -> Bytes {
     let mut frame = BytesMut::with_capacity(16);
     control(kind, 0, 8, &mut frame);
@@ -203,22 +203,22 @@ fn pair(kind: u16, first: u32, second: u32) -> Bytes {
     frame.freeze()
 }
 
-/// A stream is refused or broken off.
+/// Encodes `RST_STREAM`.
 pub(super) fn reset(stream: u32, status: Status) -> Bytes {
     pair(RST_STREAM, stream, status as u32)
 }
 
-/// The other side may send more bytes: by a stream, or by all of them if that is 0.
+/// Encodes `WINDOW_UPDATE`; stream 0 is the session.
 pub(super) fn window(stream: u32, more: u32) -> Bytes {
     pair(WINDOW_UPDATE, stream, more)
 }
 
-/// The connection ends; streams up to this one were taken.
+/// Encodes `GOAWAY` with the last accepted stream.
 pub(super) fn go_away(last: u32) -> Bytes {
     pair(GOAWAY, last, 0)
 }
 
-/// An answer to a ping.
+/// Encodes `PING`.
 pub(super) fn ping(id: u32) -> Bytes {
     let mut frame = BytesMut::with_capacity(12);
     control(PING, 0, 4, &mut frame);

@@ -7,7 +7,7 @@ use flate2::{Decompress, FlushDecompress};
 
 use super::Malformed;
 
-/// Most that the headers of one stream may take, in bytes.
+/// The maximum size of a stream's headers, in bytes.
 const MAX: usize = 64 * 1024;
 
 /// The words of the dictionary, each with its length before it.
@@ -71,7 +71,7 @@ impl Headers {
     }
 }
 
-/// Reads the blocks of one direction.
+/// Decompresses the header blocks of one direction.
 pub(super) struct Inflater(Decompress);
 
 impl Inflater {
@@ -79,7 +79,7 @@ impl Inflater {
         Self(Decompress::new(true))
     }
 
-    /// Reads the next one.
+    /// Decodes the next header block.
     pub(super) fn read(&mut self, mut block: &[u8]) -> Result<Headers, Malformed> {
         let mut made = Vec::with_capacity(1024);
         loop {
@@ -119,7 +119,7 @@ pub(super) struct Deflater {
 }
 
 impl Deflater {
-    /// Writes the next one.
+    /// Encodes the next header block.
     pub(super) fn write(&mut self, headers: &[(&str, &str)], into: &mut BytesMut) {
         let mut block = BytesMut::new();
         let length = |of: usize| u32::try_from(of).expect("headers are short");
@@ -142,7 +142,7 @@ impl Deflater {
             into.put_u16_le(!length);
             into.put_slice(part);
         }
-        // An empty one: Go's reader gives nothing before the end of a flush.
+        // An empty block marks a flush, before which Go's reader returns nothing.
         into.put_slice(&[0, 0, 0, 0xff, 0xff]);
     }
 }

@@ -1,4 +1,4 @@
-//! Frames of Go's implementation, frames that are none, and connections with peers that misbehave.
+//! Tests with frames recorded from Go, malformed frames, and misbehaving peers.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::frame::{self, Decoder, Frame, Status};
 use super::headers::{Deflater, Headers, dictionary};
 use super::{Connection, Malformed, Role};
 
-/// What `github.com/moby/spdystream` writes: two streams, a reply, data, a ping, a reset, the end.
+/// Output of `github.com/moby/spdystream`: two streams, a reply, data, a ping, a reset and `GOAWAY`.
 const GO: [&str; 7] = [
     "80030001000000290000000100000000000078f9e3c6a7c26260606004a7b392a2d4c45c6851c29a0a0a6800000000ffff",
     "80030001000000240000000300000000000002651c48d15c04ce0516061606984a8b4b5232f300000000ffff",
@@ -131,7 +131,7 @@ fn what_is_written_is_read() {
     assert_eq!(frames, expected);
 }
 
-/// Numbers that look random and are the same every time.
+/// Deterministic pseudo-random bytes.
 fn noise(seed: u64) -> impl FnMut() -> u8 {
     let mut state = seed | 1;
     move || {
@@ -216,7 +216,7 @@ async fn a_stream_that_nobody_wants_is_refused() {
     assert!(server.open(&[]).await.is_err());
 }
 
-/// Opens a stream as a client that speaks for itself.
+/// Opens a stream from a client that writes raw frames.
 async fn raw() -> (DuplexStream, Connection) {
     let (mut here, there) = duplex(4096);
     let server = Connection::start(there, Role::Server);
@@ -237,7 +237,7 @@ async fn a_peer_that_never_reads_holds_up_writers_until_it_is_gone() {
         }
         count
     });
-    // So much fits on the way, and nothing more.
+    // Waits until the buffers are full.
     while server.room() > 1024 {
         tokio::task::yield_now().await;
     }
@@ -250,7 +250,7 @@ async fn a_peer_that_never_reads_holds_up_writers_until_it_is_gone() {
 #[tokio::test]
 async fn pings_without_end_are_answered_or_dropped() {
     let (mut here, server) = raw().await;
-    // Far more than the answers that may wait, and none of them is read.
+    // Far more pings than the reply queue holds, and no reply is read.
     let pings = frame::ping(1).repeat(20_000);
     here.write_all(&pings).await.unwrap();
     assert!(!server.gone().is_cancelled());

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 
 use super::{LONGEST, Outcome, address, cause};
 
-/// How probes call themselves, as upstream does.
+/// The `User-Agent` of probes, as in Kubernetes.
 const AGENT: &str = "kube-probe/1.37";
 /// Redirects that are followed, on the same host only.
 const REDIRECTS: usize = 10;
@@ -127,7 +127,7 @@ async fn fetch(action: &HTTPGetAction, uri: &Uri) -> Result<http::Response<Incom
     if !secure {
         return send(action, uri, stream).await;
     }
-    // It is asked whether somebody answers, not who.
+    // As in Kubernetes, probes do not verify the server's certificate.
     let client = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody);
     let client = client.map_err(|error| error.to_string())?;
     let stream = client.connect_http1(host, stream).await;

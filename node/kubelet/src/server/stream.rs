@@ -16,10 +16,10 @@ use super::reply::{Reply, Response, full};
 
 /// How long the runtime may take to accept a connection.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Most that is read of a refusal, in bytes.
+/// The maximum bytes read of an error response.
 const REFUSAL_MAX: usize = 64 * 1024;
 
-/// Reads a URL of the runtime's.
+/// Parses the runtime's streaming URL.
 pub(super) fn url(text: &str) -> Result<Uri, Reply> {
     text.parse()
         .map_err(|why| Reply::internal(format!("parse {text:?}: {why}")))
@@ -40,12 +40,12 @@ pub(super) async fn dial(
     let connected = tokio::time::timeout(DIAL_TIMEOUT, connecting).await;
     let socket = connected.map_err(|_| failed("i/o timeout".to_owned()))?;
     let socket = socket.map_err(|why| failed(why.to_string()))?;
-    // Only a hint: without it what is typed waits.
+    // Best effort: Nagle's algorithm would delay keystrokes.
     let _ = socket.set_nodelay(true);
     Ok(IdleTimeout::new(socket, idle_timeout))
 }
 
-/// Passes a request for streams on as it is.
+/// Proxies an upgrade request to the runtime.
 pub(super) async fn pass(
     parts: &mut Parts,
     url: &Uri,
@@ -81,7 +81,7 @@ pub(super) async fn pass(
         match futures::future::try_join(client, runtime).await {
             Ok((client, runtime)) => {
                 let (mut client, mut runtime) = (TokioIo::new(client), TokioIo::new(runtime));
-                // Either side may go away at any time.
+                // Either side may disconnect at any time.
                 let _ = tokio::io::copy_bidirectional(&mut client, &mut runtime).await;
             }
             Err(error) => tracing::debug!(%error, "failed to open stream"),

@@ -13,26 +13,26 @@ use crate::apply::STORED_DEPTH;
 use crate::apply::element::{ElementError, PathElement, quote_json};
 use crate::patch::is_deep;
 
-/// What is no set of fields.
+/// A malformed `FieldsV1` value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct FieldsError(String);
 
 impl FieldSet {
-    /// The set that JSON describes. Steps of a kind that is not known are left out.
+    /// Parses `FieldsV1` JSON. Path elements of unknown types are skipped.
     ///
     /// # Errors
-    /// If it is no JSON, or if a key of it is no step.
+    /// The JSON or one of its keys is malformed.
     pub fn from_json(json: &str) -> Result<Self, FieldsError> {
         let value = crate::wire::json::parse(json.as_bytes());
         let value = value.map_err(|error| FieldsError(error.to_string()))?;
         Self::from_value(&value)
     }
 
-    /// The set that a tree describes.
+    /// Decodes a `FieldsV1` value.
     ///
     /// # Errors
-    /// If a key of it is no step, or if it is no tree of objects.
+    /// A key is not a path element, or a value is not an object.
     pub fn from_value(value: &Value) -> Result<Self, FieldsError> {
         if is_deep(value, STORED_DEPTH) {
             return Err(FieldsError(format!(
@@ -43,7 +43,7 @@ impl FieldSet {
         Ok(set)
     }
 
-    /// The set as a tree, whose keys are in order of their text.
+    /// Encodes the set as a `FieldsV1` value, with keys sorted as strings.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut map = Map::new();
@@ -66,7 +66,7 @@ impl FieldSet {
         Value::Object(map)
     }
 
-    /// The set as JSON, byte for byte as upstream writes it: the keys are in order of what they stand for.
+    /// Encodes the set byte for byte as Kubernetes does, with keys sorted as path elements.
     #[must_use]
     pub fn to_json(&self) -> String {
         let mut out = String::new();
@@ -108,7 +108,7 @@ impl FieldSet {
     }
 }
 
-/// What lies behind a step, and whether the step itself is in the set.
+/// Decodes a subtree, and returns whether its root is a member too.
 fn read(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
     let mut set = FieldSet::new();
     let mut member = false;

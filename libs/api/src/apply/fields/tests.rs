@@ -9,7 +9,7 @@ fn set(value: serde_json::Value) -> FieldSet {
 
 #[test]
 fn the_bytes_are_upstreams() {
-    // Keys are in order of what they stand for: 9 before 80, fields before keys before values before indexes.
+    // Keys sort as path elements: 9 before 80; fields, then keys, values and indexes.
     let json = concat!(
         r#"{"f:a<b>":{},"f:ports":{".":{},"k:{\"containerPort\":9,\"protocol\":\"TCP\"}":{".":{},"f:name":{}},"#,
         r#""k:{\"containerPort\":80,\"protocol\":\"TCP\"}":{}},"k:{\"name\":\"\\u003cx\\u003e\"}":{},"v:1.5":{},"v:\"x\"":{},"v:true":{},"i:0":{}}"#

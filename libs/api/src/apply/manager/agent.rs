@@ -5,8 +5,8 @@ use crate::go;
 /// The longest name of a manager, in bytes.
 const LONGEST: usize = 128;
 
-/// The name of the manager of a request: the one it gives, or the `User-Agent` up to the first slash, without
-/// what cannot be printed, cut to 128 bytes.
+/// The field manager's name: `manager`, or else the printable characters of the `User-Agent` before the first slash,
+/// truncated to 128 bytes.
 #[must_use]
 pub fn manager_of_agent(manager: &str, agent: &str) -> String {
     if !manager.is_empty() {

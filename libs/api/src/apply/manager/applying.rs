@@ -16,18 +16,17 @@ use crate::apply::typed::{Duplicates, Typed};
 use crate::apply::value::equal;
 use crate::patch::{MAX_DEPTH, is_deep};
 
-/// The live object with the applied one merged into it, and the managed fields it has then.
+/// Merges an apply patch into the live object, and updates its managed fields.
 ///
-/// `live` is none for an object that is to be created. Without `force`, fields that others own and that would change are
-/// conflicts. What the manager applied before and does not apply any more goes, unless others own it. Fields of an object
-/// that has no managed fields yet are owned by `before-first-apply`. If nothing changes, the live object comes back with
-/// the times of its managed fields as they were. The result is not defaulted.
+/// `live` is `None` on create. Without `force`, changing another manager's field is a conflict. Fields that the manager
+/// no longer applies are pruned, unless another one owns them. The fields of an object without managed fields are
+/// attributed to `before-first-apply`. A no-op keeps the timestamps of the managed fields. The result is not defaulted.
 ///
-/// The manager `kubectl` takes over without conflict what its annotation of client-side apply says it has applied, and
-/// that annotation is kept up to date.
+/// The manager `kubectl` takes over the fields in the last-applied annotation without conflict, and that annotation is
+/// kept up to date.
 ///
 /// # Errors
-/// [`ApplyError`], with upstream's texts.
+/// [`ApplyError`], with Kubernetes' messages.
 pub fn apply(
     request: &Request<'_>,
     live: Option<&Value>,

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::owners::{Managed, Owned, Owner};
 
-/// The most owners that update.
+/// The maximum number of `Update` entries.
 const MOST: usize = 10;
 
-/// The manager whose entries take up the oldest ones.
+/// The manager that the oldest entries are merged into.
 const ANCIENT: &str = "ancient-changes";
 
 /// Merges the oldest entries of updates, those of each version into one, until there are no more than ten, or no
@@ -29,7 +29,7 @@ pub(super) fn cap(managed: &mut Managed) {
         if count <= MOST {
             return;
         }
-        // A bucket may be among the entries itself, and be taken up by another one before it is its turn.
+        // A bucket may itself be in the list, and may already have been merged.
         let Some(owned) = managed.owners.get(&id).cloned() else {
             continue;
         };

@@ -17,7 +17,7 @@ pub enum ApplyError {
     /// Others own fields that it changes: HTTP status 409, reason `Conflict`, with a cause for each field.
     #[error("{0}")]
     Conflicts(Conflicts),
-    /// What the request may not hold: HTTP status 400.
+    /// An invalid patch: HTTP status 400.
     #[error("{0}")]
     Malformed(String),
     /// An object that does not follow the schema, and what else Kubernetes responds with HTTP status 500.
@@ -32,9 +32,9 @@ pub struct Conflicts(Vec<Conflict>);
 /// A field that another manager owns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conflict {
-    /// What upstream orders managers by.
+    /// The manager's sort key.
     id: String,
-    /// The manager as texts name it: `"kubectl" with subresource "status" using apps/v1`.
+    /// The manager as messages name it: `"kubectl" with subresource "status" using apps/v1`.
     pub manager: String,
     /// The field: `.spec.replicas`.
     pub field: String,
@@ -144,7 +144,7 @@ impl From<&[ManagerConflict]> for Conflicts {
     }
 }
 
-/// An owner as texts name it.
+/// Formats a manager for a conflict message.
 fn name(owner: &Owner) -> String {
     let mut name = go::quote(&owner.manager);
     if !owner.subresource.is_empty() {

@@ -20,7 +20,7 @@ pub fn empty(request: &Request<'_>) -> Value {
 }
 
 fn of(schema: &Schema, id: TypeId) -> Map<String, Value> {
-    // A struct that is no pointer is written even if it is empty, `omitempty` or not; `omitzero` is not.
+    // Go encodes an empty non-pointer struct despite `omitempty`, but not with `omitzero`.
     let fields = schema.get(id).fields.iter().filter(|field| !field.omit);
     fields
         .map(|field| (field.json.to_string(), zero(schema, field)))

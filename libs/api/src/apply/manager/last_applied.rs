@@ -10,15 +10,15 @@ use crate::apply::typed::{Duplicates, Typed};
 use crate::go;
 use crate::patch::{MAX_DEPTH, is_deep};
 
-/// The manager that goes over from client-side to server-side apply.
+/// The manager that migrates from client-side to server-side apply.
 pub(super) const MANAGER: &str = "kubectl";
 
 const ANNOTATION: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// The most bytes of all annotations of an object.
+/// The maximum total size of an object's annotations, in bytes.
 const MOST: usize = 256 * 1024;
 
-/// The annotations of an object; none if any of them is no text.
+/// The object's annotations, if all are strings.
 fn annotations(object: &Value) -> Option<&Map<String, Value>> {
     let annotations = object.get("metadata")?.get("annotations")?.as_object()?;
     annotations
@@ -37,7 +37,7 @@ pub(super) fn has(object: &Value) -> bool {
     last_applied(object).is_some()
 }
 
-/// The fields that the annotation says were applied and that are still as they were; none if it says nothing.
+/// The fields in the annotation whose live values are unchanged; `None` if the annotation is missing or invalid.
 pub(super) fn allowed(request: &Request<'_>, live: &Value) -> Option<FieldSet> {
     let last = crate::wire::json::parse(last_applied(live)?.as_bytes()).ok()?;
     let text = |name: &str| last.get(name).and_then(Value::as_str);

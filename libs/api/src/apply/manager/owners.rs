@@ -8,18 +8,18 @@ use serde_json::{Map, Value, json};
 use crate::apply::fields::FieldSet;
 use crate::go;
 
-/// Who an entry is for: what makes two entries the same one.
+/// The identity of a `managedFields` entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Owner {
     pub(super) manager: String,
     pub(super) operation: String,
-    /// Empty for those who apply, which are the same in all versions.
+    /// Empty for `Apply`, which has one entry across all versions.
     pub(super) api_version: String,
     pub(super) subresource: String,
 }
 
 impl Owner {
-    /// The JSON that upstream knows an owner by; owners are in its order.
+    /// The JSON by which Kubernetes identifies and sorts managers.
     pub(super) fn id(&self) -> String {
         let fields = [
             ("manager", &self.manager),
@@ -37,32 +37,32 @@ impl Owner {
     }
 }
 
-/// What an owner owns.
+/// A decoded `managedFields` entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Owned {
     pub(super) owner: Owner,
     pub(super) set: FieldSet,
-    /// The version the set is in.
+    /// The API version that the paths refer to.
     pub(super) version: String,
     /// Whether the operation was `Apply` rather than `Update`.
     pub(super) applied: bool,
 }
 
-/// All owners of an object.
+/// The decoded `managedFields` of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Managed {
     /// The entries, keyed by [`Owner::id`].
     pub(super) owners: BTreeMap<String, Owned>,
-    /// When each of them wrote last; may speak of owners that own nothing any more.
+    /// Each manager's last write. May include managers that no longer have an entry.
     pub(super) times: BTreeMap<String, Option<String>>,
 }
 
-/// The managed fields of an object: none if it has no list of them.
+/// The object's `metadata.managedFields`, if it is a list.
 pub(super) fn entries(object: &Value) -> Option<&Vec<Value>> {
     object.get("metadata")?.get("managedFields")?.as_array()
 }
 
-/// Whether a list of managed fields says that all be forgotten.
+/// Whether the list requests that the managed fields be cleared.
 pub(super) fn is_reset(entries: &[Value]) -> bool {
     let blank = |value: &Value| match value {
         Value::Null => true,
@@ -76,10 +76,10 @@ pub(super) fn is_reset(entries: &[Value]) -> bool {
     }
 }
 
-/// Whether managed fields can be read, as upstream checks them after admission.
+/// Checks that managed fields can be decoded, as Kubernetes does after admission.
 ///
 /// # Errors
-/// With the reason if they cannot.
+/// A `managedFields` entry is malformed.
 pub fn validate_managed_fields(entries: &[Value]) -> Result<(), String> {
     Managed::decode(entries).map(drop)
 }
@@ -144,7 +144,7 @@ impl Managed {
         Ok(managed)
     }
 
-    /// When an owner wrote last, in seconds.
+    /// The Unix time of a manager's last write.
     pub(super) fn seconds(&self, id: &str) -> i64 {
         self.times
             .get(id)
@@ -152,7 +152,7 @@ impl Managed {
             .map_or(0, seconds)
     }
 
-    /// Writes the entries into an object: those who update after those who apply, then by time.
+    /// Writes the entries into an object, sorted by operation and then by time.
     pub(super) fn encode(&self, object: &mut Value) {
         let mut entries: Vec<(&String, &Owned)> = self.owners.iter().collect();
         entries.sort_by_cached_key(|&(id, owned)| {
@@ -203,7 +203,7 @@ impl Owned {
     }
 }
 
-/// Puts managed fields into an object, or takes them off it.
+/// Sets or removes `metadata.managedFields`.
 pub(super) fn set_entries(object: &mut Value, entries: Option<Vec<Value>>) {
     let Value::Object(object) = object else {
         return;

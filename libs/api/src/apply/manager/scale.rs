@@ -7,11 +7,11 @@ use super::owners::{Managed, entries, set_entries};
 use crate::apply::element::PathElement;
 use crate::apply::fields::FieldSet;
 
-/// The version scales are in.
+/// The API version of `Scale`.
 const SCALE: &str = "autoscaling/v1";
 
-/// Where the number of replicas stands in an object, by its version: `spec.replicas`; none in a version without scale.
-/// Versions that are not listed are unknown, and their owners are left out.
+/// The path of the replica count in each API version, such as `spec.replicas`; `None` for a version without the
+/// subresource. Managers of unlisted versions are dropped.
 pub type Replicas<'a> = &'a [(&'a str, Option<&'a [&'a str]>)];
 
 fn path_in<'a>(replicas: Replicas<'a>, version: &str) -> Option<Option<Vec<PathElement>>> {
@@ -24,10 +24,10 @@ fn in_scale() -> FieldSet {
     FieldSet::of(&["spec.replicas"])
 }
 
-/// The managed fields of the scale of an object: those who own its number of replicas.
+/// The managed fields of an object's `Scale`: the managers of its replica count.
 ///
 /// # Errors
-/// With the reason if the object's managed fields cannot be read.
+/// A `managedFields` entry is malformed.
 pub fn scale_of(parent: &[Value], replicas: Replicas<'_>) -> Result<Vec<Value>, String> {
     let mut managed = Managed::decode(parent)?;
     managed.owners.retain(|_, owned| {
@@ -41,10 +41,10 @@ pub fn scale_of(parent: &[Value], replicas: Replicas<'_>) -> Result<Vec<Value>, 
     Ok(encoded(&managed))
 }
 
-/// The managed fields of an object, in a version, after a write to its scale, which has these managed fields then.
+/// The managed fields of the parent object in `version`, after a write that left its `Scale` with the entries `scale`.
 ///
 /// # Errors
-/// With the reason if either managed fields cannot be read.
+/// A `managedFields` entry is malformed.
 pub fn parent_of(
     scale: &[Value],
     parent: &[Value],

@@ -56,7 +56,7 @@ fn deployment(spec: Value) -> Value {
 const FIRST: &str = "2026-01-01T00:00:00Z";
 const SECOND: &str = "2026-01-01T00:00:01Z";
 
-/// Who owns what, as `manager operation: fields`.
+/// The entries, as `manager operation: fields`.
 fn owners(object: &Value) -> Vec<String> {
     let none = Vec::new();
     let entries = object["metadata"]["managedFields"]

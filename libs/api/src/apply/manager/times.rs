@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::owners::entries;
 
-/// The object to be stored: the old one if the new one differs from it in nothing but the times of its managed fields, so
-/// that a write which does nothing does not count as one.
+/// Returns `old` if `new` differs only in the timestamps of its managed fields, so that a no-op write is not stored.
+/// Otherwise returns `new`.
 #[must_use]
 pub fn keep_times(old: &Value, new: Value) -> Value {
     let (Some(before), Some(after)) = (entries(old), entries(&new)) else {
@@ -23,7 +23,7 @@ pub fn keep_times(old: &Value, new: Value) -> Value {
     new
 }
 
-/// Whether two objects are the same but for what a path leads to.
+/// Whether two objects are equal except at `path`.
 fn same_but(left: &Value, right: &Value, path: &[&str]) -> bool {
     let (Value::Object(left), Value::Object(right), Some((head, rest))) =
         (left, right, path.split_first())

@@ -14,14 +14,13 @@ use crate::apply::fields::FieldSet;
 use crate::apply::typed::{Duplicates, Typed};
 use crate::patch::{MAX_DEPTH, is_deep};
 
-/// The new object with the managed fields it has after a create, an update, or a patch that is no apply.
+/// Sets the managed fields of `new` after a create, update or non-apply patch.
 ///
-/// `live` is the object as it was, or one without fields for a create ([`super::empty`]). The managed fields in `new` are
-/// taken if they can be read and there are some; an empty list, or a list of one empty entry, takes all away;
-/// otherwise, and with a subresource, those of `live` are taken. An object that has been stored without managed fields
-/// gets none.
+/// `live` is the stored object, or [`super::empty`] for a create. Valid, non-empty managed fields in `new` replace
+/// those of `live`, and `[]` or `[{}]` clears them; neither applies to a subresource. An object that was stored without
+/// managed fields is not tracked.
 ///
-/// This never fails: where upstream logs an error, the managed fields stay those of `live`.
+/// This never fails: where Kubernetes logs an error, the managed fields stay those of `live`.
 #[must_use]
 pub fn update(request: &Request<'_>, live: &Value, mut new: Value) -> Value {
     let mut managed = before(request, live, &new);
@@ -35,7 +34,7 @@ pub fn update(request: &Request<'_>, live: &Value, mut new: Value) -> Value {
     new
 }
 
-/// The owners before the write.
+/// The managed fields that the write starts from.
 fn before(request: &Request<'_>, live: &Value, new: &Value) -> Managed {
     if request.subresource.is_empty()
         && let Some(given) = entries(new)
@@ -118,7 +117,7 @@ pub(super) fn record_update(
     Ok(())
 }
 
-/// The owner a request writes for.
+/// The identity of the request's entry.
 pub(super) fn owner(request: &Request<'_>, manager: &str, operation: &str) -> Owner {
     let applies = operation == "Apply";
     Owner {
@@ -134,7 +133,7 @@ pub(super) fn owner(request: &Request<'_>, manager: &str, operation: &str) -> Ow
     }
 }
 
-/// An object as texts name it: `default/x; apps/v1, Kind=Deployment`.
+/// Formats an object for messages: `default/x; apps/v1, Kind=Deployment`.
 pub(super) fn named(request: &Request<'_>, object: &Value) -> String {
     let meta = |name: &str| {
         let value = object.get("metadata").and_then(|meta| meta.get(name));
@@ -144,7 +143,7 @@ pub(super) fn named(request: &Request<'_>, object: &Value) -> String {
     format!("{}/{}; {kind}", meta("namespace"), meta("name"))
 }
 
-/// Group, version and kind as texts name them.
+/// Formats a group, version and kind for messages.
 pub(super) fn kind_text(api_version: &str, kind: &str) -> String {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     format!("{group}/{version}, Kind={kind}")

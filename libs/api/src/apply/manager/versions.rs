@@ -11,11 +11,11 @@ use crate::schema::{Schema, TypeId};
 
 /// Converts objects of one kind between versions.
 pub trait Versions {
-    /// The object in a version (`apps/v1`), and the type it has there; none if there is no such version, whose owners
-    /// are then forgotten.
+    /// Converts an object to a version such as `apps/v1`, and returns its type there. Returns `None` if the version
+    /// does not exist; its managers are then dropped.
     ///
     /// # Errors
-    /// With the reason when it cannot be converted: an apply fails with it, and other requests track no fields.
+    /// The conversion failed. An apply fails with this error, and other writes are not tracked.
     fn convert<'v>(
         &self,
         object: &'v Value,
@@ -32,7 +32,7 @@ pub trait Versions {
 pub struct SameSchema<'a> {
     /// The type in all versions.
     pub id: TypeId,
-    /// The versions there are; if empty, any.
+    /// The existing versions; if empty, every version exists.
     pub served: &'a [&'a str],
 }
 
@@ -43,7 +43,7 @@ impl Versions for SameSchema<'_> {
         api_version: &str,
     ) -> Result<Option<(Cow<'v, Value>, TypeId)>, String> {
         let served = self.served.is_empty() || self.served.contains(&api_version);
-        // Nobody owns `apiVersion`, so that it can stay.
+        // No manager owns `apiVersion`, so it need not be rewritten.
         Ok(served.then_some((Cow::Borrowed(object), self.id)))
     }
 }

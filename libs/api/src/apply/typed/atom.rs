@@ -9,27 +9,27 @@ use crate::schema::{Field, ListKind, Schema, Shape, Type, TypeId};
 pub(in crate::apply) struct SchemaNode<'a> {
     schema: &'a Schema,
     of: Of<'a>,
-    /// Unknown fields stay, by a word of an object around this place.
+    /// An enclosing object preserves unknown fields.
     open: bool,
 }
 
 #[derive(Clone, Copy)]
 enum Of<'a> {
-    /// Nothing may stand there.
+    /// No value is allowed.
     Nothing,
     /// An object of this type.
     Type(TypeId),
-    /// The same, but never taken as a whole.
+    /// An object of this type, granular even if the type is atomic.
     Granular(TypeId),
     Shape(&'a Shape),
     Text,
-    /// Anything, typed by what stands there.
+    /// Any value, whose type is deduced from it.
     Deduced,
-    /// Anything, taken as a whole.
+    /// Any value, atomic.
     Whole,
 }
 
-/// What may stand at a place; if none of the three may, nothing.
+/// The forms that a value may have at a schema node. If all are `None`, no value is allowed.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Atom<'a> {
     pub(super) scalar: Option<Scalar>,
@@ -55,18 +55,16 @@ pub(super) struct ListAtom<'a> {
 pub(super) struct MapAtom<'a> {
     /// The type of an object with named fields.
     of: Option<&'a Type>,
-    /// The place of values whose names are not those of fields.
+    /// The schema of undeclared keys.
     pub(super) others: SchemaNode<'a>,
     node: SchemaNode<'a>,
-    /// Taken as a whole.
     pub(super) atomic: bool,
 }
 
-/// Fields whose objects are not taken as a whole though their type is: a mark at the field overrides that of
-/// the type, and of the built-in types only this one has such a mark.
+/// Fields that override their type's atomic marker. The built-in types have only this one.
 const GRANULAR: [(&str, &str); 1] = [("io.k8s.api.core.v1.PersistentVolumeSpec", "claimRef")];
 
-/// Key fields that can be absent and are empty then.
+/// Optional key fields that default to the empty string.
 const EMPTY: [(&str, &str); 1] = [("io.k8s.api.core.v1.LocalObjectReference", "name")];
 
 impl<'a> SchemaNode<'a> {
@@ -88,7 +86,6 @@ impl<'a> SchemaNode<'a> {
         Self { of, ..self }
     }
 
-    /// What may stand here.
     pub(super) fn atom(self) -> Atom<'a> {
         let scalar = |scalar| Atom {
             scalar: Some(scalar),
@@ -107,7 +104,7 @@ impl<'a> SchemaNode<'a> {
                 Shape::String | Shape::Bytes | Shape::Duration => scalar(Scalar::Text),
                 Shape::Time | Shape::MicroTime | Shape::Quantity => scalar(Scalar::Any),
                 Shape::Raw => self.anything(self.at(Of::Whole), true),
-                // The documents give no type for these.
+                // The OpenAPI documents give these no type.
                 Shape::IntOrString
                 | Shape::Any
                 | Shape::SchemaOrList(_)
@@ -160,7 +157,7 @@ impl<'a> SchemaNode<'a> {
 
     fn object(self, id: TypeId, atomic: bool) -> Atom<'a> {
         let of = self.schema.get(id);
-        // A type that is referred to by name does not know what is around it.
+        // A type that is referenced by name does not inherit the setting.
         let open = of.preserve || (self.open && !of.name.starts_with("io.k8s."));
         let node = Self { open, ..self };
         let others = if open || of.fields.is_empty() {
@@ -193,17 +190,17 @@ impl<'a> SchemaNode<'a> {
         }
     }
 
-    /// Whether nothing may stand here.
+    /// Whether no value is allowed here.
     pub(super) fn is_nothing(self) -> bool {
         matches!(self.of, Of::Nothing)
     }
 
-    /// A place for a step that leads nowhere.
+    /// A node that allows no value, and so has no children.
     pub(super) fn nothing(self) -> Self {
         self.at(Of::Nothing)
     }
 
-    /// Whether what stands here is typed by itself.
+    /// Whether the type is deduced from the value.
     pub(super) fn is_deduced(self) -> bool {
         match self.of {
             Of::Deduced => true,
@@ -214,7 +211,7 @@ impl<'a> SchemaNode<'a> {
 }
 
 impl<'a> Atom<'a> {
-    /// Of the choices, the one a value takes; all of them if it takes none.
+    /// Narrows the forms to the one that matches `value`, if any does.
     pub(super) fn deduce(self, value: Option<&Value>) -> Self {
         match value {
             None | Some(Value::Null) => self,
@@ -238,18 +235,17 @@ impl<'a> Atom<'a> {
 }
 
 impl<'a> MapAtom<'a> {
-    /// The field of a name.
     pub(super) fn field(self, name: &str) -> Option<&'a Field> {
         self.of?.field(name)
     }
 
-    /// What a key field that is absent is worth; none if that is nothing.
+    /// The default of an absent key field.
     pub(super) fn default(self, name: &str) -> Option<Value> {
         let (of, field) = (self.of?, self.field(name)?);
         if let Some(default) = &field.slot.default {
             return Some(default.clone());
         }
-        // Upstream's documents give Go's zero to what cannot be absent in Go; the tables do not.
+        // Kubernetes' OpenAPI documents default non-optional Go fields to zero; the schema table omits those defaults.
         let there = !field.pointer && !field.omit || EMPTY.contains(&(&*of.name, name));
         if !there || !of.name.starts_with("io.k8s.") {
             return None;
@@ -262,7 +258,7 @@ impl<'a> MapAtom<'a> {
         }
     }
 
-    /// The place of the value of a name: that of a field or that of all others.
+    /// The schema of a key's value, declared or not.
     pub(super) fn value(self, name: &str) -> SchemaNode<'a> {
         let (Some(of), Some(field)) = (self.of, self.field(name)) else {
             return self.others;
@@ -275,14 +271,13 @@ impl<'a> MapAtom<'a> {
         }
     }
 
-    /// Whether the object has no fields of its own and is typed by what stands in it.
+    /// Whether the map declares no fields and deduces the types of its values.
     pub(super) fn is_deduced(self) -> bool {
         self.others.is_deduced() && self.of.is_none_or(|of| of.fields.is_empty())
     }
 }
 
 impl ListAtom<'_> {
-    /// Whether the list is taken as a whole.
     pub(super) fn atomic(self) -> bool {
         *self.kind == ListKind::Atomic
     }

@@ -4,17 +4,17 @@ use std::fmt;
 
 use crate::apply::element::PathElement;
 
-/// Errors with the paths they are at. They are gathered on the way down and get their paths on the way up.
+/// Pairs of path and message. Paths are built while the recursion unwinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::apply) struct Errors(Vec<(String, String)>);
 
 impl Errors {
-    /// Adds an error at this place.
+    /// Adds an error at the current path.
     pub(super) fn push(&mut self, text: impl Into<String>) {
         self.0.push((String::new(), text.into()));
     }
 
-    /// Adds an error below this place.
+    /// Adds an error at a child of the current path.
     pub(super) fn push_at(&mut self, element: &PathElement, text: &str) {
         self.0.push((element.to_string(), text.into()));
     }

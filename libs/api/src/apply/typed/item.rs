@@ -6,7 +6,7 @@ use super::atom::ListAtom;
 use crate::apply::element::PathElement;
 use crate::schema::ListKind;
 
-/// The step to an item of a list that is not taken as a whole, or why there is none.
+/// The path element of an item of an associative list.
 pub(super) fn element(list: ListAtom<'_>, item: &Value) -> Result<PathElement, String> {
     match list.kind {
         ListKind::Atomic => Err("invalid indexing of non-associative list".into()),

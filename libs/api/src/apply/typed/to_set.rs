@@ -11,7 +11,7 @@ use super::validate::invalid;
 use crate::apply::element::PathElement;
 use crate::apply::fields::FieldSet;
 
-/// What is set at a place and below.
+/// The fields that are set at and below one node.
 #[derive(Default)]
 pub(super) struct Subtree {
     /// Whether the value itself is in the set.
@@ -27,7 +27,7 @@ impl Subtree {
         }
     }
 
-    /// Adds this to the set of the place above.
+    /// Adds this subtree to its parent's set.
     fn add_to(self, above: &mut FieldSet, element: &PathElement) {
         if self.member {
             above.add(element.clone());
@@ -38,7 +38,7 @@ impl Subtree {
     }
 }
 
-/// The fields that a tree sets.
+/// The fields that a value sets.
 pub(super) fn to_set(node: SchemaNode<'_>, value: &Value, errors: &mut Errors) -> Subtree {
     let atom = node.atom().deduce(Some(value));
     if let Some(map) = atom.map {
@@ -71,7 +71,7 @@ fn of_map(map: MapAtom<'_>, fields: &Map<String, Value>, errors: &mut Errors) ->
             Value::Object(map) => map.is_empty(),
             _ => false,
         };
-        // What is no field of the type stands for itself.
+        // A map entry, unlike a struct field, is a member even if it has children.
         below.member |= empty || map.field(name).is_none();
         below.add_to(&mut subtree.set, &PathElement::field(name));
     }
@@ -82,7 +82,7 @@ fn of_list(list: ListAtom<'_>, items: &[Value], errors: &mut Errors) -> Subtree 
     let mut elements = Vec::with_capacity(items.len());
     let mut times: BTreeMap<PathElement, usize> = BTreeMap::new();
     for value in items {
-        // A list that cannot be indexed has been refused before.
+        // Validation has already rejected items without a key.
         let element = item::element(list, value).ok();
         if let Some(element) = &element {
             *times.entry(element.clone()).or_default() += 1;
@@ -95,7 +95,7 @@ fn of_list(list: ListAtom<'_>, items: &[Value], errors: &mut Errors) -> Subtree 
             continue;
         };
         if times.get(&element).is_some_and(|times| *times > 1) {
-            // Items that are there twice are owned as one.
+            // Items with the same key are owned as one.
             subtree.set.add(element);
             continue;
         }

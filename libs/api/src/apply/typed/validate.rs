@@ -11,14 +11,14 @@ use crate::apply::element::PathElement;
 use crate::go;
 use crate::schema::ListKind;
 
-/// Whether items of a list may be there twice.
+/// Whether list items may share a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::apply) enum Duplicates {
     Allowed,
     Refused,
 }
 
-/// Gathers what does not follow the schema.
+/// Collects the schema violations of a value.
 pub(super) fn validate(
     node: SchemaNode<'_>,
     value: &Value,
@@ -45,7 +45,7 @@ pub(super) fn validate(
     }
 }
 
-/// A place where nothing may stand.
+/// Reports a value where the schema allows none.
 pub(super) fn invalid(errors: &mut Errors) {
     errors.push("schema error: invalid atom: inlined");
 }
@@ -85,7 +85,7 @@ fn validate_map(
     for (name, value) in fields {
         let node = map.value(name);
         if node.is_nothing() {
-            // Upstream stops at the first one, whichever that is.
+            // Kubernetes stops at the first one, whichever that is.
             errors.push_at(&PathElement::field(name), "field not declared in schema");
             return;
         }

@@ -4,7 +4,7 @@ use serde_json::{Number, Value};
 
 use super::{Node, Operator, Path, Slice};
 
-/// How deep filters may lie in filters.
+/// The maximum nesting of filters.
 const DEPTH: usize = 8;
 
 impl Path {
@@ -87,7 +87,7 @@ fn terminates(c: char) -> bool {
     )
 }
 
-/// A name up to what ends it; a backslash makes the next character part of it.
+/// Parses a field name, in which a backslash escapes the next character.
 fn field(text: &str) -> (Node, &str) {
     let mut chars = text.char_indices();
     let mut end = text.len();
@@ -142,7 +142,7 @@ fn quoted(text: &str, quote: char) -> Option<(Node, &str)> {
     None
 }
 
-/// What stands in brackets: an index, a slice, a name in quotes, or several of them.
+/// Parses the content of brackets: an index, a slice, a quoted name, or a union of them.
 fn array(text: &str, depth: usize, nodes: &mut Vec<Node>) -> Option<()> {
     let text = if text == "*" { ":" } else { text };
     if text.contains(',') {
@@ -155,7 +155,7 @@ fn array(text: &str, depth: usize, nodes: &mut Vec<Node>) -> Option<()> {
     }
     let name = text.strip_prefix('\'').and_then(|it| it.strip_suffix('\''));
     if let Some(name) = name.filter(|name| !name.contains('\'')) {
-        // As upstream has it, dots of the name part it.
+        // As in Kubernetes, dots split even a quoted name.
         nodes.extend(Path::read(&format!(".{name}"), depth)?.0);
         return Some(());
     }

@@ -16,7 +16,7 @@ pub(super) fn check(schema: &Value, path: &Path<'_>, rules: &mut dyn RuleChecker
     walk.errors
 }
 
-/// Whether a schema has defaults anywhere. It nests as deep as the definition was read at most.
+/// Whether a schema has any defaults. The decoder's depth limit bounds the recursion.
 pub(super) fn any(schema: &Value) -> bool {
     let properties = schema["properties"].as_object().into_iter().flatten();
     schema.get("default").is_some_and(|it| !it.is_null())

@@ -2,7 +2,7 @@
 
 use crate::validate::name;
 
-/// What is wrong with a label by RFC 1035; nothing if it is one.
+/// The error message if `value` is not an RFC 1035 label.
 pub(in crate::crd) fn label_1035(value: &str) -> Option<String> {
     let wrong = name::label_1035(value);
     (!wrong.is_empty()).then(|| wrong.join(","))

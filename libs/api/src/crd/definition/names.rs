@@ -39,7 +39,7 @@ pub(super) fn formats(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     list(&names["categories"], &path.child("categories"), errors);
 }
 
-/// What is missing was reported before.
+/// Validates a name, unless it is missing, which is reported elsewhere.
 fn label(name: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     if !name.is_empty()
         && let Some(wrong) = label_1035(name)

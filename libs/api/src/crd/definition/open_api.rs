@@ -25,7 +25,7 @@ struct SchemaContext<'a> {
     root: bool,
     /// Within the metadata of an object.
     meta: bool,
-    /// Why there may be no defaults.
+    /// The reason why defaults are forbidden here.
     no_defaults: Option<&'a str>,
     depth: usize,
 }
@@ -101,7 +101,7 @@ fn walk(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &mu
     super::rules::check(schema, path, errors);
 }
 
-/// What stands at a schema itself.
+/// Validates a schema's own keywords, without its children.
 fn plain(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let of = text(&schema["type"]);
     if !of.is_empty() && !TYPES.contains(&of) {
@@ -146,7 +146,7 @@ fn plain(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &m
     }
 }
 
-/// A type that an extension asks for.
+/// Checks the type that an extension requires.
 fn typed(of: &str, wanted: &str, key: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let path = path.child("type");
     let detail = format!("must be {wanted} if {key} is specified");
@@ -254,7 +254,7 @@ fn list_map(item: &Value, keys: &Value, path: &Path<'_>, errors: &mut Vec<Error>
     }
 }
 
-/// Items of sets and lists by keys, and the keys themselves, always are there.
+/// Checks that the items of set and map lists, and their keys, cannot be absent or null.
 fn keyed(item: &Value, kind: &str, keys: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if item["nullable"] == true {
         let detail = format!("cannot be nullable when x-kubernetes-list-type is {kind}");

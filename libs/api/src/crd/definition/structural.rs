@@ -15,7 +15,7 @@ enum Level {
     Field,
 }
 
-/// What of a schema is not structural, sorted by text.
+/// The violations of the rules for structural schemas, sorted by message.
 pub(in crate::crd) fn check(schema: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
     walk(schema, Level::Root, path, 0, &mut errors);

@@ -177,8 +177,8 @@ fn groups_of_the_project_need_approval() {
     );
 }
 
-/// What upstream's own validation says of changed examples: a line each of changes (a pointer, and a value
-/// unless it goes) and errors by text.
+/// Replays errors recorded from Kubernetes. Each line has edits to the example (a JSON pointer, and a value unless it
+/// is a removal) and the expected messages.
 #[test]
 fn all_is_said_as_upstream_says_it() {
     let mut wrong = Vec::new();

@@ -86,7 +86,7 @@ pub(super) fn all(
     let Some(first) = versions.first() else {
         return;
     };
-    // The first version is the one of definitions that have only one field for it.
+    // The legacy field `spec.version` is the first version's name.
     let name = text(&first["name"]);
     if let Some(wrong) = label_1035(name).filter(|_| !name.is_empty()) {
         errors.push(Error::invalid(&path.child("version"), name, wrong));
@@ -203,7 +203,7 @@ fn names_meta_schema(schema: &Value) -> bool {
     !empty(&schema["$schema"]) || nested.any(names_meta_schema)
 }
 
-/// What may stand at the root if the status is a subresource, by Go's names.
+/// Checks the keywords allowed at the root with the status subresource. Errors use Go's field names.
 fn root(schema: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     const ALLOWED: [&str; 22] = [
         "Description",
@@ -312,7 +312,7 @@ fn columns(given: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// At most eight paths to texts, whole numbers and booleans.
+/// Validates `selectableFields`: at most eight paths to strings, integers or booleans.
 fn selectable(version: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     const MOST: usize = 8;
     let path = path.child("selectableFields");

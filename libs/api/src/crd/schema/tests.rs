@@ -4,7 +4,7 @@ use super::super::defaults;
 use super::*;
 use crate::wire;
 
-/// The example of upstream's documentation, with more fields.
+/// The example of Kubernetes' documentation, with more fields.
 pub(in crate::crd) fn cron_tab() -> Value {
     serde_json::from_str(include_str!("crontab.json")).unwrap()
 }

@@ -9,12 +9,12 @@ use crate::regexp::LazyRegexp;
 use crate::schema::ListKind;
 use crate::wire::MOST_NESTING;
 
-/// What a value has to fulfil.
+/// The compiled constraints on a value.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Node {
     pub(super) types: Vec<Box<str>>,
     pub(super) nullable: bool,
-    /// Only one that is checked for values of the types.
+    /// Set only if the format applies to the node's types.
     pub(super) format: Option<Box<str>>,
     pub(super) all_of: Vec<Node>,
     pub(super) any_of: Vec<Node>,
@@ -39,12 +39,12 @@ pub(super) struct Node {
     pub(super) required: Vec<Box<str>>,
     pub(super) properties: BTreeMap<Box<str>, Node>,
     pub(super) additional: Option<Box<Node>>,
-    /// Other properties than those named may not be there.
+    /// Undeclared properties are forbidden.
     pub(super) closed: bool,
 }
 
 impl Node {
-    /// Of a schema; nothing if it nests too deeply.
+    /// Compiles a schema; `None` if it nests too deeply.
     pub(super) fn new(schema: &Value, depth: usize) -> Option<Self> {
         if depth >= MOST_NESTING {
             return None;

@@ -9,7 +9,7 @@ use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 use gocompat::net::{parse_cidr_sloppy, parse_ip_sloppy};
 use regex::Regex;
 
-/// Go's standard encoding is forgiving about the bits that no byte takes.
+/// Go's standard encoding: padded, but tolerant of non-zero trailing bits.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
@@ -57,7 +57,7 @@ pub(super) fn applies(types: &[Box<str>], format: &str) -> bool {
     }
 }
 
-/// Whether it is a format of texts; dashes do not count.
+/// Whether this is a known string format, ignoring dashes.
 pub(super) fn known(format: &str) -> bool {
     KNOWN.binary_search(&&*plain(format)).is_ok()
 }
@@ -80,7 +80,7 @@ pub(super) fn holds(format: &str, value: &str) -> bool {
         "hexcolor" => hex(value.strip_prefix('#').unwrap_or(value), &[3, 6]),
         "hostname" => hostname(value),
         "ipv4" => {
-            // One that is written within an IPv6 address is one, too.
+            // An IPv4 address embedded in an IPv6 address counts too.
             let within = value.contains('.') && value.parse::<Ipv6Addr>().is_ok();
             within || parse_ip_sloppy(value).is_some_and(|ip| ip.is_ipv4())
         }
@@ -233,7 +233,7 @@ fn duration(value: &str) -> bool {
     go_duration(value) || (words.peek().is_some() && words.all(known))
 }
 
-/// An address as in mails, with or without a name before it.
+/// An email address, with an optional display name.
 fn email(value: &str) -> bool {
     let value = value.trim();
     let address = match value.strip_suffix('>').and_then(|it| it.rsplit_once('<')) {
@@ -277,7 +277,7 @@ fn hostname(value: &str) -> bool {
     }
 }
 
-/// A part of a name: letters, digits and dashes within.
+/// A host name label: letters, digits and inner dashes.
 fn label(value: &str) -> bool {
     let alphanumeric = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     let bytes = value.as_bytes();
@@ -288,7 +288,7 @@ fn label(value: &str) -> bool {
         && bytes.last().is_some_and(|byte| alphanumeric(*byte))
 }
 
-/// A path from the root, or an address with a scheme.
+/// An absolute path, or a URI with a scheme.
 fn uri(value: &str) -> bool {
     let mut escapes = value.split('%').skip(1);
     let escaped = escapes.all(|it| it.get(..2).is_some_and(|it| hex(it, &[2])));
@@ -315,7 +315,7 @@ fn rgb(value: &str) -> bool {
     parts.clone().count() == 3 && parts.clone().all(number)
 }
 
-/// The digits of a number of a book, which is short.
+/// The digits of an ISBN.
 fn digits(value: &str) -> Option<Vec<u32>> {
     if value.len() > 64 {
         return None;

@@ -40,7 +40,7 @@ pub(super) fn check(node: &Node, name: &str, given: &Number, out: &mut Outcome) 
     }
 }
 
-/// Whether a number is another one once it is made of that one's type: whole, or not.
+/// Whether `given` equals `other` after conversion to the latter's type, integer or float.
 pub(super) fn as_other(given: &Number, other: &Number) -> bool {
     match (given.as_i64(), other.as_i64()) {
         (None, Some(other)) => given.as_f64().is_some_and(|it| cut(it) == other),
@@ -48,7 +48,7 @@ pub(super) fn as_other(given: &Number, other: &Number) -> bool {
     }
 }
 
-/// A bound as it is compared to a number: whole if the number is.
+/// A bound, converted to an integer if the compared number is one.
 enum Bound {
     Whole(i64),
     Float(f64),
@@ -87,11 +87,11 @@ impl Bound {
         }
     }
 
-    /// Whether a number lies past the bound, or on it where that is not allowed.
+    /// Whether a number exceeds the bound, or equals an exclusive one.
     fn passed(&self, given: &Number, exclusive: bool, past: fn(f64, f64) -> bool) -> bool {
         match (self, given.as_i64()) {
             (Self::Whole(bound), Some(value)) => {
-                // The comparison of two signs stands for that of the numbers, exactly.
+                // Comparing the integers first avoids rounding them to floats.
                 let order = value.cmp(bound);
                 past(f64::from(order as i8), 0.0) || (exclusive && order.is_eq())
             }
@@ -143,7 +143,7 @@ fn multiple(name: &str, given: &Number, factor: &Bound, out: &mut Outcome) {
     }
 }
 
-/// Whether a number is one of the type and format. Upstream tells those that are not without a path.
+/// Whether a number fits the type and format. Kubernetes reports a violation without a path.
 fn within(node: &Node, name: &str, given: &Number, what: &str, out: &mut Outcome) -> bool {
     let [of] = &node.types[..] else {
         return true;

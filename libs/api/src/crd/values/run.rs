@@ -9,7 +9,7 @@ use super::{correlate, format, number};
 use crate::status::field::{Error, Kind, Path};
 use crate::status::text;
 
-/// What came of a value.
+/// The result of validating a value.
 #[derive(Default)]
 pub(super) struct Outcome {
     pub(super) errors: Vec<Error>,
@@ -27,7 +27,7 @@ impl Outcome {
         !self.errors.is_empty()
     }
 
-    /// An error at the path that upstream writes: as in the texts, without the dot it may begin with.
+    /// Adds an error at the path `name`, without its leading dot.
     pub(super) fn add(&mut self, kind: Kind, name: &str, value: Option<Value>, detail: String) {
         let name = name.strip_prefix('.').unwrap_or(name);
         let path = if name.is_empty() {
@@ -50,7 +50,7 @@ impl Outcome {
         self.add(Kind::TypeInvalid, name, Some(found.into()), detail);
     }
 
-    /// An error that is about several schemas and stands at no path.
+    /// Adds an error of a schema combinator, which has no path.
     fn composite(&mut self, name: &str, rest: &str) {
         let detail = format!("{} {rest}", text::quote(name));
         self.add(Kind::Invalid, "", Some("".into()), detail);
@@ -68,7 +68,7 @@ pub(super) fn run(node: &Node, value: &Value, old: Option<&Value>) -> Vec<Error>
     errors
 }
 
-/// A value held against a schema, and against the old value that it stands for, if any.
+/// Validates a value, ratcheting against its correlated old value.
 fn schema(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcome {
     let found = whole(node, name, value, old);
     if found.fails() && old.is_some_and(|old| correlate::is_unchanged(node, value, old)) {
@@ -162,7 +162,7 @@ fn types(node: &Node, name: &str, value: &Value, out: &mut Outcome) {
 
 fn schemas(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcome {
     let mut out = Outcome::default();
-    // The alternatives see the same old value, but are not forgiven for it as a whole.
+    // The alternatives get the same old value, but are not themselves ratcheted.
     let check = |of: &Node| whole(of, name, value, old);
     if !node.any_of.is_empty() {
         let mut best: Option<Outcome> = None;
@@ -298,7 +298,7 @@ fn enumeration(node: &Node, name: &str, value: &Value, out: &mut Outcome) {
     let equal = |it: &Value| match (it, value) {
         (Value::Null, _) => false,
         (Value::Number(one), Value::Number(other)) => {
-            // Go makes the value one of the other's type first.
+            // Go first converts the value to the other's type.
             one == other || number::as_other(other, one)
         }
         (one, other) => one == other,

@@ -193,7 +193,7 @@ fn items_that_stand_twice() {
     );
 }
 
-/// What upstream's own validation says of many values: a line each of schema, value, errors by text.
+/// Replays errors recorded from Kubernetes. Each line has a schema, a value and the expected messages.
 #[test]
 fn all_is_said_as_upstream_says_it() {
     let mut wrong = Vec::new();

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::go;
 
-/// A path of the patch (RFC 6901).
+/// A JSON pointer (RFC 6901).
 #[derive(Clone, Copy)]
 pub(super) struct Path<'a>(pub(super) &'a str);
 
@@ -18,9 +18,9 @@ impl fmt::Display for Path<'_> {
 }
 
 impl<'a> Path<'a> {
-    /// The object or list that holds the last part, and that part; none if the way there is not there.
+    /// The parent of the last segment, and that segment; `None` if the parent does not exist.
     pub(super) fn find<'d>(&self, doc: &'d mut Value) -> Option<(&'d mut Value, Cow<'a, str>)> {
-        // What stands before the first slash is ignored.
+        // Text before the first slash is ignored.
         let (_, parts) = self.0.split_once('/')?;
         let (way, key) = match parts.rsplit_once('/') {
             Some((way, key)) => (Some(way), key),
@@ -48,7 +48,7 @@ fn decode(part: &str) -> Cow<'_, str> {
     }
 }
 
-/// What stands under a key to go on from.
+/// The child to descend into.
 fn child<'d>(parent: &'d mut Value, key: &str) -> Option<&'d mut Value> {
     match parent {
         Value::Object(map) => map.get_mut(key),
@@ -60,7 +60,7 @@ fn child<'d>(parent: &'d mut Value, key: &str) -> Option<&'d mut Value> {
     }
 }
 
-/// What stands under a key; a field that is not there is no error.
+/// The value of a key. A missing field is not an error.
 pub(super) fn get<'d>(parent: &'d Value, key: &str) -> Result<Option<&'d Value>, String> {
     match parent {
         Value::Object(map) => Ok(map.get(key)),
@@ -69,7 +69,7 @@ pub(super) fn get<'d>(parent: &'d Value, key: &str) -> Result<Option<&'d Value>,
     }
 }
 
-/// Puts a value under a key, making room in a list.
+/// Sets a field, or inserts a list item.
 pub(super) fn add(parent: &mut Value, key: &str, value: Value) -> Result<(), String> {
     match parent {
         Value::Object(map) => {
@@ -79,7 +79,7 @@ pub(super) fn add(parent: &mut Value, key: &str, value: Value) -> Result<(), Str
         Value::Array(list) => {
             let index = number(key)
                 .map_err(|error| format!("value was not a proper array index: '{key}': {error}"))?;
-            // The place behind the last one counts, too, and negative indexes count from there.
+            // The index after the last item is valid too, and negative indexes count from there.
             let at = within(index, list.len() + 1)?;
             list.insert(at, value);
         }
@@ -88,7 +88,7 @@ pub(super) fn add(parent: &mut Value, key: &str, value: Value) -> Result<(), Str
     Ok(())
 }
 
-/// Puts a value in the place of an item, or under a field, be it there or not.
+/// Replaces a list item, or sets a field even if it is absent.
 pub(super) fn replace(parent: &mut Value, key: &str, value: Value) -> Result<(), String> {
     match parent {
         Value::Object(map) => {
@@ -103,7 +103,7 @@ pub(super) fn replace(parent: &mut Value, key: &str, value: Value) -> Result<(),
     Ok(())
 }
 
-/// Takes a value away.
+/// Removes and returns a value.
 pub(super) fn remove(parent: &mut Value, key: &str) -> Result<Value, String> {
     match parent {
         Value::Array(list) => {
@@ -117,12 +117,12 @@ pub(super) fn remove(parent: &mut Value, key: &str) -> Result<Value, String> {
     }
 }
 
-/// The place of an item that is there.
+/// The index of an existing item.
 fn existing(key: &str, len: usize) -> Result<usize, String> {
     within(number(key)?, len)
 }
 
-/// The place of an index among so many; a negative one counts from the end.
+/// Checks an index against `len`. A negative one counts from the end.
 fn within(index: i64, len: usize) -> Result<usize, String> {
     let signed = i64::try_from(len).unwrap_or(i64::MAX);
     let at = if index < 0 {

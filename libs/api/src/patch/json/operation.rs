@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use crate::patch::PatchError;
 use crate::wire::json;
 
-/// One operation; its fields are looked at when it is run, and only those that it needs.
+/// One operation. Its fields are validated only when they are used.
 pub(super) struct Operation(Map<String, Value>);
 
 /// The operations of a patch.
@@ -41,12 +41,12 @@ impl Operation {
         self.text("path", "operation missing path field")
     }
 
-    /// Where it takes from.
+    /// The source path.
     pub(super) fn from(&self) -> Result<&str, String> {
         self.text("from", "operation, missing from field")
     }
 
-    /// What it puts there or compares with; `null` if absent.
+    /// The operand; `null` if absent.
     pub(super) fn value(&self) -> Value {
         self.0.get("value").cloned().unwrap_or_default()
     }

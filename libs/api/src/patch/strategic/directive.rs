@@ -15,7 +15,7 @@ pub(super) const SET_ORDER: &str = "$setElementOrder";
 /// The list a parallel list is for: `finalizers` of `$deleteFromPrimitiveList/finalizers`.
 pub(super) fn listed(key: &str, prefix: &str) -> Result<String, PatchError> {
     match key.split_once('/') {
-        // Upstream takes the whole key if nothing follows the slash.
+        // Kubernetes takes the whole key if nothing follows the slash.
         Some((before, "")) if before == prefix && prefix == DELETE_FROM => Ok(key.into()),
         Some((before, list)) if before == prefix => Ok(list.into()),
         _ if prefix == DELETE_FROM => Err(PatchError::Malformed(
@@ -27,8 +27,7 @@ pub(super) fn listed(key: &str, prefix: &str) -> Result<String, PatchError> {
     }
 }
 
-/// Follows `$retainKeys` and takes it off the patch: fields it does not name leave the original, and the
-/// patch may not set others.
+/// Applies and removes `$retainKeys`: unlisted fields are removed from the original, and the patch may not set them.
 pub(super) fn retain_keys(
     original: &mut Map<String, Value>,
     patch: &mut Map<String, Value>,

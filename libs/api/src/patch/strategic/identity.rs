@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::go::{self, Num};
 use crate::patch::PatchError;
 
-/// A scalar that can be looked up.
+/// A scalar as a lookup key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Identity {
     Null,
@@ -16,7 +16,7 @@ pub(super) enum Identity {
 }
 
 impl Identity {
-    /// That of a scalar. Upstream fails on objects and lists in its own way.
+    /// The key of a scalar. Objects and lists fail, as in Kubernetes.
     pub(super) fn of(value: &Value) -> Result<Self, PatchError> {
         Ok(match value {
             Value::Null => Self::Null,

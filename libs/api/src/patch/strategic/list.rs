@@ -14,11 +14,11 @@ use crate::patch::PatchError;
 
 /// How a list is merged.
 pub(super) struct Merging<'a> {
-    /// The place of the items.
+    /// The schema of the items.
     pub(super) node: SchemaNode<'a>,
-    /// The field an item is known by; empty if it has none.
+    /// The merge key; empty if there is none.
     pub(super) key: &'a str,
-    /// The patch lists what is to be taken away.
+    /// The patch lists the items to delete.
     pub(super) deletes: bool,
 }
 
@@ -48,7 +48,7 @@ pub(super) fn merge_list(
     let asked = Ranks::of(&patch, how.key, true)?;
     merge_objects(&mut merged, patch, how)?;
     if merged.len() > 1 {
-        // To order them, upstream compares each with the others and itself.
+        // To order them, Kubernetes compares each with the others and itself.
         let mut keys = merged.iter().filter_map(|item| item.get(how.key));
         keys.try_for_each(|key| Identity::of(key).map(drop))?;
     }
@@ -57,7 +57,7 @@ pub(super) fn merge_list(
     Ok(order::interleave(merged, &named, &others, &asked, &live))
 }
 
-/// Whether the items of these lists are objects; they have to be of one type, and no lists.
+/// Whether the items are objects. They must all have one type, and must not be lists.
 pub(super) fn objects(lists: &[&[Value]]) -> Result<bool, PatchError> {
     let mut items = lists.iter().flat_map(|list| list.iter());
     let first = items
@@ -67,7 +67,7 @@ pub(super) fn objects(lists: &[&[Value]]) -> Result<bool, PatchError> {
         Value::Array(_) => {
             return Err(PatchError::Unfit("lists of lists are not supported".into()));
         }
-        // Upstream stumbles over it.
+        // Kubernetes fails on a null item.
         Value::Null => {
             return Err(PatchError::Failed(
                 "runtime error: invalid memory address or nil pointer dereference".into(),
@@ -119,7 +119,7 @@ fn merge_scalars(
     Ok(order::interleave(merged, &named, &others, &asked, &live))
 }
 
-/// Follows the directives among the items: what is left of the original, and of the patch to be merged.
+/// Applies the directives among the items, and returns the remaining original and patch items.
 fn follow_directives(
     mut original: Vec<Value>,
     patch: Vec<Value>,
@@ -144,7 +144,7 @@ fn follow_directives(
                 match Identity::of(value) {
                     Ok(value) => _ = gone.insert(value),
                     Err(error) if original.iter().any(of_its_type) => return Err(error),
-                    // Nothing else is the same as an object or a list.
+                    // An object or list never equals another key.
                     Err(_) => {}
                 }
             }

@@ -21,7 +21,7 @@ enum Of<'a> {
     Text,
 }
 
-/// How values are merged (`patchStrategy`, without `retainKeys`, which the patch itself asks for).
+/// The `patchStrategy`, without `retainKeys`, which the patch itself requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Strategy {
     None,
@@ -39,7 +39,7 @@ impl<'a> SchemaNode<'a> {
         }
     }
 
-    /// The place of a field, its strategy and its merge key (empty if none).
+    /// A field's schema, patch strategy and merge key (empty if none).
     pub(super) fn field(self, key: &str) -> Result<(Self, Strategy, &'a str), PatchError> {
         let field = self.lookup(key)?;
         let node = Self {
@@ -59,7 +59,7 @@ impl<'a> SchemaNode<'a> {
         Ok((Self { pointer, ..node }, strategy, merge_key))
     }
 
-    /// The place of the items of a list in a field, its strategy and its merge key.
+    /// A list field's item schema, patch strategy and merge key.
     pub(super) fn items(self, key: &str) -> Result<(Self, Strategy, &'a str), PatchError> {
         let (node, strategy, merge_key) = self.field(key)?;
         let of = match node.of {
@@ -138,7 +138,7 @@ impl<'a> SchemaNode<'a> {
         })
     }
 
-    /// What kind of type Go has there.
+    /// The name of Go's `reflect.Kind` for this node.
     pub(super) fn kind(self) -> &'static str {
         if self.pointer {
             return "ptr";

@@ -12,17 +12,17 @@ use super::{LIST, as_map, no_merge_key, wrong_type};
 use crate::go;
 use crate::patch::PatchError;
 
-/// Where items stand in a list, by what they are known by.
+/// The indexes of a list's items, by merge key.
 pub(super) struct Ranks<'a> {
     of: HashMap<Identity, usize>,
-    /// The first item that is no object, where they have to be.
+    /// The first non-object in a list of objects.
     stray: Option<usize>,
     key: &'a str,
     objects: bool,
 }
 
 impl<'a> Ranks<'a> {
-    /// Those of a list whose items all have the key, if they are objects.
+    /// Indexes a list whose objects must all have the merge key.
     pub(super) fn of<'v>(
         list: impl IntoIterator<Item = &'v Value> + Clone,
         key: &'a str,
@@ -41,7 +41,7 @@ impl<'a> Ranks<'a> {
         Ok(ranks)
     }
 
-    /// Those of a list, whatever its items are.
+    /// Indexes a list without validating its items.
     fn lenient<'v>(
         list: impl IntoIterator<Item = &'v Value>,
         key: &'a str,
@@ -65,7 +65,7 @@ impl<'a> Ranks<'a> {
                 Ok(value) => {
                     of.entry(value).or_insert(at);
                 }
-                // Keys are compared one by one, and nothing else is the same as this one.
+                // A key that is not a scalar matches no other.
                 Err(_) if objects => {}
                 Err(error) => return Err(error),
             }
@@ -78,7 +78,7 @@ impl<'a> Ranks<'a> {
         })
     }
 
-    /// The place of an item.
+    /// The index of an item.
     fn rank(&self, item: &Value) -> Option<usize> {
         let value = if self.objects {
             item.get(self.key).unwrap_or(&Value::Null)
@@ -129,8 +129,8 @@ fn not_a_map(at: usize) -> PatchError {
     PatchError::Failed(format!("value for key {at} is not a map"))
 }
 
-/// The items in order: the named ones as asked for, the others as in the original, each of them before the
-/// first named one that follows it in the original.
+/// Orders the items: those in the patch as requested, and the others as in the original, each before the first patched
+/// item that follows it there.
 pub(super) fn interleave(
     items: Vec<Value>,
     named: &[usize],
@@ -161,11 +161,11 @@ pub(super) fn interleave(
         .collect()
 }
 
-/// How many items Go's stable sort puts in order by insertion before it merges.
+/// The block size of the insertion phase of Go's stable sort.
 const BLOCK: usize = 20;
 
-/// Positions by rank. Upstream's comparison calls an item without rank less than any other and any other less
-/// than it, so that what its sort makes of those depends on the way it sorts.
+/// Sorts positions by rank. Kubernetes' comparison is inconsistent for unranked items, so their order depends on the
+/// sorting algorithm.
 fn sort(positions: &[usize], rank: impl Fn(usize) -> Option<usize>) -> Vec<usize> {
     let mut ranked: Vec<(Option<usize>, usize)> =
         positions.iter().map(|at| (rank(*at), *at)).collect();
@@ -192,7 +192,7 @@ fn less(left: Option<usize>, right: Option<usize>) -> bool {
     }
 }
 
-/// Merges the lists the patch has a `$setElementOrder` for, and takes both off the patch.
+/// Merges the lists that have a `$setElementOrder`, and removes both list and directive from the patch.
 pub(super) fn merge_ordered(
     original: &mut Map<String, Value>,
     patch: &mut Map<String, Value>,
@@ -275,8 +275,8 @@ fn merge_one(
     Ok(())
 }
 
-/// The original list as upstream finds it after the merge: items that were added lie in the memory of those
-/// that were deleted, and so have a place in it.
+/// The original list as Kubernetes sees it after the merge: added items reuse the slice capacity of deleted ones, and
+/// so have an index in it.
 fn reused<'v>(old: Vec<&'v Value>, new: &'v [Value], key: &str) -> Vec<&'v Value> {
     let identity = |item: &Value| item.get(key).and_then(|value| Identity::of(value).ok());
     let (special, plain): (Vec<&Value>, Vec<&Value>) =
@@ -302,7 +302,7 @@ fn reused<'v>(old: Vec<&'v Value>, new: &'v [Value], key: &str) -> Vec<&'v Value
     left
 }
 
-/// Checks that the items of the patch stand in the order, and in it.
+/// Checks that the patch's items are a subsequence of `order`.
 fn check(patch: &[Value], order: &[Value], key: &str) -> Result<(), PatchError> {
     if patch.is_empty() || order.is_empty() {
         return Ok(());

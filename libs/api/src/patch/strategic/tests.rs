@@ -30,7 +30,7 @@ fn lists_are_merged_by_key() {
     let patch = json!({"containers": [{"name": "c"}, {"name": "a", "image": "2"}]});
     let merged = pod(&original, &patch).unwrap();
     let wanted = json!([{"name": "b", "tty": true}, {"name": "c"}, {"name": "a", "image": "2"}]);
-    // b stood before nothing of the patch, so the patch's items come first.
+    // No patched item follows b in the original, so the patched items come first.
     assert_eq!(names(&merged), "c a b");
     assert_eq!(
         merged["containers"].as_array().unwrap().len(),

@@ -13,7 +13,7 @@ use crate::validate::tree::{items, text};
 const ALL: &str = "*";
 const OPERATIONS: [&str; 5] = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 
-/// Values of which one stands for all others.
+/// Checks that a wildcard is the only value of its list.
 fn alone(values: &Value, what: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let list = items(values);
     if list.is_empty() {
@@ -93,7 +93,7 @@ fn resources(resources: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if list.is_empty() {
         errors.push(Error::required(path, ""));
     }
-    // What stands before `/*`, and what behind `*/`.
+    // The resources of `x/*`, and the subresources of `*/x`.
     let (mut all_of, mut of_all) = (HashSet::new(), HashSet::new());
     for (at, one) in list.iter().enumerate() {
         let path = path.index(at);
@@ -122,7 +122,7 @@ fn resources(resources: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         let detail = "if '*/*' is present, must not specify other resources";
         errors.push(Error::invalid(path, resources.clone(), detail));
     }
-    // Upstream remembers this of the last one without a part only.
+    // Kubernetes considers only the last entry without a subresource.
     let last = list
         .iter()
         .rfind(|one| !one.is_empty() && !one.contains('/'));

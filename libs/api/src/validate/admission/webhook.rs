@@ -15,7 +15,7 @@ const VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 const HARMLESS: [&str; 2] = ["None", "NoneOnDryRun"];
 const SELECTORS: [&str; 2] = ["namespaceSelector", "objectSelector"];
 
-/// A configuration, in the place of another one (or of null). What that one had wrong is left alone.
+/// Validates a webhook configuration; `old` is null on create. Violations that `old` already had are tolerated.
 pub(super) fn check(
     object: &Value,
     old: &Value,
@@ -76,7 +76,7 @@ pub(crate) fn has_only_unknown(versions: &Value) -> bool {
     !versions.is_empty() && !versions.iter().any(|one| VERSIONS.contains(&text(one)))
 }
 
-/// What the configuration before had already.
+/// The violations that the old configuration already had.
 struct Had {
     effects: bool,
     values: bool,
@@ -131,7 +131,7 @@ fn one(hook: &Value, had: &Had, mutates: bool, path: &Path<'_>, errors: &mut Vec
     client(&hook["clientConfig"], &path.child("clientConfig"), errors);
 }
 
-/// A domain of three parts at least.
+/// Requires a domain with at least three labels.
 fn full_name(called: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let wrong = name::subdomain(called);
     if called.is_empty() {
@@ -173,7 +173,7 @@ pub(crate) fn versions(
     }
 }
 
-/// Where the webhook is: an address or a service.
+/// Validates `clientConfig`: a URL or a Service.
 pub(crate) fn client(config: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let service = &config["service"];
     match (config["url"].as_str(), is_set(service)) {
@@ -262,7 +262,7 @@ fn url(address: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// The first `%` that two hexadecimal digits do not follow, with what follows it.
+/// The first malformed percent escape.
 fn wrong_escape(path: &str) -> Option<&str> {
     let is_well = |rest: &str| {
         let digits = rest.as_bytes().get(1..3);
@@ -276,7 +276,7 @@ fn wrong_escape(path: &str) -> Option<&str> {
 }
 
 fn of_service(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    // Upstream takes each for the other.
+    // Kubernetes swaps the two field names in its errors.
     for (field, reported) in [("namespace", "name"), ("name", "namespace")] {
         if text(&service[field]).is_empty() {
             errors.push(Error::required(&path.child(reported), ""));
@@ -296,7 +296,7 @@ fn of_service(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         _ if !target.starts_with('/') => wrong("must start with a '/'".to_owned()),
         _ => {}
     }
-    // Upstream leaves out the first byte, whatever it is.
+    // Kubernetes leaves out the first byte, whatever it is.
     let first = target.chars().next().filter(char::is_ascii);
     let rest = &target[first.map_or(0, char::len_utf8)..];
     for (at, step) in rest

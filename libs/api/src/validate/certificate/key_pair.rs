@@ -1,4 +1,4 @@
-//! The warning about a TLS Secret whose certificate or key is malformed, in the words of Go's `tls.X509KeyPair`.
+//! The warning about a TLS Secret whose certificate or key is malformed, with the messages of Go's `tls.X509KeyPair`.
 
 use super::{pem, x509};
 

@@ -105,7 +105,7 @@ fn had_wrong_selector(old: &Value) -> bool {
     })
 }
 
-/// Keys whose values are those of the pod's own labels: they narrow a selector that does not have them itself.
+/// Validates `matchLabelKeys` and `mismatchLabelKeys`, which must not repeat the selector's keys.
 pub(super) fn keys(
     with: &Value,
     without: &Value,
@@ -124,7 +124,7 @@ pub(super) fn keys(
             errors.extend(invalid_each(name::qualified(key), &at.index(index), key));
         }
     }
-    // The pod's own values are in the expressions already, behind those that were given.
+    // The pod's label values have already been appended to the expressions.
     let labels = crate::validate::tree::map(&selector["matchLabels"]);
     let mut known: HashSet<&str> = labels.map(|(key, _)| &**key).collect();
     let last: HashMap<&str, usize> = items(with).iter().map(text).zip(0..).collect();

@@ -8,7 +8,7 @@ use crate::status::text::quote;
 use crate::validate::tree::{is_set, map, text};
 use crate::validate::volume::path::descending;
 
-/// The pod stands for one that a kubelet has from elsewhere.
+/// Marks the mirror pod of a static pod.
 pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 const COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 const TOLERATIONS: &str = "scheduler.alpha.kubernetes.io/tolerations";
@@ -21,7 +21,7 @@ pub(super) fn is_mirror(meta: &Value) -> bool {
     is_set(&meta["annotations"][MIRROR])
 }
 
-/// What is wrong with the annotations of a pod or a template, that takes the place of `old`.
+/// Validates the annotations of a pod or template.
 pub(super) fn check(
     annotations: &Value,
     spec: &Value,
@@ -62,7 +62,7 @@ pub(super) fn check(
     }
 }
 
-/// A number without a plus sign or zeros before it.
+/// Whether a deletion cost is an integer without a plus sign or leading zeros.
 fn is_cost(value: &str) -> bool {
     let starts_well = value == "0" || value.starts_with(|c| matches!(c, '-' | '1'..='9'));
     starts_well && value.parse::<i32>().is_ok()
@@ -104,7 +104,7 @@ fn apparmor(
     }
 }
 
-/// Where a profile stands both as a field and as an annotation, they are the same.
+/// Checks that a profile's field and annotation agree.
 pub(super) fn match_fields(meta: &Value, spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let annotations = &meta["annotations"];
     let field = |of: &Value, name: &str| of["securityContext"][name].clone();
@@ -163,7 +163,7 @@ fn same(of: &str, annotation: &Value, profile: &Value, path: &Path<'_>, errors: 
     }
 }
 
-/// What may change of the annotations of a pod, and what is wrong with them.
+/// Validates an update of a pod's annotations.
 pub(super) fn changed(new: &Value, old: &Value, errors: &mut Vec<Error>) {
     let path = Path::new("metadata.annotations");
     let [now, before] = [new, old].map(|pod| &pod["metadata"]["annotations"]);

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::status::field::{Error, Path};
 use crate::validate::tree::{is_set, text};
 
-/// The longest path of Linux.
+/// `PATH_MAX` without the terminating NUL.
 const LONGEST: usize = 4095;
 
 pub(super) fn check(profile: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {

@@ -18,7 +18,7 @@ const ALLOWED: &str = "pod updates may not change fields other than `spec.contai
                        `spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),\
                        `spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 
-/// What is wrong with a pod that takes the place of another one.
+/// Validates a pod update.
 pub(in crate::validate) fn update(new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = own_and_annotations(new, old);
     let (spec, before) = (&new["spec"], &old["spec"]);
@@ -71,14 +71,14 @@ pub(in crate::validate) fn update(new: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// The pod as it is, and what may change of its annotations.
+/// Validates the new pod, and the changes to its annotations.
 pub(super) fn own_and_annotations(new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = whole(new, old);
     annotations::changed(new, old, &mut errors);
     errors
 }
 
-/// Sets a field to what it was.
+/// Restores a field's old value.
 fn keep(spec: &mut Value, before: &Value, field: &str) {
     if let Some(spec) = spec.as_object_mut() {
         match before.get(field) {
@@ -88,7 +88,7 @@ fn keep(spec: &mut Value, before: &Value, field: &str) {
     }
 }
 
-/// The time that a pod has gets shorter only; whether that is all there is to say.
+/// Checks that `activeDeadlineSeconds` only decreases. Returns whether validation stops here.
 fn deadline(spec: &Value, before: &Value, errors: &mut Vec<Error>) -> bool {
     let path = SPEC.child("activeDeadlineSeconds");
     let [now, was] = [spec, before].map(|of| of["activeDeadlineSeconds"].as_i64());
@@ -112,7 +112,7 @@ fn deadline(spec: &Value, before: &Value, errors: &mut Vec<Error>) -> bool {
     }
 }
 
-/// Tolerations stay but for their seconds; there may be more.
+/// Tolerations may be added; existing ones may change only `tolerationSeconds`.
 fn tolerations(spec: &Value, before: &Value, errors: &mut Vec<Error>) {
     let path = SPEC.child("tolerations");
     let without_time = |one: &Value| {
@@ -136,7 +136,7 @@ fn tolerations(spec: &Value, before: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// What holds a pod back goes away one by one.
+/// Scheduling gates may only be removed.
 fn gates(spec: &Value, before: &Value, errors: &mut Vec<Error>) {
     let path = SPEC.child("schedulingGates");
     let gates = items(&spec["schedulingGates"]);
@@ -152,7 +152,7 @@ fn gates(spec: &Value, before: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// While a pod is held back, fewer nodes may be wanted, but no others. Leaves in `rest` what was before.
+/// A gated pod's node selection may only be narrowed. Restores the old values in `rest`.
 fn nodes(rest: &mut Value, before: &Value, errors: &mut Vec<Error>) {
     let (selector, was) = (&rest["nodeSelector"], &before["nodeSelector"]);
     if map(was).any(|(key, value)| selector[key] != *value) {
@@ -222,7 +222,7 @@ fn terms(now: &Value, before: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// What is wrong with a pod that gets other containers for a look inside: those that are there stay.
+/// Validates an update of ephemeral containers. Existing ones are immutable.
 pub(in crate::validate) fn ephemeral(new: &Value, old: &Value) -> Vec<Error> {
     if annotations::is_mirror(&old["metadata"]) {
         let detail = "static pods do not support ephemeral containers";

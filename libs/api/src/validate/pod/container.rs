@@ -35,7 +35,7 @@ pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     ports::taken(containers, path, errors);
 }
 
-/// What only containers have that may run as long as their pod.
+/// Validates the lifecycle hooks and probes of a regular or sidecar container.
 pub(super) fn of_long_life(
     pod: &Pod<'_>,
     container: &Value,
@@ -85,7 +85,7 @@ pub(super) fn common(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: 
     security::of_container(pod, container, &path.child("securityContext"), errors);
 }
 
-/// The image of a pod's container stands without blanks around it; templates may have them.
+/// Rejects whitespace around an image, which only templates may have.
 pub(super) fn trimmed(container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let image = text(&container["image"]);
     if image.trim() != image {

@@ -7,7 +7,7 @@ use crate::validate::meta::invalid_each;
 use crate::validate::tree::{is_set, is_true, items, text};
 use crate::validate::{ip, name};
 
-/// What the C library takes: servers, domains to search, and the length of those together.
+/// The limits of libc's resolver: name servers, search domains, and the total length of the latter.
 const MOST: (usize, usize, usize) = (3, 32, 2048);
 
 pub(super) fn check(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -67,7 +67,7 @@ fn searches(domains: &[Value], path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// Names that are found in the pod's own file of hosts.
+/// Validates `hostAliases`.
 pub(super) fn aliases(aliases: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for (at, alias) in items(aliases).iter().enumerate() {
         let path = path.index(at);
@@ -79,7 +79,7 @@ pub(super) fn aliases(aliases: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
     }
 }
 
-/// A name of its own choice.
+/// Validates `hostnameOverride`.
 pub(super) fn host_name(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let Some(host) = spec["hostnameOverride"].as_str() else {
         return;

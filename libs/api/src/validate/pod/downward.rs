@@ -9,7 +9,7 @@ use crate::validate::tree::{is_set, text};
 use crate::validate::volume::path::local;
 use crate::validate::{amounts, name};
 
-/// What variables may be of.
+/// The field paths allowed in environment variables.
 const IN_VARIABLES: [&str; 9] = [
     "metadata.name",
     "metadata.namespace",
@@ -21,7 +21,7 @@ const IN_VARIABLES: [&str; 9] = [
     "status.podIP",
     "status.podIPs",
 ];
-/// What files may be of.
+/// The field paths allowed in volumes.
 const IN_FILES: [&str; 5] = [
     "metadata.annotations",
     "metadata.labels",
@@ -29,7 +29,7 @@ const IN_FILES: [&str; 5] = [
     "metadata.namespace",
     "metadata.uid",
 ];
-/// What else fields are known by.
+/// Field paths that are known, but allowed in neither.
 const OTHERS: [&str; 3] = ["spec.restartPolicy", "spec.schedulerName", "status.phase"];
 const AMOUNTS: [&str; 6] = [
     "limits.cpu",
@@ -40,7 +40,7 @@ const AMOUNTS: [&str; 6] = [
     "requests.memory",
 ];
 
-/// A file of a field or an amount. Upstream leaves its index out of its path.
+/// Validates a Downward API file. Kubernetes omits its index from the path.
 pub(super) fn file(item: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let at = path.child("path");
     if text(&item["path"]).is_empty() {
@@ -69,7 +69,7 @@ pub(super) fn file(item: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     mode(item, "mode", path, errors);
 }
 
-/// A variable of a field.
+/// Validates an environment variable's `fieldRef`.
 pub(super) fn variable(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     field(source, &IN_VARIABLES, path, errors);
 }
@@ -124,7 +124,7 @@ fn subscript(path: &str) -> Option<(&str, &str)> {
     (!field.is_empty()).then_some((field, key))
 }
 
-/// What a container asks for.
+/// Validates a `resourceFieldRef`.
 pub(super) fn amount(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (resource, at) = (text(&source["resource"]), path.child("resource"));
     if resource.is_empty() {

@@ -71,7 +71,7 @@ fn key(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// All keys of objects. Upstream leaves the index out of the last two messages.
+/// Validates `envFrom`. Kubernetes omits the index from the last two messages.
 fn all(sources: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for (at, source) in items(sources).iter().enumerate() {
         let of = path.index(at);

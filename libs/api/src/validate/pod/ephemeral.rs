@@ -25,7 +25,7 @@ pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         }
         let detail = "cannot be set for an Ephemeral Container";
         let mut forbid = |path: &Path<'_>| errors.push(Error::forbidden(path, detail));
-        // In the order of upstream's struct.
+        // In the order of Kubernetes' struct.
         for field in [
             "ports",
             "resources",

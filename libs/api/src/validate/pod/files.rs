@@ -13,9 +13,9 @@ use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::volume::path::{local, no_backsteps};
 use crate::validate::{name, signer};
 
-/// For how long a certificate lasts at least, in seconds.
+/// The minimum lifetime of a pod certificate, in seconds.
 const LEAST: i64 = 3600;
-/// For how long one of Kubernetes' own signers lasts at most, and one of others.
+/// The maximum lifetimes for Kubernetes' own signers and for others.
 const MOST: (i64, i64) = (24 * 3600, 91 * 24 * 3600);
 
 pub(super) fn secret(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -37,7 +37,7 @@ fn of_keys(source: &Value, called: &str, path: &Path<'_>, errors: &mut Vec<Error
     }
 }
 
-/// A key, and the file that it becomes.
+/// Validates a `KeyToPath`.
 fn key(item: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for field in ["key", "path"] {
         if text(&item[field]).is_empty() {
@@ -60,7 +60,7 @@ pub(super) fn projected(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>
     projected_over(source, &Value::Null, path, errors);
 }
 
-/// Several together, in the place of an old spec.
+/// Validates a projected volume, given the old spec.
 pub(super) fn projected_over(
     source: &Value,
     old: &Value,
@@ -82,12 +82,12 @@ pub(super) fn projected_over(
 struct Projected<'a> {
     path: &'a Path<'a>,
     old: &'a Value,
-    /// Files that are there already.
+    /// The paths that earlier sources use.
     taken: HashSet<&'a str>,
 }
 
 impl<'a> Projected<'a> {
-    /// No two sources write a file; `shown` is what the error calls it.
+    /// Records a path, and rejects a duplicate; `shown` is the value in the error.
     fn take(&mut self, file: &'a str, shown: &str, errors: &mut Vec<Error>) {
         if !self.taken.insert(file) {
             errors.push(Error::invalid(
@@ -296,7 +296,7 @@ impl<'a> Projected<'a> {
     }
 }
 
-/// Tokens are those of an account.
+/// Rejects token projections in a pod without a ServiceAccount.
 pub(super) fn no_tokens(spec: &Value, errors: &mut Vec<Error>) {
     let path = SPEC.child("volumes");
     for (at, volume) in items(&spec["volumes"]).iter().enumerate() {
@@ -312,7 +312,7 @@ pub(super) fn no_tokens(spec: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// The variable of a container that stands in a file of a volume.
+/// Validates an environment variable's `fileKeyRef`.
 pub(super) fn variable(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (key, at) = (text(&source["key"]), path.child("key"));
     if key.is_empty() {

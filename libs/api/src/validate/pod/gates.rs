@@ -5,8 +5,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-/// Features that are off, each with the places of its fields in a spec: `*` is each item of a list, `C` each list of
-/// containers, `P` each probe.
+/// The field paths of each disabled feature. `*` matches each list item, `C` each container list, and `P` each probe.
 const OFF: [&[&str]; 8] = [
     &["schedulingGroup"],
     &["evictionResponders"],
@@ -36,7 +35,7 @@ const OFF: [&[&str]; 8] = [
     ],
 ];
 
-/// Takes the fields out of a spec that takes the place of an old one (or of null).
+/// Drops the fields of disabled features, unless the old spec uses them; `old` is null on create.
 pub(super) fn close(spec: &mut Value, old: &Value) {
     if spec == old || !mentions_gated_name(spec) {
         return;
@@ -67,7 +66,7 @@ fn mentions_gated_name(value: &Value) -> bool {
     }
 }
 
-/// The names that a step of a place stands for.
+/// The field names that a path segment matches.
 fn names<'a>(step: &'a &'a str) -> &'a [&'a str] {
     match *step {
         "C" => &["containers", "initContainers", "ephemeralContainers"],
@@ -102,7 +101,7 @@ fn take(from: &mut Value, place: &str) {
                 };
                 let had_signal = rest == "stopSignal" && has(inner, rest);
                 take(inner, rest);
-                // Upstream takes away what held nothing else.
+                // Kubernetes also drops a parent that is now empty.
                 if had_signal && inner.as_object().is_some_and(serde_json::Map::is_empty) {
                     fields.remove(name);
                 }

@@ -8,7 +8,7 @@ use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{int, is_set, items, text};
 
-/// Exactly one of what there is.
+/// Validates a handler, which must have exactly one action.
 pub(super) fn check(handler: &Value, grace: Option<i64>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut has_one = false;
     for field in ["exec", "httpGet", "tcpSocket", "grpc", "sleep"] {
@@ -66,7 +66,7 @@ fn port(port: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 fn sleep(action: &Value, grace: Option<i64>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let seconds = int(&action["seconds"]);
-    // Without a time to end in, that is what is wrong.
+    // A missing grace period is reported elsewhere.
     if let Some(grace) = grace
         && (seconds < 0 || seconds > grace)
     {
@@ -76,7 +76,7 @@ fn sleep(action: &Value, grace: Option<i64>, path: &Path<'_>, errors: &mut Vec<E
     }
 }
 
-/// What is done when a container begins and ends.
+/// Validates the `postStart` and `preStop` hooks.
 pub(super) fn lifecycle(
     lifecycle: &Value,
     grace: Option<i64>,

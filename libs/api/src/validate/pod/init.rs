@@ -9,7 +9,7 @@ use crate::status::field::{Error, Path};
 use crate::validate::bound::is_full;
 use crate::validate::tree::{is_set, items, text};
 
-/// Whether it runs beside the others.
+/// Whether an init container has `restartPolicy: Always`.
 pub(super) fn is_sidecar(container: &Value) -> bool {
     container["restartPolicy"] == "Always"
 }
@@ -31,7 +31,7 @@ pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         } else if !called.is_empty() {
             names.insert(called);
         }
-        // They run one after the other. Upstream takes each for the first.
+        // Init containers run one at a time, so each is checked alone. Kubernetes reports each at index 0.
         ports::taken(std::slice::from_ref(container), list, errors);
         if is_sidecar(container) {
             container::of_long_life(pod, container, &path, errors);

@@ -38,7 +38,7 @@ pub(super) fn all(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mu
             let detail = "must not already exist as a path in volumeDevices";
             errors.push(Error::invalid(&point_at, point, detail));
         }
-        // Upstream leaves the index out of the paths of the rest.
+        // Kubernetes leaves the index out of the paths of the rest.
         let (sub, expression) = (text(&mount["subPath"]), text(&mount["subPathExpr"]));
         descending(sub, &list.child("subPath"), errors);
         if !sub.is_empty() && !expression.is_empty() {

@@ -7,7 +7,7 @@ use crate::validate::meta::invalid_each;
 use crate::validate::name;
 use crate::validate::tree::{items, text};
 
-/// A selector that has terms; `any_value` lets values be that no label has.
+/// Validates a node selector, which needs a term. `any_value` tolerates invalid label values.
 pub(in crate::validate) fn selector(
     selector: &Value,
     any_value: bool,
@@ -25,7 +25,7 @@ pub(in crate::validate) fn selector(
     }
 }
 
-/// Whether a value stands in a selector that no label has.
+/// Whether a selector contains an invalid label value.
 pub(in crate::validate) fn has_odd_value(selector: &Value) -> bool {
     let terms = items(&selector["nodeSelectorTerms"]).iter();
     let requirements = terms.flat_map(|term| items(&term["matchExpressions"]));
@@ -79,7 +79,7 @@ fn label(one: &Value, any_value: bool, path: &Path<'_>, errors: &mut Vec<Error>)
     }
 }
 
-/// Of the fields of nodes, only the name is known.
+/// Validates a field requirement. Only `metadata.name` is supported.
 fn field(one: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (values, at) = (items(&one["values"]), path.child("values"));
     match text(&one["operator"]) {

@@ -47,7 +47,7 @@ pub(super) fn in_range(number: i64, path: &Path<'_>, errors: &mut Vec<Error>) {
     errors.extend(wrong.map(|it| Error::invalid(path, number, it)));
 }
 
-/// No two containers take the same port of the host.
+/// Rejects duplicate host ports.
 pub(super) fn taken(containers: &[Value], path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut taken = HashSet::new();
     for (at, container) in containers.iter().enumerate() {
@@ -70,7 +70,7 @@ pub(super) fn taken(containers: &[Value], path: &Path<'_>, errors: &mut Vec<Erro
     }
 }
 
-/// On the host's network, a container's port is the host's. Those of templates get it when their pods are made.
+/// With `hostNetwork`, `hostPort` must equal `containerPort`. Templates may omit it, since pods default it.
 pub(super) fn on_host(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     if !is_true(&pod.spec["hostNetwork"]) {
         return;

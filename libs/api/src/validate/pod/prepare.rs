@@ -11,7 +11,7 @@ use crate::status::field::Path;
 use crate::validate::amounts;
 use crate::validate::tree::{is_set, items, text};
 
-/// Annotations of the time before there were fields for containers that run first.
+/// The obsolete annotations for init containers.
 const OLD: [&str; 4] = [
     "pod.beta.kubernetes.io/init-containers",
     "pod.alpha.kubernetes.io/init-containers",
@@ -21,7 +21,7 @@ const OLD: [&str; 4] = [
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
-/// A pod or a template that takes the place of an old one (or of null), without what is off.
+/// Drops the disabled fields of a pod or template; `old` is null on create.
 pub fn close(object: &mut Value, old: &Value) {
     let annotations = object.pointer_mut("/metadata/annotations");
     if let Some(annotations) = annotations.and_then(Value::as_object_mut) {
@@ -39,7 +39,7 @@ pub fn close(object: &mut Value, old: &Value) {
     }
 }
 
-/// A new pod, as it is kept; gives warnings.
+/// Prepares a new pod for storage, and returns warnings.
 pub fn create(pod: &mut Value) -> Vec<String> {
     close(pod, &Value::Null);
     merge_keys(pod);
@@ -48,7 +48,7 @@ pub fn create(pod: &mut Value) -> Vec<String> {
     warnings
 }
 
-/// The values of the pod's own labels go into the selectors that ask for their keys.
+/// Merges the pod's label values into the selectors that have `matchLabelKeys` or `mismatchLabelKeys`.
 fn merge_keys(pod: &mut Value) {
     let labels = pod["metadata"]["labels"].clone();
     let merge = |term: &mut Value| {
@@ -90,7 +90,7 @@ fn merge_keys(pod: &mut Value) {
     each(spec.get_mut("topologySpreadConstraints"), "");
 }
 
-/// The field that an annotation about AppArmor stands for.
+/// Converts an AppArmor annotation to its field.
 pub(super) fn profile(annotation: &str) -> Option<Value> {
     match annotation {
         "unconfined" => Some(json!({"type": "Unconfined"})),
@@ -144,7 +144,7 @@ fn profiles(pod: &mut Value) -> Vec<String> {
     warnings
 }
 
-/// A pod that asks for something as a whole asks for what its containers do besides.
+/// Defaults pod-level resources from those of the containers.
 pub(super) fn whole_resources(spec: &mut Value) {
     let own = &spec["resources"];
     let get =
@@ -198,7 +198,7 @@ pub(super) fn whole_resources(spec: &mut Value) {
     }
 }
 
-/// A pod in the place of an old one.
+/// Prepares a pod update.
 pub fn update(pod: &mut Value, old: &Value) {
     // Clients that do not know the field leave it out.
     if !is_set(&pod["spec"]["resources"]) && is_set(&old["spec"]["resources"]) {
@@ -207,7 +207,7 @@ pub fn update(pod: &mut Value, old: &Value) {
     close(pod, old);
 }
 
-/// A pod whose containers get more or less: nothing else is taken over, unless they are others.
+/// Prepares a resize: only resource changes are kept, unless the list of containers differs.
 pub fn resize(pod: &mut Value, old: &Value) {
     let lists = ["containers", "initContainers"];
     let count = |of: &Value, list: &str| items(&of["spec"][list]).len();

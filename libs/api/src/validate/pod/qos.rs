@@ -9,8 +9,8 @@ use crate::pod_resources::{JsonPod, has_pod_level};
 use crate::validate::amounts;
 use crate::validate::tree::items;
 
-/// The class of a pod: it is guaranteed all if each container has CPU and memory for itself, nothing if none asks for
-/// anything, and something in all other cases.
+/// The QoS class: `Guaranteed` if all containers have equal requests and limits for CPU and memory, `BestEffort` if
+/// none has any, and otherwise `Burstable`.
 #[must_use]
 pub fn qos_class(spec: &Value) -> &'static str {
     if has_pod_level(&JsonPod::from_spec(spec)) {

@@ -108,7 +108,7 @@ pub(in crate::validate) fn update(new: &Value, old: &Value) -> Vec<Error> {
     errors
 }
 
-/// What the pod asks for as a whole. Leaves in `rest` what was before of CPU and memory.
+/// Validates a resize of pod-level resources. Restores the old CPU and memory in `rest`.
 fn of_pod(rest: &mut Value, spec: &Value, before: &Value, errors: &mut Vec<Error>) {
     let (now, was) = (&spec["resources"], &before["resources"]);
     let has_any = |of: &Value| {
@@ -154,7 +154,7 @@ fn of_pod(rest: &mut Value, spec: &Value, before: &Value, errors: &mut Vec<Error
     }
 }
 
-/// Sets CPU and memory in a list to what they were.
+/// Restores the old CPU and memory in a resource list.
 fn restore(resources: &mut Value, before: &Value, field: &str) {
     let kept =
         map(&resources[field]).filter(|(name, _)| !matches!(name.as_str(), "cpu" | "memory"));

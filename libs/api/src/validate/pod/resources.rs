@@ -13,7 +13,7 @@ use crate::validate::shown::shown;
 use crate::validate::tree::{is_set, items, map, text};
 use crate::validate::{amounts, name};
 
-/// Names of resources are looked at so.
+/// Validates a resource name.
 type Rule = fn(&str, &Path<'_>) -> Vec<Error>;
 
 pub(super) fn of_container(
@@ -70,7 +70,7 @@ fn check(pod: &Pod<'_>, resources: &Value, rule: Rule, path: &Path<'_>, errors: 
     devices(pod, &resources["claims"], &path.child("claims"), errors);
 }
 
-/// Huge pages are whole ones.
+/// Requires a multiple of the huge page size.
 fn pages(pod: &Pod<'_>, resource: &str, value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let is_broken = |resource: &str, value: &Value| {
         amounts::is_huge(resource) && !amounts::is_divisible(resource, value)
@@ -95,7 +95,7 @@ fn pages(pod: &Pod<'_>, resource: &str, value: &Value, path: &Path<'_>, errors: 
 /// The most claims that the error about an unknown one lists.
 const MAX_LISTED: usize = 100;
 
-/// The claims of a pod that a container uses.
+/// Validates a container's references to the pod's resource claims.
 fn devices(pod: &Pod<'_>, claims: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut used = BTreeSet::<String>::new();
     for (at, claim) in items(claims).iter().enumerate() {
@@ -124,7 +124,7 @@ fn devices(pod: &Pod<'_>, claims: &Value, path: &Path<'_>, errors: &mut Vec<Erro
             if has(&key) {
                 errors.push(Error::duplicate(&path, &*key));
             } else if request.is_empty() {
-                // All of it, and one of its requests before.
+                // The whole claim overlaps with an earlier reference to one of its requests.
                 let parts = used.range(format!("{called}/")..format!("{called}0"));
                 let parts = parts.filter_map(|it| it.split_once('/'));
                 let parts = parts.filter(|(of, _)| *of == called);
@@ -145,7 +145,7 @@ fn devices(pod: &Pod<'_>, claims: &Value, path: &Path<'_>, errors: &mut Vec<Erro
     }
 }
 
-/// The claims of a pod for devices.
+/// Validates `resourceClaims`.
 pub(super) fn claims(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut names = HashSet::new();
     for (at, claim) in items(&pod.spec["resourceClaims"]).iter().enumerate() {
@@ -188,7 +188,7 @@ pub(super) fn claims(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// What is done to a container whose amounts change.
+/// Validates `resizePolicy`.
 pub(super) fn resizing(pod: &Pod<'_>, policies: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut names = HashSet::new();
     for (at, policy) in items(policies).iter().enumerate() {
@@ -209,7 +209,7 @@ pub(super) fn resizing(pod: &Pod<'_>, policies: &Value, path: &Path<'_>, errors:
     }
 }
 
-/// What a pod asks for as a whole: not less than its containers.
+/// Validates pod-level resources, which must cover those of the containers.
 pub(super) fn of_pod(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (own, path) = (&pod.spec["resources"], path.child("resources"));
     if !is_set(own) {
@@ -257,7 +257,7 @@ pub(super) fn of_pod(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// What can be asked for as a whole.
+/// Checks that a resource is supported at pod level.
 fn supported(resource: &str, path: &Path<'_>) -> Vec<Error> {
     let mut wrong = amounts::resource(resource, path);
     if wrong.is_empty() && !pod_resources::is_pod_level_resource(resource) {

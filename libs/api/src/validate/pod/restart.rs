@@ -5,11 +5,11 @@ use serde_json::Value;
 use crate::status::field::{Error, Path};
 use crate::validate::tree::{is_set, items, text};
 
-/// The most rules, and the most codes of one.
+/// The maximum number of restart rules, and of exit codes per rule.
 const MOST: (usize, usize) = (20, 255);
 const MISSING: &str = "must specify restartPolicy when restart rules are used";
 
-/// Of one that runs before the others: without a policy, its rules are not looked at.
+/// Validates an init container's restart policy. Without one, its rules are ignored.
 pub(super) fn of_init(container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if is_set(&container["restartPolicy"]) {
         check(container, path, errors);

@@ -18,7 +18,7 @@ static IS_SYSCTL: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(SYSCTL).expect("the form is right"));
 const ADMIN: &str = "CAP_SYS_ADMIN";
 
-/// Numbers of users or groups.
+/// Validates a UID or GID.
 fn ids(value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if is_set(value) {
         let wrong = name::id(int(value)).into_iter();
@@ -112,9 +112,9 @@ fn sysctls(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// The field by which a pod shares with the host what a setting is about.
+/// The field by which the pod shares a sysctl's namespace with the host, if it does.
 fn of_host(sysctl: &str, spec: &Value) -> Option<&'static str> {
-    // With slashes, the two separators stand for each other.
+    // If the first separator is a slash, dots and slashes are swapped.
     let first = sysctl.find(['.', '/']);
     let sysctl: String = if first.is_some_and(|at| sysctl.as_bytes()[at] == b'/') {
         let swap = |c| match c {

@@ -87,7 +87,7 @@ pub(super) fn check(
     volume::of_variables(spec, path, errors);
 }
 
-/// One of the values that are known; it has to be there.
+/// Requires one of the supported values.
 pub(super) fn one_of(value: &Value, known: &[&str], path: &Path<'_>, errors: &mut Vec<Error>) {
     match text(value) {
         "" => errors.push(Error::required(path, "")),
@@ -120,7 +120,7 @@ fn gates(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// Users of its own do not go along with other namespaces of the host.
+/// `hostUsers: false` excludes the other host namespaces.
 fn host_users(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     if pod.has_host_users() {
         return;

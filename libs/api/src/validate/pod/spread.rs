@@ -76,7 +76,7 @@ pub(super) fn check(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// What no two constraints may share.
+/// The pair that must be unique among constraints.
 fn identity(one: &Value) -> (&str, &str) {
     (text(&one["topologyKey"]), text(&one["whenUnsatisfiable"]))
 }
@@ -87,7 +87,7 @@ fn positive(number: i64, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// Labels of the pod itself that narrow the selector. Since 1.34 the selector has their values in it.
+/// Validates `matchLabelKeys`. Since 1.34, their values are merged into the selector.
 fn merged(one: &Value, path: &Path<'_>) -> Vec<Error> {
     let mut wrong = Vec::new();
     affinity::keys(

@@ -13,14 +13,14 @@ use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::{ip, name};
 
 const STATUS: Path<'static> = Path::new("status");
-/// Lists of statuses of containers, and of the containers that they are of.
+/// The container status lists, each with its list in the spec.
 const LISTS: [(&str, &str); 3] = [
     ("containerStatuses", "containers"),
     ("initContainerStatuses", "initContainers"),
     ("ephemeralContainerStatuses", "ephemeralContainers"),
 ];
 
-/// What is wrong with a pod whose status takes the place of another one.
+/// Validates a pod status update.
 pub(in crate::validate) fn update(new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     annotations::changed(new, old, &mut errors);
@@ -90,7 +90,7 @@ fn conditions(conditions: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// The node that a pod is to get once others are gone.
+/// Validates `nominatedNodeName`.
 fn nominated(node: &str, old: &Value, errors: &mut Vec<Error>) {
     if node.is_empty() || node == text(&old["status"]["nominatedNodeName"]) {
         return;
@@ -103,7 +103,7 @@ fn nominated(node: &str, old: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// Containers that have ended do not run again, unless they are started again.
+/// Rejects a transition out of the terminated state, unless the restart policy allows it.
 fn back_to_life(
     now: &Value,
     before: &Value,
@@ -173,7 +173,7 @@ fn restarts(container: &Value, spec: &Value, code: i64) -> bool {
         .unwrap_or(true)
 }
 
-/// The claims that were made for those of the spec.
+/// Validates `resourceClaimStatuses`.
 fn claims(status: &Value, spec: &Value, errors: &mut Vec<Error>) {
     let path = STATUS.child("resourceClaimStatuses");
     let mut names = HashSet::new();
@@ -201,7 +201,7 @@ fn claims(status: &Value, spec: &Value, errors: &mut Vec<Error>) {
     extended(&status["extendedResourceClaimStatus"], spec, errors);
 }
 
-/// The claim that was made for resources by name.
+/// Validates `extendedResourceClaimStatus`.
 fn extended(status: &Value, spec: &Value, errors: &mut Vec<Error>) {
     if !is_set(status) {
         return;
@@ -257,7 +257,7 @@ fn extended(status: &Value, spec: &Value, errors: &mut Vec<Error>) {
     }
 }
 
-/// Addresses that are new are right, and there is one of a family at most.
+/// Validates new addresses, and allows at most one per IP family.
 fn addresses(field: &str, kind: &str, status: &Value, before: &Value, errors: &mut Vec<Error>) {
     let path = STATUS.child(field);
     let (all, known) = (items(&status[field]), items(&before[field]));
@@ -328,7 +328,7 @@ fn of_host(status: &Value, before: &Value, errors: &mut Vec<Error>) {
     addresses("hostIPs", "HostIP", status, before, errors);
 }
 
-/// As whom containers run.
+/// Validates the `user` of container statuses.
 fn users(statuses: &Value, spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for (at, status) in items(statuses).iter().enumerate() {
         let user = &status["user"]["linux"];
@@ -361,7 +361,7 @@ fn users(statuses: &Value, spec: &Value, path: &Path<'_>, errors: &mut Vec<Error
     }
 }
 
-/// How devices are that containers have been given.
+/// Validates `allocatedResourcesStatus`.
 fn devices(status: &Value, field: &str, containers: &Value, errors: &mut Vec<Error>) {
     let path = STATUS.child(field);
     for (at, one) in items(&status[field]).iter().enumerate() {
@@ -407,7 +407,7 @@ fn devices(status: &Value, field: &str, containers: &Value, errors: &mut Vec<Err
     }
 }
 
-/// Whether a container asked for what it was given: `claim:CLAIM/REQUEST`, or a resource by name.
+/// Whether the container requested this resource: `claim:CLAIM/REQUEST`, or a resource name.
 fn is_given(called: &str, container: &Value, extended: &Value) -> Result<(), &'static str> {
     let resources = &container["resources"];
     let Some(given) = called.strip_prefix("claim:") else {

@@ -11,7 +11,7 @@ use crate::validate::tree::{is_set, items, text};
 /// The effects that taints have.
 const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
-/// Tolerations, in the place of those of an old spec.
+/// Validates tolerations, given the old spec.
 pub(in crate::validate) fn all(
     tolerations: &Value,
     old: &Value,
@@ -53,7 +53,7 @@ pub(in crate::validate) fn all(
     }
 }
 
-/// Numbers are compared only where they have been before: the feature is off by default.
+/// Numeric operators are off by default, and allowed only if the old spec used them.
 fn compared(operator: &str, value: &str, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let is_compared = |one: &Value| matches!(text(&one["operator"]), "Lt" | "Gt");
     if !before::any(&old["tolerations"], is_compared) {

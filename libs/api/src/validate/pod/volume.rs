@@ -13,8 +13,8 @@ use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::volume::{Check, ONE, block, disk, driver, path as paths, share};
 use crate::validate::{amounts, claim, name};
 
-/// Places that need no more than themselves, in upstream's order: their name, what errors about a second one call
-/// them, what other errors do.
+/// The volume sources that are validated without context, in Kubernetes' order: the field, its name in the error about
+/// a second source, its name in other errors, and its check.
 const SOURCES: [(&str, &str, &str, Check); 28] = [
     ("hostPath", "hostPath", "hostPath", paths::host),
     ("gitRepo", "gitRepo", "gitRepo", git),
@@ -76,7 +76,7 @@ const SOURCES: [(&str, &str, &str, Check); 28] = [
     ("ephemeral", "ephemeral", "ephemeral", ephemeral),
 ];
 
-/// Checks the volumes; those without faults, by name.
+/// Validates the volumes, and returns the valid ones by name.
 pub(super) fn all<'a>(
     pod: &Pod<'a>,
     path: &Path<'_>,
@@ -205,7 +205,7 @@ fn ephemeral(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
 }
 
-/// Variables that come from files: those lie in empty directories of the pod.
+/// Checks that each `fileKeyRef` refers to an `emptyDir` volume.
 pub(super) fn of_variables(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     // The last one of a name counts.
     let volumes = items(&spec["volumes"]).iter();

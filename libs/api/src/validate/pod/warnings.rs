@@ -28,7 +28,7 @@ const MAX_WARNINGS: usize = 100;
 /// Linux's limit for a path, and Kubernetes' for a name.
 const MAX_PATH: usize = 4096;
 const MAX_NAME: usize = 253;
-/// Volumes that nothing mounts any more: the field, its name in the warning, and since when.
+/// Deprecated volume sources: the field, its name in the warning, and the message.
 const VOLUMES: [(&str, &str, &str); 10] = [
     (
         "photonPersistentDisk",
@@ -182,7 +182,7 @@ pub(in crate::validate) fn of(pod: &Value, path: &Path<'_>, is_template: bool) -
     all
 }
 
-/// Labels of nodes that have other names now.
+/// Warns about deprecated node labels.
 fn nodes(spec: &Value, path: &Path<'_>, all: &mut Vec<String>) {
     for (key, _) in map(&spec["nodeSelector"]) {
         if let Some(why) = label(key) {
@@ -248,7 +248,7 @@ fn affinities(affinity: &Value, path: &Path<'_>, all: &mut Vec<String>) {
     }
 }
 
-/// Items that are there more than once.
+/// Warns about duplicate items.
 fn twice(list: &Value, field: &str, path: &Path<'_>, all: &mut Vec<String>) {
     let mut seen = HashSet::new();
     for (at, one) in items(list).iter().enumerate() {
@@ -264,7 +264,7 @@ fn twice(list: &Value, field: &str, path: &Path<'_>, all: &mut Vec<String>) {
     }
 }
 
-/// Variables that take the place of others without making use of them.
+/// Warns about environment variables that hide an earlier one without referring to it.
 fn hidden(env: &Value, path: &Path<'_>, all: &mut Vec<String>) {
     let mut seen = HashSet::new();
     for (at, one) in items(env).iter().enumerate() {
@@ -336,7 +336,7 @@ fn ports(spec: &Value, path: &Path<'_>, all: &mut Vec<String>) {
     });
 }
 
-/// A path of a file, and what puts it there.
+/// A file's path and its source.
 type File = (String, String);
 
 fn shown((path, source): &File) -> String {
@@ -374,7 +374,7 @@ impl Files {
     }
 }
 
-/// Files of a volume that lie in each other's place.
+/// Warns about overlapping paths in a volume.
 fn overlaps(volume: &Value, all: &mut Vec<String>) {
     let name = quote(text(&volume["name"]));
     let files = |source: &Value, from: &str| -> Vec<File> {
@@ -458,7 +458,7 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
     }
 }
 
-/// What the names of those that make pods are for, too.
+/// Warns about a name that is unsuitable for the pod names or host names derived from it.
 pub(in crate::validate) fn named(object: &Value, used: &str) -> Option<String> {
     let wrong = name::label(text(&object["metadata"]["name"]));
     let wrong = (!wrong.is_empty()).then(|| wrong.join(" "))?;

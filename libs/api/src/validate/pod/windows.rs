@@ -51,7 +51,7 @@ pub(super) fn options(options: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
     }
 }
 
-/// What is wrong with `DOMAIN\user`, or a user alone.
+/// Validates `DOMAIN\user` or `user`.
 fn of_user(given: &str) -> Vec<&'static str> {
     if given.is_empty() {
         return vec![" cannot be an empty string"];
@@ -85,7 +85,7 @@ fn of_user(given: &str) -> Vec<&'static str> {
     wrong
 }
 
-/// Either all containers are processes of the host or none, and they are on its network.
+/// Either all containers are HostProcess containers or none is, and they need `hostNetwork`.
 pub(super) fn host_processes(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let of =
         |context: &Value| context["securityContext"]["windowsOptions"]["hostProcess"].as_bool();
@@ -118,7 +118,7 @@ pub(super) fn host_processes(spec: &Value, path: &Path<'_>, errors: &mut Vec<Err
     }
 }
 
-/// What goes along with the system that a pod says it is for.
+/// Validates the fields that depend on `spec.os`.
 pub(super) fn system(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     let Some(os) = pod.os() else { return };
     let at = path.child("os");

@@ -10,7 +10,7 @@ use super::{required, secret};
 use crate::status::field::{Error, Path};
 use crate::validate::name;
 
-/// Names of initiators and targets, by their beginning.
+/// The patterns of iSCSI initiator and target names, by prefix.
 static NAMES: LazyLock<[(&str, Regex); 3]> = LazyLock::new(|| {
     let make = |form| Regex::new(form).expect("the form is right");
     [
@@ -26,13 +26,13 @@ static NAMES: LazyLock<[(&str, Regex); 3]> = LazyLock::new(|| {
 const TOO_LONG: &str = "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName \
                         is specified.";
 
-/// Whether a name begins as one, and whether it is one.
+/// Whether an iSCSI name is valid; `None` if its prefix is unknown.
 fn kind(called: &str) -> Option<bool> {
     let found = NAMES.iter().find(|(start, _)| called.starts_with(start));
     found.map(|(_, form)| form.is_match(called))
 }
 
-/// Whether volume and portal together are too long for an initiator of its own.
+/// Checks the combined length of volume name and portal if `initiatorName` is set.
 pub(in crate::validate) fn too_long(
     source: &Value,
     volume: &str,
@@ -48,7 +48,7 @@ pub(in crate::validate) fn iscsi(source: &Value, path: &Path<'_>, errors: &mut V
     target(source, false, path, errors);
 }
 
-/// A persistent one, of this name.
+/// Validates the iSCSI source of a PV.
 pub(in crate::validate) fn persistent_iscsi(
     source: &Value,
     volume: &str,
@@ -66,7 +66,7 @@ pub(in crate::validate) fn persistent_iscsi(
     target(source, true, path, errors);
 }
 
-/// All but the portal.
+/// Validates all iSCSI fields except the portal.
 fn target(source: &Value, is_persistent: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
     let iqn = text(&source["iqn"]);
     let wrong = |called: &str| match kind(called) {

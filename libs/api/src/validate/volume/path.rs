@@ -12,7 +12,7 @@ pub(in crate::validate) fn no_backsteps(target: &str, path: &Path<'_>, errors: &
     }
 }
 
-/// Stays below where it begins.
+/// Requires a relative path without `..` segments.
 pub(in crate::validate) fn descending(target: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     if target.starts_with('/') {
         errors.push(Error::invalid(path, target, "must be a relative path"));
@@ -20,7 +20,7 @@ pub(in crate::validate) fn descending(target: &str, path: &Path<'_>, errors: &mu
     no_backsteps(target, path, errors);
 }
 
-/// Stays below where it begins, and is not one of the names that the kubelet keeps for itself.
+/// Like [`descending`], and rejects the prefix `..`, which the kubelet reserves.
 pub(in crate::validate) fn local(target: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     descending(target, path, errors);
     if target.starts_with("..") && !target.starts_with("../") {
@@ -28,7 +28,7 @@ pub(in crate::validate) fn local(target: &str, path: &Path<'_>, errors: &mut Vec
     }
 }
 
-/// A file or a directory of the node.
+/// Validates a `hostPath` source.
 pub(in crate::validate) fn host(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (target, at) = (text(&source["path"]), path.child("path"));
     if target.is_empty() {
@@ -52,7 +52,7 @@ pub(in crate::validate) fn host(source: &Value, path: &Path<'_>, errors: &mut Ve
     }
 }
 
-/// A disk of the node that is a persistent volume.
+/// Validates a `local` source.
 pub(in crate::validate) fn of_node(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let (target, at) = (text(&source["path"]), path.child("path"));
     if target.is_empty() {

@@ -58,7 +58,7 @@ pub(in crate::validate) fn quobyte(source: &Value, path: &Path<'_>, errors: &mut
     required(source, &["volume"], path, errors);
 }
 
-/// What Go's `SplitHostPort` takes: a host without colons or in brackets, and whatever port.
+/// Whether Go's `SplitHostPort` accepts it: a host without colons or in brackets, and any port.
 fn is_host_port(pair: &str) -> bool {
     let Some((host, port)) = pair.rsplit_once(':') else {
         return false;

@@ -70,7 +70,7 @@ pub(super) fn load_balancer(object: &Value, all: &mut Vec<String>) {
     }
 }
 
-/// What the built-in controllers write is not warned about.
+/// Warns about Endpoints, unless a built-in controller manages them.
 pub(super) fn endpoints(endpoints: &Value, all: &mut Vec<String>) {
     if endpoints["metadata"]["labels"]["endpoints.kubernetes.io/managed-by"]
         != "endpoint-controller"

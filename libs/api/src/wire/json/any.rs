@@ -9,8 +9,7 @@ use crate::wire::names::Step;
 use crate::wire::nesting::STORED_NESTING;
 
 impl<'a> Decoder<'_, 'a> {
-    /// Any value, as it is. Numbers are whole if their literal is, or if nothing stands after their
-    /// point.
+    /// Decodes an untyped value. Numbers without a fractional part become integers.
     pub(super) fn any(&mut self) -> Result<Value, Fail> {
         let start = self.scan.start()?;
         Ok(match start {
@@ -72,7 +71,7 @@ impl<'a> Decoder<'_, 'a> {
         self.any_value(map, key)
     }
 
-    /// The value of an object's key that no type tells of.
+    /// Decodes the value of a key that has no schema.
     pub(super) fn any_value(
         &mut self,
         map: &mut Map<String, Value>,

@@ -26,14 +26,14 @@ impl From<SyntaxError> for Fail {
 
 pub(super) struct Decoder<'s, 'a> {
     schema: &'s Schema,
-    /// The type that is read; nothing where no type is asked for.
+    /// The root type; `None` for untyped decoding.
     root: Option<TypeId>,
     pub(super) scan: Scanner<'a>,
     pub(super) path: Path<'s, 'a>,
     /// The first error of those that are reported when all is read.
     saved: Option<String>,
     depth: usize,
-    /// Within a loose type, values of another type stay.
+    /// Whether mistyped values are kept, as inside a custom resource.
     loose: bool,
 }
 
@@ -42,7 +42,7 @@ pub(super) fn read(schema: &Schema, id: TypeId, bytes: &[u8]) -> Result<Read, De
 }
 
 pub(super) fn read_any(bytes: &[u8]) -> Result<Read, DecodeError> {
-    // No type is asked for.
+    // Untyped decoding needs no schema.
     let none = Schema::new();
     Decoder::run(&none, None, bytes, |decoder| {
         let value = decoder.any()?;
@@ -81,7 +81,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
                 problems: decoder.path.into_problems(),
             }),
             (Err(Fail::Syntax(text)), _) => Err(DecodeError::Syntax(text)),
-            // Syntax comes first, and the rest of the text was not looked at.
+            // Syntax errors take precedence, and the rest of the input has not been scanned.
             (Err(Fail::Value(text)), _) => Err(match syntax(bytes) {
                 Err(SyntaxError(text)) => DecodeError::Syntax(text),
                 Ok(()) => DecodeError::Value(text),
@@ -122,7 +122,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         self.depth -= 1;
     }
 
-    /// An object, read over what was there before.
+    /// Decodes an object, merging it into the existing fields.
     fn object(&mut self, id: TypeId, mut map: Map<String, Value>) -> Result<Value, Fail> {
         self.deeper()?;
         let schema = self.schema;
@@ -165,7 +165,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         }
         self.path.push(Step::Field(of, field));
         let null = self.scan.start()? == Start::Null;
-        // Go leaves alone what has no null, unless it has a decoder of its own; in a loose type a null stays.
+        // Go ignores null for a non-nilable field without a custom decoder. A loose type keeps the null.
         let is_kept = null && !field.pointer && !of.loose && !own_decoder(&field.slot.shape);
         let kept = is_kept.then(|| before.take());
         let value = self.slot(&field.slot, before)?;
@@ -180,7 +180,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         Ok(())
     }
 
-    /// A value in its place, read over what was there before; `Null` if there is nothing.
+    /// Decodes a value, merging it into `before`; `Null` if it is absent.
     fn slot(&mut self, slot: &Slot, before: Option<Value>) -> Result<Value, Fail> {
         let start = self.scan.start()?;
         if start == Start::Null {
@@ -307,7 +307,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         Ok(Value::Object(map))
     }
 
-    /// A value in a list or map, where there is always one.
+    /// Decodes a list item or map value, which cannot be absent.
     fn held(&mut self, slot: &Slot, before: Option<Value>) -> Result<Value, Fail> {
         let null = self.scan.start()? == Start::Null;
         if null && before.is_some() && !own_decoder(&slot.shape) {
@@ -321,8 +321,8 @@ impl<'s, 'a> Decoder<'s, 'a> {
         Ok(value)
     }
 
-    /// One of apiextensions' types that are a schema or something else. Their own decoders are not
-    /// strict, and tell their errors at once.
+    /// Decodes one of apiextensions' `JSONSchemaPropsOr*` types. Their custom decoders are not strict, and fail
+    /// immediately.
     fn schema_or(&mut self, shape: &Shape, start: Start) -> Result<Value, Fail> {
         match (shape, start) {
             (
@@ -379,7 +379,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
                 text = self.scan.text()?;
                 let raw = self.scan.since(from);
                 if matches!(shape, Shape::String) {
-                    // The most frequent value is not copied twice.
+                    // Strings are the most common values, so this avoids a second copy.
                     return Ok(Value::String(text.into_owned()));
                 }
                 Token::Text(&text, &raw[1..raw.len() - 1])
@@ -420,7 +420,7 @@ fn own_decoder(shape: &Shape) -> bool {
     )
 }
 
-/// A map that is read over another one does not take the other's keys for its own.
+/// When decoding into an existing map, its keys do not count as duplicates.
 fn before_keys(map: &Map<String, Value>) -> Option<HashSet<String>> {
     (!map.is_empty()).then(HashSet::new)
 }

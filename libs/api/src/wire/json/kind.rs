@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use super::scan::{Scanner, Start, SyntaxError};
 use crate::wire::DecodeError;
 
-/// `apiVersion` and `kind` of an object; empty where they are not there.
+/// The `apiVersion` and `kind` of an object; empty if absent.
 ///
-/// Names match without regard to case here and only here, and the last one counts, as upstream has it.
+/// As in Kubernetes, only these two names are case-insensitive, and the last duplicate wins.
 ///
 /// # Errors
 ///

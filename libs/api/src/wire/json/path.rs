@@ -8,10 +8,10 @@ use crate::schema::{Schema, TypeId};
 use crate::status::text::quote;
 use crate::wire::names::{self, Step};
 
-/// More problems than these are not reported (upstream's bound).
+/// More problems than these are not reported (Kubernetes' bound).
 const MOST_PROBLEMS: usize = 100;
 
-/// The way from the root, and what was found on it.
+/// The current path, and the strict decoding errors so far.
 #[derive(Default)]
 pub(super) struct Path<'s, 'a> {
     steps: Vec<Step<'s, 'a>>,
@@ -26,7 +26,7 @@ impl<'s, 'a> Path<'s, 'a> {
         self.steps.push(step);
     }
 
-    /// Leaves a step, and gives back its key if it was one.
+    /// Pops a step, and returns its key if it has one.
     pub(super) fn pop(&mut self) -> Option<Cow<'a, str>> {
         match self.steps.pop() {
             Some(Step::Key(key)) => Some(key),
@@ -76,12 +76,12 @@ impl<'s, 'a> Path<'s, 'a> {
         self.problems
     }
 
-    /// Go's error of a value that is not of its place's type.
+    /// Go's error for a type mismatch at the current path.
     pub(super) fn misplaced(&self, schema: &Schema, root: TypeId, found: &str) -> String {
         self.mismatch(found, &names::place(schema, root, &self.steps))
     }
 
-    /// Go's error of a value that is not of the type that its own decoder wants.
+    /// Go's error for a type mismatch in a custom decoder.
     pub(super) fn mismatch(&self, found: &str, wanted: &str) -> String {
         names::mismatch(&self.steps, found, wanted)
     }

@@ -10,7 +10,7 @@ const MOST_NESTING: usize = 10_000;
 #[derive(Debug)]
 pub(super) struct SyntaxError(pub(super) String);
 
-/// What a value begins with.
+/// The type of a value, from its first byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Start {
     Object,
@@ -23,7 +23,7 @@ pub(super) enum Start {
 }
 
 impl Start {
-    /// What Go's errors call it.
+    /// The name in Go's error messages.
     pub(super) fn word(self) -> &'static str {
         match self {
             Start::Object => "object",
@@ -57,7 +57,7 @@ impl<'a> Scanner<'a> {
         &self.bytes[start..self.at]
     }
 
-    /// What the next value is; nothing of it is read yet.
+    /// Peeks at the type of the next value.
     pub(super) fn start(&mut self) -> Result<Start, SyntaxError> {
         Ok(match self.peek()? {
             b'{' => Start::Object,
@@ -238,7 +238,7 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// Reads a value without looking at it.
+    /// Skips a value.
     pub(super) fn skip(&mut self) -> Result<(), SyntaxError> {
         // One entry for each open bracket: whether it is an object's.
         let mut open: Vec<bool> = Vec::new();
@@ -292,7 +292,7 @@ impl<'a> Scanner<'a> {
         invalid(self.here(0), "exceeded max depth")
     }
 
-    /// After the only value there is.
+    /// Checks that nothing follows the top-level value.
     pub(super) fn end(&mut self) -> Result<(), SyntaxError> {
         match self.peek() {
             Ok(byte) => Err(invalid(byte, "after top-level value")),
@@ -300,7 +300,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    /// The next byte that is no white space.
+    /// The next byte that is not whitespace.
     fn peek(&mut self) -> Result<u8, SyntaxError> {
         while let Some(byte) = self.bytes.get(self.at) {
             if !matches!(byte, b' ' | b'\t' | b'\r' | b'\n') {
@@ -311,7 +311,7 @@ impl<'a> Scanner<'a> {
         Err(ended())
     }
 
-    /// The byte so far from here; the end counts as a space, as in Go.
+    /// The byte at offset `ahead`. The end of input counts as a space, as in Go.
     fn here(&self, ahead: usize) -> u8 {
         self.bytes.get(self.at + ahead).copied().unwrap_or(b' ')
     }

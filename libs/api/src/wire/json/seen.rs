@@ -1,10 +1,10 @@
 //! The set of fields already decoded in a JSON object, for detecting duplicates.
 
-/// Which fields were there; most types have few.
+/// The set of decoded fields, optimized for types with few.
 pub(super) struct Seen {
     few: u128,
     many: Vec<bool>,
-    /// Whether the object is read over another one.
+    /// Whether the object is decoded into an existing one.
     pub(super) over: bool,
 }
 

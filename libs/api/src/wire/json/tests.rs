@@ -236,7 +236,7 @@ fn nesting_is_bounded() {
         format!("{}1{}", open.repeat(times), close.repeat(times))
     };
     let exceeded = "invalid character '[' exceeded max depth";
-    // What no type knows is only looked over, with Go's own bound.
+    // Unknown fields are only skipped, with Go's nesting limit.
     let skipped = |times| pod(&format!("{{\"x\":{}}}", deep("[", "]", times)));
     assert!(skipped(9_000).is_ok());
     assert_eq!(skipped(20_000).unwrap_err().to_string(), exceeded);
@@ -310,7 +310,7 @@ fn the_kind_is_found_without_regard_to_case() {
     );
 }
 
-/// JSON-like text of a pod, to be damaged.
+/// Pod-like JSON, as input for mutation.
 fn texts() -> impl Strategy<Value = String> {
     let leaf = prop_oneof![
         Just("null".to_owned()),
@@ -392,7 +392,7 @@ fn fractions_keep_their_last_digit() {
         let schema = format!(r#"{{"openAPIV3Schema": {{"maximum": {maximum}}}}}"#);
         let text = format!(r#"{{"spec": {{"versions": [{{"schema": {schema}}}]}}}}"#);
         let read = read(builtin(), id, text.as_bytes()).unwrap();
-        // As it is read back wherever it is kept as text.
+        // The value must survive being stored as JSON.
         let kept: Value = serde_json::from_str(&read.value.to_string()).unwrap();
         assert_eq!(kept, read.value);
         let found = &kept["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["maximum"];

@@ -5,7 +5,7 @@ use super::input::Wire;
 /// Bytes that grow to the front.
 pub(in crate::wire) struct Buffer {
     bytes: Vec<u8>,
-    /// Where the bytes begin; before it there is room.
+    /// The start of the content; the bytes before it are spare capacity.
     at: usize,
 }
 
@@ -68,20 +68,20 @@ impl Buffer {
         self.varint(u64::from(number) << 3 | wire.number());
     }
 
-    /// A field of a number.
+    /// Prepends a varint field.
     pub(in crate::wire) fn integer(&mut self, number: u32, value: i64) {
         self.varint(value.cast_unsigned());
         self.tag(number, Wire::Varint);
     }
 
-    /// A field of bytes.
+    /// Prepends a length-delimited field.
     pub(in crate::wire) fn bytes(&mut self, number: u32, bytes: &[u8]) {
         self.put(bytes);
         self.varint(bytes.len() as u64);
         self.tag(number, Wire::Bytes);
     }
 
-    /// Closes a message: what was written since the buffer was so long is its content.
+    /// Prepends the tag and length of a message: all bytes written since the length was `before`.
     pub(in crate::wire) fn close(&mut self, number: u32, before: usize) {
         self.varint((self.len() - before) as u64);
         self.tag(number, Wire::Bytes);

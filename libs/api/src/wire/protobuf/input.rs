@@ -2,14 +2,14 @@
 
 use crate::wire::DecodeError;
 
-/// How a field's value is delimited.
+/// A protobuf wire type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::wire) enum Wire {
     /// Seven bits a byte.
     Varint,
     /// Eight bytes.
     Fixed64,
-    /// A length and so many bytes.
+    /// A length-delimited value.
     Bytes,
     /// Four bytes.
     Fixed32,
@@ -31,7 +31,7 @@ impl Wire {
 pub(in crate::wire) struct Input<'a>(pub(in crate::wire) &'a [u8]);
 
 impl<'a> Input<'a> {
-    /// The next field's number and kind; nothing at the end.
+    /// The next field's number and wire type; `None` at the end.
     pub(in crate::wire) fn tag(&mut self) -> Result<Option<(u32, Wire)>, DecodeError> {
         if self.0.is_empty() {
             return Ok(None);
@@ -54,7 +54,7 @@ impl<'a> Input<'a> {
         }
     }
 
-    /// Goes over the next field's tag, if it is this one.
+    /// Consumes the next tag if it matches.
     pub(in crate::wire) fn again(&mut self, number: u32, wire: Wire) -> bool {
         let mut ahead = *self;
         match ahead.tag() {
@@ -91,7 +91,7 @@ impl<'a> Input<'a> {
         Ok(u64::from_le_bytes(*bytes))
     }
 
-    /// A length and so many bytes.
+    /// A length-delimited value.
     pub(in crate::wire) fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         let length = self.varint()?;
         if length.cast_signed() < 0 {
@@ -104,12 +104,12 @@ impl<'a> Input<'a> {
         Ok(bytes)
     }
 
-    /// Text; what is no UTF-8 is replaced, as Go does it when it prints.
+    /// A string. Invalid UTF-8 is replaced, as in Go's JSON encoder.
     pub(in crate::wire) fn text(&mut self) -> Result<String, DecodeError> {
         Ok(String::from_utf8_lossy(self.bytes()?).into_owned())
     }
 
-    /// Goes over a value.
+    /// Skips a value.
     pub(in crate::wire) fn skip(&mut self, wire: Wire) -> Result<(), DecodeError> {
         match wire {
             Wire::Varint => {
@@ -127,7 +127,7 @@ impl<'a> Input<'a> {
     }
 }
 
-/// Go's error of a field that is of another kind.
+/// Go's error for a wrong wire type.
 pub(in crate::wire) fn wrong_wire(wire: Wire, field: &str) -> DecodeError {
     error(format!(
         "proto: wrong wireType = {} for field {}",

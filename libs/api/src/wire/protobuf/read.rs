@@ -23,7 +23,7 @@ pub(super) fn int32(value: i64) -> Value {
 }
 
 impl Reader<'_> {
-    /// An object, read over what was there before.
+    /// Decodes an object, merging it into the existing fields.
     pub(super) fn object(
         &mut self,
         id: TypeId,
@@ -42,7 +42,7 @@ impl Reader<'_> {
         Ok(Value::Object(map))
     }
 
-    /// A message that lies so many messages deep within its type.
+    /// Decodes a type's message, or one that is inlined in it.
     fn message(
         &mut self,
         fields: &[Field],
@@ -81,7 +81,7 @@ impl Reader<'_> {
         map: &mut Map<String, Value>,
         again: bool,
     ) -> Result<(), DecodeError> {
-        // Numbers ascend, unless another program wrote them; only then can there be an older value.
+        // Go writes field numbers in ascending order. Only out-of-order input can repeat a field.
         let before = if again {
             map.remove(&*field.json)
         } else {
@@ -145,7 +145,7 @@ impl Reader<'_> {
         }
         let value = found.filter(|value| !value.is_null());
         let absent = || match shape {
-            // Go makes the value before it reads it.
+            // Go allocates the value before decoding it.
             Shape::Strings => Value::Array(Vec::new()),
             shape => canon::zero(self.schema, shape),
         };
@@ -170,7 +170,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// One value, read over what was there before.
+    /// Decodes one value, merging it into the previous one.
     pub(super) fn element(
         &mut self,
         name: &str,

@@ -50,7 +50,7 @@ impl Writer<'_, '_> {
             (Shape::Quantity, Value::String(text)) => self.out.bytes(1, text.as_bytes()),
             (Shape::Time | Shape::MicroTime, Value::Null) => {}
             (Shape::Time, Value::String(text)) => match time::parse(text) {
-                // Fractions would not come back from JSON; Go does not write them.
+                // Go drops fractions of a second, which would not survive JSON.
                 Ok(moment) => self.moment(Moment { nanos: 0, ..moment }),
                 Err(_) => return Err(mismatch(field, value, "time")),
             },
@@ -239,7 +239,7 @@ fn each<'a>(
     Ok(())
 }
 
-/// A field that is not known, or is of another kind if its number is one of the message's.
+/// Skips an unknown field, or rejects a known one with the wrong wire type.
 fn other(
     number: u32,
     last: u32,

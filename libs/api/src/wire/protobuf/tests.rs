@@ -74,7 +74,7 @@ fn a_message_that_is_there_twice_is_merged() {
     let value = read(builtin(), id("ConfigMap"), bytes).unwrap();
     let expected = json!({"metadata": {"name": "a", "namespace": "n"}, "data": {"k": "v"}});
     assert_eq!(value, expected);
-    // The last one of what cannot be merged counts, empty or not.
+    // For scalars the last occurrence wins, even if it is empty.
     let bytes = b"\x0a\x06\x0a\x01a\x0a\x01b\x0a\x02\x0a\0";
     let value = read(builtin(), id("ConfigMap"), bytes).unwrap();
     assert_eq!(value["metadata"], json!({"name": "b"}));

@@ -70,7 +70,7 @@ pub(super) fn mismatch(field: &str, found: &Value, wanted: &'static str) -> Enco
 }
 
 impl Writer<'_, '_> {
-    /// The fields of an object; those that are no pointers even if it is not there.
+    /// Encodes an object's fields. Non-pointer fields are written even if absent.
     pub(super) fn object(
         &mut self,
         id: TypeId,
@@ -147,7 +147,7 @@ impl Writer<'_, '_> {
         }
     }
 
-    /// One value; what Go has in its place if there is none.
+    /// Encodes one value, or Go's zero value if it is absent.
     pub(super) fn element(
         &mut self,
         field: &str,

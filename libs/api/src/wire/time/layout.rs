@@ -7,7 +7,7 @@ use super::{Moment, days};
 const SECONDS: &str = "2006-01-02T15:04:05Z07:00";
 const MICROS: &str = "2006-01-02T15:04:05.000000Z07:00";
 
-/// A text on the way to a moment.
+/// The state of parsing a timestamp.
 struct Reader<'a> {
     text: &'a str,
     layout: &'static str,
