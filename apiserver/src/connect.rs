@@ -9,6 +9,7 @@
 //! `pkg/registry/core/{pod,service,node}`.
 
 mod container;
+mod deprecated;
 pub(crate) mod dial;
 pub(crate) mod forward;
 pub(crate) mod headers;
@@ -33,6 +34,8 @@ use crate::chain::info::Info;
 use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::serve::Body;
+#[allow(deprecated, reason = "alias of a released name")]
+pub use deprecated::*;
 
 /// A request for a connect subresource.
 pub struct Request<'a> {
@@ -46,9 +49,9 @@ pub struct Request<'a> {
 
 /// Returns whether a subresource is proxied to a kubelet, pod or Service.
 #[must_use]
-pub fn is_elsewhere(resource: &str, part: &str) -> bool {
+pub fn is_proxied(resource: &str, subresource: &str) -> bool {
     matches!(
-        (resource, part),
+        (resource, subresource),
         ("pods", "log" | "exec" | "attach" | "portforward")
             | ("pods" | "services" | "nodes", "proxy")
     )
@@ -56,30 +59,30 @@ pub fn is_elsewhere(resource: &str, part: &str) -> bool {
 
 /// Returns whether a subresource requires a connection upgrade, which needs the `create` permission.
 #[must_use]
-pub fn is_stream(resource: &str, part: &str) -> bool {
-    resource == "pods" && matches!(part, "exec" | "attach" | "portforward")
+pub fn is_stream(resource: &str, subresource: &str) -> bool {
+    resource == "pods" && matches!(subresource, "exec" | "attach" | "portforward")
 }
 
 /// Handles a request for a connect subresource.
 ///
 /// # Errors
 /// There is no backend for the request, it is unreachable, or it rejects the request.
-pub async fn answer<B>(
+pub async fn handle<B>(
     cache: &Cache,
     kubelets: &Arc<Kubelets>,
-    asked: Request<'_>,
+    request: Request<'_>,
     body: B,
 ) -> Result<Response<Body>>
 where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,
 {
-    let Request { info, query, parts } = asked;
+    let Request { info, query, parts } = request;
     check_method(&info.subresource, &parts.method)?;
     query::check(query, &info.subresource, &info.name)?;
     cache.catch_up().await?;
-    let place = Location::of(cache, kubelets, info, query)?;
-    match (&*info.subresource, place) {
+    let location = Location::of(cache, kubelets, info, query)?;
+    match (&*info.subresource, location) {
         // A pod without a node has no log yet.
         ("log", None) => {
             let mut response = crate::chain::reply::bytes(204, "text/plain", Bytes::new());
@@ -90,9 +93,9 @@ where
             "pod {} does not have a host assigned",
             info.name
         ))),
-        ("log", Some(place)) => forward::log(kubelets, &place, info).await,
-        ("proxy", Some(place)) => forward::proxy(kubelets, place, info, parts, body).await,
-        (_, Some(place)) => stream::open(kubelets, &place, parts).await,
+        ("log", Some(location)) => forward::log(kubelets, &location, info).await,
+        ("proxy", Some(location)) => forward::proxy(kubelets, location, info, parts, body).await,
+        (_, Some(location)) => stream::open(kubelets, &location, parts).await,
     }
 }
 
@@ -106,10 +109,10 @@ pub(crate) fn check_method(subresource: &str, method: &http::Method) -> Result<(
 }
 
 /// Builds the status of a transport failure. As in Kubernetes, it has no reason.
-fn broken(why: impl Into<String>) -> Status {
+fn transport_error(error: impl Into<String>) -> Status {
     Status {
         code: 500,
-        ..Status::failure(api::status::Reason::Unknown, why)
+        ..Status::failure(api::status::Reason::Unknown, error)
     }
 }
 

@@ -18,13 +18,13 @@ fn names(pod: &Value) -> impl Iterator<Item = &str> {
 ///
 /// # Errors
 /// There is no such container; there are several and none is named.
-pub(super) fn chosen<'a>(pod: &'a Value, asked: &'a str) -> Result<&'a str> {
+pub(super) fn select<'a>(pod: &'a Value, requested: &'a str) -> Result<&'a str> {
     let name = object::name(pod);
-    if !asked.is_empty() {
-        return match names(pod).any(|known| known == asked) {
-            true => Ok(asked),
+    if !requested.is_empty() {
+        return match names(pod).any(|known| known == requested) {
+            true => Ok(requested),
             false => Err(Status::bad_request(format!(
-                "container {asked} is not valid for pod {name}"
+                "container {requested} is not valid for pod {name}"
             ))),
         };
     }

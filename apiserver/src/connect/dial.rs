@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::location::{Location, Secured};
+use super::location::{Location, TlsMode};
 use crate::flags::Flags;
 
 /// The timeout for establishing a connection.
@@ -16,11 +16,11 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub struct Kubelets {
     /// Presents the kubelet client certificate. Verifies the kubelet's certificate if a CA is configured.
-    checked: tls::Client,
+    kubelet_tls: tls::Client,
     /// A TLS client that does not verify the server's certificate.
-    unchecked: tls::Client,
+    insecure_kubelet_tls: tls::Client,
     /// For pods and Services: presents no client certificate and does not verify the server's.
-    plain: tls::Client,
+    insecure_tls: tls::Client,
     /// The node address types, most preferred first.
     pub(super) preferred: Vec<String>,
 }
@@ -48,23 +48,23 @@ impl Kubelets {
             None => tls::Trust::Anybody,
         };
         Ok(Self {
-            checked: tls::Client::new(&settings, trust)?,
-            unchecked: tls::Client::new(&settings, tls::Trust::Anybody)?,
-            plain: tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody)?,
+            kubelet_tls: tls::Client::new(&settings, trust)?,
+            insecure_kubelet_tls: tls::Client::new(&settings, tls::Trust::Anybody)?,
+            insecure_tls: tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody)?,
             preferred: flags.kubelet_preferred_address_types.clone(),
         })
     }
 
     /// Connects to a backend. Error messages match Go's.
-    pub(super) async fn dial(&self, place: &Location) -> Result<Box<dyn Io>, String> {
-        let socket = socket(&place.host, place.port).await?;
-        let client = match place.secured {
-            Secured::Plain => return Ok(Box::new(socket)),
-            Secured::Kubelet => &self.checked,
-            Secured::Unchecked => &self.unchecked,
-            Secured::Anybody => &self.plain,
+    pub(super) async fn dial(&self, location: &Location) -> Result<Box<dyn Io>, String> {
+        let socket = socket(&location.host, location.port).await?;
+        let client = match location.secured {
+            TlsMode::Plain => return Ok(Box::new(socket)),
+            TlsMode::Kubelet => &self.kubelet_tls,
+            TlsMode::Unchecked => &self.insecure_kubelet_tls,
+            TlsMode::Insecure => &self.insecure_tls,
         };
-        secured(client, &place.host, socket).await
+        secured(client, &location.host, socket).await
     }
 }
 
@@ -78,11 +78,11 @@ pub(crate) fn authority(host: &str, port: u16) -> String {
 
 /// Opens a TCP connection. Error messages match Go's.
 pub(crate) async fn socket(host: &str, port: u16) -> Result<TcpStream, String> {
-    let shown = format!("dial tcp {}", authority(host, port));
+    let context = format!("dial tcp {}", authority(host, port));
     let socket = match tokio::time::timeout(DIAL_TIMEOUT, TcpStream::connect((host, port))).await {
         Ok(Ok(socket)) => socket,
-        Ok(Err(why)) => return Err(format!("{shown}: connect: {}", dial::os_error(&why))),
-        Err(_) => return Err(format!("{shown}: i/o timeout")),
+        Ok(Err(error)) => return Err(format!("{context}: connect: {}", dial::os_error(&error))),
+        Err(_) => return Err(format!("{context}: i/o timeout")),
     };
     // Best effort: Nagle's algorithm would delay keystrokes.
     let _ = socket.set_nodelay(true);
@@ -97,7 +97,7 @@ pub(crate) async fn secured(
 ) -> Result<Box<dyn Io>, String> {
     match tokio::time::timeout(DIAL_TIMEOUT, client.connect_http1(name, socket)).await {
         Ok(Ok(stream)) => Ok(Box::new(stream)),
-        Ok(Err(why)) => Err(format!("tls: {why}")),
+        Ok(Err(error)) => Err(format!("tls: {error}")),
         Err(_) => Err("net/http: TLS handshake timeout".to_owned()),
     }
 }

@@ -14,7 +14,7 @@ use hyper::body::Incoming;
 use super::dial::Kubelets;
 use super::location::Location;
 use super::pass::{self, Way};
-use super::{broken, headers, links, redirect, stream};
+use super::{headers, links, redirect, stream, transport_error};
 use crate::authn::strip_identity;
 use crate::chain::body;
 use crate::chain::info::Info;
@@ -22,7 +22,7 @@ use crate::fault::{Result, Status};
 use crate::serve::{Body, Peer};
 
 /// The maximum bytes read of an error response.
-const REFUSAL_MAX: usize = 10 * 1024;
+const ERROR_BODY_MAX: usize = 10 * 1024;
 
 /// Streams a container's log from its kubelet.
 ///
@@ -30,35 +30,35 @@ const REFUSAL_MAX: usize = 10 * 1024;
 /// The kubelet is unreachable or rejects the request.
 pub(super) async fn log(
     kubelets: &Arc<Kubelets>,
-    place: &Location,
+    location: &Location,
     info: &Info,
 ) -> Result<Response<Body>> {
     let url = format!(
         "{}://{}{}",
-        place.scheme(),
-        place.authority(),
-        place.target()
+        location.scheme(),
+        location.authority(),
+        location.target()
     );
-    let request_error = |why: String| broken(format!("Get {url:?}: {why}"));
-    let io = kubelets.dial(place).await.map_err(request_error)?;
-    let request = Request::get(place.target())
-        .header(HOST, place.authority())
+    let request_error = |error: String| transport_error(format!("Get {url:?}: {error}"));
+    let io = kubelets.dial(location).await.map_err(request_error)?;
+    let request = Request::get(location.target())
+        .header(HOST, location.authority())
         .body(Empty::<Bytes>::new())
         .map_err(Status::internal)?;
-    let answer = dial::http::send(io, request).await;
-    let answer = answer.map_err(|why| request_error(why.to_string()))?;
-    let code = answer.status().as_u16();
+    let response = dial::http::send(io, request).await;
+    let response = response.map_err(|error| request_error(error.to_string()))?;
+    let code = response.status().as_u16();
     if !(200..=206).contains(&code) {
-        let said = said(answer.into_body()).await;
+        let message = error_message(response.into_body()).await;
         return Err(match code {
-            500 => Status::internal(said),
-            400 => Status::bad_request(said),
-            code => Status::generic(code, "", "", "pods/log", &info.name, &said, 0),
+            500 => Status::internal(message),
+            400 => Status::bad_request(message),
+            code => Status::generic(code, "", "", "pods/log", &info.name, &message, 0),
         });
     }
-    let mut shown = crate::chain::reply::bytes(200, "text/plain", Bytes::new());
-    *shown.body_mut() = shown_body(answer.into_body());
-    Ok(shown)
+    let mut reply = crate::chain::reply::bytes(200, "text/plain", Bytes::new());
+    *reply.body_mut() = stream_body(response.into_body());
+    Ok(reply)
 }
 
 /// Proxies a request to a pod, Service or node.
@@ -67,7 +67,7 @@ pub(super) async fn log(
 /// The backend is unreachable.
 pub(super) async fn proxy<B>(
     kubelets: &Arc<Kubelets>,
-    mut place: Location,
+    mut location: Location,
     info: &Info,
     mut parts: Parts,
     body: B,
@@ -77,38 +77,39 @@ where
     B::Error: std::fmt::Display,
 {
     let path = parts.uri.path().to_owned();
-    let (prepend, rest) = split(&path, !info.namespace.is_empty());
-    place.path = rest.to_owned();
-    place.query = parts.uri.query().unwrap_or_default().to_owned();
+    let (prefix, rest) = split(&path, !info.namespace.is_empty());
+    location.path = rest.to_owned();
+    location.query = parts.uri.query().unwrap_or_default().to_owned();
     if headers::is_upgrade(&parts.headers) {
-        return stream::tunnel(kubelets, &place, parts).await;
+        return stream::tunnel(kubelets, &location, parts).await;
     }
     if rest.is_empty() && matches!(parts.method, Method::GET | Method::HEAD) {
         // Without the trailing slash, relative links in the page would resolve outside the proxy path.
         let query = parts.uri.query().map(|query| format!("?{query}"));
-        return moved(&format!("{path}/{}", query.unwrap_or_default()));
+        return permanent_redirect(&format!("{path}/{}", query.unwrap_or_default()));
     }
-    let failed = |why: String| Status::unavailable(format!("error trying to reach service: {why}"));
-    let way = Way {
-        io: kubelets.dial(&place).await.map_err(failed)?,
-        authority: place.authority(),
-        target: place.target(),
+    let failed =
+        |error: String| Status::unavailable(format!("error trying to reach service: {error}"));
+    let backend = Way {
+        io: kubelets.dial(&location).await.map_err(failed)?,
+        authority: location.authority(),
+        target: location.target(),
     };
     strip_identity(&mut parts.headers);
-    let own = host(&parts);
-    let response = onward(way, (prepend, rest), parts, body).await;
-    let source = place.authority();
-    let rewrite = |url: &str| redirect::rewrite(url, prepend, &source, &own);
+    let own_host = host(&parts);
+    let response = onward(backend, (prefix, rest), parts, body).await;
+    let source = location.authority();
+    let rewrite = |url: &str| redirect::rewrite(url, prefix, &source, &own_host);
     Ok(links::rewrite_response(response.map_err(failed)?, rewrite).await)
 }
 
-/// Proxies a request to a backend that is exposed under this server's path `prepend`; `rest` is the path below it.
+/// Proxies a request to a backend that is exposed under this server's path `prefix`; `rest` is the path below it.
 ///
 /// # Errors
 /// The backend did not respond.
 pub(crate) async fn onward<B>(
-    way: Way,
-    (prepend, rest): (&str, &str),
+    backend: Way,
+    (prefix, rest): (&str, &str),
     mut parts: Parts,
     body: B,
 ) -> std::result::Result<Response<Body>, String>
@@ -116,21 +117,21 @@ where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,
 {
-    let (own, source) = (host(&parts), way.authority.clone());
+    let (own_host, source) = (host(&parts), backend.authority.clone());
     headers::strip_hop(&mut parts.headers);
-    forwarded(&mut parts, prepend, rest, &own);
-    let answer = pass::send(way, parts, body).await?;
-    let (mut parts, body) = answer.into_parts();
+    add_forwarded_headers(&mut parts, prefix, rest, &own_host);
+    let response = pass::send(backend, parts, body).await?;
+    let (mut parts, body) = response.into_parts();
     headers::strip_hop(&mut parts.headers);
     if let Some(location) = parts.headers.get(LOCATION)
         && let Ok(location) = location.to_str()
     {
-        let made = redirect::rewrite(location, prepend, &source, &own);
-        if let Ok(made) = HeaderValue::from_str(&made) {
-            parts.headers.insert(LOCATION, made);
+        let rewritten = redirect::rewrite(location, prefix, &source, &own_host);
+        if let Ok(rewritten) = HeaderValue::from_str(&rewritten) {
+            parts.headers.insert(LOCATION, rewritten);
         }
     }
-    Ok(Response::from_parts(parts, shown_body(body)))
+    Ok(Response::from_parts(parts, stream_body(body)))
 }
 
 /// Splits a path into the proxy prefix and the backend's path. An object may be named `proxy` too, so segments are
@@ -153,7 +154,7 @@ pub(super) fn split(path: &str, is_namespaced: bool) -> (&str, &str) {
 }
 
 /// Adds the `X-Forwarded-*` headers that describe the original request.
-fn forwarded(parts: &mut Parts, prepend: &str, rest: &str, own: &str) {
+fn add_forwarded_headers(parts: &mut Parts, prefix: &str, rest: &str, own_host: &str) {
     let peer = parts.extensions.get::<Peer>().and_then(|peer| peer.address);
     let before = parts.headers.get("x-forwarded-for");
     let before = before
@@ -166,8 +167,8 @@ fn forwarded(parts: &mut Parts, prepend: &str, rest: &str, own: &str) {
     };
     let values = [
         ("x-forwarded-for", from),
-        ("x-forwarded-uri", format!("{prepend}{rest}")),
-        ("x-forwarded-host", own.to_owned()),
+        ("x-forwarded-uri", format!("{prefix}{rest}")),
+        ("x-forwarded-host", own_host.to_owned()),
         ("x-forwarded-proto", "https".to_owned()),
     ];
     for (name, value) in values {
@@ -188,7 +189,7 @@ fn host(parts: &Parts) -> String {
         .unwrap_or_default()
 }
 
-fn moved(to: &str) -> Result<Response<Body>> {
+fn permanent_redirect(to: &str) -> Result<Response<Body>> {
     let mut response = Response::new(body::full(Bytes::new()));
     *response.status_mut() = http::StatusCode::MOVED_PERMANENTLY;
     let to = HeaderValue::from_str(to).map_err(Status::internal)?;
@@ -202,23 +203,23 @@ fn moved(to: &str) -> Result<Response<Body>> {
 }
 
 /// Reads the message of an error response.
-async fn said(body: Incoming) -> String {
+async fn error_message(body: Incoming) -> String {
     let mut body = body;
     let mut text = Vec::new();
     while let Some(Ok(frame)) = body.frame().await {
         if let Some(data) = frame.data_ref() {
             text.extend_from_slice(data);
         }
-        if text.len() >= REFUSAL_MAX {
+        if text.len() >= ERROR_BODY_MAX {
             break;
         }
     }
-    text.truncate(REFUSAL_MAX);
+    text.truncate(ERROR_BODY_MAX);
     String::from_utf8_lossy(&text).into_owned()
 }
 
 /// Streams a backend's response body, ending it early on an error.
-pub(crate) fn shown_body(from: Incoming) -> Body {
+pub(crate) fn stream_body(from: Incoming) -> Body {
     let frames = from.into_data_stream();
     let pieces = frames.take_while(|piece| {
         if let Err(error) = piece {

@@ -14,7 +14,7 @@ use crate::fault::{Result, Status};
 
 /// How the backend's certificate is verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Secured {
+pub(super) enum TlsMode {
     /// No TLS.
     Plain,
     /// TLS with the kubelet client certificate.
@@ -22,13 +22,13 @@ pub(super) enum Secured {
     /// TLS with the kubelet client certificate, without verifying the kubelet's.
     Unchecked,
     /// TLS without verifying the certificate.
-    Anybody,
+    Insecure,
 }
 
 /// The backend that a request is proxied to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Location {
-    pub(super) secured: Secured,
+    pub(super) secured: TlsMode,
     pub(super) host: String,
     pub(super) port: u16,
     /// Percent-encoded, with a slash at its beginning unless it is empty.
@@ -46,7 +46,7 @@ impl Location {
         cache: &Cache,
         kubelets: &Kubelets,
         info: &Info,
-        asked: &Query,
+        requested: &Query,
     ) -> Result<Option<Self>> {
         let name = &*info.name;
         match (&*info.resource, &*info.subresource) {
@@ -56,27 +56,27 @@ impl Location {
             (_, part) => {
                 let pod = find(cache, "pods", "pods", &info.namespace, name)?;
                 let (path, query) = match part {
-                    "portforward" => ("portForward", query::ports(asked)),
-                    "log" => ("containerLogs", query::log(asked, name)?),
-                    part => (part, query::run(asked, part)),
+                    "portforward" => ("portForward", query::ports(requested)),
+                    "log" => ("containerLogs", query::log(requested, name)?),
+                    part => (part, query::run(requested, part)),
                 };
                 let mut path = format!("/{path}/{}/{name}", info.namespace);
                 if part != "portforward" {
                     path.push('/');
-                    path.push_str(container::chosen(&pod, asked.text("container"))?);
+                    path.push_str(container::select(&pod, requested.text("container"))?);
                 }
                 let node = pod["spec"]["nodeName"].as_str().unwrap_or_default();
                 if node.is_empty() {
                     return Ok(None);
                 }
-                let mut place = kubelet(cache, kubelets, node)?;
-                if part == "log" && asked.flag("insecureSkipTLSVerifyBackend") {
-                    place.secured = Secured::Unchecked;
+                let mut location = kubelet(cache, kubelets, node)?;
+                if part == "log" && requested.flag("insecureSkipTLSVerifyBackend") {
+                    location.secured = TlsMode::Unchecked;
                 }
                 Ok(Some(Self {
                     path,
                     query,
-                    ..place
+                    ..location
                 }))
             }
         }
@@ -103,19 +103,25 @@ impl Location {
     /// Returns the URL scheme, `http` or `https`.
     pub(super) fn scheme(&self) -> &'static str {
         match self.secured {
-            Secured::Plain => "http",
+            TlsMode::Plain => "http",
             _ => "https",
         }
     }
 }
 
 /// Gets an object from the watch cache.
-fn find(cache: &Cache, folder: &str, plural: &str, namespace: &str, name: &str) -> Result<Value> {
+fn find(
+    cache: &Cache,
+    key_prefix: &str,
+    plural: &str,
+    namespace: &str,
+    name: &str,
+) -> Result<Value> {
     let key = match namespace {
         "" => name.to_owned(),
         namespace => format!("{namespace}/{name}"),
     };
-    let entry = cache.bucket(folder).get(&key);
+    let entry = cache.bucket(key_prefix).get(&key);
     let entry = entry.ok_or_else(|| Status::not_found("", plural, name))?;
     entry.tree().map_err(Status::internal)
 }
@@ -124,24 +130,26 @@ fn find(cache: &Cache, folder: &str, plural: &str, namespace: &str, name: &str) 
 fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Location> {
     let node = find(cache, "minions", "nodes", "", name)?;
     let host = preferred(&node, &kubelets.preferred).ok_or_else(|| {
-        super::broken(format!(
+        super::transport_error(format!(
             "no preferred addresses found; known addresses: {}",
-            known(&node)
+            format_addresses(&node)
         ))
     })?;
     let port = node["status"]["daemonEndpoints"]["kubeletEndpoint"]["Port"].as_u64();
     let port = port.and_then(|port| u16::try_from(port).ok());
     Ok(Location {
-        secured: Secured::Kubelet,
+        secured: TlsMode::Kubelet,
         host: host.to_owned(),
-        port: port.filter(|port| *port > 0).unwrap_or(KUBELET),
+        port: port
+            .filter(|port| *port > 0)
+            .unwrap_or(DEFAULT_KUBELET_PORT),
         path: String::new(),
         query: String::new(),
     })
 }
 
 /// The port to use if the Node's status has none.
-const KUBELET: u16 = 10250;
+const DEFAULT_KUBELET_PORT: u16 = 10250;
 
 fn addresses(node: &Value) -> &[Value] {
     let found = node["status"]["addresses"].as_array();
@@ -152,12 +160,12 @@ fn preferred<'a>(node: &'a Value, types: &[String]) -> Option<&'a str> {
     let all = addresses(node);
     types
         .iter()
-        .find_map(|wanted| all.iter().find(|it| it["type"] == **wanted))
+        .find_map(|expected| all.iter().find(|it| it["type"] == **expected))
         .and_then(|found| found["address"].as_str())
 }
 
 /// The addresses as Go prints them.
-fn known(node: &Value) -> String {
+fn format_addresses(node: &Value) -> String {
     let text = |it: &Value, key: &str| it[key].as_str().unwrap_or_default().to_owned();
     let all = addresses(node).iter();
     let all: Vec<String> = all
@@ -180,8 +188,8 @@ fn split(text: &str) -> Option<(&str, &str, &str)> {
 
 fn at(scheme: &str, host: &str, port: &str) -> Result<Location> {
     let secured = match scheme {
-        "https" => Secured::Anybody,
-        _ => Secured::Plain,
+        "https" => TlsMode::Insecure,
+        _ => TlsMode::Plain,
     };
     let port = match (port, scheme) {
         ("", "https") => Ok(443),
@@ -209,8 +217,8 @@ pub(super) fn is_allowed(address: &str) -> bool {
 }
 
 fn pod_port(cache: &Cache, info: &Info) -> Result<Location> {
-    let wrong = || Status::bad_request(format!("invalid pod request {:?}", info.name));
-    let (scheme, name, port) = split(&info.name).ok_or_else(wrong)?;
+    let invalid = || Status::bad_request(format!("invalid pod request {:?}", info.name));
+    let (scheme, name, port) = split(&info.name).ok_or_else(invalid)?;
     let pod = find(cache, "pods", "pods", &info.namespace, name)?;
     let first = pod["spec"]["containers"]
         .as_array()
@@ -230,9 +238,9 @@ fn pod_port(cache: &Cache, info: &Info) -> Result<Location> {
     at(scheme, address, &port)
 }
 
-fn node_port(cache: &Cache, kubelets: &Kubelets, asked: &str) -> Result<Location> {
-    let wrong = || Status::bad_request(format!("invalid node request {asked:?}"));
-    let (scheme, name, port) = split(asked).ok_or_else(wrong)?;
+fn node_port(cache: &Cache, kubelets: &Kubelets, requested: &str) -> Result<Location> {
+    let invalid = || Status::bad_request(format!("invalid node request {requested:?}"));
+    let (scheme, name, port) = split(requested).ok_or_else(invalid)?;
     let own = kubelet(cache, kubelets, name)?;
     if port.is_empty() || port == own.port.to_string() {
         return Ok(own);
@@ -244,8 +252,8 @@ fn node_port(cache: &Cache, kubelets: &Kubelets, asked: &str) -> Result<Location
 }
 
 fn service(cache: &Cache, info: &Info) -> Result<Location> {
-    let wrong = || Status::bad_request(format!("invalid service request {:?}", info.name));
-    let (scheme, name, port) = split(&info.name).ok_or_else(wrong)?;
+    let invalid = || Status::bad_request(format!("invalid service request {:?}", info.name));
+    let (scheme, name, port) = split(&info.name).ok_or_else(invalid)?;
     let none =
         |name: &str| Status::unavailable(format!("no endpoints available for service {name:?}"));
     let mut named = port.to_owned();
@@ -257,8 +265,8 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
             .flatten()
             .find(|it| it["port"].as_i64() == Some(number));
         let found = found.ok_or_else(|| {
-            let why = format!("no service port {number} found for service {name:?}");
-            Status::unavailable(why)
+            let error = format!("no service port {number} found for service {name:?}");
+            Status::unavailable(error)
         })?;
         named = found["name"].as_str().unwrap_or_default().to_owned();
     }
@@ -275,7 +283,7 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
     if subsets.is_empty() {
         return Err(none(name));
     }
-    for subset in turned(subsets) {
+    for subset in rotate_randomly(subsets) {
         let port = subset["ports"]
             .as_array()
             .into_iter()
@@ -285,7 +293,7 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
             continue;
         };
         let addresses = subset["addresses"].as_array();
-        for address in turned(addresses.map(Vec::as_slice).unwrap_or_default()) {
+        for address in rotate_randomly(addresses.map(Vec::as_slice).unwrap_or_default()) {
             let ip = address["ip"].as_str().unwrap_or_default();
             if is_of_pod(cache, address, ip) {
                 return at(scheme, ip, &port.to_string());
@@ -296,7 +304,7 @@ fn service(cache: &Cache, info: &Info) -> Result<Location> {
 }
 
 /// All items, rotated by a random offset.
-fn turned(items: &[Value]) -> impl Iterator<Item = &Value> {
+fn rotate_randomly(items: &[Value]) -> impl Iterator<Item = &Value> {
     let first = match items.len() {
         0 => 0,
         count => rand::rng().random_range(..count),

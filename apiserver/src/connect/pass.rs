@@ -15,7 +15,7 @@ use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 
 use super::dial::Io;
-use super::forward::shown_body;
+use super::forward::stream_body;
 use super::headers;
 use crate::chain::body;
 use crate::serve::Body;
@@ -43,8 +43,8 @@ impl Way {
     }
 }
 
-fn error_text(why: impl std::fmt::Display) -> String {
-    why.to_string()
+fn error_text(error: impl std::fmt::Display) -> String {
+    error.to_string()
 }
 
 /// Sends a request and streams its body.
@@ -52,7 +52,7 @@ fn error_text(why: impl std::fmt::Display) -> String {
 /// # Errors
 /// The backend did not respond.
 pub(crate) async fn send<B>(
-    way: Way,
+    backend: Way,
     parts: Parts,
     mut body: B,
 ) -> Result<Response<Incoming>, String>
@@ -60,28 +60,29 @@ where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,
 {
-    let (mut pieces, taken) = mpsc::channel::<io::Result<Frame<Bytes>>>(1);
+    let (mut sender, receiver) = mpsc::channel::<io::Result<Frame<Bytes>>>(1);
     let sent = match body.is_end_stream() {
         true => Empty::<Bytes>::new()
             .map_err(io::Error::other)
             .boxed_unsync(),
-        false => StreamBody::new(taken).boxed_unsync(),
+        false => StreamBody::new(receiver).boxed_unsync(),
     };
-    let request = way.request(parts, sent)?;
+    let request = backend.request(parts, sent)?;
     let pumping = async {
         loop {
             let next = body.frame().await;
-            let next = next.map(|frame| frame.map_err(|why| io::Error::other(why.to_string())));
+            let next = next.map(|frame| frame.map_err(|error| io::Error::other(error.to_string())));
             let Some(frame) = next else { break };
             let is_end = frame.is_err();
-            if pieces.send(frame).await.is_err() || is_end {
+            if sender.send(frame).await.is_err() || is_end {
                 break;
             }
         }
-        pieces.close_channel();
+        sender.close_channel();
     };
-    let ((), answer) = futures::future::join(pumping, dial::http::send(way.io, request)).await;
-    answer.map_err(error_text)
+    let ((), response) =
+        futures::future::join(pumping, dial::http::send(backend.io, request)).await;
+    response.map_err(error_text)
 }
 
 /// Opens a tunnel between `client` and the backend if it accepts the upgrade, and otherwise returns its response.
@@ -89,21 +90,21 @@ where
 /// # Errors
 /// The backend did not respond.
 pub(crate) async fn tunnel(
-    way: Way,
+    backend: Way,
     parts: Parts,
     client: OnUpgrade,
 ) -> Result<Response<Body>, String> {
-    let request = way.request(parts, Empty::<Bytes>::new())?;
-    let mut answer = dial::http::send(way.io, request)
+    let request = backend.request(parts, Empty::<Bytes>::new())?;
+    let mut response = dial::http::send(backend.io, request)
         .await
         .map_err(error_text)?;
-    if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-        let (mut parts, body) = answer.into_parts();
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        let (mut parts, body) = response.into_parts();
         headers::strip_hop(&mut parts.headers);
-        return Ok(Response::from_parts(parts, shown_body(body)));
+        return Ok(Response::from_parts(parts, stream_body(body)));
     }
-    let server = hyper::upgrade::on(&mut answer);
-    let (mut parts, _) = answer.into_parts();
+    let server = hyper::upgrade::on(&mut response);
+    let (mut parts, _) = response.into_parts();
     let (tunnel, open) = crate::serve::Tunnel::open();
     parts.extensions.insert(tunnel);
     tokio::spawn(async move {

@@ -37,68 +37,68 @@ pub(super) fn log(query: &Query, pod: &str) -> Result<String> {
     if !time.is_empty() {
         api::wire::check_time(time).map_err(Status::bad_request)?;
     }
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     // The feature gate PodLogsQuerySplitStreams is off.
     if query.get("stream").is_some() {
-        wrong.push(Error::forbidden(
+        problems.push(Error::forbidden(
             &Path::new("stream"),
             "may not be specified",
         ));
     }
     if let Some(lines) = tail.filter(|lines| *lines < 0) {
-        let why = "must be greater than or equal to 0";
-        wrong.push(Error::invalid(&Path::new("tailLines"), lines, why));
+        let error = "must be greater than or equal to 0";
+        problems.push(Error::invalid(&Path::new("tailLines"), lines, error));
     }
     if let Some(bytes) = limit.filter(|bytes| *bytes < 1) {
-        let why = "must be greater than 0";
-        wrong.push(Error::invalid(&Path::new("limitBytes"), bytes, why));
+        let error = "must be greater than 0";
+        problems.push(Error::invalid(&Path::new("limitBytes"), bytes, error));
     }
     match since {
         Some(_) if !time.is_empty() => {
-            let why = "at most one of `sinceTime` or `sinceSeconds` may be specified";
-            wrong.push(Error::forbidden(&Path::new(""), why));
+            let error = "at most one of `sinceTime` or `sinceSeconds` may be specified";
+            problems.push(Error::forbidden(&Path::new(""), error));
         }
         Some(seconds) if seconds < 1 => {
-            let why = "must be greater than 0";
-            wrong.push(Error::invalid(&Path::new("sinceSeconds"), seconds, why));
+            let error = "must be greater than 0";
+            problems.push(Error::invalid(&Path::new("sinceSeconds"), seconds, error));
         }
         _ => {}
     }
-    if !wrong.is_empty() {
-        return Err(Status::invalid("", "PodLogOptions", pod, &wrong));
+    if !problems.is_empty() {
+        return Err(Status::invalid("", "PodLogOptions", pod, &problems));
     }
-    let mut made = Serializer::new(String::new());
+    let mut encoded = Serializer::new(String::new());
     // Sorted by name, as Go's `url.Values` are encoded.
     if query.flag("follow") {
-        made.append_pair("follow", "true");
+        encoded.append_pair("follow", "true");
     }
     if let Some(bytes) = limit {
-        made.append_pair("limitBytes", &bytes.to_string());
+        encoded.append_pair("limitBytes", &bytes.to_string());
     }
     if query.flag("previous") {
-        made.append_pair("previous", "true");
+        encoded.append_pair("previous", "true");
     }
     if let Some(seconds) = since {
-        made.append_pair("sinceSeconds", &seconds.to_string());
+        encoded.append_pair("sinceSeconds", &seconds.to_string());
     }
     if !time.is_empty() {
-        made.append_pair("sinceTime", time);
+        encoded.append_pair("sinceTime", time);
     }
     if let Some(lines) = tail {
-        made.append_pair("tailLines", &lines.to_string());
+        encoded.append_pair("tailLines", &lines.to_string());
     }
     if query.flag("timestamps") {
-        made.append_pair("timestamps", "true");
+        encoded.append_pair("timestamps", "true");
     }
-    Ok(made.finish())
+    Ok(encoded.finish())
 }
 
 /// Builds the kubelet's query for exec or attach.
 pub(super) fn run(query: &Query, part: &str) -> String {
-    let mut made = Serializer::new(String::new());
+    let mut encoded = Serializer::new(String::new());
     if part == "exec" {
         for word in query.all("command") {
-            made.append_pair("command", word);
+            encoded.append_pair("command", word);
         }
     }
     // The kubelet's names for these parameters.
@@ -108,20 +108,20 @@ pub(super) fn run(query: &Query, part: &str) -> String {
         ("stdout", "output"),
         ("tty", "tty"),
     ];
-    for (name, told) in streams {
+    for (name, cases) in streams {
         if query.flag(name) {
-            made.append_pair(told, "1");
+            encoded.append_pair(cases, "1");
         }
     }
-    made.finish()
+    encoded.finish()
 }
 
 /// The query of a port-forward request.
 pub(super) fn ports(query: &Query) -> String {
-    let mut made = Serializer::new(String::new());
+    let mut encoded = Serializer::new(String::new());
     let ports: Vec<&str> = query.all("ports").collect();
     if !ports.is_empty() {
-        made.append_pair("port", &ports.join(","));
+        encoded.append_pair("port", &ports.join(","));
     }
-    made.finish()
+    encoded.finish()
 }

@@ -9,7 +9,7 @@ use hyper::upgrade::OnUpgrade;
 use super::dial::Kubelets;
 use super::location::Location;
 use super::pass::{self, Way};
-use super::{broken, headers};
+use super::{headers, transport_error};
 use crate::authn::strip_identity;
 use crate::fault::{Result, Status};
 use crate::serve::Body;
@@ -20,13 +20,13 @@ use crate::serve::Body;
 /// The request is not an upgrade, or the kubelet is unreachable.
 pub(super) async fn open(
     kubelets: &Arc<Kubelets>,
-    place: &Location,
+    location: &Location,
     parts: Parts,
 ) -> Result<Response<Body>> {
     if !headers::is_upgrade(&parts.headers) {
         return Err(Status::bad_request("Upgrade request required"));
     }
-    tunnel(kubelets, place, parts).await
+    tunnel(kubelets, location, parts).await
 }
 
 /// Opens a tunnel if the backend accepts the upgrade, and otherwise returns its response.
@@ -35,18 +35,20 @@ pub(super) async fn open(
 /// The backend is unreachable.
 pub(super) async fn tunnel(
     kubelets: &Arc<Kubelets>,
-    place: &Location,
+    location: &Location,
     mut parts: Parts,
 ) -> Result<Response<Body>> {
     let Some(client) = parts.extensions.remove::<OnUpgrade>() else {
         return Err(Status::bad_request("Upgrade request required"));
     };
-    let told = |why: String| broken(format!("error dialing backend: {why}"));
-    let way = Way {
-        io: kubelets.dial(place).await.map_err(told)?,
-        authority: place.authority(),
-        target: place.target(),
+    let dial_error = |error: String| transport_error(format!("error dialing backend: {error}"));
+    let backend = Way {
+        io: kubelets.dial(location).await.map_err(dial_error)?,
+        authority: location.authority(),
+        target: location.target(),
     };
     strip_identity(&mut parts.headers);
-    pass::tunnel(way, parts, client).await.map_err(told)
+    pass::tunnel(backend, parts, client)
+        .await
+        .map_err(dial_error)
 }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::container::chosen;
+use super::container::select;
 use super::forward::split;
 use super::location::is_allowed;
 use super::query;
@@ -10,38 +10,38 @@ use super::redirect::rewrite;
 use crate::chain::query::Query;
 
 #[test]
-fn which_container_is_meant() {
+fn container_selection() {
     let one = json!({"metadata": {"name": "p"}, "spec": {"containers": [{"name": "a"}]}});
     let two = json!({"metadata": {"name": "p"}, "spec": {
         "initContainers": [{"name": "i"}], "containers": [{"name": "a"}, {"name": "b"}],
         "ephemeralContainers": [{"name": "e"}]}});
-    assert_eq!(chosen(&one, "").unwrap(), "a");
-    assert_eq!(chosen(&two, "e").unwrap(), "e");
+    assert_eq!(select(&one, "").unwrap(), "a");
+    assert_eq!(select(&two, "e").unwrap(), "e");
     assert_eq!(
-        chosen(&two, "").unwrap_err().message,
+        select(&two, "").unwrap_err().message,
         "a container name must be specified for pod p, choose one of: [i a b e]"
     );
     assert_eq!(
-        chosen(&one, "x").unwrap_err().message,
+        select(&one, "x").unwrap_err().message,
         "container x is not valid for pod p"
     );
     let none = json!({"metadata": {"name": "p"}, "spec": {}});
     assert_eq!(
-        chosen(&none, "").unwrap_err().message,
+        select(&none, "").unwrap_err().message,
         "a container name must be specified for pod p"
     );
 }
 
 #[test]
-fn what_kubelets_are_asked() {
-    let asked = Query::read("container=c&follow=true&tailLines=5&timestamps=1&previous=false");
+fn kubelet_query_parameters() {
+    let requested = Query::read("container=c&follow=true&tailLines=5&timestamps=1&previous=false");
     assert_eq!(
-        query::log(&asked, "p").unwrap(),
+        query::log(&requested, "p").unwrap(),
         "follow=true&tailLines=5&timestamps=true"
     );
-    let asked = Query::read("command=echo&command=a%20b&stdin=1&stdout=true&tty=false");
+    let requested = Query::read("command=echo&command=a%20b&stdin=1&stdout=true&tty=false");
     assert_eq!(
-        query::run(&asked, "exec"),
+        query::run(&requested, "exec"),
         "command=echo&command=a+b&input=1&output=1"
     );
     assert_eq!(
@@ -51,7 +51,7 @@ fn what_kubelets_are_asked() {
 }
 
 #[test]
-fn logs_that_cannot_be() {
+fn invalid_log_options_are_rejected() {
     let refused = |text: &str| query::log(&Query::read(text), "p").unwrap_err();
     let status = refused("tailLines=-1&limitBytes=0");
     assert_eq!(status.code, 422);
@@ -76,7 +76,7 @@ fn logs_that_cannot_be() {
 }
 
 #[test]
-fn where_a_path_parts() {
+fn proxy_paths_are_split() {
     let pod = "/api/v1/namespaces/proxy/pods/proxy/proxy";
     assert_eq!(split(pod, true), (pod, ""));
     assert_eq!(split(&format!("{pod}/"), true), (pod, "/"));
@@ -86,17 +86,17 @@ fn where_a_path_parts() {
 }
 
 #[test]
-fn where_pages_lead() {
-    let made = |location: &str| rewrite(location, "/api/proxy", "10.0.0.1:80", "api:6443");
-    assert_eq!(made("/login?a=b"), "/api/proxy/login?a=b");
-    assert_eq!(made("http://10.0.0.1:80/x/"), "/api/proxy/x/");
-    assert_eq!(made("next"), "next");
-    assert_eq!(made("https://example.com/x"), "https://example.com/x");
-    assert_eq!(made("/api/proxy/there"), "/api/proxy/there");
+fn redirects_are_rewritten() {
+    let result = |location: &str| rewrite(location, "/api/proxy", "10.0.0.1:80", "api:6443");
+    assert_eq!(result("/login?a=b"), "/api/proxy/login?a=b");
+    assert_eq!(result("http://10.0.0.1:80/x/"), "/api/proxy/x/");
+    assert_eq!(result("next"), "next");
+    assert_eq!(result("https://example.com/x"), "https://example.com/x");
+    assert_eq!(result("/api/proxy/there"), "/api/proxy/there");
 }
 
 #[test]
-fn addresses_that_are_not_asked() {
+fn disallowed_proxy_addresses() {
     for address in [
         "127.0.0.1",
         "::1",

@@ -88,13 +88,13 @@ enum Kind {
 #[derive(Debug)]
 struct Builtin {
     columns: &'static [Column],
-    cells: fn(&Value, &Moment<'_>) -> Vec<Value>,
+    cells: fn(&Value, &RowContext<'_>) -> Vec<Value>,
     /// The conditions of a row (`Completed`), beside its cells.
     conditions: Option<fn(&Value) -> Option<Value>>,
 }
 
 /// The inputs of a row besides its object.
-struct Moment<'a> {
+struct RowContext<'a> {
     now: Timestamp,
     /// The name of the storage class that counts as the default among those of the list.
     default_class: Option<&'a str>,
@@ -133,8 +133,8 @@ impl Printer {
     /// is returned as an error, and only the columns before it are kept.
     #[must_use]
     pub fn custom(columns: &Value) -> (Self, Option<ColumnError>) {
-        let (columns, wrong) = custom::read(columns);
-        (Self(Kind::Custom(columns)), wrong)
+        let (columns, problems) = custom::read(columns);
+        (Self(Kind::Custom(columns)), problems)
     }
 
     /// Whether the kind has no columns of its own.
@@ -159,7 +159,7 @@ impl Printer {
     /// the list's or the single object's.
     #[must_use]
     pub fn table(&self, items: &[Value], metadata: &Value, options: Options) -> Value {
-        let moment = Moment {
+        let moment = RowContext {
             now: options.now,
             default_class: self.default_class(items, options.list),
         };
@@ -204,14 +204,14 @@ impl Printer {
     /// One row of [`Self::table`], for tables that are written row by row. `default` is [`Self::default_of`] all items.
     #[must_use]
     pub fn single_row(&self, item: &Value, default: Option<&str>, options: Options) -> Value {
-        let moment = Moment {
+        let moment = RowContext {
             now: options.now,
             default_class: default,
         };
         self.row(item, &moment, options)
     }
 
-    fn row(&self, item: &Value, moment: &Moment<'_>, options: Options) -> Value {
+    fn row(&self, item: &Value, moment: &RowContext<'_>, options: Options) -> Value {
         let (cells, conditions) = match &self.0 {
             Kind::Builtin(kind) => {
                 let reported = kind.conditions.and_then(|reported| reported(item));

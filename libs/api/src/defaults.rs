@@ -60,7 +60,7 @@ static RULES: LazyLock<Vec<Rules>> = LazyLock::new(|| {
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
     {
         match line.strip_prefix(' ') {
-            None => current = Some(named(line).expect("the table names types that are there")),
+            None => current = Some(named(line).expect("the table names existing types")),
             Some(line) => {
                 let (field, value) = line.split_once(' ').expect("a field has a value");
                 let value = serde_json::from_str(value).expect("the table's values are JSON");
@@ -68,7 +68,7 @@ static RULES: LazyLock<Vec<Rules>> = LazyLock::new(|| {
                 let field = builtin()
                     .get(id)
                     .field(field)
-                    .expect("the table names fields that are there");
+                    .expect("the table names existing fields");
                 rules[id.index()].fields.push((field, value));
             }
         }
@@ -82,7 +82,7 @@ static RULES: LazyLock<Vec<Rules>> = LazyLock::new(|| {
         services::RULES,
     ];
     for (name, rule) in functions.into_iter().flatten() {
-        let id = named(name).expect("rules are of types that are there");
+        let id = named(name).expect("the rules name existing types");
         rules[id.index()].rule = Some(*rule);
     }
     for (id, of) in builtin().types() {

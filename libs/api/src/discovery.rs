@@ -55,10 +55,10 @@ pub fn group(registry: &Registry, extensions: &[&Extension], name: &str) -> Opti
     let mut groups: Vec<Value> = own.map(|it| group_fields(it).into()).into_iter().collect();
     let others = extensions.iter().copied().filter(|it| it.group == name);
     extension::add(&mut groups, &others.collect::<Vec<_>>(), &extension::PLAIN);
-    let mut made = groups.pop()?;
-    made["kind"] = "APIGroup".into();
-    made["apiVersion"] = "v1".into();
-    Some(made)
+    let mut result = groups.pop()?;
+    result["kind"] = "APIGroup".into();
+    result["apiVersion"] = "v1".into();
+    Some(result)
 }
 
 fn group_fields(group: &Group) -> Map<String, Value> {
@@ -66,13 +66,13 @@ fn group_fields(group: &Group) -> Map<String, Value> {
         |it| json!({"groupVersion": api_version(&group.name, &it.name), "version": &*it.name}),
     );
     let versions: Vec<Value> = versions.collect();
-    let mut made = Map::new();
-    made.insert("name".into(), group.name.as_ref().into());
+    let mut result = Map::new();
+    result.insert("name".into(), group.name.as_ref().into());
     if let Some(first) = versions.first() {
-        made.insert("preferredVersion".into(), first.clone());
+        result.insert("preferredVersion".into(), first.clone());
     }
-    made.insert("versions".into(), versions.into());
-    made
+    result.insert("versions".into(), versions.into());
+    result
 }
 
 /// `/api/<version>` and `/apis/<group>/<version>`; `None` if there is no such version.
@@ -86,44 +86,44 @@ pub fn resources(registry: &Registry, group: &str, version: &str) -> Option<Valu
             resources.push(listed_below(resource, sub));
         }
     }
-    let mut made = Map::new();
-    made.insert("kind".into(), "APIResourceList".into());
+    let mut result = Map::new();
+    result.insert("kind".into(), "APIResourceList".into());
     if !group.is_empty() {
-        made.insert("apiVersion".into(), "v1".into());
+        result.insert("apiVersion".into(), "v1".into());
     }
-    made.insert("groupVersion".into(), api_version(group, version).into());
-    made.insert("resources".into(), resources.into());
-    Some(made.into())
+    result.insert("groupVersion".into(), api_version(group, version).into());
+    result.insert("resources".into(), resources.into());
+    Some(result.into())
 }
 
 fn listed(resource: &Resource) -> Value {
-    let mut made = Map::new();
-    made.insert("name".into(), resource.plural.as_ref().into());
-    made.insert("singularName".into(), resource.singular.as_ref().into());
-    made.insert("namespaced".into(), resource.namespaced.into());
-    made.insert("kind".into(), resource.kind.as_ref().into());
-    made.insert("verbs".into(), verbs(resource.verbs, resource.custom));
-    put_list(&mut made, "shortNames", &resource.short_names);
-    put_list(&mut made, "categories", &resource.categories);
+    let mut result = Map::new();
+    result.insert("name".into(), resource.plural.as_ref().into());
+    result.insert("singularName".into(), resource.singular.as_ref().into());
+    result.insert("namespaced".into(), resource.namespaced.into());
+    result.insert("kind".into(), resource.kind.as_ref().into());
+    result.insert("verbs".into(), verbs(resource.verbs, resource.custom));
+    put_list(&mut result, "shortNames", &resource.short_names);
+    put_list(&mut result, "categories", &resource.categories);
     if let Some(hash) = &resource.storage_hash {
-        made.insert("storageVersionHash".into(), hash.as_ref().into());
+        result.insert("storageVersionHash".into(), hash.as_ref().into());
     }
-    made.into()
+    result.into()
 }
 
 fn listed_below(resource: &Resource, sub: &Subresource) -> Value {
-    let mut made = Map::new();
+    let mut result = Map::new();
     let name = format!("{}/{}", resource.plural, sub.name);
-    made.insert("name".into(), name.into());
-    made.insert("singularName".into(), "".into());
-    made.insert("namespaced".into(), resource.namespaced.into());
+    result.insert("name".into(), name.into());
+    result.insert("singularName".into(), "".into());
+    result.insert("namespaced".into(), resource.namespaced.into());
     if sub.foreign {
-        made.insert("group".into(), sub.group.as_ref().into());
-        made.insert("version".into(), sub.version.as_ref().into());
+        result.insert("group".into(), sub.group.as_ref().into());
+        result.insert("version".into(), sub.version.as_ref().into());
     }
-    made.insert("kind".into(), sub.kind.as_ref().into());
-    made.insert("verbs".into(), verbs(sub.verbs, false));
-    made.into()
+    result.insert("kind".into(), sub.kind.as_ref().into());
+    result.insert("verbs".into(), verbs(sub.verbs, false));
+    result.into()
 }
 
 /// The verbs, which Kubernetes lists in another order for custom resources.
@@ -201,7 +201,7 @@ fn aggregated_group(group: &Group) -> Value {
 }
 
 fn aggregated_resource(resource: &Resource) -> Value {
-    let mut made = Map::new();
+    let mut result = Map::new();
     let scope = if resource.namespaced {
         "Namespaced"
     } else {
@@ -209,13 +209,13 @@ fn aggregated_resource(resource: &Resource) -> Value {
     };
     let (group, version) = (&*resource.group, &*resource.version);
     let shown = shown_kind(resource.custom, group, version, &resource.kind);
-    made.insert("resource".into(), resource.plural.as_ref().into());
-    made.insert("responseKind".into(), shown);
-    made.insert("scope".into(), scope.into());
-    made.insert("singularResource".into(), resource.singular.as_ref().into());
-    made.insert("verbs".into(), verbs(resource.verbs, resource.custom));
-    put_list(&mut made, "shortNames", &resource.short_names);
-    put_list(&mut made, "categories", &resource.categories);
+    result.insert("resource".into(), resource.plural.as_ref().into());
+    result.insert("responseKind".into(), shown);
+    result.insert("scope".into(), scope.into());
+    result.insert("singularResource".into(), resource.singular.as_ref().into());
+    result.insert("verbs".into(), verbs(resource.verbs, resource.custom));
+    put_list(&mut result, "shortNames", &resource.short_names);
+    put_list(&mut result, "categories", &resource.categories);
     if !resource.subresources.is_empty() {
         let below = resource.subresources.iter().map(|sub| {
             let whole = resource.custom || sub.foreign;
@@ -225,9 +225,9 @@ fn aggregated_resource(resource: &Resource) -> Value {
                 "verbs": verbs(sub.verbs, false),
             })
         });
-        made.insert("subresources".into(), below.collect());
+        result.insert("subresources".into(), below.collect());
     }
-    made.into()
+    result.into()
 }
 
 /// Kubernetes leaves group and version empty where they are those of the path.

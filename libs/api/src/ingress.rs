@@ -101,10 +101,10 @@ pub fn protections<'a>(
             name.starts_with(family) && value().is_some_and(|value| is_off(value))
         })
     };
-    let asked = annotations
+    let requested = annotations
         .iter()
         .filter_map(|(key, value)| Some((*key, protection(key, value.trim())?)));
-    asked.filter(|(key, _)| !is_switched_off(key)).collect()
+    requested.filter(|(key, _)| !is_switched_off(key)).collect()
 }
 
 fn protection(key: &str, value: &str) -> Option<Protection> {

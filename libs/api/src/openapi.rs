@@ -153,7 +153,7 @@ pub fn group_version(source: Source<'_>, group: &str, version: &str) -> Option<V
 struct Parts<'a> {
     source: Source<'a>,
     types: BTreeSet<TypeId>,
-    made: BTreeMap<String, Value>,
+    generated: BTreeMap<String, Value>,
 }
 
 impl<'a> Parts<'a> {
@@ -161,14 +161,14 @@ impl<'a> Parts<'a> {
         Self {
             source,
             types: BTreeSet::new(),
-            made: BTreeMap::new(),
+            generated: BTreeMap::new(),
         }
     }
 
     /// All of them, with those that they refer to.
     fn schemas(self) -> Map<String, Value> {
         let mut schemas = schemas::reached(&self.types, self.source.descriptions);
-        schemas.extend(self.made);
+        schemas.extend(self.generated);
         schemas.into_iter().collect()
     }
 }

@@ -149,12 +149,12 @@ impl Quantity {
         let Decimal { value, scale } = self.decimal();
         let float = |text: String| text.parse().unwrap_or(f64::NAN);
         let ten_to = |exponent: i32| float(format!("1e{exponent}"));
-        let (coarse, fine) = (ten_to(scale / 32 * 32), ten_to((scale % 32).abs()));
+        let (coarse, is_valid) = (ten_to(scale / 32 * 32), ten_to((scale % 32).abs()));
         float(value.to_string())
             * if scale < 0 {
-                coarse / fine
+                coarse / is_valid
             } else {
-                coarse * fine
+                coarse * is_valid
             }
     }
 

@@ -283,8 +283,8 @@ impl Registry {
     /// A copy without any version of this resource.
     #[must_use]
     pub fn without(&self, group: &str, plural: &str) -> Self {
-        let stays = |it: &&Arc<Resource>| &*it.group != group || &*it.plural != plural;
-        Self::of(self.resources().filter(stays).cloned())
+        let is_kept = |it: &&Arc<Resource>| &*it.group != group || &*it.plural != plural;
+        Self::of(self.resources().filter(is_kept).cloned())
     }
 
     /// The groups as discovery shows them: by falling priority, then by name; the core group is the first.

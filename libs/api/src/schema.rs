@@ -172,9 +172,9 @@ impl Type {
     #[must_use]
     pub fn position(&self, json: &str) -> Option<usize> {
         if self.tags.len() <= MAX_TAGGED {
-            let wanted = tag(json);
+            let expected = tag(json);
             let mut tags = self.tags.iter().zip(&self.fields);
-            return tags.position(|(tag, field)| *tag == wanted && *field.json == *json);
+            return tags.position(|(tag, field)| *tag == expected && *field.json == *json);
         }
         let name = |at: &u16| &*self.fields[usize::from(*at)].json;
         let found = self.by_json.binary_search_by_key(&json, name);
@@ -211,7 +211,7 @@ fn layout(fields: &[Field], within: &[u32]) -> Vec<Step> {
         match rest.first() {
             None if field.number == 0 => {}
             None => {
-                let at = u16::try_from(at).expect("a type has fewer fields than that");
+                let at = u16::try_from(at).expect("the number of fields fits a u16");
                 steps.insert(field.number, Step::Field(at));
             }
             Some(next) => {
@@ -396,7 +396,7 @@ impl Schema {
         if let Some(id) = self.names.get(name) {
             return *id;
         }
-        let id = TypeId(u32::try_from(self.types.len()).expect("fewer types than that"));
+        let id = TypeId(u32::try_from(self.types.len()).expect("the number of types fits a u32"));
         Arc::make_mut(&mut self.types).push(Type::new(name, Vec::new()));
         Arc::make_mut(&mut self.names).insert(name.into(), id);
         id

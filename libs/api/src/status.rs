@@ -283,16 +283,16 @@ impl Status {
 
     /// 504: the requested resource version lies in the future.
     #[must_use]
-    pub fn resource_version_too_large(asked: u64, current: u64, retry: u32) -> Self {
-        let message = format!("Too large resource version: {asked}, current: {current}");
+    pub fn resource_version_too_large(requested: u64, current: u64, retry: u32) -> Self {
+        let message = format!("Too large resource version: {requested}, current: {current}");
         let cause = Cause {
             reason: "ResourceVersionTooLarge".into(),
             message: "Too large resource version".into(),
             field: String::new(),
         };
-        let mut made = Self::timeout(message, retry);
-        made.details.get_or_insert_default().causes.push(cause);
-        made
+        let mut result = Self::timeout(message, retry);
+        result.details.get_or_insert_default().causes.push(cause);
+        result
     }
 
     /// 429 Too Many Requests.

@@ -13,11 +13,13 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_versions::*;
 use crate::schema::{Gvk, TypeId, builtin};
 use crate::wire::{self, DecodeError};
 
 /// The kinds with two versions: kind, storage version, other version.
-const TWINS: [(&str, &str, &str); 2] = [
+const MULTI_VERSION_KINDS: [(&str, &str, &str); 2] = [
     ("Event", "v1", "events.k8s.io/v1"),
     (
         "HorizontalPodAutoscaler",
@@ -28,8 +30,8 @@ const TWINS: [(&str, &str, &str); 2] = [
 
 /// The kind's storage version, if it differs from `api_version`.
 #[must_use]
-pub fn kept_as(api_version: &str, kind: &str) -> Option<&'static str> {
-    let mut twins = TWINS.iter();
+pub fn storage_version(api_version: &str, kind: &str) -> Option<&'static str> {
+    let mut twins = MULTI_VERSION_KINDS.iter();
     let found = twins.find(|(known, _, other)| *known == kind && *other == api_version);
     found.map(|(_, kept, _)| *kept)
 }
@@ -43,7 +45,7 @@ pub fn is_lossless(kind: &str) -> bool {
 /// The type that a kind has in a version, if its objects can be converted to it.
 #[must_use]
 pub fn type_of(api_version: &str, kind: &str) -> Option<TypeId> {
-    let mut twins = TWINS.iter();
+    let mut twins = MULTI_VERSION_KINDS.iter();
     let is_one = twins.any(|(known, kept, other)| {
         *known == kind && (*kept == api_version || *other == api_version)
     });
@@ -55,9 +57,9 @@ pub fn type_of(api_version: &str, kind: &str) -> Option<TypeId> {
 ///
 /// # Errors
 /// A value does not match its field's type. The object is left partly converted.
-pub fn to_kept(object: &mut Value) -> Result<(), DecodeError> {
+pub fn to_storage_version(object: &mut Value) -> Result<(), DecodeError> {
     let text = |key: &str| object[key].as_str().unwrap_or_default();
-    match kept_as(text("apiVersion"), text("kind")) {
+    match storage_version(text("apiVersion"), text("kind")) {
         Some(kept) => convert(object, kept),
         None => Ok(()),
     }

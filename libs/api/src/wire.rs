@@ -12,7 +12,7 @@
 //!                    any tree ┘ normalize
 //! ```
 //!
-//! Nesting is bounded in all of them: by [`MOST_NESTING`] where a type describes the values, and by
+//! Nesting is bounded in all of them: by [`MAX_NESTING`] where a type describes the values, and by
 //! [`nesting::STORED_NESTING`] where none does.
 
 mod bytes;
@@ -31,13 +31,15 @@ pub mod yaml;
 
 use serde_json::Value;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_wire::*;
 pub use error::{DecodeError, EncodeError};
 pub use gocompat::duration::{format as print_duration, parse as parse_duration};
 pub use normal::{normalize, normalize_strictly};
 
 /// An object that is written nests at most so deep, apart from its managed fields. Go's bound for JSON is
 /// 10,000; no kind comes near this one, and a thread's stack holds it.
-pub const MOST_NESTING: usize = 256;
+pub const MAX_NESTING: usize = 256;
 
 /// Checks that a text is a time that Kubernetes reads.
 ///

@@ -1,7 +1,7 @@
 //! Mutation fuzzing of the decoders: nearly valid input is accepted or rejected, and never panics. Accepted input must
 //! round-trip. Each decoder runs briefly, or for `PINTLE_FUZZ_SECONDS`.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "helpers fail a test by panicking")]
 
 use api::apply::{self, FieldSet, Request, SameSchema};
 use api::columns::{Include, Options, Printer};
@@ -61,7 +61,7 @@ fn holds(id: TypeId, tree: &Value) {
 }
 
 #[test]
-fn json_is_read_or_refused() {
+fn json_is_read_or_rejected() {
     nearly(&objects(), |bytes| {
         let _ = json::kind(bytes);
         let Ok(any) = json::read_any(bytes) else {
@@ -75,7 +75,7 @@ fn json_is_read_or_refused() {
 }
 
 #[test]
-fn yaml_is_read_or_refused() {
+fn yaml_is_read_or_rejected() {
     let mut seeds = bytes(&[
         "a: &x [1, 0x1F, 0o7, 1_000, .inf, 2026-01-02, yes, ~]\nb: *x\n<<: {c: d}\n",
         "? {a: b}\n: |\n  text\n  more\n--- \n- 'it''s'\n- \"\\u00e4\\x41\"\n...\n",
@@ -102,7 +102,7 @@ fn yaml_is_read_or_refused() {
 }
 
 #[test]
-fn protobuf_is_read_or_refused() {
+fn protobuf_is_read_or_rejected() {
     let mut seeds = Vec::new();
     for object in objects() {
         let value: Value = serde_json::from_slice(&object).unwrap();
@@ -125,7 +125,7 @@ fn protobuf_is_read_or_refused() {
 }
 
 #[test]
-fn patches_are_applied_or_refused() {
+fn patches_are_applied_or_rejected() {
     let base: Value = serde_json::from_str(POD).unwrap();
     let (_, id) = type_of(&base);
     let base = json::read(builtin(), id, POD.as_bytes()).unwrap().value;
@@ -146,7 +146,7 @@ fn patches_are_applied_or_refused() {
 }
 
 #[test]
-fn applies_and_updates_keep_owners_or_are_refused() {
+fn applies_and_updates_keep_owners_or_are_rejected() {
     let live: Value = serde_json::from_str(POD).unwrap();
     let (_, id) = type_of(&live);
     let live = json::read(builtin(), id, POD.as_bytes()).unwrap().value;
@@ -185,7 +185,7 @@ fn applies_and_updates_keep_owners_or_are_refused() {
 }
 
 #[test]
-fn selectors_are_read_or_refused() {
+fn selectors_are_read_or_rejected() {
     let pods = Selectable::builtin("", "Pod");
     let seeds = bytes(&[
         "a=b,c!=d,e in (f,g),h notin (i),!j,k,l>1,m<2",
@@ -214,7 +214,7 @@ fn selectors_are_read_or_refused() {
 }
 
 #[test]
-fn quantities_and_durations_are_read_or_refused() {
+fn quantities_and_durations_are_read_or_rejected() {
     let seeds = bytes(&[
         "1500m",
         "1Gi",
@@ -240,7 +240,7 @@ fn quantities_and_durations_are_read_or_refused() {
 }
 
 #[test]
-fn tables_show_whatever_is_there() {
+fn tables_print_any_object() {
     nearly(&objects(), |bytes| {
         let Ok(any) = json::read_any(bytes) else {
             return;
@@ -261,7 +261,7 @@ fn tables_show_whatever_is_there() {
 }
 
 #[test]
-fn definitions_are_used_or_refused() {
+fn crds_are_usable_or_rejected() {
     let object: Value = serde_json::from_str(
         r#"{"apiVersion":"example.com/v1","kind":"Thing","metadata":{"name":"t"},"spec":{"n":1,"s":"a","l":[{"a":"b","n":1},{"a":"b"}],"x":{"y":[null]},"i":"1"}}"#,
     )

@@ -40,7 +40,7 @@ const READ_BYTES: usize = 16 * 1024;
 /// The size of a frame header.
 const FRAME_HEADER_BYTES: usize = 9;
 /// The replacement for an invalid authority.
-const STAND_IN: &[u8] = b"localhost";
+const PLACEHOLDER_AUTHORITY: &[u8] = b"localhost";
 
 const TYPE_HEADERS: u8 = 0x1;
 const TYPE_CONTINUATION: u8 = 0x9;
@@ -238,11 +238,11 @@ impl Frames {
     }
 
     /// Buffers input in `held` up to the given length, and returns whether that is reached.
-    fn hold(&mut self, input: &mut &[u8], wanted: usize) -> bool {
-        let count = (wanted - self.held.len()).min(input.len());
+    fn hold(&mut self, input: &mut &[u8], target_len: usize) -> bool {
+        let count = (target_len - self.held.len()).min(input.len());
         self.held.extend_from_slice(&input[..count]);
         input.advance(count);
-        self.held.len() == wanted
+        self.held.len() == target_len
     }
 
     /// Parses a frame header.
@@ -321,7 +321,7 @@ impl Frames {
         self.raw.clear();
         for (name, value) in &mut fields {
             if name == b":authority" && !is_authority(value) {
-                *value = STAND_IN.to_vec();
+                *value = PLACEHOLDER_AUTHORITY.to_vec();
             }
         }
         self.write(&encode(&fields), out);
@@ -356,8 +356,8 @@ impl Frames {
     /// it, so the connection fails instead.
     fn give_up(&mut self, header: &[u8], out: &mut BytesMut) -> io::Result<()> {
         if self.rewrites {
-            let why = "cannot decode HTTP/2 header block";
-            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            let error = "cannot decode HTTP/2 header block";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, error));
         }
         self.done = true;
         out.unsplit(self.raw.split());

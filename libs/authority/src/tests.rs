@@ -136,7 +136,7 @@ fn padding_priority_and_continuations_are_understood() {
 }
 
 #[test]
-fn the_first_bytes_go_on_before_any_request_comes() {
+fn the_preface_is_forwarded_before_any_request() {
     // Go waits for the server's SETTINGS, which only come once h2 has seen the client's.
     assert_eq!(pass(&start(), 3).unwrap(), start());
 }
@@ -190,7 +190,7 @@ fn a_block_larger_than_a_frame_is_split_again() {
 }
 
 #[test]
-fn what_cannot_be_decoded_is_left_to_h2() {
+fn a_malformed_block_is_left_to_h2() {
     let mut input = start();
     input.extend(frame(
         TYPE_HEADERS,
@@ -211,7 +211,7 @@ fn what_cannot_be_decoded_is_left_to_h2() {
 }
 
 #[test]
-fn what_cannot_be_decoded_once_blocks_are_rewritten_ends_the_connection() {
+fn a_malformed_block_after_a_rewrite_ends_the_connection() {
     let mut input = start();
     let block = block(&mut hpack::Encoder::new(), BAD);
     input.extend(frame(TYPE_HEADERS, FLAG_END_HEADERS, 1, &block));

@@ -59,8 +59,8 @@ impl Token {
     /// Returns the user name and groups of a bearer token, if it is this one and may authenticate at `now`.
     #[must_use]
     pub fn authenticate(&self, bearer: &str, now: Timestamp) -> Option<(String, Vec<String>)> {
-        let is_it = is_same_secret(bearer, &format!("{}.{}", self.id, self.secret));
-        if !is_it || !self.authenticates || self.is_expired(now) {
+        let is_match = is_same_secret(bearer, &format!("{}.{}", self.id, self.secret));
+        if !is_match || !self.authenticates || self.is_expired(now) {
             return None;
         }
         let mut groups = vec![GROUP.to_owned()];

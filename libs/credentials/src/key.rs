@@ -112,7 +112,7 @@ impl PublicKey {
     pub fn from_der(der: &[u8]) -> Result<Self, TokenError> {
         let unknown = || TokenError::Key("unknown public key type".into());
         let (rest, parsed) = SubjectPublicKeyInfo::from_der(der)
-            .map_err(|why| TokenError::Key(format!("cannot read a public key: {why}")))?;
+            .map_err(|error| TokenError::Key(format!("cannot read a public key: {error}")))?;
         if !rest.is_empty() {
             return Err(unknown());
         }

@@ -32,7 +32,7 @@ impl BuiltinDescriptions {
     #[expect(clippy::expect_used, reason = "the build script wrote it")]
     pub fn load() -> Self {
         let table = serde_json::from_reader(DeflateDecoder::new(TABLE));
-        Self(table.expect("the table of descriptions is whole"))
+        Self(table.expect("the embedded descriptions are valid"))
     }
 }
 

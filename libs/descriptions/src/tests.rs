@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn every_type_is_described_but_for_lists_and_options_of_calls() {
+fn every_type_is_described_except_lists_and_request_options() {
     let words = BuiltinDescriptions::load();
     let mut bare = Vec::new();
     for (_, of) in api::schema::builtin().types() {

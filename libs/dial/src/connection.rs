@@ -77,7 +77,8 @@ async fn open(
 ) -> Result<Connection, String> {
     let socket = target.connect(tls).await?;
     let uri = target.uri(tls.is_some());
-    let undialled = |why: tonic::transport::Error| format!("transport: Error while dialing: {why}");
+    let undialled =
+        |error: tonic::transport::Error| format!("transport: Error while dialing: {error}");
     let endpoint = Endpoint::from_shared(uri).map_err(undialled)?;
     let endpoint = endpoint
         .http2_keep_alive_interval(pings.interval.max(KEEPALIVE_MIN))
@@ -85,7 +86,7 @@ async fn open(
         .initial_stream_window_size(1 << 20)
         .initial_connection_window_size(4 << 20);
     // The connector yields the socket only once; to reconnect, callers open a new connection.
-    let (stream, heard) = PrefaceDetector::new(socket.stream);
+    let (stream, first_frame) = PrefaceDetector::new(socket.stream);
     let socket_once = Arc::new(Mutex::new(Some(stream)));
     let connector = tower::service_fn(move |_: http::Uri| {
         let mut slot = socket_once.lock().unwrap_or_else(PoisonError::into_inner);
@@ -96,8 +97,8 @@ async fn open(
     });
     let channel = endpoint.connect_with_connector(connector).await;
     let channel = channel.map_err(undialled)?;
-    let heard = heard.await.unwrap_or(Err(PrefaceError::Closed));
-    heard.map_err(|why| format!("error reading server preface: {why}"))?;
+    let first_frame = first_frame.await.unwrap_or(Err(PrefaceError::Closed));
+    first_frame.map_err(|error| format!("error reading server preface: {error}"))?;
     Ok(Connection {
         channel,
         target: target.clone(),

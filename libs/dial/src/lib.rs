@@ -22,8 +22,8 @@ use std::io;
 
 /// Go's message for an OS error, such as `connection refused`.
 #[must_use]
-pub fn os_error(why: &io::Error) -> String {
-    let text = why.to_string();
+pub fn os_error(error: &io::Error) -> String {
+    let text = error.to_string();
     let text = text.split(" (os error").next().unwrap_or_default();
     let mut letters = text.chars();
     match letters.next() {

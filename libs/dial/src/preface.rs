@@ -49,15 +49,15 @@ impl PrefaceError {
 /// A stream that reports the outcome of its first read.
 pub struct PrefaceDetector<S> {
     stream: S,
-    heard: Option<oneshot::Sender<Result<(), PrefaceError>>>,
+    notify: Option<oneshot::Sender<Result<(), PrefaceError>>>,
 }
 
 impl<S> PrefaceDetector<S> {
     /// Returns the stream and the receiver of that outcome.
     pub fn new(stream: S) -> (Self, oneshot::Receiver<Result<(), PrefaceError>>) {
-        let (heard, outcome) = oneshot::channel();
-        let heard = Some(heard);
-        (Self { stream, heard }, outcome)
+        let (notify, outcome) = oneshot::channel();
+        let notify = Some(notify);
+        (Self { stream, notify }, outcome)
     }
 }
 
@@ -69,9 +69,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for PrefaceDetector<S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let read = ready!(Pin::new(&mut self.stream).poll_read(context, buffer));
-        if let Some(heard) = self.heard.take() {
+        if let Some(notify) = self.notify.take() {
             // The receiver may have been dropped.
-            let _ = heard.send(match (&read, &buffer.filled()[before..]) {
+            let _ = notify.send(match (&read, &buffer.filled()[before..]) {
                 (Err(error), _) => Err(PrefaceError::of(error)),
                 (Ok(()), []) => Err(PrefaceError::Closed),
                 (Ok(()), [b'H', b'T', b'T', b'P', ..]) => Err(PrefaceError::Http1),

@@ -59,14 +59,14 @@ pub async fn clients(domain: &str, suffix: &str) -> Result<Vec<Server>, String> 
 /// The lookup failed or found no records.
 pub async fn of(scheme: &'static str, service: &str, domain: &str) -> Result<Vec<Server>, String> {
     let name = format!("_{service}._tcp.{}", domain.trim_end_matches('.'));
-    let failed = |why: &dyn std::fmt::Display| format!("lookup {name}: {why}");
-    let resolver = TokioResolver::builder_tokio().map_err(|why| failed(&why))?;
-    let resolver = resolver.build().map_err(|why| failed(&why))?;
+    let failed = |error: &dyn std::fmt::Display| format!("lookup {name}: {error}");
+    let resolver = TokioResolver::builder_tokio().map_err(|error| failed(&error))?;
+    let resolver = resolver.build().map_err(|error| failed(&error))?;
     // The trailing dot disables the resolver's search domains.
     let found = resolver.srv_lookup(format!("{name}.")).await;
-    let found = found.map_err(|why| match why.is_no_records_found() {
+    let found = found.map_err(|error| match error.is_no_records_found() {
         true => failed(&"no such host"),
-        false => failed(&why),
+        false => failed(&error),
     })?;
     let mut servers: Vec<Server> = found
         .answers()

@@ -59,14 +59,16 @@ impl Target {
     /// Connects, and performs the TLS handshake if `tls` is given.
     pub(crate) async fn connect(&self, tls: Option<&tls::Client>) -> Result<Socket, String> {
         let socket = self.dial().await;
-        let socket = socket.map_err(|why| format!("transport: Error while dialing: {why}"))?;
+        let socket = socket.map_err(|error| format!("transport: Error while dialing: {error}"))?;
         let Some(tls) = tls else { return Ok(socket) };
         match tls.connect(self.host(), socket.stream).await {
             Ok(stream) => Ok(Socket {
                 stream: Box::pin(stream),
                 ..socket
             }),
-            Err(why) => Err(format!("transport: authentication handshake failed: {why}")),
+            Err(error) => Err(format!(
+                "transport: authentication handshake failed: {error}"
+            )),
         }
     }
 
@@ -81,7 +83,7 @@ impl Target {
         };
         match tls.connect_http1(self.host(), socket.stream).await {
             Ok(stream) => Ok(Box::pin(stream)),
-            Err(why) => Err(format!("authentication handshake failed: {why}")),
+            Err(error) => Err(format!("authentication handshake failed: {error}")),
         }
     }
 
@@ -133,7 +135,7 @@ async fn tcp(address: &str) -> Result<Socket, String> {
     let found = tokio::net::lookup_host(address).await;
     let stream = crate::tcp::connect(found.map_err(|_| no_host())?, None).await;
     let stream = stream.map_err(|failure| match failure {
-        Some((address, why)) => format!("dial tcp {address}: connect: {}", os_error(&why)),
+        Some((address, error)) => format!("dial tcp {address}: connect: {}", os_error(&error)),
         None => no_host(),
     })?;
     // Requests are small and wait for their responses.

@@ -20,11 +20,11 @@ pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Docum
     let mut converter = Converter {
         nodes,
         is_text,
-        twice: Vec::new(),
+        duplicates: Vec::new(),
         aliases: HashSet::new(),
         depth: 0,
-        made: 0,
-        made_by_alias: 0,
+        decoded_nodes: 0,
+        aliased_nodes: 0,
         aliased_bytes: 0,
         key: None,
         number: None,
@@ -37,7 +37,7 @@ pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Docum
         Some(text) => Err(Error(text)),
         None => Ok(Document {
             value,
-            duplicates: converter.twice,
+            duplicates: converter.duplicates,
         }),
     }
 }
@@ -45,12 +45,12 @@ pub(super) fn convert(nodes: &[Node], is_text: fn(&str) -> bool) -> Result<Docum
 struct Converter<'d> {
     nodes: &'d [Node],
     is_text: fn(&str) -> bool,
-    twice: Vec<String>,
+    duplicates: Vec<String>,
     /// Aliases that are being followed.
     aliases: HashSet<usize>,
     depth: usize,
-    made: u64,
-    made_by_alias: u64,
+    decoded_nodes: u64,
+    aliased_nodes: u64,
     aliased_bytes: usize,
     /// Keys and numbers without a JSON form are reported after the whole document is read, keys first.
     key: Option<String>,
@@ -59,7 +59,7 @@ struct Converter<'d> {
 
 /// A mapping under construction.
 #[derive(Default)]
-struct Made {
+struct Mapping {
     map: Map<String, Value>,
     /// The keys in Go syntax, by which go-yaml detects duplicates.
     keys: HashSet<String>,
@@ -79,9 +79,9 @@ impl<'d> Converter<'d> {
                 items.collect::<Result<_, _>>().map(Value::Array)
             }),
             Kind::Map(_) => {
-                let mut made = Made::default();
-                self.entries(at, &mut made)?;
-                Ok(Value::Object(made.map))
+                let mut mapping = Mapping::default();
+                self.entries(at, &mut mapping)?;
+                Ok(Value::Object(mapping.map))
             }
             Kind::Alias { of, .. } => self.follow(at, |converter| converter.value(*of)),
         }
@@ -114,9 +114,9 @@ impl<'d> Converter<'d> {
     fn count(&mut self, at: usize) -> Result<(), Error> {
         const ALIAS_RATIO_RANGE_LOW: f64 = 400_000.0;
         const ALIAS_RATIO_RANGE_HIGH: f64 = 4_000_000.0;
-        self.made += 1;
+        self.decoded_nodes += 1;
         if !self.aliases.is_empty() {
-            self.made_by_alias += 1;
+            self.aliased_nodes += 1;
             self.aliased_bytes += size_of::<Value>();
             if let Kind::Scalar { text, .. } = &self.nodes[at].kind {
                 self.aliased_bytes += text.len();
@@ -125,17 +125,17 @@ impl<'d> Converter<'d> {
         if self.aliased_bytes > ALIASED_BYTES_MAX {
             return Err(yaml_error("document contains excessive aliasing"));
         }
-        if self.made_by_alias <= 100 || self.made <= 1000 {
+        if self.aliased_nodes <= 100 || self.decoded_nodes <= 1000 {
             return Ok(());
         }
         #[allow(clippy::cast_precision_loss, reason = "a ratio of counts")]
-        let (made, by_alias) = (self.made as f64, self.made_by_alias as f64);
+        let (total, by_alias) = (self.decoded_nodes as f64, self.aliased_nodes as f64);
         let allowed = 0.99
             - 0.89
-                * ((made - ALIAS_RATIO_RANGE_LOW)
+                * ((total - ALIAS_RATIO_RANGE_LOW)
                     / (ALIAS_RATIO_RANGE_HIGH - ALIAS_RATIO_RANGE_LOW))
                     .clamp(0.0, 1.0);
-        if by_alias / made > allowed {
+        if by_alias / total > allowed {
             return Err(yaml_error("document contains excessive aliasing"));
         }
         Ok(())
@@ -146,9 +146,9 @@ impl<'d> Converter<'d> {
             return Err(yaml_error("exceeded max depth"));
         }
         self.depth += 1;
-        let made = run(self);
+        let result = run(self);
         self.depth -= 1;
-        made
+        result
     }
 
     fn follow<T>(
@@ -163,26 +163,26 @@ impl<'d> Converter<'d> {
             };
             return Err(yaml_error(format!("anchor '{name}' value contains itself")));
         }
-        let made = self.nested(run);
+        let result = self.nested(run);
         self.aliases.remove(&at);
-        made
+        result
     }
 
-    fn entries(&mut self, at: usize, made: &mut Made) -> Result<(), Error> {
+    fn entries(&mut self, at: usize, mapping: &mut Mapping) -> Result<(), Error> {
         let Kind::Map(held) = &self.nodes[at].kind else {
             return Ok(());
         };
         self.nested(|converter| {
             for pair in held.chunks_exact(2) {
-                converter.entry(pair[0], pair[1], made)?;
+                converter.entry(pair[0], pair[1], mapping)?;
             }
             Ok(())
         })
     }
 
-    fn entry(&mut self, key: usize, value: usize, made: &mut Made) -> Result<(), Error> {
+    fn entry(&mut self, key: usize, value: usize, mapping: &mut Mapping) -> Result<(), Error> {
         if self.is_merge(key) {
-            return self.merge(value, made);
+            return self.merge(value, mapping);
         }
         let (shown, text) = self.key(key)?;
         let line = self.nodes[value].line;
@@ -199,11 +199,11 @@ impl<'d> Converter<'d> {
                 return Ok(());
             }
         };
-        if !made.keys.insert(shown.clone()) {
-            self.twice
+        if !mapping.keys.insert(shown.clone()) {
+            self.duplicates
                 .push(format!("line {line}: key {shown} already set in map"));
         }
-        made.map.insert(text, value);
+        mapping.map.insert(text, value);
         Ok(())
     }
 
@@ -249,27 +249,27 @@ impl<'d> Converter<'d> {
     }
 
     /// Merges one or several mappings (`<<`). Earlier ones take precedence.
-    fn merge(&mut self, at: usize, made: &mut Made) -> Result<(), Error> {
+    fn merge(&mut self, at: usize, mapping: &mut Mapping) -> Result<(), Error> {
         match &self.nodes[at].kind {
             Kind::List(items) => {
                 for item in items.iter().rev() {
-                    self.merge_one(*item, made)?;
+                    self.merge_one(*item, mapping)?;
                 }
                 Ok(())
             }
-            _ => self.merge_one(at, made),
+            _ => self.merge_one(at, mapping),
         }
     }
 
-    fn merge_one(&mut self, at: usize, made: &mut Made) -> Result<(), Error> {
+    fn merge_one(&mut self, at: usize, mapping: &mut Mapping) -> Result<(), Error> {
         self.count(at)?;
         let nodes: &'d [Node] = self.nodes;
         match &nodes[at].kind {
-            Kind::Map(_) => self.entries(at, made),
+            Kind::Map(_) => self.entries(at, mapping),
             Kind::Alias { of, .. } if matches!(nodes[*of].kind, Kind::Map(_)) => {
                 self.follow(at, |converter| {
                     converter.count(*of)?;
-                    converter.entries(*of, made)
+                    converter.entries(*of, mapping)
                 })
             }
             _ => Err(yaml_error(

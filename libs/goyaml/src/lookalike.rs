@@ -45,13 +45,13 @@ fn is_timestamp(text: &str) -> bool {
         skip(&mut rest, "-")?;
         let day = take_digits(&mut rest, 2)?;
         let leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-        let most = match month {
+        let max = match month {
             2 if leap => 29,
             2 => 28,
             4 | 6 | 9 | 11 => 30,
             _ => 31,
         };
-        (1..=most).contains(&day).then_some(())
+        (1..=max).contains(&day).then_some(())
     })();
     let year_is_four = text.as_bytes().get(4) == Some(&b'-');
     date.is_some() && year_is_four && (rest.is_empty() || is_clock(rest))
@@ -91,10 +91,10 @@ fn is_clock(mut rest: &str) -> bool {
     }
 }
 
-fn take_digits(rest: &mut &str, most: usize) -> Option<u32> {
+fn take_digits(rest: &mut &str, max: usize) -> Option<u32> {
     let count = rest
         .bytes()
-        .take(most)
+        .take(max)
         .take_while(u8::is_ascii_digit)
         .count();
     let (digits, after) = rest.split_at(count);

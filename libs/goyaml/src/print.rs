@@ -9,7 +9,7 @@ use crate::order::order;
 use crate::{float, lookalike};
 
 /// A longer key is written in the explicit form, after a question mark.
-const MOST_KEY: usize = 128;
+const SIMPLE_KEY_MAX: usize = 128;
 /// The indentation per level.
 const STEP: usize = 2;
 
@@ -101,7 +101,7 @@ impl Printer {
         entries.sort_by(|(a, _), (b, _)| order(a, b));
         for (key, value) in entries {
             self.indent(indent);
-            position.key = key.len() <= MOST_KEY && !key.contains(['\n', '\r']);
+            position.key = key.len() <= SIMPLE_KEY_MAX && !key.contains(['\n', '\r']);
             if position.key {
                 self.key(key, position);
                 position.key = false;
@@ -151,8 +151,8 @@ impl Printer {
         self.scalar(text, style, position);
     }
 
-    fn scalar(&mut self, text: &str, wanted: Style, position: Position) {
-        let style = Analysis::of(text).style(wanted, position.key);
+    fn scalar(&mut self, text: &str, preferred: Style, position: Position) {
+        let style = Analysis::of(text).style(preferred, position.key);
         let indent = position.indent.map_or(STEP, |indent| indent + STEP);
         self.space();
         // A key is not broken into lines.

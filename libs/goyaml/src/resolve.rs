@@ -39,9 +39,9 @@ pub(super) fn tagged<'t>(
             Scalar::Text(text.into())
         });
     };
-    let wanted = tag.strip_prefix(TAGS).unwrap_or(tag);
+    let expected = tag.strip_prefix(TAGS).unwrap_or(tag);
     let found = plain(text);
-    let fits = match (wanted, &found) {
+    let fits = match (expected, &found) {
         ("binary", _) => {
             let bytes = STANDARD
                 .decode(text)
@@ -71,7 +71,7 @@ pub(super) fn tagged<'t>(
         Scalar::Text(_) => "str",
     };
     Err(yaml_error(format!(
-        "cannot decode !!{kind} `{text}` as a !!{wanted}"
+        "cannot decode !!{kind} `{text}` as a !!{expected}"
     )))
 }
 

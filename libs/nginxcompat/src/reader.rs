@@ -136,11 +136,11 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn finish(self) -> Vec<Finding> {
-        let asked = BTreeMap::from_iter(protections(self.annotations.clone()));
+        let requested = BTreeMap::from_iter(protections(self.annotations.clone()));
         let finding = |(key, text): (&&str, &&str)| {
             let name = key.strip_prefix(PREFIX).unwrap_or_default();
             let is_in = |names: [&str; 2]| names.iter().any(|it| name.starts_with(it));
-            let protection = asked.get(key).copied().filter(|_| !is_in(TUNING));
+            let protection = requested.get(key).copied().filter(|_| !is_in(TUNING));
             let expected = match self.taken.get(key) {
                 Some(expected) => Some((*expected)?),
                 None if protection.is_some() => None,

@@ -23,13 +23,13 @@ pub(crate) struct Authority {
 
 /// Loads a CA from a directory, and creates or renews it if needed. `stem` is its file name without the extension.
 pub(crate) fn ensure(
-    folder: &Path,
+    dir: &Path,
     stem: &str,
     name: &str,
     now: SystemTime,
 ) -> Result<Authority, PkiError> {
-    let cert = folder.join(format!("{stem}.crt"));
-    let key = folder.join(format!("{stem}.key"));
+    let cert = dir.join(format!("{stem}.crt"));
+    let key = dir.join(format!("{stem}.key"));
     let (cert_pem, key_pem) = match (files::read(&cert)?, files::read(&key)?) {
         (Some(cert_pem), Some(key_pem)) => {
             let facts =
@@ -96,8 +96,8 @@ pub(crate) fn ensure(
 
 /// Issues a self-signed CA certificate.
 pub(crate) fn make(key: &KeyPair, name: &str, now: SystemTime) -> Result<String, PkiError> {
-    let made = params(name, now)?.self_signed(key);
-    Ok(made.map_err(PkiError::make(name))?.pem())
+    let result = params(name, now)?.self_signed(key);
+    Ok(result.map_err(PkiError::make(name))?.pem())
 }
 
 /// The content of a CA certificate.

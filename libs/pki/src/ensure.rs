@@ -75,8 +75,8 @@ pub struct Pki {
 ///
 /// # Errors
 /// An I/O error, a damaged or incomplete CA, or a name that is invalid in a certificate.
-pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiError> {
-    ensure_with_lifetime(folder, names, now, leaf::VALIDITY)
+pub fn ensure(dir: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiError> {
+    ensure_with_lifetime(dir, names, now, leaf::VALIDITY)
 }
 
 /// As [`ensure`], with another lifetime than a year for the certificates of servers and clients. One that lasts
@@ -85,16 +85,16 @@ pub fn ensure(folder: &Path, names: &Names, now: SystemTime) -> Result<Pki, PkiE
 /// # Errors
 /// Those of [`ensure`].
 pub fn ensure_with_lifetime(
-    folder: &Path,
+    dir: &Path,
     names: &Names,
     now: SystemTime,
     lifetime: Duration,
 ) -> Result<Pki, PkiError> {
-    files::folder(folder)?;
-    files::folder(&folder.join("etcd"))?;
-    let ca = authority::ensure(folder, "ca", "kubernetes", now)?;
-    let proxies = authority::ensure(folder, "front-proxy-ca", "front-proxy-ca", now)?;
-    let store = authority::ensure(folder, "etcd/ca", "etcd-ca", now)?;
+    files::folder(dir)?;
+    files::folder(&dir.join("etcd"))?;
+    let ca = authority::ensure(dir, "ca", "kubernetes", now)?;
+    let proxies = authority::ensure(dir, "front-proxy-ca", "front-proxy-ca", now)?;
+    let store = authority::ensure(dir, "etcd/ca", "etcd-ca", now)?;
     let client = |stem, common_name: &str, organization: &str| CertificateSpec {
         stem,
         common_name: common_name.into(),
@@ -102,8 +102,8 @@ pub fn ensure_with_lifetime(
         is_client: true,
         ..CertificateSpec::default()
     };
-    let of_cluster = |wanted: CertificateSpec| leaf::ensure(folder, &wanted, &ca, now, lifetime);
-    let of_store = |wanted: CertificateSpec| leaf::ensure(folder, &wanted, &store, now, lifetime);
+    let of_cluster = |spec: CertificateSpec| leaf::ensure(dir, &spec, &ca, now, lifetime);
+    let of_store = |spec: CertificateSpec| leaf::ensure(dir, &spec, &store, now, lifetime);
 
     let (hosts, addresses) = names.of_api_server();
     let api_server = of_cluster(CertificateSpec {
@@ -134,7 +134,7 @@ pub fn ensure_with_lifetime(
             "kube-apiserver-kubelet-client",
             "system:masters",
         ))?,
-        front_proxy_client: leaf::ensure(folder, &front_proxy, &proxies, now, lifetime)?,
+        front_proxy_client: leaf::ensure(dir, &front_proxy, &proxies, now, lifetime)?,
         admin: of_cluster(client("admin", "kubernetes-admin", "system:masters"))?,
         controller_manager: of_cluster(client(
             "controller-manager",
@@ -159,7 +159,7 @@ pub fn ensure_with_lifetime(
             "kube-apiserver-etcd-client",
             "",
         ))?,
-        service_account: signing_key(folder)?,
+        service_account: signing_key(dir)?,
         ca: ca.pair,
         front_proxy_ca: proxies.pair,
         store_ca: store.pair,
@@ -167,8 +167,8 @@ pub fn ensure_with_lifetime(
 }
 
 /// Loads or creates the ServiceAccount key. It is never replaced, so that issued tokens stay valid.
-fn signing_key(folder: &Path) -> Result<SigningKey, PkiError> {
-    let (private, public) = (folder.join("sa.key"), folder.join("sa.pub"));
+fn signing_key(dir: &Path) -> Result<SigningKey, PkiError> {
+    let (private, public) = (dir.join("sa.key"), dir.join("sa.pub"));
     let pair = match files::read(&private)? {
         Some(pem) => crate::key::parse(&pem).map_err(|why| PkiError::malformed(&private, why))?,
         None => {

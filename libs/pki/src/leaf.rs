@@ -35,20 +35,20 @@ pub(crate) struct CertificateSpec {
 /// Loads the certificate from its files. Issues a new one if it is missing, does not match the spec, is about to
 /// expire, lasts longer than `lifetime`, or was signed by another CA.
 pub(crate) fn ensure(
-    folder: &Path,
-    wanted: &CertificateSpec,
+    dir: &Path,
+    spec: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
     lifetime: Duration,
 ) -> Result<Pair, PkiError> {
-    let cert = folder.join(format!("{}.crt", wanted.stem));
-    let key = folder.join(format!("{}.key", wanted.stem));
+    let cert = dir.join(format!("{}.crt", spec.stem));
+    let key = dir.join(format!("{}.key", spec.stem));
     let found = files::read(&cert)?.zip(files::read(&key)?);
-    let kept = found.filter(|(cert, key)| may_stay(cert, key, wanted, authority, now, lifetime));
+    let kept = found.filter(|(cert, key)| is_reusable(cert, key, spec, authority, now, lifetime));
     let (cert_pem, key_pem) = match kept {
         Some(kept) => kept,
         None => {
-            let (cert_pem, key_pem) = make(wanted, authority, now, lifetime)?;
+            let (cert_pem, key_pem) = make(spec, authority, now, lifetime)?;
             // The key is written first, so that a certificate never exists without it.
             files::write(&key, &key_pem)?;
             files::write(&cert, &cert_pem)?;
@@ -64,10 +64,10 @@ pub(crate) fn ensure(
     })
 }
 
-fn may_stay(
+fn is_reusable(
     cert: &str,
     key: &str,
-    wanted: &CertificateSpec,
+    spec: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
     lifetime: Duration,
@@ -75,14 +75,14 @@ fn may_stay(
     let (Ok(facts), Ok(pair)) = (CertificateInfo::of(cert), KeyPair::from_pem(key)) else {
         return false;
     };
-    let mut hosts = wanted.hosts.clone();
+    let mut hosts = spec.hosts.clone();
     hosts.sort_unstable();
-    let mut addresses = wanted.addresses.clone();
+    let mut addresses = spec.addresses.clone();
     addresses.sort_unstable();
     !facts.is_at_end(now)
         && facts.not_after() <= now + lifetime + CLOCK_SKEW
-        && facts.common_name == wanted.common_name
-        && facts.organization == wanted.organization
+        && facts.common_name == spec.common_name
+        && facts.organization == spec.organization
         && facts.hosts == hosts
         && facts.addresses == addresses
         && facts.public_key == pair.subject_public_key_info()
@@ -90,48 +90,48 @@ fn may_stay(
 }
 
 fn make(
-    wanted: &CertificateSpec,
+    spec: &CertificateSpec,
     authority: &Authority,
     now: SystemTime,
     lifetime: Duration,
 ) -> Result<(String, String), PkiError> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
-    if let Some(organization) = &wanted.organization {
+    if let Some(organization) = &spec.organization {
         let name = &mut params.distinguished_name;
         name.push(DnType::OrganizationName, organization);
     }
     let name = &mut params.distinguished_name;
-    name.push(DnType::CommonName, &wanted.common_name);
+    name.push(DnType::CommonName, &spec.common_name);
     params.not_before = (now - CLOCK_SKEW).into();
     params.not_after = (now + lifetime).into();
-    params.serial_number = Some(serial(wanted.stem)?);
+    params.serial_number = Some(serial(spec.stem)?);
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![
         KeyUsagePurpose::DigitalSignature,
         KeyUsagePurpose::KeyEncipherment,
     ];
-    if wanted.is_server {
+    if spec.is_server {
         params
             .extended_key_usages
             .push(ExtendedKeyUsagePurpose::ServerAuth);
     }
-    if wanted.is_client {
+    if spec.is_client {
         params
             .extended_key_usages
             .push(ExtendedKeyUsagePurpose::ClientAuth);
     }
-    for host in &wanted.hosts {
+    for host in &spec.hosts {
         let host = host.as_str().try_into();
-        let host = host.map_err(PkiError::make(wanted.stem))?;
+        let host = host.map_err(PkiError::make(spec.stem))?;
         params.subject_alt_names.push(SanType::DnsName(host));
     }
-    let addresses = wanted.addresses.iter().copied().map(SanType::IpAddress);
+    let addresses = spec.addresses.iter().copied().map(SanType::IpAddress);
     params.subject_alt_names.extend(addresses);
-    let key = KeyPair::generate().map_err(PkiError::make(wanted.stem))?;
-    let made = params.signed_by(&key, &authority.issuer);
-    let made = made.map_err(PkiError::make(wanted.stem))?;
-    Ok((made.pem(), key.serialize_pem()))
+    let key = KeyPair::generate().map_err(PkiError::make(spec.stem))?;
+    let issued = params.signed_by(&key, &authority.issuer);
+    let issued = issued.map_err(PkiError::make(spec.stem))?;
+    Ok((issued.pem(), key.serialize_pem()))
 }
 
 /// A random serial number, so that a certificate renewed with the same key is distinguishable.

@@ -50,10 +50,10 @@ impl Request {
         params.subject_alt_names.extend(addresses);
         let key = key_pem.map_or_else(KeyPair::generate, KeyPair::from_pem);
         let key = key.map_err(PkiError::make(common_name))?;
-        let made = params.serialize_request(&key);
-        let made = made.and_then(|made| made.pem());
+        let result = params.serialize_request(&key);
+        let result = result.and_then(|result| result.pem());
         Ok(Self {
-            pem: made.map_err(PkiError::make(common_name))?,
+            pem: result.map_err(PkiError::make(common_name))?,
             key_pem: key.serialize_pem(),
         })
     }
@@ -68,11 +68,11 @@ impl Request {
     ///
     /// # Errors
     /// A file cannot be written.
-    pub fn keep(self, folder: &Path, stem: &str, cert_pem: String) -> Result<Pair, PkiError> {
-        files::folder(folder)?;
+    pub fn keep(self, dir: &Path, stem: &str, cert_pem: String) -> Result<Pair, PkiError> {
+        files::folder(dir)?;
         let (cert, key) = (
-            folder.join(format!("{stem}.crt")),
-            folder.join(format!("{stem}.key")),
+            dir.join(format!("{stem}.crt")),
+            dir.join(format!("{stem}.key")),
         );
         files::write(&key, &self.key_pem)?;
         files::write(&cert, &cert_pem)?;

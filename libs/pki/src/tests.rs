@@ -67,14 +67,14 @@ fn subject(pair: &Pair) -> (String, Option<String>) {
     (facts.common_name, facts.organization)
 }
 
-fn made(folder: &Path) -> Pki {
-    ensure(folder, &names(), now()).unwrap()
+fn generate(dir: &Path) -> Pki {
+    ensure(dir, &names(), now()).unwrap()
 }
 
 #[test]
-fn every_certificate_serves_its_end() {
-    let folder = tempfile::tempdir().unwrap();
-    let pki = made(folder.path());
+fn every_certificate_is_valid_for_its_purpose() {
+    let dir = tempfile::tempdir().unwrap();
+    let pki = generate(dir.path());
     for name in [
         "kubernetes",
         "kubernetes.default",
@@ -124,8 +124,8 @@ fn every_certificate_serves_its_end() {
 
 #[test]
 fn keys_fit_their_certificates_and_rustls_reads_them() {
-    let folder = tempfile::tempdir().unwrap();
-    let pki = made(folder.path());
+    let dir = tempfile::tempdir().unwrap();
+    let pki = generate(dir.path());
     for pair in [&pki.api_server, &pki.admin, &pki.store_peer] {
         let key = PrivateKeyDer::from_pem_slice(pair.key_pem.as_bytes()).unwrap();
         rustls::sign::CertifiedKey::from_der(vec![der(pair)], key, &provider()).unwrap();
@@ -134,15 +134,15 @@ fn keys_fit_their_certificates_and_rustls_reads_them() {
 }
 
 #[test]
-fn only_the_owner_reads() {
+fn files_are_private() {
     let outer = tempfile::tempdir().unwrap();
-    let folder = outer.path().join("pki");
-    made(&folder);
+    let dir = outer.path().join("pki");
+    generate(&dir);
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     let mut seen = 0;
-    for folder in [folder.clone(), folder.join("etcd")] {
-        assert_eq!(mode(&folder), 0o700);
-        for entry in fs::read_dir(&folder).unwrap() {
+    for dir in [dir.clone(), dir.join("etcd")] {
+        assert_eq!(mode(&dir), 0o700);
+        for entry in fs::read_dir(&dir).unwrap() {
             let path = entry.unwrap().path();
             if path.is_file() {
                 assert_eq!(mode(&path), 0o600, "{}", path.display());
@@ -154,18 +154,18 @@ fn only_the_owner_reads() {
 }
 
 #[test]
-fn what_holds_is_not_touched() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = made(folder.path());
-    let later = ensure(folder.path(), &names(), now() + 200 * DAY).unwrap();
+fn valid_files_are_not_rewritten() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = generate(dir.path());
+    let later = ensure(dir.path(), &names(), now() + 200 * DAY).unwrap();
     assert_eq!(first, later);
 }
 
 #[test]
 fn leaves_are_renewed_when_less_than_a_third_remains() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = made(folder.path());
-    let later = ensure(folder.path(), &names(), now() + 244 * DAY).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let first = generate(dir.path());
+    let later = ensure(dir.path(), &names(), now() + 244 * DAY).unwrap();
     assert_ne!(first.admin, later.admin);
     assert_ne!(first.api_server.key_pem, later.api_server.key_pem);
     assert_eq!(first.ca, later.ca);
@@ -174,10 +174,10 @@ fn leaves_are_renewed_when_less_than_a_third_remains() {
 }
 
 #[test]
-fn authorities_keep_their_key_when_renewed() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = made(folder.path());
-    let later = ensure(folder.path(), &names(), now() + 8 * 365 * DAY).unwrap();
+fn a_renewed_ca_keeps_its_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = generate(dir.path());
+    let later = ensure(dir.path(), &names(), now() + 8 * 365 * DAY).unwrap();
     assert_ne!(first.ca.cert_pem, later.ca.cert_pem);
     assert_eq!(first.ca.key_pem, later.ca.key_pem);
     let facts = |pair: &Pair| CertificateInfo::of(&pair.cert_pem).unwrap();
@@ -186,69 +186,69 @@ fn authorities_keep_their_key_when_renewed() {
 }
 
 #[test]
-fn a_certificate_made_before_the_clock_was_set_back_is_made_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = made(folder.path());
-    let earlier = ensure(folder.path(), &names(), now() - DAY).unwrap();
+fn a_not_yet_valid_certificate_is_reissued() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = generate(dir.path());
+    let earlier = ensure(dir.path(), &names(), now() - DAY).unwrap();
     assert_ne!(first.admin, earlier.admin);
 }
 
 #[test]
-fn other_names_make_other_certificates() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = made(folder.path());
+fn changed_names_cause_a_reissue() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = generate(dir.path());
     let mut names = names();
     names.addresses.push("192.0.2.8".parse().unwrap());
-    let later = ensure(folder.path(), &names, now()).unwrap();
+    let later = ensure(dir.path(), &names, now()).unwrap();
     assert!(is_server(&later.api_server, &later.ca, "192.0.2.8"));
     assert_eq!(first.admin, later.admin);
 }
 
 #[test]
-fn damaged_leaves_are_made_again_but_authorities_never() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = made(folder.path());
+fn damaged_leaves_are_reissued_but_a_ca_never() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = generate(dir.path());
     fs::write(&first.admin.cert, "nonsense").unwrap();
     fs::copy(&first.scheduler.key, &first.kubelet.key).unwrap();
-    let later = made(folder.path());
+    let later = generate(dir.path());
     assert!(is_client(&later.admin, &later.ca));
     assert_ne!(first.kubelet, later.kubelet);
 
     fs::write(&first.ca.cert, "nonsense").unwrap();
-    let why = ensure(folder.path(), &names(), now()).unwrap_err();
+    let why = ensure(dir.path(), &names(), now()).unwrap_err();
     assert!(matches!(why, PkiError::Malformed { .. }), "{why}");
     fs::copy(&first.admin.cert, &first.ca.cert).unwrap();
-    let why = ensure(folder.path(), &names(), now()).unwrap_err();
+    let why = ensure(dir.path(), &names(), now()).unwrap_err();
     assert!(why.to_string().ends_with("not a CA certificate"));
     fs::write(&first.ca.cert, &first.ca.cert_pem).unwrap();
     fs::remove_file(&first.ca.key).unwrap();
-    let why = ensure(folder.path(), &names(), now()).unwrap_err();
+    let why = ensure(dir.path(), &names(), now()).unwrap_err();
     assert!(matches!(why, PkiError::Half { .. }), "{why}");
 }
 
 #[test]
-fn leaves_of_another_authority_are_made_again() {
-    let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let first = made(folder.path());
-    let foreign = made(other.path());
+fn leaves_of_another_ca_are_reissued() {
+    let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let first = generate(dir.path());
+    let foreign = generate(other.path());
     fs::copy(&foreign.admin.cert, &first.admin.cert).unwrap();
     fs::copy(&foreign.admin.key, &first.admin.key).unwrap();
-    let later = made(folder.path());
+    let later = generate(dir.path());
     assert!(is_client(&later.admin, &first.ca));
 }
 
 #[test]
-fn a_crash_between_key_and_certificate_is_mended() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = made(folder.path());
+fn a_crash_between_key_and_certificate_is_recovered() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = generate(dir.path());
     fs::remove_file(&first.ca.cert).unwrap();
-    let later = made(folder.path());
+    let later = generate(dir.path());
     assert_eq!(first.ca.key_pem, later.ca.key_pem);
     assert!(is_client(&later.admin, &later.ca));
 }
 
 #[test]
-fn a_kubeconfig_says_what_it_was_given() {
+fn a_kubeconfig_contains_its_inputs() {
     let text = kubeconfig("https://[::1]:6443", "CA", "CERT", "KEY", "a\"b: c\u{1}");
     let read: serde_json::Value = serde_norway::from_str(&text).unwrap();
     assert_eq!(read["kind"], "Config");
@@ -272,13 +272,13 @@ fn a_kubeconfig_says_what_it_was_given() {
 
 #[test]
 fn a_short_lifetime_replaces_longer_certificates_and_renews_after_two_thirds() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let minute = Duration::from_secs(60);
     let after = |seconds| {
         let time = now() + Duration::from_secs(seconds);
-        crate::ensure_with_lifetime(folder.path(), &names(), time, minute).unwrap()
+        crate::ensure_with_lifetime(dir.path(), &names(), time, minute).unwrap()
     };
-    let (yearly, first) = (made(folder.path()), after(0));
+    let (yearly, first) = (generate(dir.path()), after(0));
     let info = CertificateInfo::of(&first.admin.cert_pem).unwrap();
     assert_eq!(info.not_after(), now() + minute);
     assert_eq!(first.ca, yearly.ca);

@@ -16,7 +16,7 @@ use crate::spdy::{Connection, Role};
 use crate::upgrade::{PROTOCOL, SPDY};
 
 /// The maximum bytes read of an error response.
-const REFUSAL_MAX: usize = 64 * 1024;
+const ERROR_BODY_MAX: usize = 64 * 1024;
 
 /// Why the streams could not be opened.
 #[derive(Debug, thiserror::Error)]
@@ -57,10 +57,10 @@ where
     for protocol in protocols {
         request = request.header(PROTOCOL, *protocol);
     }
-    let mut answer = dial::http::send(io, request.body(Empty::<Bytes>::new())?).await?;
-    if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-        let code = answer.status();
-        let body = Limited::new(answer.into_body(), REFUSAL_MAX)
+    let mut response = dial::http::send(io, request.body(Empty::<Bytes>::new())?).await?;
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        let code = response.status();
+        let body = Limited::new(response.into_body(), ERROR_BODY_MAX)
             .collect()
             .await;
         let body = body.map(http_body_util::Collected::to_bytes);
@@ -69,7 +69,7 @@ where
             .to_owned();
         return Err(Error::Refused { code, text });
     }
-    Ok(TokioIo::new(hyper::upgrade::on(&mut answer).await?))
+    Ok(TokioIo::new(hyper::upgrade::on(&mut response).await?))
 }
 
 /// A remote command.
@@ -119,10 +119,10 @@ impl Ending {
     /// Waits for the command to exit. Its output may still be read afterwards.
     pub async fn wait(&mut self) -> End {
         let mut text = Vec::new();
-        let mut errors = (&mut self.errors).take(REFUSAL_MAX as u64);
+        let mut errors = (&mut self.errors).take(ERROR_BODY_MAX as u64);
         match errors.read_to_end(&mut text).await {
             Ok(_) => End::read(&text),
-            Err(why) => End::Failed(why.to_string()),
+            Err(error) => End::Failed(error.to_string()),
         }
     }
 }

@@ -75,25 +75,25 @@ pub(crate) fn queue<T>() -> (mpsc::UnboundedSender<T>, mpsc::UnboundedReceiver<T
 }
 
 /// A buffered chunk and its share of the budget.
-struct Piece {
+struct Chunk {
     bytes: Bytes,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 /// The connection's sender for a stream's incoming data. Dropping it signals EOF to the reader.
 #[derive(Clone)]
-pub(crate) struct Inlet(mpsc::UnboundedSender<Piece>);
+pub(crate) struct ReadSender(mpsc::UnboundedSender<Chunk>);
 
-impl Inlet {
+impl ReadSender {
     /// Delivers bytes once the budget allows. They are discarded if the reader was dropped.
-    pub(crate) async fn put(&self, bytes: Bytes, room: &ByteBudget) {
+    pub(crate) async fn put(&self, bytes: Bytes, budget: &ByteBudget) {
         if bytes.is_empty() || self.0.is_closed() {
             return;
         }
-        if let Some(taken) = room.take(bytes.len()).await {
-            let _ = self.0.send(Piece {
+        if let Some(taken) = budget.take(bytes.len()).await {
+            let _ = self.0.send(Chunk {
                 bytes,
-                _room: taken,
+                _permit: taken,
             });
         }
     }
@@ -101,8 +101,8 @@ impl Inlet {
 
 /// The inbound half of a stream. It reaches EOF when the peer closes the stream or disconnects.
 pub struct Reader {
-    pieces: mpsc::UnboundedReceiver<Piece>,
-    current: Option<Piece>,
+    pieces: mpsc::UnboundedReceiver<Chunk>,
+    current: Option<Chunk>,
 }
 
 impl std::fmt::Debug for Reader {
@@ -113,10 +113,10 @@ impl std::fmt::Debug for Reader {
 
 impl Reader {
     /// Creates a reader and the inlet that feeds it.
-    pub(crate) fn new() -> (Inlet, Self) {
+    pub(crate) fn new() -> (ReadSender, Self) {
         let (sender, pieces) = queue();
         let current = None;
-        (Inlet(sender), Self { pieces, current })
+        (ReadSender(sender), Self { pieces, current })
     }
 }
 
@@ -153,7 +153,7 @@ pub(crate) enum Item {
         /// The payload.
         bytes: Bytes,
         /// Released once the bytes are sent.
-        _room: OwnedSemaphorePermit,
+        _permit: OwnedSemaphorePermit,
     },
     /// The end of a stream.
     End(u32),
@@ -162,7 +162,7 @@ pub(crate) enum Item {
         /// The bytes to send.
         bytes: Bytes,
         /// The share of the byte budget, released on drop.
-        _room: Option<OwnedSemaphorePermit>,
+        _permit: Option<OwnedSemaphorePermit>,
     },
     /// The end of the connection.
     Close,
@@ -172,7 +172,7 @@ pub(crate) enum Item {
 pub struct Writer {
     stream: u32,
     items: mpsc::UnboundedSender<Item>,
-    room: PollSemaphore,
+    budget: PollSemaphore,
     size: ByteBudget,
     is_reset: Arc<AtomicBool>,
     is_ended: bool,
@@ -191,14 +191,14 @@ impl Writer {
     pub(crate) fn new(
         stream: u32,
         items: mpsc::UnboundedSender<Item>,
-        room: &ByteBudget,
+        budget: &ByteBudget,
         is_reset: Arc<AtomicBool>,
     ) -> Self {
         Self {
             stream,
             items,
-            room: PollSemaphore::new(room.left.clone()),
-            size: room.clone(),
+            budget: PollSemaphore::new(budget.left.clone()),
+            size: budget.clone(),
             is_reset,
             is_ended: false,
         }
@@ -227,13 +227,13 @@ impl AsyncWrite for Writer {
         }
         let bytes = &bytes[..bytes.len().min(CHUNK_SIZE)];
         let cost = self.size.cost(bytes.len());
-        let Some(room) = ready!(self.room.poll_acquire_many(cx, cost)) else {
+        let Some(permit) = ready!(self.budget.poll_acquire_many(cx, cost)) else {
             return broken();
         };
         let item = Item::Data {
             stream: self.stream,
             bytes: Bytes::copy_from_slice(bytes),
-            _room: room,
+            _permit: permit,
         };
         match self.items.send(item) {
             Ok(()) => Poll::Ready(Ok(bytes.len())),

@@ -28,6 +28,6 @@ async fn upgraded(upgrade: Option<OnUpgrade>) -> io::Result<Upgraded> {
 }
 
 /// Takes the upgrade handle out of a request.
-fn taken(parts: &mut Parts) -> Option<OnUpgrade> {
+fn take_upgrade(parts: &mut Parts) -> Option<OnUpgrade> {
     parts.extensions.remove::<OnUpgrade>()
 }

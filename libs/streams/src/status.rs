@@ -58,7 +58,7 @@ impl End {
             Self::Exited(code) => {
                 format!("command terminated with non-zero exit code: exit status {code}")
             }
-            Self::Failed(why) => format!("Internal error occurred: {why}"),
+            Self::Failed(error) => format!("Internal error occurred: {error}"),
         }
     }
 

@@ -74,8 +74,9 @@ pub fn is_upgrade(headers: &HeaderMap) -> bool {
 /// Whether the request is a WebSocket upgrade.
 #[must_use]
 pub fn is_websocket(headers: &HeaderMap) -> bool {
-    let wanted = headers.get(UPGRADE);
-    is_upgrade(headers) && wanted.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"))
+    let requested = headers.get(UPGRADE);
+    is_upgrade(headers)
+        && requested.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
 
 /// The offered WebSocket subprotocols, most preferred first.
@@ -125,9 +126,9 @@ pub(crate) fn spdy(
             .collect();
         return Err(refused);
     };
-    let wanted = headers.get(UPGRADE).and_then(|it| it.to_str().ok());
-    let wanted = wanted.unwrap_or_default().to_ascii_lowercase();
-    if !is_upgrade(headers) || !wanted.contains("spdy/3.1") {
+    let requested = headers.get(UPGRADE).and_then(|it| it.to_str().ok());
+    let requested = requested.unwrap_or_default().to_ascii_lowercase();
+    if !is_upgrade(headers) || !requested.contains("spdy/3.1") {
         let text = "unable to upgrade: missing upgrade headers in request";
         return Err(Refused::new(StatusCode::BAD_REQUEST, text));
     }
@@ -173,9 +174,11 @@ pub fn websocket(
         return Err(Refused::new(StatusCode::FORBIDDEN, ""));
     };
     let mut response = switching("websocket");
-    let answer = derive_accept_key(key.as_bytes());
-    let answer = HeaderValue::from_str(&answer).expect("base64 is text");
-    response.headers_mut().insert(SEC_WEBSOCKET_ACCEPT, answer);
+    let accept_key = derive_accept_key(key.as_bytes());
+    let accept_key = HeaderValue::from_str(&accept_key).expect("base64 is text");
+    response
+        .headers_mut()
+        .insert(SEC_WEBSOCKET_ACCEPT, accept_key);
     if !taken.is_empty() {
         let value = HeaderValue::from_static(taken);
         response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, value);

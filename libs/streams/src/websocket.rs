@@ -26,12 +26,12 @@ use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Message, Role, WebSoc
 use tokio_tungstenite::tungstenite::{Error, Utf8Bytes};
 use tokio_util::sync::CancellationToken;
 
-use crate::pipe::{ByteBudget, CHUNK_SIZE, Duplex, Inlet, Item, Reader, Writer, queue};
+use crate::pipe::{ByteBudget, CHUNK_SIZE, Duplex, Item, ReadSender, Reader, Writer, queue};
 
 /// The longest message that is read, in bytes; Kubernetes'.
 const MESSAGE_MAX: usize = 32 * 1024 * 1024;
 /// The buffer size in each direction, in bytes.
-const WAITING: usize = 256 * 1024;
+const BUFFER_BYTES: usize = 256 * 1024;
 /// How long the other side may take to read the rest.
 const LINGER: Duration = Duration::from_secs(600);
 /// The signal that closes the channel named by the next byte.
@@ -76,7 +76,7 @@ impl Channels {
         T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let (items, queue) = queue();
-        let (outgoing, gone) = (ByteBudget::new(WAITING), CancellationToken::new());
+        let (outgoing, gone) = (ByteBudget::new(BUFFER_BYTES), CancellationToken::new());
         let is_reset = Arc::new(AtomicBool::new(false));
         let (inlets, channels): (Vec<_>, Vec<_>) = (0..count)
             .map(|channel| {
@@ -115,7 +115,7 @@ impl Channels {
     pub(crate) fn greet(&self, channel: u8) {
         let _ = self.items.send(Item::Frame {
             bytes: Bytes::from(vec![channel]),
-            _room: None,
+            _permit: None,
         });
     }
 
@@ -134,11 +134,11 @@ impl Drop for Channels {
 async fn read<T>(
     mut stream: SplitStream<WebSocketStream<T>>,
     coding: Coding,
-    mut inlets: Vec<Option<Inlet>>,
+    mut inlets: Vec<Option<ReadSender>>,
 ) where
     T: AsyncRead + AsyncWrite + Unpin,
 {
-    let room = ByteBudget::new(WAITING);
+    let budget = ByteBudget::new(BUFFER_BYTES);
     while let Some(message) = stream.next().await {
         let mut bytes = match message {
             Ok(Message::Binary(bytes)) => bytes,
@@ -171,7 +171,7 @@ async fn read<T>(
             },
         };
         if let Some(Some(inlet)) = inlets.get(usize::from(channel)) {
-            inlet.put(bytes, &room).await;
+            inlet.put(bytes, &budget).await;
         }
     }
 }
@@ -220,10 +220,10 @@ fn message(coding: Coding, channel: u8, bytes: &[u8]) -> Message {
         let text = STANDARD.encode(bytes);
         return Message::text(format!("{}{text}", char::from(b'0' + channel)));
     }
-    let mut made = BytesMut::with_capacity(1 + bytes.len());
-    made.put_u8(channel);
-    made.put_slice(bytes);
-    Message::Binary(made.freeze())
+    let mut result = BytesMut::with_capacity(1 + bytes.len());
+    result.put_u8(channel);
+    result.put_slice(bytes);
+    Message::Binary(result.freeze())
 }
 
 /// A byte stream carried in binary messages, whose boundaries are ignored.
@@ -254,14 +254,14 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for Tunnel<T> {
             match ready!(Pin::new(&mut self.socket).poll_next(cx)) {
                 Some(Ok(Message::Binary(bytes))) => self.current = bytes,
                 Some(Ok(Message::Text(_))) => {
-                    let why = "invalid message type received";
-                    return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, why)));
+                    let error = "invalid message type received";
+                    return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, error)));
                 }
                 Some(Ok(Message::Close(_)) | Err(Error::ConnectionClosed)) | None => {
                     return Poll::Ready(Ok(()));
                 }
                 Some(Ok(_)) => {}
-                Some(Err(why)) => return Poll::Ready(Err(broken(why))),
+                Some(Err(error)) => return Poll::Ready(Err(broken(error))),
             }
         }
         let count = self.current.len().min(into.remaining());
@@ -300,9 +300,9 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Tunnel<T> {
     }
 }
 
-fn broken(why: Error) -> io::Error {
-    match why {
-        Error::Io(why) => why,
-        why => io::Error::new(io::ErrorKind::BrokenPipe, why),
+fn broken(error: Error) -> io::Error {
+    match error {
+        Error::Io(error) => error,
+        error => io::Error::new(io::ErrorKind::BrokenPipe, error),
     }
 }

@@ -22,7 +22,7 @@ use tokio::net::{TcpListener, TcpStream};
 const POD: &str = r#"{"kind":"Pod","apiVersion":"v1","metadata":{"name":"p","namespace":"default"},
     "spec":{"containers":[{"name":"c","image":"i","stdin":true,"tty":false}]},"status":{"phase":"Running"}}"#;
 
-async fn answer(request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn handle(request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
     let (mut parts, _) = request.into_parts();
     let path = parts.uri.path().to_owned();
     let query = parts.uri.query().unwrap_or_default().to_owned();
@@ -131,7 +131,7 @@ async fn serve() -> String {
     tokio::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
             let serving = http1::Builder::new()
-                .serve_connection(TokioIo::new(socket), service_fn(answer))
+                .serve_connection(TokioIo::new(socket), service_fn(response))
                 .with_upgrades();
             tokio::spawn(serving);
         }
@@ -141,15 +141,20 @@ async fn serve() -> String {
 
 /// Runs kubectl, and retries if it dropped output that arrived before its streams were open, as happens on a busy
 /// machine.
-fn patiently(program: &Path, server: &str, line: &str, input: &[u8]) -> (Vec<u8>, String, i32) {
-    let mut told = kubectl(program, server, line, input);
+fn kubectl_with_retry(
+    program: &Path,
+    server: &str,
+    line: &str,
+    input: &[u8],
+) -> (Vec<u8>, String, i32) {
+    let mut outcome = kubectl(program, server, line, input);
     for _ in 0..9 {
-        if !told.1.contains("Unknown stream id") {
+        if !outcome.1.contains("Unknown stream id") {
             break;
         }
-        told = kubectl(program, server, line, input);
+        outcome = kubectl(program, server, line, input);
     }
-    told
+    outcome
 }
 
 /// Runs kubectl, and returns its stdout, stderr and exit code.
@@ -178,11 +183,11 @@ async fn kubectl_runs_commands() {
     let checks = move || {
         for program in harness::peers::kubectls().unwrap() {
             let shown = program.display();
-            let run = |line: &str, input: &[u8]| patiently(&program, &server, line, input);
-            let much: Vec<u8> = (0..2_000_000_u32).map(|it| (it >> 3) as u8).collect();
-            let (out, errors, code) = run("exec -i p -- cat", &much);
+            let run = |line: &str, input: &[u8]| kubectl_with_retry(&program, &server, line, input);
+            let large: Vec<u8> = (0..2_000_000_u32).map(|it| (it >> 3) as u8).collect();
+            let (out, errors, code) = run("exec -i p -- cat", &large);
             assert!(
-                out == much && code == 0,
+                out == large && code == 0,
                 "{shown}: {} bytes, {errors}",
                 out.len()
             );
@@ -203,7 +208,7 @@ async fn kubectl_runs_commands() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn kubectl_tells_the_size_of_its_terminal() {
+async fn kubectl_reports_the_size_of_its_terminal() {
     let server = format!("http://{}", serve().await);
     let checks = move || {
         for program in harness::peers::kubectls().unwrap() {
@@ -249,16 +254,16 @@ async fn kubectl_forwards_ports() {
         for _ in 0..3 {
             let mut socket = TcpStream::connect(&open).await.unwrap();
             socket.write_all(b"hello\n").await.unwrap();
-            let mut heard = String::new();
-            socket.read_to_string(&mut heard).await.unwrap();
-            assert_eq!(heard, "HELLO\n", "{shown}");
+            let mut received = String::new();
+            socket.read_to_string(&mut received).await.unwrap();
+            assert_eq!(received, "HELLO\n", "{shown}");
         }
         let mut socket = TcpStream::connect(&closed).await.unwrap();
         // The read ends with EOF or a reset.
         let _ = socket.read(&mut [0; 8]).await;
         let mut errors = BufReader::new(child.stderr.take().unwrap()).lines();
         let line = loop {
-            let line = errors.next_line().await.unwrap().expect("it complains");
+            let line = errors.next_line().await.unwrap().expect("stderr is piped");
             if line.contains("port 81 is closed") {
                 break line;
             }
@@ -301,37 +306,37 @@ async fn the_client_runs_commands() {
 }
 
 #[tokio::test]
-async fn who_asks_for_no_streams_is_refused() {
+async fn invalid_upgrade_requests_are_rejected() {
     let address = serve().await;
-    let ask = async |headers: &str| {
+    let send = async |headers: &str| {
         let mut socket = TcpStream::connect(&address).await.unwrap();
         let text = format!(
             "POST /exec HTTP/1.1\r\nHost: h\r\nConnection: close, Upgrade\r\n{headers}\r\n"
         );
         socket.write_all(text.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        socket.read_to_string(&mut answer).await.unwrap();
-        answer
+        let mut response = String::new();
+        socket.read_to_string(&mut response).await.unwrap();
+        response
     };
-    let answer = ask("Upgrade: SPDY/3.1\r\n").await;
-    assert!(answer.starts_with("HTTP/1.1 400 "), "{answer}");
+    let response = send("Upgrade: SPDY/3.1\r\n").await;
+    assert!(response.starts_with("HTTP/1.1 400 "), "{response}");
     let text = "unable to upgrade: header X-Stream-Protocol-Version does not exist in request with 2 headers\n";
-    assert!(answer.ends_with(text), "{answer}");
-    let answer = ask("Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: v9, v8\r\n").await;
-    assert!(answer.starts_with("HTTP/1.1 403 "), "{answer}");
+    assert!(response.ends_with(text), "{response}");
+    let response = send("Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: v9, v8\r\n").await;
+    assert!(response.starts_with("HTTP/1.1 403 "), "{response}");
     assert!(
-        answer.contains("x-accepted-stream-protocol-versions: v4.channel.k8s.io"),
-        "{answer}"
+        response.contains("x-accepted-stream-protocol-versions: v4.channel.k8s.io"),
+        "{response}"
     );
     assert!(
-        answer.contains("client supports [v9 v8], server accepts [v5.channel.k8s.io v4."),
-        "{answer}"
+        response.contains("client supports [v9 v8], server accepts [v5.channel.k8s.io v4."),
+        "{response}"
     );
-    let answer = ask("X-Stream-Protocol-Version: v4.channel.k8s.io\r\n").await;
-    assert!(answer.contains("missing upgrade headers"), "{answer}");
+    let response = send("X-Stream-Protocol-Version: v4.channel.k8s.io\r\n").await;
+    assert!(response.contains("missing upgrade headers"), "{response}");
     let key = "Upgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: ";
-    let answer = ask(&format!("{key}13\r\nSec-WebSocket-Protocol: v9\r\n")).await;
-    assert!(answer.starts_with("HTTP/1.1 403 "), "{answer}");
-    let answer = ask(&format!("{key}8\r\n")).await;
-    assert!(answer.starts_with("HTTP/1.1 400 "), "{answer}");
+    let response = send(&format!("{key}13\r\nSec-WebSocket-Protocol: v9\r\n")).await;
+    assert!(response.starts_with("HTTP/1.1 403 "), "{response}");
+    let response = send(&format!("{key}8\r\n")).await;
+    assert!(response.starts_with("HTTP/1.1 400 "), "{response}");
 }

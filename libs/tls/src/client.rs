@@ -35,7 +35,7 @@ pub enum Trust<'a> {
 pub struct Client {
     connector: TlsConnector,
     /// The connector for HTTP/1.
-    old_http: TlsConnector,
+    http1: TlsConnector,
     /// The same, offering both.
     any_http: TlsConnector,
 }
@@ -103,7 +103,7 @@ impl Client {
         };
         Self {
             connector: offering(&["h2"]),
-            old_http: offering(&["http/1.1"]),
+            http1: offering(&["http/1.1"]),
             any_http: offering(&["h2", "http/1.1"]),
         }
     }
@@ -116,7 +116,7 @@ impl Client {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        shake(&self.connector, host, socket).await
+        handshake(&self.connector, host, socket).await
     }
 
     /// Like [`Self::connect`], for HTTP/1.
@@ -127,7 +127,7 @@ impl Client {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        shake(&self.old_http, host, socket).await
+        handshake(&self.http1, host, socket).await
     }
 
     /// The same, offering HTTP/2 and HTTP/1.1. The stream's ALPN protocol is the server's choice.
@@ -138,11 +138,11 @@ impl Client {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        shake(&self.any_http, host, socket).await
+        handshake(&self.any_http, host, socket).await
     }
 }
 
-async fn shake<S>(
+async fn handshake<S>(
     connector: &TlsConnector,
     host: &str,
     socket: S,
@@ -153,6 +153,6 @@ where
     let host = host.trim_start_matches('[').trim_end_matches(']');
     let name = ServerName::try_from(host.to_owned())
         .map_err(|why| Rejected::Handshake(io::Error::new(io::ErrorKind::InvalidInput, why)))?;
-    let shaking = connector.connect(name, socket);
-    shaking.await.map_err(Rejected::Handshake)
+    let connecting = connector.connect(name, socket);
+    connecting.await.map_err(Rejected::Handshake)
 }

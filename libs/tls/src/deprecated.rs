@@ -8,3 +8,19 @@ pub(crate) mod in_root {
         crate::go_error_text(error)
     }
 }
+
+impl crate::Server {
+    /// Renamed to [`Self::with_unverified_client_cert`].
+    #[deprecated(note = "renamed to `with_unverified_client_cert`")]
+    pub fn asking(settings: &crate::Settings) -> Result<Self, crate::Error> {
+        Self::with_unverified_client_cert(settings)
+    }
+
+    /// Renamed to [`Self::peer_chain`].
+    #[deprecated(note = "renamed to `peer_chain`")]
+    pub fn shown<S>(
+        stream: &crate::ServerStream<S>,
+    ) -> Vec<rustls::pki_types::CertificateDer<'static>> {
+        Self::peer_chain(stream)
+    }
+}

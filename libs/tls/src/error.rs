@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file cannot be read.
-    #[error("open {}: {}", .path.display(), words(.why))]
+    #[error("open {}: {}", .path.display(), os_error_text(.why))]
     Read {
         /// The file that could not be read.
         path: PathBuf,
@@ -15,7 +15,7 @@ pub enum Error {
         why: io::Error,
     },
     /// A file cannot be written.
-    #[error("open {}: {}", .path.display(), words(.why))]
+    #[error("open {}: {}", .path.display(), os_error_text(.why))]
     Write {
         /// The file that could not be written.
         path: PathBuf,
@@ -147,7 +147,7 @@ fn no_key(instead: &[String]) -> String {
 }
 
 /// Go's message for an OS error.
-fn words(error: &io::Error) -> String {
+fn os_error_text(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::NotFound => "no such file or directory".into(),
         io::ErrorKind::PermissionDenied => "permission denied".into(),

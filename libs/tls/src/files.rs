@@ -82,17 +82,17 @@ pub(crate) fn roots(path: &Path) -> Result<Authorities, Error> {
         store.add_parsable_certificates(found.iter().cloned());
         return Ok((store, found));
     }
-    vouching(certificates(path)?, path)
+    root_store(certificates(path)?, path)
 }
 
 /// Parses a PEM CA bundle.
 pub(crate) fn authorities(pem: &[u8]) -> Result<Authorities, Error> {
     let path = Path::new("authorities");
     let found = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>();
-    vouching(found.map_err(|why| Error::malformed(path, why))?, path)
+    root_store(found.map_err(|why| Error::malformed(path, why))?, path)
 }
 
-fn vouching(found: Vec<CertificateDer<'static>>, path: &Path) -> Result<Authorities, Error> {
+fn root_store(found: Vec<CertificateDer<'static>>, path: &Path) -> Result<Authorities, Error> {
     let mut store = RootCertStore::empty();
     for certificate in &found {
         store

@@ -51,7 +51,7 @@ impl Keys {
         Ok(kept.1.clone())
     }
 
-    fn shown(&self) -> Option<Arc<CertifiedKey>> {
+    fn presented(&self) -> Option<Arc<CertifiedKey>> {
         self.current()
             .inspect_err(|error| {
                 tracing::warn!(
@@ -67,13 +67,13 @@ impl Keys {
 
 impl ResolvesServerCert for Keys {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.shown()
+        self.presented()
     }
 }
 
 impl ResolvesClientCert for Keys {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        self.shown()
+        self.presented()
     }
 
     fn has_certs(&self) -> bool {

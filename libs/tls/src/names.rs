@@ -88,8 +88,8 @@ impl Names {
             ));
         }
         let hosts = self.hosts.clone();
-        let looking = tokio::task::spawn_blocking(move || is_among(remote, &hosts));
-        match looking.await {
+        let lookup = tokio::task::spawn_blocking(move || is_among(remote, &hosts));
+        match lookup.await {
             Ok(true) => Ok(()),
             _ => {
                 let hosts: Vec<String> =

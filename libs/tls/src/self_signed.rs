@@ -74,14 +74,14 @@ fn make(dir: &Path, cert: &Path, key: &Path, hosts: &[String], years: u64) -> Re
     }
     tracing::warn!("automatically generate certificates");
     let pair = KeyPair::generate()?;
-    let made = params.self_signed(&pair)?;
+    let result = params.self_signed(&pair)?;
     // The key is written first, so that a certificate never exists without it.
     if fs::remove_file(cert).is_ok() {
         osutil::fs::sync_name(cert).map_err(Error::write(cert))?;
     }
     osutil::fs::write_private(key, pair.serialize_pem().as_bytes()).map_err(Error::write(key))?;
     tracing::info!(path = %key.display(), "created key file");
-    osutil::fs::write_private(cert, made.pem().as_bytes()).map_err(Error::write(cert))?;
+    osutil::fs::write_private(cert, result.pem().as_bytes()).map_err(Error::write(cert))?;
     tracing::info!(path = %cert.display(), "created cert file");
     Ok(())
 }

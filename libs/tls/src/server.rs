@@ -49,10 +49,11 @@ impl Server {
         settings.check()?;
         let provider = provider(settings);
         let keys = Keys::open(&settings.cert, &settings.key, provider.clone())?;
-        let asks = settings.client_cert_auth || !settings.trusted_ca.as_os_str().is_empty();
+        let requires_client_cert =
+            settings.client_cert_auth || !settings.trusted_ca.as_os_str().is_empty();
         let builder = ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&versions(settings))?;
-        let builder = match asks {
+        let builder = match requires_client_cert {
             true => builder.with_client_cert_verifier(Clients::new(settings, &provider)?),
             false => builder.with_no_client_auth(),
         };
@@ -66,11 +67,11 @@ impl Server {
     }
 
     /// Creates an acceptor that requests a client certificate but accepts any or none. The caller authenticates it
-    /// later ([`Self::shown`]).
+    /// later ([`Self::peer_chain`]).
     ///
     /// # Errors
     /// A file is unreadable or malformed, or rustls rejects the settings.
-    pub fn asking(settings: &Settings) -> Result<Self, Error> {
+    pub fn with_unverified_client_cert(settings: &Settings) -> Result<Self, Error> {
         settings.check()?;
         let provider = provider(settings);
         let keys = Keys::open(&settings.cert, &settings.key, provider.clone())?;
@@ -86,7 +87,7 @@ impl Server {
     }
 
     /// The client's certificate chain, leaf first.
-    pub fn shown<S>(stream: &ServerStream<S>) -> Vec<CertificateDer<'static>> {
+    pub fn peer_chain<S>(stream: &ServerStream<S>) -> Vec<CertificateDer<'static>> {
         let chain = stream.get_ref().1.peer_certificates();
         chain.map(<[_]>::to_vec).unwrap_or_default()
     }
@@ -99,8 +100,8 @@ impl Server {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let shaking = timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(socket));
-        let stream = shaking
+        let handshake = timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(socket));
+        let stream = handshake
             .await
             .map_err(|_| Rejected::Timeout)?
             .map_err(Rejected::Handshake)?;

@@ -124,8 +124,8 @@ pub(crate) fn versions(settings: &Settings) -> Vec<&'static rustls::SupportedPro
         (Version::Tls13, &rustls::version::TLS13),
         (Version::Tls12, &rustls::version::TLS12),
     ];
-    let spoken = all.into_iter();
-    spoken
+    let enabled = all.into_iter();
+    enabled
         .filter(|(version, _)| (min..=max).contains(version))
         .map(|(_, version)| version)
         .collect()

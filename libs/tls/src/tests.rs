@@ -88,12 +88,16 @@ impl Authority {
 }
 
 /// Runs a handshake, and returns the errors of the server and the client.
-async fn meet(server: &Server, client: &Settings) -> (Option<String>, Option<String>) {
+async fn handshake(server: &Server, client: &Settings) -> (Option<String>, Option<String>) {
     let client = Client::new(client, Trust::Checked).unwrap();
-    meet_as(server, &client, "localhost").await
+    handshake_as(server, &client, "localhost").await
 }
 
-async fn meet_as(server: &Server, client: &Client, host: &str) -> (Option<String>, Option<String>) {
+async fn handshake_as(
+    server: &Server,
+    client: &Client,
+    host: &str,
+) -> (Option<String>, Option<String>) {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     let (near, far) = tokio::io::duplex(64 * 1024);
     let serving = async {
@@ -101,39 +105,39 @@ async fn meet_as(server: &Server, client: &Client, host: &str) -> (Option<String
         let _ = stream.write_all(b"x").await;
         Ok::<_, Rejected>(())
     };
-    let calling = async {
+    let connecting = async {
         let mut stream = client.connect(host, near).await?;
         // With TLS 1.3, a client sees a rejection only on its first read.
         stream.read_u8().await.map_err(Rejected::Handshake)?;
         Ok::<_, Rejected>(())
     };
-    let (served, called) = tokio::join!(serving, calling);
+    let (served, name) = tokio::join!(serving, connecting);
     let text = |result: Result<(), Rejected>| result.err().map(|error| error.to_string());
-    (text(served), text(called))
+    (text(served), text(name))
 }
 
 #[tokio::test]
-async fn both_show_who_they_are() {
+async fn mutual_authentication() {
     let authority = Authority::new();
     let settings = authority.settings("server", "server", &["localhost"], 1);
     let server = Server::new(&settings).unwrap();
     let client = authority.settings("client", "client", &[], 2);
-    assert_eq!(meet(&server, &client).await, (None, None));
+    assert_eq!(handshake(&server, &client).await, (None, None));
 
-    let nobody = Settings {
+    let anonymous = Settings {
         trusted_ca: authority.ca(),
         ..Settings::default()
     };
-    let (served, called) = meet(&server, &nobody).await;
+    let (served, name) = handshake(&server, &anonymous).await;
     assert_eq!(served.unwrap(), "tls: client didn't provide a certificate");
-    assert_eq!(called.unwrap(), "remote error: tls: certificate required");
+    assert_eq!(name.unwrap(), "remote error: tls: certificate required");
 
     let other = Authority::new();
-    let stranger = Settings {
+    let untrusted = Settings {
         trusted_ca: authority.ca(),
         ..other.settings("client", "client", &[], 2)
     };
-    let (served, _) = meet(&server, &stranger).await;
+    let (served, _) = handshake(&server, &untrusted).await;
     assert_eq!(
         served.unwrap(),
         "tls: failed to verify certificate: x509: certificate signed by unknown authority"
@@ -143,14 +147,14 @@ async fn both_show_who_they_are() {
     let pem = fs::read(authority.ca()).unwrap();
     let others = fs::read(other.ca()).unwrap();
     let trusting = |pem| Client::new(&client, Trust::Those(pem)).unwrap();
-    let met = meet_as(&server, &trusting(&pem), "localhost").await;
+    let met = handshake_as(&server, &trusting(&pem), "localhost").await;
     assert_eq!(met, (None, None));
-    let (_, called) = meet_as(&server, &trusting(&others), "localhost").await;
-    assert!(called.is_some());
+    let (_, name) = handshake_as(&server, &trusting(&others), "localhost").await;
+    assert!(name.is_some());
 
     let client = Client::new(&client, Trust::Checked).unwrap();
-    let (_, called) = meet_as(&server, &client, "elsewhere").await;
-    assert!(called.unwrap().contains("not valid for name"));
+    let (_, name) = handshake_as(&server, &client, "elsewhere").await;
+    assert!(name.unwrap().contains("not valid for name"));
 }
 
 #[tokio::test]
@@ -169,8 +173,8 @@ async fn a_wildcard_stands_for_one_label_of_any_domain() {
         ("server", false),
         ("127.0.0.1", false),
     ] {
-        let (_, called) = meet_as(&server, &client, host).await;
-        assert_eq!(called.is_none(), is_valid, "{host}: {called:?}");
+        let (_, name) = handshake_as(&server, &client, host).await;
+        assert_eq!(name.is_none(), is_valid, "{host}: {name:?}");
     }
 }
 
@@ -185,7 +189,7 @@ fn files_emptied_by_a_power_cut_are_generated_again() {
 }
 
 #[tokio::test]
-async fn versions_and_suites_are_those_asked_for() {
+async fn configured_versions_and_suites_are_used() {
     let authority = Authority::new();
     let settings = authority.settings("server", "server", &["localhost"], 1);
     let old = Settings {
@@ -194,15 +198,15 @@ async fn versions_and_suites_are_those_asked_for() {
         ..settings.clone()
     };
     let server = Server::new(&old).unwrap();
-    assert_eq!(meet(&server, &old).await, (None, None));
+    assert_eq!(handshake(&server, &old).await, (None, None));
     let new = Settings {
         min: Some(Version::Tls13),
         ..settings
     };
-    let (served, called) = meet(&server, &new).await;
-    assert!(served.is_some() && called.is_some());
-    let wrong = parse_suites(["TLS_AES_128_GCM_SHA256", "x"]).unwrap_err();
-    assert_eq!(wrong.to_string(), r#"unexpected TLS cipher suite "x""#);
+    let (served, name) = handshake(&server, &new).await;
+    assert!(served.is_some() && name.is_some());
+    let problem = parse_suites(["TLS_AES_128_GCM_SHA256", "x"]).unwrap_err();
+    assert_eq!(problem.to_string(), r#"unexpected TLS cipher suite "x""#);
     assert!(parse_suites(["TLS_RSA_WITH_AES_128_CBC_SHA"]).is_ok());
 }
 
@@ -224,7 +228,7 @@ async fn only_allowed_names_pass() {
             allowed: allowed.clone(),
             ..settings.clone()
         });
-        let (served, told) = meet(&server.unwrap(), &client).await;
+        let (served, cases) = handshake(&server.unwrap(), &client).await;
         let expected = match passes {
             true => (None, None),
             false => (
@@ -232,12 +236,12 @@ async fn only_allowed_names_pass() {
                 Some("remote error: tls: bad certificate".to_owned()),
             ),
         };
-        assert_eq!((served, told), expected, "{allowed:?}");
+        assert_eq!((served, cases), expected, "{allowed:?}");
     }
 }
 
 #[tokio::test]
-async fn a_revoked_certificate_does_not_count_from_then_on() {
+async fn a_revoked_certificate_is_rejected_at_once() {
     let authority = Authority::new();
     let crl = authority.dir.path().join("crl.der");
     let settings = Settings {
@@ -246,12 +250,12 @@ async fn a_revoked_certificate_does_not_count_from_then_on() {
     };
     let server = Server::new(&settings).unwrap();
     let client = authority.settings("client", "client", &[], 0x2a);
-    let (served, _) = meet(&server, &client).await;
+    let (served, _) = handshake(&server, &client).await;
     assert!(served.unwrap().contains("no such file or directory"));
     authority.revoke(&crl, &[7]);
-    assert_eq!(meet(&server, &client).await.0, None);
+    assert_eq!(handshake(&server, &client).await.0, None);
     authority.revoke(&crl, &[7, 0x2a]);
-    let (served, _) = meet(&server, &client).await;
+    let (served, _) = handshake(&server, &client).await;
     assert_eq!(served.unwrap(), "transport: certificate serial 2a revoked");
 }
 
@@ -261,13 +265,21 @@ async fn a_renewed_certificate_is_shown_to_the_next_client() {
     let settings = authority.settings("server", "server", &["localhost"], 1);
     let server = Server::new(&settings).unwrap();
     let client = authority.settings("client", "client", &[], 2);
-    assert_eq!(meet(&server, &client).await, (None, None));
+    assert_eq!(handshake(&server, &client).await, (None, None));
     authority.sign("server", "server", &["elsewhere"], 3);
-    assert!(meet(&server, &client).await.1.is_some());
+    assert!(handshake(&server, &client).await.1.is_some());
     let client = Client::new(&client, Trust::Checked).unwrap();
-    assert_eq!(meet_as(&server, &client, "elsewhere").await, (None, None));
+    assert_eq!(
+        handshake_as(&server, &client, "elsewhere").await,
+        (None, None)
+    );
     fs::write(&settings.key, "nonsense").unwrap();
-    assert!(meet_as(&server, &client, "elsewhere").await.0.is_some());
+    assert!(
+        handshake_as(&server, &client, "elsewhere")
+            .await
+            .0
+            .is_some()
+    );
 }
 
 #[test]
@@ -315,34 +327,37 @@ fn faulty_files_are_named() {
 }
 
 #[tokio::test]
-async fn a_member_makes_its_own_certificate_once() {
+async fn a_self_signed_certificate_is_generated_once() {
     use std::os::unix::fs::PermissionsExt as _;
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path().join("fixtures").join("peer");
     let hosts = ["127.0.0.1".to_owned(), "localhost".to_owned()];
-    let made = self_signed::in_directory(&dir, &hosts, 1).unwrap();
-    let first = fs::read(&made.cert).unwrap();
-    let mode = fs::metadata(&made.key).unwrap().permissions().mode();
+    let generated = self_signed::in_directory(&dir, &hosts, 1).unwrap();
+    let first = fs::read(&generated.cert).unwrap();
+    let mode = fs::metadata(&generated.key).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     let mode = fs::metadata(&dir).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o700);
-    assert_eq!(self_signed::in_directory(&dir, &hosts, 1).unwrap(), made);
-    assert_eq!(fs::read(&made.cert).unwrap(), first);
+    assert_eq!(
+        self_signed::in_directory(&dir, &hosts, 1).unwrap(),
+        generated
+    );
+    assert_eq!(fs::read(&generated.cert).unwrap(), first);
     // No CA has signed it, and a client with the same settings does not verify it.
-    let server = Server::new(&made).unwrap();
-    assert_eq!(meet(&server, &made).await, (None, None));
+    let server = Server::new(&generated).unwrap();
+    assert_eq!(handshake(&server, &generated).await, (None, None));
     // A client that has it in its CA bundle can verify it.
     let checking = Settings {
-        trusted_ca: made.cert.clone(),
+        trusted_ca: generated.cert.clone(),
         ..Settings::default()
     };
-    assert_eq!(meet(&server, &checking).await, (None, None));
+    assert_eq!(handshake(&server, &checking).await, (None, None));
     let error = self_signed::in_directory(&dir, &hosts, 0).unwrap_err();
     assert!(error.to_string().contains("should be greater than 0"));
 }
 
 #[tokio::test]
-async fn a_certificate_names_where_its_owner_calls_from() {
+async fn client_sans_must_cover_the_remote_address() {
     let authority = Authority::new();
     let check = async |hosts: &[&str], remote: &str| {
         let (cert, _) = authority.sign("named", "named", hosts, 9);
@@ -365,7 +380,7 @@ async fn a_certificate_names_where_its_owner_calls_from() {
 }
 
 #[tokio::test]
-async fn who_does_not_speak_tls_is_told_apart() {
+async fn a_plaintext_peer_is_recognized() {
     use tokio::io::AsyncWriteExt as _;
     let authority = Authority::new();
     let settings = authority.settings("server", "server", &["localhost"], 1);
@@ -391,7 +406,15 @@ async fn a_renewed_client_certificate_is_shown_at_the_next_connection() {
     settings.allowed = Allowed::CommonNames(vec!["old".to_owned()]);
     let server = Server::new(&settings).unwrap();
     let client = Client::new(&authority.settings("client", "old", &[], 2), Trust::Checked).unwrap();
-    assert_eq!(meet_as(&server, &client, "localhost").await, (None, None));
+    assert_eq!(
+        handshake_as(&server, &client, "localhost").await,
+        (None, None)
+    );
     authority.sign("client", "renewed", &[], 3);
-    assert!(meet_as(&server, &client, "localhost").await.0.is_some());
+    assert!(
+        handshake_as(&server, &client, "localhost")
+            .await
+            .0
+            .is_some()
+    );
 }

@@ -32,8 +32,8 @@ pub fn send(
     let bytes = encode(message)?;
     let mut sent = 0;
     while sent < bytes.len() {
-        let beside = if sent == 0 { descriptors } else { &[] };
-        sent += write(socket.as_fd(), &bytes[sent..], beside)?;
+        let attached = if sent == 0 { descriptors } else { &[] };
+        sent += write(socket.as_fd(), &bytes[sent..], attached)?;
     }
     Ok(())
 }
@@ -109,8 +109,8 @@ impl Channel {
         let bytes = encode(message)?;
         let mut sent = 0;
         while sent < bytes.len() {
-            let beside = if sent == 0 { descriptors } else { &[] };
-            let step = || write(self.stream.as_fd(), &bytes[sent..], beside);
+            let attached = if sent == 0 { descriptors } else { &[] };
+            let step = || write(self.stream.as_fd(), &bytes[sent..], attached);
             sent += self.stream.async_io(Interest::WRITABLE, step).await?;
         }
         Ok(())
@@ -167,10 +167,10 @@ fn ended(filled: usize) -> io::Result<bool> {
     }
 }
 
-fn write(socket: BorrowedFd<'_>, bytes: &[u8], beside: &[BorrowedFd<'_>]) -> io::Result<usize> {
+fn write(socket: BorrowedFd<'_>, bytes: &[u8], attached: &[BorrowedFd<'_>]) -> io::Result<usize> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(DESCRIPTORS_MAX))];
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
-    if !beside.is_empty() && !ancillary.push(SendAncillaryMessage::ScmRights(beside)) {
+    if !attached.is_empty() && !ancillary.push(SendAncillaryMessage::ScmRights(attached)) {
         return Err(io::Error::other("too many file descriptors in one message"));
     }
     let bytes = [IoSlice::new(bytes)];

@@ -17,8 +17,8 @@ fn only_urls_of_the_backend_change() {
         "<a href",
         "<a = =x>",
     ] {
-        let made = rewritten(page.replace('@', "").as_bytes());
-        assert_eq!(String::from_utf8(made).unwrap(), page.replace('@', "/p"));
+        let result = rewritten(page.replace('@', "").as_bytes());
+        assert_eq!(String::from_utf8(result).unwrap(), page.replace('@', "/p"));
     }
 }
 

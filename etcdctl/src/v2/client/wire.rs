@@ -41,28 +41,28 @@ impl Secure {
             Some(client) => client,
             None => {
                 let client = tls::Client::new(&self.settings, Trust::Checked);
-                client.map_err(|why| why.to_string())?
+                client.map_err(|error| error.to_string())?
             }
         };
         Ok(self.client.insert(client))
     }
 
     /// Performs the TLS handshake with the server at `url`.
-    async fn shake(&mut self, url: &Url, stream: Stream) -> Result<Stream, Error> {
+    async fn handshake(&mut self, url: &Url, stream: Stream) -> Result<Stream, Error> {
         let name = self.name.clone();
         let name = name.unwrap_or_else(|| url.hostname().to_owned());
         let client = self.client().map_err(Error::Other)?;
-        let shaken = client.connect_http1(&name, stream).await;
-        let shaken = shaken.map_err(|why| untrusted(&why.to_string()))?;
-        Ok(Box::pin(shaken))
+        let tls_stream = client.connect_http1(&name, stream).await;
+        let tls_stream = tls_stream.map_err(|error| tls_error(&error.to_string()))?;
+        Ok(Box::pin(tls_stream))
     }
 }
 
 /// Converts a TLS error to the message of older Go versions, which lacks the `tls: failed to verify certificate`
 /// prefix.
-fn untrusted(text: &str) -> Error {
-    let doing = "tls: failed to verify certificate: ";
-    Error::other(text.strip_prefix(doing).unwrap_or(text))
+fn tls_error(text: &str) -> Error {
+    let prefix = "tls: failed to verify certificate: ";
+    Error::other(text.strip_prefix(prefix).unwrap_or(text))
 }
 
 /// Sends a request, and returns when the response headers have arrived.
@@ -73,7 +73,7 @@ pub(super) async fn send(
 ) -> Result<Response<Incoming>, Error> {
     let stream = connect(url, secure).await?;
     let response = dial::http::send(stream, request).await;
-    response.map_err(|why| broken(&why, "EOF"))
+    response.map_err(|error| transport_error(&error, "EOF"))
 }
 
 async fn connect(url: &Url, secure: &mut Secure) -> Result<Stream, Error> {
@@ -92,7 +92,7 @@ async fn connect(url: &Url, secure: &mut Secure) -> Result<Stream, Error> {
     }
     let stream = target.stream(None).await.map_err(Error::Connection)?;
     match is_secure {
-        true => secure.shake(url, stream).await,
+        true => secure.handshake(url, stream).await,
         false => Ok(stream),
     }
 }
@@ -101,7 +101,7 @@ async fn connect(url: &Url, secure: &mut Secure) -> Result<Stream, Error> {
 pub(super) async fn read(response: Response<Incoming>) -> Result<HttpResponse, Error> {
     let (head, body) = response.into_parts();
     let body = body.collect().await;
-    let body = body.map_err(|why| broken(&why, "unexpected EOF"))?;
+    let body = body.map_err(|error| transport_error(&error, "unexpected EOF"))?;
     Ok(HttpResponse {
         status: head.status,
         headers: head.headers,
@@ -110,16 +110,18 @@ pub(super) async fn read(response: Response<Incoming>) -> Result<HttpResponse, E
 }
 
 /// Converts a transport error to Go's message; `end` is the message for a closed connection.
-fn broken(why: &hyper::Error, end: &str) -> Error {
-    let inner = why.source().and_then(|why| why.downcast_ref::<io::Error>());
+fn transport_error(error: &hyper::Error, end: &str) -> Error {
+    let inner = error
+        .source()
+        .and_then(|error| error.downcast_ref::<io::Error>());
     match inner {
-        _ if why.is_incomplete_message() => Error::other(end),
+        _ if error.is_incomplete_message() => Error::other(end),
         Some(inner) if inner.kind() == io::ErrorKind::UnexpectedEof => Error::other(end),
         Some(inner) => match tls::go_error_text(inner) {
-            Some(text) => untrusted(&text),
+            Some(text) => tls_error(&text),
             None => Error::Connection(format!("read tcp: {}", dial::os_error(inner))),
         },
-        None if why.is_parse() => Error::Other(format!("malformed HTTP response: {why}")),
-        None => Error::Other(why.to_string()),
+        None if error.is_parse() => Error::Other(format!("malformed HTTP response: {error}")),
+        None => Error::Other(error.to_string()),
     }
 }

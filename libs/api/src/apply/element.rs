@@ -57,14 +57,14 @@ impl PathElement {
             b'v' => {
                 let value: Value =
                     json::parse(rest.as_bytes()).map_err(|error| malformed(error.to_string()))?;
-                Ok(Self::Value(floating(value)))
+                Ok(Self::Value(with_float_numbers(value)))
             }
             b'k' => match json::parse(rest.as_bytes()) {
                 Ok(Value::Object(fields)) => {
                     // The map is in order already.
                     let fields = fields
                         .into_iter()
-                        .map(|(name, value)| (name.into(), floating(value)));
+                        .map(|(name, value)| (name.into(), with_float_numbers(value)));
                     Ok(Self::Key(fields.collect()))
                 }
                 Ok(Value::Null) => Ok(Self::Key(Vec::new())),
@@ -109,7 +109,7 @@ impl PathElement {
 }
 
 /// Converts numbers to floats, as Kubernetes does in managed fields.
-fn floating(value: Value) -> Value {
+fn with_float_numbers(value: Value) -> Value {
     match &value {
         Value::Number(number) => {
             let float = number.as_f64().and_then(Number::from_f64);

@@ -80,11 +80,11 @@ impl FieldSet {
     /// Whether a path is in the set itself.
     #[must_use]
     pub fn has(&self, path: &[PathElement]) -> bool {
-        let Some((last, way)) = path.split_last() else {
+        let Some((last, parents)) = path.split_last() else {
             return false;
         };
         let mut set = self;
-        for element in way {
+        for element in parents {
             match set.children.get(element) {
                 Some(below) => set = below,
                 None => return false,
@@ -212,10 +212,10 @@ impl FieldSet {
 
     fn each_child(
         &self,
-        made: impl Fn(&PathElement, &Self) -> Option<Self>,
+        transform: impl Fn(&PathElement, &Self) -> Option<Self>,
     ) -> BTreeMap<PathElement, Self> {
         let children = self.children.iter().filter_map(|(element, set)| {
-            let set = made(element, set).filter(|set| !set.is_empty())?;
+            let set = transform(element, set).filter(|set| !set.is_empty())?;
             Some((element.clone(), set))
         });
         children.collect()

@@ -106,28 +106,28 @@ fn metric(spec: &Value, current: Option<&Value>) -> String {
         of.map_or_else(|| UNKNOWN.to_owned(), |it| it.quantity(path))
     };
     if source == "pods" {
-        let wanted = target.quantity("averageValue");
-        return format!("{}/{wanted}", quantity(current, "averageValue"));
+        let desired = target.quantity("averageValue");
+        return format!("{}/{desired}", quantity(current, "averageValue"));
     }
     if resource {
         let name = spec.at(source).text("name");
         if target.has("averageValue") {
-            let wanted = target.quantity("averageValue");
-            return format!("{name}: {}/{wanted}", quantity(current, "averageValue"));
+            let desired = target.quantity("averageValue");
+            return format!("{name}: {}/{desired}", quantity(current, "averageValue"));
         }
         let percent = |of: &Value| {
             of.at("averageUtilization")
                 .as_i64()
                 .map(|it| format!("{it}%"))
         };
-        let wanted = percent(target).unwrap_or_else(|| "<auto>".into());
+        let desired = percent(target).unwrap_or_else(|| "<auto>".into());
         let current = current.and_then(percent).unwrap_or_else(|| UNKNOWN.into());
-        return format!("{name}: {current}/{wanted}");
+        return format!("{name}: {current}/{desired}");
     }
     if target.has("averageValue") {
-        let wanted = target.quantity("averageValue");
-        return format!("{}/{wanted} (avg)", quantity(average, "averageValue"));
+        let desired = target.quantity("averageValue");
+        return format!("{}/{desired} (avg)", quantity(average, "averageValue"));
     }
-    let wanted = target.quantity("value");
-    format!("{}/{wanted}", quantity(current, "value"))
+    let desired = target.quantity("value");
+    format!("{}/{desired}", quantity(current, "value"))
 }

@@ -175,8 +175,8 @@ static BINDING: Builtin = Builtin {
         let role = object.at("roleRef");
         let subjects = object.list("subjects");
         let of = |kind: &str| -> Vec<Value> {
-            let those = subjects.iter().filter(|it| it.text("kind") == kind);
-            those.cloned().collect()
+            let matching = subjects.iter().filter(|it| it.text("kind") == kind);
+            matching.cloned().collect()
         };
         let accounts: Vec<String> = of("ServiceAccount")
             .iter()

@@ -7,7 +7,7 @@ use serde_json::{Number, Value};
 use super::column::Column;
 use super::get::Get as _;
 use super::jsonpath::Path;
-use super::{Moment, age};
+use super::{RowContext, age};
 use crate::status::text;
 
 /// A column with a malformed JSONPath.
@@ -60,7 +60,11 @@ pub(super) fn read(definitions: &Value) -> (Vec<CustomColumn>, Option<ColumnErro
 }
 
 /// The cells of an object, its name first.
-pub(super) fn cells(columns: &[CustomColumn], object: &Value, moment: &Moment<'_>) -> Vec<Value> {
+pub(super) fn cells(
+    columns: &[CustomColumn],
+    object: &Value,
+    moment: &RowContext<'_>,
+) -> Vec<Value> {
     let own = columns.iter().map(|column| {
         let found = column.path.first(object);
         found.map_or(Value::Null, |value| {
@@ -70,7 +74,7 @@ pub(super) fn cells(columns: &[CustomColumn], object: &Value, moment: &Moment<'_
     std::iter::once(object.name()).chain(own).collect()
 }
 
-fn cell(kind: &str, value: &Value, moment: &Moment<'_>) -> Value {
+fn cell(kind: &str, value: &Value, moment: &RowContext<'_>) -> Value {
     match (kind, value) {
         // Go's text for a missing value.
         ("string", Value::Null) => "<no value>".into(),

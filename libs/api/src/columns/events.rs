@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::column::{NAME, text};
 use super::get::Get as _;
-use super::{Builtin, Moment};
+use super::{Builtin, RowContext};
 
 pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
     (kind == "Event").then_some(&EVENT)
@@ -35,7 +35,7 @@ fn either<'a>(event: &'a Value, core: &str, new: &str) -> &'a str {
     }
 }
 
-fn event(object: &Value, moment: &Moment<'_>) -> Vec<Value> {
+fn event(object: &Value, moment: &RowContext<'_>) -> Vec<Value> {
     let since = |core: &str, new: &str| {
         let text = either(object, core, new);
         super::age::moment(text).map(|_| super::age::since(text, moment.now))

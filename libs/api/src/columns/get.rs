@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Moment, age};
+use super::{RowContext, age};
 
 /// Field access by dotted path.
 pub(super) trait Get {
@@ -62,12 +62,12 @@ pub(super) trait Get {
     }
 
     /// The object's age as a cell.
-    fn age(&self, moment: &Moment<'_>) -> Value {
+    fn age(&self, moment: &RowContext<'_>) -> Value {
         self.since("metadata.creationTimestamp", moment).into()
     }
 
     /// The time since the timestamp at a path; `<unknown>` without one.
-    fn since(&self, path: &str, moment: &Moment<'_>) -> String {
+    fn since(&self, path: &str, moment: &RowContext<'_>) -> String {
         age::since(self.text(path), moment.now)
     }
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::column::{AGE, CONTAINERS, IMAGES, NAME, SELECTOR, boolean, integer, text};
 use super::get::{Get as _, containers, holds};
-use super::{Builtin, Moment, age, labels};
+use super::{Builtin, RowContext, age, labels};
 
 pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
     match kind {
@@ -32,10 +32,10 @@ static JOB: Builtin = Builtin {
     conditions: None,
 };
 
-fn job(object: &Value, moment: &Moment<'_>) -> Vec<Value> {
+fn job(object: &Value, moment: &RowContext<'_>) -> Vec<Value> {
     let done = object.int("status.succeeded");
     let completions = match object.at("spec.completions").as_i64() {
-        Some(wanted) => format!("{done}/{wanted}"),
+        Some(desired) => format!("{done}/{desired}"),
         None => match object.int_or("spec.parallelism", 1) {
             at_once @ 2.. => format!("{done}/1 of {at_once}"),
             _ => format!("{done}/1"),

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::column::{AGE, NAME, boolean, integer, text};
 use super::get::{Get as _, condition};
-use super::{Builtin, Moment};
+use super::{Builtin, RowContext};
 
 pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
     match kind {
@@ -46,7 +46,7 @@ static NODE: Builtin = Builtin {
     conditions: None,
 };
 
-fn node(object: &Value, moment: &Moment<'_>) -> Vec<Value> {
+fn node(object: &Value, moment: &RowContext<'_>) -> Vec<Value> {
     // Of two conditions of one type the last one counts.
     let conditions = object.list("status.conditions").iter().rev();
     let ready = conditions.clone().find(|it| it.text("type") == "Ready");
@@ -115,12 +115,12 @@ static COMPONENT: Builtin = Builtin {
             Some(_) => "Unhealthy",
             None => "Unknown",
         };
-        let said = |path: &str| healthy.map_or("", |it| it.text(path));
+        let condition_field = |path: &str| healthy.map_or("", |it| it.text(path));
         vec![
             object.name(),
             status.into(),
-            said("message").into(),
-            said("error").into(),
+            condition_field("message").into(),
+            condition_field("error").into(),
         ]
     },
     conditions: None,

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::column::{AGE, Column, NAME, text};
 use super::get::{Get as _, containers, holds};
-use super::{Builtin, Moment, age, labels};
+use super::{Builtin, RowContext, age, labels};
 
 pub(super) fn kind(kind: &str) -> Option<&'static Builtin> {
     match kind {
@@ -77,7 +77,7 @@ fn completed(pod: &Value) -> Option<Value> {
 }
 
 /// A summary of a pod's container statuses.
-struct Sum {
+struct Summary {
     reason: String,
     ready: usize,
     total: usize,
@@ -85,8 +85,8 @@ struct Sum {
     last: Option<Timestamp>,
 }
 
-fn pod(pod: &Value, moment: &Moment<'_>) -> Vec<Value> {
-    let mut sum = Sum {
+fn pod(pod: &Value, moment: &RowContext<'_>) -> Vec<Value> {
+    let mut sum = Summary {
         reason: pod
             .text_or("status.reason", pod.text("status.phase"))
             .to_owned(),
@@ -143,7 +143,7 @@ fn pod(pod: &Value, moment: &Moment<'_>) -> Vec<Value> {
 }
 
 /// Adds the init containers, and returns whether the pod is still initializing.
-fn init(pod: &Value, sum: &mut Sum) -> bool {
+fn init(pod: &Value, sum: &mut Summary) -> bool {
     let containers = pod.list("spec.initContainers");
     let sidecars: HashSet<&str> = containers
         .iter()
@@ -178,7 +178,7 @@ fn init(pod: &Value, sum: &mut Sum) -> bool {
             continue;
         }
         sum.reason = if !ended.is_null() {
-            format!("Init:{}", why(ended))
+            format!("Init:{}", termination_reason(ended))
         } else if !waits.is_empty() && waits != "PodInitializing" {
             format!("Init:{waits}")
         } else {
@@ -195,7 +195,7 @@ fn init(pod: &Value, sum: &mut Sum) -> bool {
     initializing
 }
 
-fn main(pod: &Value, sum: &mut Sum) {
+fn main(pod: &Value, sum: &mut Summary) {
     let mut running = false;
     let mut failed = None;
     for container in pod.list("status.containerStatuses").iter().rev() {
@@ -206,7 +206,7 @@ fn main(pod: &Value, sum: &mut Sum) {
         if !waits.is_empty() {
             waits.clone_into(&mut sum.reason);
         } else if !ended.is_null() {
-            sum.reason = why(ended);
+            sum.reason = termination_reason(ended);
             if ended.int("exitCode") != 0 {
                 failed = Some(sum.reason.clone());
             }
@@ -231,7 +231,7 @@ fn main(pod: &Value, sum: &mut Sum) {
 }
 
 /// A container's termination reason.
-fn why(ended: &Value) -> String {
+fn termination_reason(ended: &Value) -> String {
     match (ended.text("reason"), ended.int("signal")) {
         ("", 0) => format!("ExitCode:{}", ended.int("exitCode")),
         ("", signal) => format!("Signal:{signal}"),

@@ -27,9 +27,9 @@ static CLAIM: Builtin = Builtin {
 };
 
 fn state(claim: &Value) -> String {
-    let going = claim.has("metadata.deletionTimestamp");
+    let is_terminating = claim.has("metadata.deletionTimestamp");
     let mut states = Vec::new();
-    if going {
+    if is_terminating {
         states.push("deleted");
     }
     if claim.has("status.allocation") {
@@ -37,7 +37,7 @@ fn state(claim: &Value) -> String {
         if !claim.list("status.reservedFor").is_empty() {
             states.push("reserved");
         }
-    } else if !going {
+    } else if !is_terminating {
         states.push("pending");
     }
     states.join(",")

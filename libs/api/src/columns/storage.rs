@@ -131,11 +131,11 @@ fn modes(modes: &[Value]) -> String {
         ("ReadWriteMany", "RWX"),
         ("ReadWriteOncePod", "RWOP"),
     ];
-    let there = short
+    let present = short
         .iter()
         .filter(|(long, _)| modes.iter().any(|mode| mode == long));
-    let there: Vec<&str> = there.map(|(_, short)| *short).collect();
-    there.join(",")
+    let present: Vec<&str> = present.map(|(_, short)| *short).collect();
+    present.join(",")
 }
 
 pub(super) static CLASS: Builtin = Builtin {
@@ -171,7 +171,7 @@ pub(super) static CLASS: Builtin = Builtin {
 
 /// The default StorageClass: of those marked as default the newest, then the first by name.
 pub(super) fn default_class(classes: &[Value]) -> Option<&str> {
-    let says = |class: &&Value| {
+    let is_marked_default = |class: &&Value| {
         let annotations = class.at("metadata.annotations");
         annotations["storageclass.kubernetes.io/is-default-class"] == "true"
             || annotations["storageclass.beta.kubernetes.io/is-default-class"] == "true"
@@ -183,7 +183,7 @@ pub(super) fn default_class(classes: &[Value]) -> Option<&str> {
             std::cmp::Reverse(class.text("metadata.name").to_owned()),
         )
     };
-    let found = classes.iter().filter(says).max_by_key(key);
+    let found = classes.iter().filter(is_marked_default).max_by_key(key);
     found.map(|class| class.text("metadata.name"))
 }
 

@@ -32,8 +32,8 @@ fn meta() -> Value {
 }
 
 #[test]
-fn spans_are_told_in_two_units() {
-    let told = [
+fn durations_have_at_most_two_units() {
+    let cases = [
         (-2, "<invalid>"),
         (-1, "0s"),
         (0, "0s"),
@@ -56,7 +56,7 @@ fn spans_are_told_in_two_units() {
         (252_288_000, "8y"),
         (283_824_000, "9y"),
     ];
-    for (seconds, text) in told {
+    for (seconds, text) in cases {
         assert_eq!(human_duration(seconds * 1_000_000_000), text, "{seconds}");
     }
     assert_eq!(human_duration(-1_999_999_999), "0s");

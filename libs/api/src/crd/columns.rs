@@ -28,8 +28,8 @@ pub fn selectable(definition: &Value) -> Selectable {
 fn a_version_without_columns_shows_the_age() {
     let definition = super::schema::tests::cron_tab();
     let version = super::version(&definition, "v1").expect("it is there");
-    let (printer, wrong) = columns(version);
-    assert!(wrong.is_none());
+    let (printer, problems) = columns(version);
+    assert!(problems.is_none());
     let names: Vec<_> = printer.columns().into_iter().map(|it| it.name).collect();
     assert_eq!(names, ["Name", "Age"]);
 }

@@ -126,17 +126,17 @@ impl Conditions<'_> {
         {
             time.clone_into(&mut since);
         }
-        let made = json!({
+        let result = json!({
             "type": of, "status": status, "reason": reason, "message": message,
             "lastTransitionTime": since,
         });
         match at {
             // Other fields of the condition stay.
-            Some(at) => match (&mut self.list[at], made) {
-                (Value::Object(old), Value::Object(made)) => old.extend(made),
-                (old, made) => *old = made,
+            Some(at) => match (&mut self.list[at], result) {
+                (Value::Object(old), Value::Object(result)) => old.extend(result),
+                (old, result) => *old = result,
             },
-            None => self.list.push(made),
+            None => self.list.push(result),
         }
     }
 }
@@ -153,13 +153,13 @@ fn names(definition: &Value, others: &[&Value]) -> (Value, Option<(&'static str,
         kinds.insert(text(&accepted["kind"]));
         kinds.insert(text(&accepted["listKind"]));
     }
-    let wanted = &definition["spec"]["names"];
+    let requested = &definition["spec"]["names"];
     let own = &definition["status"]["acceptedNames"];
     let mut names = own.as_object().cloned().unwrap_or_default();
     let mut conflict = None;
     let used = |name: &str| format!("{} is already in use", quote(name));
     let mut one = |key: &str, reason, taken: &HashSet<&str>, names: &mut Map<String, Value>| {
-        let name = text(&wanted[key]);
+        let name = text(&requested[key]);
         if name != text(&own[key]) && taken.contains(name) {
             conflict = Some((reason, used(name)));
         } else if name.is_empty() {
@@ -172,7 +172,7 @@ fn names(definition: &Value, others: &[&Value]) -> (Value, Option<(&'static str,
     one("singular", "SingularConflict", &resources, &mut names);
     one("kind", "KindConflict", &kinds, &mut names);
     one("listKind", "ListKindConflict", &kinds, &mut names);
-    let short = items(&wanted["shortNames"]);
+    let short = items(&requested["shortNames"]);
     let fresh = short
         .iter()
         .filter(|it| !items(&own["shortNames"]).contains(it));
@@ -184,9 +184,9 @@ fn names(definition: &Value, others: &[&Value]) -> (Value, Option<(&'static str,
             conflict = Some(("ShortNamesConflict", message));
         }
         Some(_) => {}
-        None => copy(wanted, "shortNames", &mut names),
+        None => copy(requested, "shortNames", &mut names),
     }
-    copy(wanted, "categories", &mut names);
+    copy(requested, "categories", &mut names);
     (Value::Object(names), conflict)
 }
 

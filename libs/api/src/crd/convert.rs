@@ -14,6 +14,6 @@ pub fn convert(object: &mut Value, group: &str, version: &str) {
 fn only_the_version_changes() {
     let mut object = serde_json::json!({"apiVersion": "g.io/v1", "kind": "K", "spec": {"a": 1}});
     convert(&mut object, "g.io", "v2");
-    let wanted = serde_json::json!({"apiVersion": "g.io/v2", "kind": "K", "spec": {"a": 1}});
-    assert_eq!(object, wanted);
+    let expected = serde_json::json!({"apiVersion": "g.io/v2", "kind": "K", "spec": {"a": 1}});
+    assert_eq!(object, expected);
 }

@@ -16,7 +16,7 @@ pub fn defaults_keeping_nulls(schema: &Schema, id: TypeId, object: &mut Value) {
     fill(schema, &Shape::Object(id), object);
 }
 
-fn replaced(slot: &Slot, value: &mut Value) {
+fn default_null(slot: &Slot, value: &mut Value) {
     if value.is_null()
         && !slot.nullable
         && let Some(default) = &slot.default
@@ -30,7 +30,7 @@ fn fill(schema: &Schema, shape: &Shape, value: &mut Value) {
         (Shape::Object(id), Value::Object(map)) if schema.get(*id).loose => {
             for field in &schema.get(*id).fields {
                 if let Some(value) = map.get_mut(&*field.json) {
-                    replaced(&field.slot, value);
+                    default_null(&field.slot, value);
                 } else if let Some(default) = field.slot.default.as_ref().filter(|it| !it.is_null())
                 {
                     map.insert(field.json.to_string(), default.clone());
@@ -42,13 +42,13 @@ fn fill(schema: &Schema, shape: &Shape, value: &mut Value) {
         }
         (Shape::Map(of), Value::Object(map)) => {
             for value in map.values_mut() {
-                replaced(&of.value, value);
+                default_null(&of.value, value);
                 fill(schema, &of.value.shape, value);
             }
         }
         (Shape::List(of), Value::Array(items)) => {
             for value in items {
-                replaced(&of.item, value);
+                default_null(&of.item, value);
                 fill(schema, &of.item.shape, value);
             }
         }
@@ -56,7 +56,7 @@ fn fill(schema: &Schema, shape: &Shape, value: &mut Value) {
     }
 }
 
-fn stray(slot: &Slot, value: &Value) -> bool {
+fn is_disallowed_null(slot: &Slot, value: &Value) -> bool {
     value.is_null() && !slot.nullable && slot.default.as_ref().is_none_or(Value::is_null)
 }
 
@@ -65,7 +65,7 @@ fn drop_nulls(schema: &Schema, shape: &Shape, value: &mut Value) {
         (Shape::Object(id), Value::Object(map)) if schema.get(*id).loose => {
             for field in &schema.get(*id).fields {
                 match map.get_mut(&*field.json) {
-                    Some(value) if stray(&field.slot, value) => {
+                    Some(value) if is_disallowed_null(&field.slot, value) => {
                         map.remove(&*field.json);
                     }
                     Some(value) => drop_nulls(schema, &field.slot.shape, value),
@@ -74,7 +74,7 @@ fn drop_nulls(schema: &Schema, shape: &Shape, value: &mut Value) {
             }
         }
         (Shape::Map(of), Value::Object(map)) => {
-            map.retain(|_, value| !stray(&of.value, value));
+            map.retain(|_, value| !is_disallowed_null(&of.value, value));
             for value in map.values_mut() {
                 drop_nulls(schema, &of.value.shape, value);
             }

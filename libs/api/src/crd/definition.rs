@@ -90,7 +90,7 @@ fn create_metadata(new: &Value, errors: &mut Vec<Error>) {
         name::is_subdomain_name,
         &Path::new("metadata"),
     ));
-    let wanted = format!(
+    let expected = format!(
         "{}.{}",
         text(&spec["names"]["plural"]),
         text(&spec["group"])
@@ -98,7 +98,7 @@ fn create_metadata(new: &Value, errors: &mut Vec<Error>) {
     // Each of these follows the other errors of its field.
     for (field, earlier) in [("generateName", 1), ("name", 2)] {
         let name = text(&metadata[field]);
-        if !name.is_empty() && name != wanted {
+        if !name.is_empty() && name != expected {
             let earlier = &["metadata.generateName", "metadata.name"][..earlier];
             let at = errors
                 .iter()
@@ -116,11 +116,11 @@ fn create_metadata(new: &Value, errors: &mut Vec<Error>) {
 fn group_and_scope(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let group = text(&spec["group"]);
     let at = path.child("group");
-    let wrong = name::subdomain(group);
+    let problems = name::subdomain(group);
     if group.is_empty() {
         errors.push(Error::required(&at, ""));
-    } else if !wrong.is_empty() {
-        errors.push(Error::invalid(&at, group, wrong.join(",")));
+    } else if !problems.is_empty() {
+        errors.push(Error::invalid(&at, group, problems.join(",")));
     } else if !group.contains('.') {
         let detail = "should be a domain with at least one dot";
         errors.push(Error::invalid(&at, group, detail));

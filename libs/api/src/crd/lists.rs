@@ -49,10 +49,10 @@ fn check(list: &List, items: &[Value], path: &Path<'_>, errors: &mut Vec<Error>)
     let mut found = Vec::new();
     match &list.kind {
         ListKind::Atomic => return,
-        ListKind::Set => again(items.iter().cloned(), &mut found),
+        ListKind::Set => find_duplicates(items.iter().cloned(), &mut found),
         ListKind::Map(keys) => {
-            let wrong = items.iter().position(|it| !it.is_null() && !it.is_object());
-            if let Some(at) = wrong {
+            let non_object = items.iter().position(|it| !it.is_null() && !it.is_object());
+            if let Some(at) = non_object {
                 let detail = "must be an object for an array of list-type map";
                 errors.push(Error::invalid(&path.index(at), items[at].clone(), detail));
                 return;
@@ -62,7 +62,7 @@ fn check(list: &List, items: &[Value], path: &Path<'_>, errors: &mut Vec<Error>)
                 let given = given.map(|(key, value)| (key.to_string(), value.clone()));
                 Value::Object(given.collect::<Map<_, _>>())
             };
-            again(items.iter().map(key), &mut found);
+            find_duplicates(items.iter().map(key), &mut found);
         }
     }
     for (at, value) in found {
@@ -71,7 +71,7 @@ fn check(list: &List, items: &[Value], path: &Path<'_>, errors: &mut Vec<Error>)
 }
 
 /// Finds the second occurrence of each duplicate value, with its index.
-fn again(values: impl Iterator<Item = Value>, found: &mut Vec<(usize, Value)>) {
+fn find_duplicates(values: impl Iterator<Item = Value>, found: &mut Vec<(usize, Value)>) {
     let mut seen: HashMap<String, u32> = HashMap::new();
     for (at, value) in values.enumerate() {
         let times = seen.entry(value.to_string()).or_default();

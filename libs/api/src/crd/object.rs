@@ -42,10 +42,10 @@ pub fn validate_scale(version: &Value, object: &Value, status: bool) -> Vec<Erro
         ("specReplicasPath", !status, paths.wanted(object)),
         ("statusReplicasPath", true, paths.present(object)),
     ];
-    for (key, asked, found) in found {
+    for (key, requested, found) in found {
         let path = Path::new(text(&scale[key]));
         match found {
-            _ if !asked => {}
+            _ if !requested => {}
             Err(error) => errors.push(Error::invalid(&path, 0, error.to_string())),
             Ok(count) if count < 0 => {
                 errors.push(Error::invalid(
@@ -148,8 +148,8 @@ fn malformed(key: &str, value: &str) -> Option<String> {
         let parts = value.split('/').count();
         return (parts > 2).then(|| format!("unexpected GroupVersion string: {value}"));
     }
-    let wrong = super::definition::label_1035(&value.to_lowercase())?;
+    let problem = super::definition::label_1035(&value.to_lowercase())?;
     Some(format!(
-        "may have mixed case, but should otherwise match: {wrong}"
+        "may have mixed case, but should otherwise match: {problem}"
     ))
 }

@@ -87,7 +87,7 @@ impl ScalePaths {
     /// A field on one of the paths has an unexpected type.
     pub fn read(&self, object: &Value) -> Result<(Value, bool), ScaleError> {
         let wanted = number(object, &self.spec)?;
-        let there = number(object, &self.status)?;
+        let current = number(object, &self.status)?;
         let selector = self.selector(object)?;
         let mut meta = Map::new();
         for key in [
@@ -106,9 +106,9 @@ impl ScalePaths {
             "kind": "Scale",
             "metadata": meta,
             "spec": {},
-            "status": {"replicas": narrowed(there.unwrap_or(0))},
+            "status": {"replicas": truncate_to_i32(current.unwrap_or(0))},
         });
-        let replicas = narrowed(wanted.unwrap_or(0));
+        let replicas = truncate_to_i32(wanted.unwrap_or(0));
         if replicas != 0 {
             scale["spec"]["replicas"] = replicas.into();
         }
@@ -124,8 +124,8 @@ impl ScalePaths {
     ///
     /// As [`Self::read`].
     pub fn read_for_update(&self, object: &Value) -> Result<Value, ScaleError> {
-        let (mut scale, there) = self.read(object)?;
-        if !there {
+        let (mut scale, current) = self.read(object)?;
+        if !current {
             scale["spec"]["replicas"] = UNSET.into();
         }
         Ok(scale)
@@ -164,7 +164,7 @@ impl ScalePaths {
 
 /// Truncates to 32 bits, as Go does.
 #[allow(clippy::cast_possible_truncation, reason = "cut, as upstream does")]
-fn narrowed(replicas: i64) -> i32 {
+fn truncate_to_i32(replicas: i64) -> i32 {
     replicas as i32
 }
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::schema::{
     Field, Gvk, List, ListKind, Map, Patch, Rules, Schema, Shape, Slot, Type, TypeId, builtin,
 };
-use crate::wire::MOST_NESTING;
+use crate::wire::MAX_NESTING;
 
 /// The name of the type of `metadata`.
 const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
@@ -35,7 +35,7 @@ pub fn version<'d>(definition: &'d Value, name: &str) -> Option<&'d Value> {
 ///
 /// # Errors
 ///
-/// The CRD has no such version, or its schema nests deeper than [`MOST_NESTING`].
+/// The CRD has no such version, or its schema nests deeper than [`MAX_NESTING`].
 pub fn schema(definition: &Value, version: &str) -> Result<(Schema, TypeId), SchemaError> {
     build(definition, version, true)
 }
@@ -129,7 +129,7 @@ impl Builder {
 
     /// The type of an object with these properties; nothing if it nests too deeply.
     fn object(&mut self, name: &str, schema: &Value, root: bool) -> Option<Type> {
-        if self.depth >= MOST_NESTING {
+        if self.depth >= MAX_NESTING {
             return None;
         }
         self.depth += 1;
@@ -180,7 +180,7 @@ impl Builder {
             Some("object") => {
                 let additional = &schema["additionalProperties"];
                 if additional.is_object() {
-                    if self.depth >= MOST_NESTING {
+                    if self.depth >= MAX_NESTING {
                         return None;
                     }
                     self.depth += 1;
@@ -199,7 +199,7 @@ impl Builder {
                 }
             }
             Some("array") => {
-                if self.depth >= MOST_NESTING {
+                if self.depth >= MAX_NESTING {
                     return None;
                 }
                 self.depth += 1;

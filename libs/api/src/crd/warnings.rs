@@ -39,8 +39,8 @@ fn collect(schema: &Value, check: fn(&Value) -> Option<String>, found: &mut BTre
 
 fn unrecognized_format(schema: &Value) -> Option<String> {
     let format = text(&schema["format"]);
-    let is_fine = format.is_empty() || is_recognized_format(text(&schema["type"]), format);
-    (!is_fine).then(|| format!("unrecognized format {}", quote(format)))
+    let is_valid = format.is_empty() || is_recognized_format(text(&schema["type"]), format);
+    (!is_valid).then(|| format!("unrecognized format {}", quote(format)))
 }
 
 fn non_scalar_set(schema: &Value) -> Option<String> {

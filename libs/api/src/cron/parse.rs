@@ -189,9 +189,9 @@ impl Column {
 fn number(text: &str) -> Result<u64, String> {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     let is_number = !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit());
-    let error = |why: &str| {
+    let error = |reason: &str| {
         let quoted = crate::status::text::quote(text);
-        format!("failed to parse int from {text}: strconv.Atoi: parsing {quoted}: {why}")
+        format!("failed to parse int from {text}: strconv.Atoi: parsing {quoted}: {reason}")
     };
     if !is_number {
         return Err(error("invalid syntax"));

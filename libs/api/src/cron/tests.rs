@@ -133,7 +133,7 @@ fn validation_errors_match_kubernetes() {
     ] {
         assert_eq!(validate(text), Ok(()), "{text}");
     }
-    for (text, why) in [
+    for (text, reason) in [
         ("", "empty spec string"),
         ("* * *", "expected exactly 5 fields, found 3: [* * *]"),
         ("60 * * * *", "end of range (60) above maximum (59): 60"),
@@ -158,7 +158,7 @@ fn validation_errors_match_kubernetes() {
             "provided bad location Nowhere: unknown time zone Nowhere",
         ),
     ] {
-        assert_eq!(validate(text), Err(why.to_owned()), "{text}");
+        assert_eq!(validate(text), Err(reason.to_owned()), "{text}");
     }
 }
 

@@ -30,11 +30,11 @@ fn behavior(fields: &mut Fields) {
     let pods = json!({"type": "Pods", "value": 4, "periodSeconds": 15});
     let up = json!({"stabilizationWindowSeconds": 0, "selectPolicy": "Max", "policies": [pods, percent]});
     let down = json!({"selectPolicy": "Max", "policies": [percent]});
-    for (name, wanted) in [("scaleUp", up), ("scaleDown", down)] {
+    for (name, expected) in [("scaleUp", up), ("scaleDown", down)] {
         set(fields, name, || json!({}));
         let rules = fields.get_mut(name).and_then(Value::as_object_mut);
-        if let (Some(rules), Value::Object(wanted)) = (rules, wanted) {
-            for (key, value) in wanted {
+        if let (Some(rules), Value::Object(expected)) = (rules, expected) {
+            for (key, value) in expected {
                 // These are pointers in Go, so an empty string is a value.
                 if rules.get(&key).is_none_or(Value::is_null) {
                     rules.insert(key, value);

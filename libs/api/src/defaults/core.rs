@@ -50,10 +50,10 @@ fn secret(fields: &mut Fields) {
 
 /// A volume without a source is an `emptyDir`.
 fn volume(fields: &mut Fields) {
-    let says = fields
+    let has_source = fields
         .iter()
         .any(|(name, value)| name != "name" && !value.is_null());
-    if !says {
+    if !has_source {
         fields.insert("emptyDir".to_owned(), json!({}));
     }
 }
@@ -225,9 +225,9 @@ fn limits(fields: &mut Fields) {
     for (name, value) in default.clone().into_iter().chain(of(fields, "min")) {
         request.entry(name).or_insert(value);
     }
-    for (name, made) in [("default", default), ("defaultRequest", request)] {
-        if !made.is_empty() {
-            fields.insert(name.to_owned(), made.into());
+    for (name, result) in [("default", default), ("defaultRequest", request)] {
+        if !result.is_empty() {
+            fields.insert(name.to_owned(), result.into());
         }
     }
 }

@@ -13,13 +13,13 @@ fn defaulted(kind: (&str, &str, &str), mut object: Value) -> Value {
 }
 
 #[test]
-fn the_table_and_the_rules_are_of_types_that_are_there() {
+fn defaults_refer_to_existing_types() {
     // Building the rules panics on a name that the schema lacks.
     assert!(RULES.len() > 50);
 }
 
 #[test]
-fn secrets_keep_their_texts_as_bytes() {
+fn string_data_is_merged_into_data() {
     let secret = json!({ "data": { "a": "MQ==", "b": "MQ==" }, "stringData": { "b": "2" } });
     let secret = defaulted(("", "v1", "Secret"), secret);
     assert_eq!(secret["data"], json!({ "a": "MQ==", "b": "Mg==" }));
@@ -27,7 +27,7 @@ fn secrets_keep_their_texts_as_bytes() {
 }
 
 #[test]
-fn a_template_gets_what_a_pod_gets_but_for_what_is_the_pods_own() {
+fn templates_get_all_but_the_pod_only_defaults() {
     let web = json!({
         "metadata": {"name": "web"},
         "spec": {"template": {"spec": {
@@ -68,7 +68,7 @@ fn a_template_gets_what_a_pod_gets_but_for_what_is_the_pods_own() {
 }
 
 #[test]
-fn a_pod_asks_for_what_it_is_limited_to() {
+fn pod_requests_default_to_limits() {
     let pod = json!({"spec": {"hostNetwork": true, "serviceAccount": "old", "containers": [
         {"name": "a", "image": "r:5000/x@sha256:00", "ports": [{"containerPort": 80}], "resources": {"limits": {"cpu": "1", "memory": "1Gi"}, "requests": {"cpu": "500m"}}}
     ]}});

@@ -112,7 +112,7 @@ fn sort_versions(versions: &mut [Value], group: &str, extensions: &[&Extension])
 /// Converts an `APIResourceList` for aggregated discovery, which nests subresources in their resources. Source:
 /// `ConvertGroupVersionIntoToDiscovery` in Kubernetes' `pkg/endpoints`.
 fn aggregated(plain: &[Value]) -> Vec<Value> {
-    let mut made: Vec<Value> = Vec::new();
+    let mut result: Vec<Value> = Vec::new();
     let scope = |it: &Value| match it["namespaced"] == true {
         true => "Namespaced",
         false => "Cluster",
@@ -133,29 +133,29 @@ fn aggregated(plain: &[Value]) -> Vec<Value> {
                 one.insert(key.into(), it[key].clone());
             }
         }
-        made.push(one.into());
+        result.push(one.into());
     }
     for it in plain {
         let name = name(it);
         let Some((of, part)) = name.split_once('/') else {
             continue;
         };
-        let at = made.iter().position(|known| known["resource"] == of);
+        let at = result.iter().position(|known| known["resource"] == of);
         let at = at.unwrap_or_else(|| {
-            made.push(json!({
+            result.push(json!({
                 "resource": of, "responseKind": kind(&Value::Null), "scope": scope(it), "verbs": [],
                 "singularResource": "",
             }));
-            made.len() - 1
+            result.len() - 1
         });
         let part =
             json!({"subresource": part, "responseKind": kind(it), "verbs": list(&it["verbs"])});
-        match made[at]["subresources"].as_array_mut() {
+        match result[at]["subresources"].as_array_mut() {
             Some(parts) => parts.push(part),
-            None => made[at]["subresources"] = vec![part].into(),
+            None => result[at]["subresources"] = vec![part].into(),
         }
     }
-    made
+    result
 }
 
 fn kind(of: &Value) -> Value {

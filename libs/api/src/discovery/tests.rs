@@ -4,7 +4,7 @@ use super::*;
 use crate::resources::custom;
 
 #[test]
-fn the_core_group_is_told_by_its_versions() {
+fn the_core_group_lists_its_versions() {
     let all = Registry::builtin();
     assert_eq!(
         versions(&all, "10.0.0.1:6443"),
@@ -38,7 +38,7 @@ fn the_core_group_is_told_by_its_versions() {
 }
 
 #[test]
-fn groups_stand_in_upstreams_order_with_their_preferred_version() {
+fn groups_are_in_kubernetes_order_with_their_preferred_version() {
     let list = groups(&Registry::builtin(), &[]);
     let names: Vec<_> = list["groups"]
         .as_array()
@@ -90,7 +90,7 @@ fn groups_stand_in_upstreams_order_with_their_preferred_version() {
 }
 
 #[test]
-fn one_document_holds_all() {
+fn aggregated_discovery_has_all_resources() {
     let all = Registry::builtin();
     let core = aggregated_core(&all, Aggregated::V2);
     assert_eq!(core["items"].as_array().unwrap().len(), 1);
@@ -149,7 +149,7 @@ fn custom_resources_show_their_whole_kind() {
 }
 
 #[test]
-fn a_tag_is_a_hash_in_upper_case() {
+fn the_etag_is_an_upper_case_hash() {
     let tag = etag(b"");
     assert_eq!(tag.len(), 128);
     assert!(
@@ -159,7 +159,7 @@ fn a_tag_is_a_hash_in_upper_case() {
 }
 
 #[test]
-fn extensions_stand_among_the_groups() {
+fn extensions_are_sorted_into_the_groups() {
     let all = Registry::builtin();
     let listed = json!([
         {"name": "nodes", "singularName": "", "namespaced": false, "kind": "NodeMetrics", "verbs": ["get", "list"]},

@@ -45,7 +45,7 @@ fn text_in_quotation_marks() {
 }
 
 #[test]
-fn json_that_may_stand_in_html() {
+fn json_escapes_html() {
     assert_eq!(
         json(&json!("<a>&\u{2028}\u{8}")),
         r#""\u003ca\u003e\u0026\u2028\b""#

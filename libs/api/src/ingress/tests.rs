@@ -2,7 +2,7 @@ use super::Protection::*;
 use super::*;
 
 /// The protections that `key=value` pairs request. `N/` and `T/` abbreviate the prefixes of ingress-nginx and Traefik.
-fn asked(annotations: &str) -> Vec<Protection> {
+fn requested(annotations: &str) -> Vec<Protection> {
     let text = annotations
         .replace("N/", "nginx.ingress.kubernetes.io/")
         .replace("T/", "traefik.ingress.kubernetes.io/");
@@ -57,7 +57,7 @@ fn protections_of_all_controllers_are_recognized() {
         ("konghq.com/protocols=https", HttpsOnly),
         ("kubernetes.io/ingress.allow-http=false", HttpsOnly),
     ] {
-        assert_eq!(asked(annotation), [protection], "{annotation}");
+        assert_eq!(requested(annotation), [protection], "{annotation}");
     }
 }
 
@@ -73,10 +73,10 @@ fn a_value_that_switches_a_protection_off_asks_for_none() {
         "konghq.com/protocols=http,https",
         "kubernetes.io/ingress.allow-http=true",
     ] {
-        assert_eq!(asked(annotations), [], "{annotations}");
+        assert_eq!(requested(annotations), [], "{annotations}");
     }
     let other = "N/auth-tls-verify-client=off N/auth-type=basic haproxy.org/auth-tls-secret=ca";
-    assert_eq!(asked(other), [ClientCertificate, Authentication]);
+    assert_eq!(requested(other), [ClientCertificate, Authentication]);
 }
 
 #[test]
@@ -87,6 +87,6 @@ fn other_annotations_ask_for_none() {
         "haproxy.org/ssl-redirect-code=301 T/router.priority=5",
         "cert-manager.io/cluster-issuer=ca example.com/auth=basic auth=basic",
     ] {
-        assert_eq!(asked(annotations), [], "{annotations}");
+        assert_eq!(requested(annotations), [], "{annotations}");
     }
 }

@@ -125,7 +125,7 @@ pub(super) struct BodyParameter {
     #[prost(string, tag = "2")]
     pub(super) name: String,
     #[prost(string, tag = "3")]
-    pub(super) place: String,
+    pub(super) location: String,
     #[prost(bool, tag = "4")]
     pub(super) required: bool,
     #[prost(message, optional, tag = "5")]
@@ -146,7 +146,7 @@ pub(super) struct QueryParameter {
     #[prost(bool, tag = "1")]
     pub(super) required: bool,
     #[prost(string, tag = "2")]
-    pub(super) place: String,
+    pub(super) location: String,
     #[prost(string, tag = "3")]
     pub(super) description: String,
     #[prost(string, tag = "4")]
@@ -162,7 +162,7 @@ pub(super) struct PathParameter {
     #[prost(bool, tag = "1")]
     pub(super) required: bool,
     #[prost(string, tag = "2")]
-    pub(super) place: String,
+    pub(super) location: String,
     #[prost(string, tag = "3")]
     pub(super) description: String,
     #[prost(string, tag = "4")]
@@ -281,7 +281,7 @@ pub(super) struct ApiKey {
     #[prost(string, tag = "2")]
     pub(super) name: String,
     #[prost(string, tag = "3")]
-    pub(super) place: String,
+    pub(super) location: String,
     #[prost(string, tag = "4")]
     pub(super) description: String,
 }

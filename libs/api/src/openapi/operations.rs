@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::parameters::{Of, of, of_options, of_path};
+use super::parameters::{RequestKind, of, of_options, of_path};
 use super::{Parts, custom, path, schemas};
 use crate::resources::{Resource, Subresource, Verb, Verbs};
 use crate::schema::{Gvk, builtin};
@@ -57,10 +57,11 @@ pub(super) fn add(paths: &mut Map<String, Value>, parts: &mut Parts<'_>, resourc
         );
         let status = parts_meta(parts, "Status");
         let body = parts_meta(parts, "DeleteOptions");
-        let mut made = names.operation(&id, "deletecollection", of(Of::DeleteCollection));
-        made.insert("requestBody".into(), names.body(&body, false));
-        made.insert("responses".into(), names.responses(&status, &["200"]));
-        item.insert("delete".into(), made.into());
+        let mut result =
+            names.operation(&id, "deletecollection", of(RequestKind::DeleteCollection));
+        result.insert("requestBody".into(), names.body(&body, false));
+        result.insert("responses".into(), names.responses(&status, &["200"]));
+        item.insert("delete".into(), result.into());
     }
     put(paths, &scoped, item, &resource.kind, true);
 
@@ -86,13 +87,13 @@ pub(super) fn add(paths: &mut Map<String, Value>, parts: &mut Parts<'_>, resourc
         };
         let body = parts_meta(parts, "DeleteOptions");
         let id = names.id("delete", "");
-        let mut made = names.operation(&id, "delete", of(Of::Delete));
-        made.insert("requestBody".into(), names.body(&body, false));
-        made.insert(
+        let mut result = names.operation(&id, "delete", of(RequestKind::Delete));
+        result.insert("requestBody".into(), names.body(&body, false));
+        result.insert(
             "responses".into(),
             names.responses(&status, &["200", "202"]),
         );
-        item.insert("delete".into(), made.into());
+        item.insert("delete".into(), result.into());
     }
     put(paths, &one, item, &resource.kind, true);
     for sub in &resource.subresources {
@@ -138,9 +139,9 @@ fn below(
                 (format!("{start}{}{name}", resource.kind), "connect")
             };
             let _ = verb;
-            let mut made = names.about(&id, action, Vec::new(), &kind);
-            made.insert("responses".into(), text.clone());
-            item.insert(method.into(), made.into());
+            let mut result = names.about(&id, action, Vec::new(), &kind);
+            result.insert("responses".into(), text.clone());
+            item.insert(method.into(), result.into());
         }
         return item;
     }
@@ -156,12 +157,12 @@ fn below(
         ..names.clone()
     };
     for (verb, method) in methods(sub.verbs) {
-        let made = match verb {
+        let result = match verb {
             Verb::Get => names.read(&name, &object),
             Verb::Patch => names.patch(parts, &name, &object),
             verb => names.write(verb, &name, &object, verb == Verb::Create),
         };
-        item.insert(method.into(), made);
+        item.insert(method.into(), result);
     }
     item
 }
@@ -269,16 +270,16 @@ impl Names {
         parameters: Vec<Value>,
         kind: &Gvk,
     ) -> Map<String, Value> {
-        let mut made = Map::new();
-        made.insert("tags".into(), json!([self.tag]));
-        made.insert("operationId".into(), id.into());
+        let mut result = Map::new();
+        result.insert("tags".into(), json!([self.tag]));
+        result.insert("operationId".into(), id.into());
         if !parameters.is_empty() {
-            made.insert("parameters".into(), parameters.into());
+            result.insert("parameters".into(), parameters.into());
         }
-        made.insert("x-kubernetes-action".into(), action.into());
+        result.insert("x-kubernetes-action".into(), action.into());
         let kind = json!({"group": &*kind.group, "version": &*kind.version, "kind": &*kind.kind});
-        made.insert("x-kubernetes-group-version-kind".into(), kind);
-        made
+        result.insert("x-kubernetes-group-version-kind".into(), kind);
+        result
     }
 
     fn operation(&self, id: &str, action: &str, parameters: Vec<Value>) -> Map<String, Value> {
@@ -296,40 +297,40 @@ impl Names {
             .forms()
             .map(|form| (form.into(), schema.clone()))
             .collect();
-        let mut made = Map::new();
+        let mut result = Map::new();
         for code in codes {
             let description = match *code {
                 "200" => "OK",
                 "201" => "Created",
                 _ => "Accepted",
             };
-            made.insert(
+            result.insert(
                 (*code).into(),
                 json!({"description": description, "content": content}),
             );
         }
-        made.insert("401".into(), json!({"description": "Unauthorized"}));
-        made.into()
+        result.insert("401".into(), json!({"description": "Unauthorized"}));
+        result.into()
     }
 
     fn body(&self, schema: &str, required: bool) -> Value {
-        let mut made = Map::new();
+        let mut result = Map::new();
         let schema = schemas::reference(schema);
-        made.insert("content".into(), json!({"*/*": {"schema": schema}}));
+        result.insert("content".into(), json!({"*/*": {"schema": schema}}));
         if required {
-            made.insert("required".into(), true.into());
+            result.insert("required".into(), true.into());
         }
-        made.into()
+        result.into()
     }
 
     fn read(&self, sub: &str, object: &str) -> Value {
-        let mut made = self.operation(&self.id("read", sub), "get", of(Of::Read));
-        made.insert("responses".into(), self.responses(object, &["200"]));
-        made.into()
+        let mut result = self.operation(&self.id("read", sub), "get", of(RequestKind::Read));
+        result.insert("responses".into(), self.responses(object, &["200"]));
+        result.into()
     }
 
     fn list(&self, id: &str) -> Value {
-        let mut made = self.operation(id, "list", of(Of::List));
+        let mut result = self.operation(id, "list", of(RequestKind::List));
         let mut responses = self.responses(&self.list, &["200"]);
         if let Some(content) = responses["200"]["content"].as_object_mut() {
             for stream in STREAMS.into_iter().take(if self.custom { 1 } else { 2 }) {
@@ -337,8 +338,8 @@ impl Names {
                 content.insert(stream.into(), schema);
             }
         }
-        made.insert("responses".into(), responses);
-        made.into()
+        result.insert("responses".into(), responses);
+        result.into()
     }
 
     fn write(&self, verb: Verb, sub: &str, object: &str, creates: bool) -> Value {
@@ -347,15 +348,15 @@ impl Names {
             Verb::Delete => ("delete", "delete"),
             _ => ("replace", "put"),
         };
-        let mut made = self.operation(&self.id(word, sub), action, of(Of::Write));
-        made.insert("requestBody".into(), self.body(object, true));
+        let mut result = self.operation(&self.id(word, sub), action, of(RequestKind::Write));
+        result.insert("requestBody".into(), self.body(object, true));
         let codes: &[&str] = if creates {
             &["200", "201", "202"]
         } else {
             &["200", "201"]
         };
-        made.insert("responses".into(), self.responses(object, codes));
-        made.into()
+        result.insert("responses".into(), self.responses(object, codes));
+        result.into()
     }
 
     fn patch(&self, parts: &mut Parts<'_>, sub: &str, object: &str) -> Value {
@@ -369,13 +370,13 @@ impl Names {
             .into_iter()
             .filter(|form| !self.custom || !form.contains("strategic"));
         let content: Map<String, Value> = forms.map(|form| (form.into(), schema.clone())).collect();
-        let mut made = self.operation(&self.id("patch", sub), "patch", of(Of::Patch));
-        made.insert(
+        let mut result = self.operation(&self.id("patch", sub), "patch", of(RequestKind::Patch));
+        result.insert(
             "requestBody".into(),
             json!({"required": true, "content": content}),
         );
-        made.insert("responses".into(), self.responses(object, &["200", "201"]));
-        made.into()
+        result.insert("responses".into(), self.responses(object, &["200", "201"]));
+        result.into()
     }
 }
 

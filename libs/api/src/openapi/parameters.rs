@@ -112,7 +112,7 @@ const DELETE: [Row; 4] = [
 
 /// The kind of request, which determines its parameters.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Of {
+pub(super) enum RequestKind {
     Read,
     Write,
     Patch,
@@ -122,31 +122,31 @@ pub(super) enum Of {
 }
 
 /// The query parameters of a kind of request.
-pub(super) fn of(what: Of) -> Vec<Value> {
+pub(super) fn of(what: RequestKind) -> Vec<Value> {
     let rows: Vec<Row> = match what {
-        Of::Read => Vec::new(),
-        Of::Write => vec![DRY_RUN, MANAGER, VALIDATION],
-        Of::Patch => vec![DRY_RUN, MANAGER, VALIDATION, FORCE],
-        Of::List => [&LIST[..], &WATCH].concat(),
-        Of::Delete => [&[DRY_RUN][..], &DELETE].concat(),
-        Of::DeleteCollection => [&[DRY_RUN][..], &LIST, &DELETE].concat(),
+        RequestKind::Read => Vec::new(),
+        RequestKind::Write => vec![DRY_RUN, MANAGER, VALIDATION],
+        RequestKind::Patch => vec![DRY_RUN, MANAGER, VALIDATION, FORCE],
+        RequestKind::List => [&LIST[..], &WATCH].concat(),
+        RequestKind::Delete => [&[DRY_RUN][..], &DELETE].concat(),
+        RequestKind::DeleteCollection => [&[DRY_RUN][..], &LIST, &DELETE].concat(),
     };
     rows.into_iter().map(query).collect()
 }
 
 /// The parameters of all requests of a path.
 pub(super) fn of_path(path: &str, kind: &str, plain: bool) -> Vec<Value> {
-    let mut made = Vec::new();
+    let mut result = Vec::new();
     if path.contains("{name}") {
-        made.push(in_path("name", &format!("name of the {kind}")));
+        result.push(in_path("name", &format!("name of the {kind}")));
     }
     if path.contains("{namespace}") {
-        made.push(in_path("namespace", "the namespace of the object"));
+        result.push(in_path("namespace", "the namespace of the object"));
     }
     if plain {
-        made.push(query(PRETTY));
+        result.push(query(PRETTY));
     }
-    made
+    result
 }
 
 /// The fields of an options type, as query parameters.
@@ -154,7 +154,7 @@ pub(super) fn of_options(options: &Type) -> Vec<Value> {
     let own = options
         .by_name()
         .filter(|field| !matches!(&*field.json, "kind" | "apiVersion"));
-    let made = own.filter_map(|field| {
+    let result = own.filter_map(|field| {
         let item = match &field.slot.shape {
             Shape::List(list) => &list.item.shape,
             shape => shape,
@@ -169,7 +169,7 @@ pub(super) fn of_options(options: &Type) -> Vec<Value> {
             "name": &*field.json, "in": "query", "schema": {"type": kind, "uniqueItems": true},
         }))
     });
-    made.collect()
+    result.collect()
 }
 
 fn query((name, kind, description): Row) -> Value {

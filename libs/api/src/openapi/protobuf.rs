@@ -34,7 +34,7 @@ pub fn encode(document: &Value) -> Vec<u8> {
             api_key: Some(ApiKey {
                 kind: text(of, "type"),
                 name: text(of, "name"),
-                place: text(of, "in"),
+                location: text(of, "in"),
                 description: text(of, "description"),
             }),
         }),
@@ -43,7 +43,7 @@ pub fn encode(document: &Value) -> Vec<u8> {
         name: name.clone(),
         value: Some(path_item(item)),
     });
-    let made = Document {
+    let result = Document {
         swagger: text(document, "swagger"),
         info: Some(Info {
             title: text(info, "title"),
@@ -58,7 +58,7 @@ pub fn encode(document: &Value) -> Vec<u8> {
             named: schemes.collect(),
         }),
     };
-    made.encode_to_vec()
+    result.encode_to_vec()
 }
 
 fn path_item(of: &Value) -> PathItem {
@@ -74,12 +74,12 @@ fn path_item(of: &Value) -> PathItem {
 }
 
 fn operation(of: &Value) -> Operation {
-    let responses = fields(&of["responses"]).map(|(code, answer)| NamedResponse {
+    let responses = fields(&of["responses"]).map(|(code, reply)| NamedResponse {
         name: code.clone(),
         value: Some(ResponseValue {
             response: Some(Response {
-                description: text(answer, "description"),
-                schema: answer.get("schema").map(|it| SchemaItem {
+                description: text(reply, "description"),
+                schema: reply.get("schema").map(|it| SchemaItem {
                     schema: Some(schema(it, DEPTH)),
                 }),
             }),
@@ -99,29 +99,29 @@ fn operation(of: &Value) -> Operation {
 }
 
 fn parameter(of: &Value) -> ParametersItem {
-    let (place, name, description) = (text(of, "in"), text(of, "name"), text(of, "description"));
+    let (location, name, description) = (text(of, "in"), text(of, "name"), text(of, "description"));
     let required = of["required"] == true;
     let (kind, unique) = (text(of, "type"), of["uniqueItems"] == true);
-    let mut made = Parameter {
+    let mut result = Parameter {
         body: None,
         other: None,
     };
-    match place.as_str() {
+    match location.as_str() {
         "body" => {
-            made.body = Some(BodyParameter {
+            result.body = Some(BodyParameter {
                 description,
                 name,
-                place,
+                location,
                 required,
                 schema: of.get("schema").map(|it| schema(it, DEPTH)),
             });
         }
         "path" => {
-            made.other = Some(NonBodyParameter {
+            result.other = Some(NonBodyParameter {
                 query: None,
                 path: Some(PathParameter {
                     required,
-                    place,
+                    location,
                     description,
                     name,
                     kind,
@@ -130,10 +130,10 @@ fn parameter(of: &Value) -> ParametersItem {
             });
         }
         _ => {
-            made.other = Some(NonBodyParameter {
+            result.other = Some(NonBodyParameter {
                 query: Some(QueryParameter {
                     required,
-                    place,
+                    location,
                     description,
                     name,
                     kind,
@@ -144,7 +144,7 @@ fn parameter(of: &Value) -> ParametersItem {
         }
     }
     ParametersItem {
-        parameter: Some(made),
+        parameter: Some(result),
     }
 }
 
@@ -203,11 +203,11 @@ fn schema(of: &Value, depth: usize) -> Schema {
 
 fn extensions(of: &Value) -> Vec<NamedAny> {
     let own = fields(of).filter(|(name, _)| name.starts_with("x-"));
-    let made = own.map(|(name, value)| NamedAny {
+    let result = own.map(|(name, value)| NamedAny {
         name: name.clone(),
         value: Some(any(value)),
     });
-    made.collect()
+    result.collect()
 }
 
 fn any(value: &Value) -> Any {

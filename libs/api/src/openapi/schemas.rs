@@ -18,7 +18,7 @@ pub(super) fn reached(
     descriptions: &dyn Descriptions,
 ) -> BTreeMap<String, Value> {
     let schema = builtin();
-    let mut made = BTreeMap::new();
+    let mut result = BTreeMap::new();
     let mut waiting: Vec<TypeId> = roots.iter().copied().collect();
     let mut seen = roots.clone();
     while let Some(id) = waiting.pop() {
@@ -29,14 +29,14 @@ pub(super) fn reached(
             named: BTreeSet::new(),
         };
         let value = component(of, descriptions, &mut refers);
-        made.insert(of.name.to_string(), value);
+        result.insert(of.name.to_string(), value);
         waiting.extend(refers.types.into_iter().filter(|id| seen.insert(*id)));
         for name in refers.named {
             let value = special(name).unwrap_or_else(|| json!({"type": "object"}));
-            made.entry(name.to_owned()).or_insert(value);
+            result.entry(name.to_owned()).or_insert(value);
         }
     }
-    made
+    result
 }
 
 /// A `$ref` to a named schema.
@@ -80,48 +80,48 @@ impl Refers<'_> {
 }
 
 fn component(of: &Type, descriptions: &dyn Descriptions, refers: &mut Refers<'_>) -> Value {
-    let mut made = Map::new();
+    let mut result = Map::new();
     if let Some(text) = descriptions.kind(&of.name) {
-        made.insert("description".into(), text.into());
+        result.insert("description".into(), text.into());
     }
-    made.insert("type".into(), "object".into());
+    result.insert("type".into(), "object".into());
     let mut properties = Map::new();
     let mut required = Vec::new();
     for field in &of.fields {
         let text = descriptions.field(&of.name, &field.json);
-        let mut made = property(field, text, refers);
+        let mut result = property(field, text, refers);
         // The items of a list of objects are not merged.
         let is_list = of.kinds.iter().any(|kind| kind.kind.ends_with("List"));
         if &*field.json == "items"
             && is_list
-            && let Some(made) = made.as_object_mut()
+            && let Some(result) = result.as_object_mut()
         {
-            made.remove("x-kubernetes-list-type");
+            result.remove("x-kubernetes-list-type");
         }
-        properties.insert(field.json.to_string(), made);
+        properties.insert(field.json.to_string(), result);
         if field.required {
             required.push(&*field.json);
         }
     }
     if !properties.is_empty() {
-        made.insert("properties".into(), properties.into());
+        result.insert("properties".into(), properties.into());
     }
     if !required.is_empty() {
-        made.insert("required".into(), required.into());
+        result.insert("required".into(), required.into());
     }
     if of.atomic {
-        made.insert("x-kubernetes-map-type".into(), "atomic".into());
+        result.insert("x-kubernetes-map-type".into(), "atomic".into());
     }
     if of.preserve {
-        made.insert("x-kubernetes-preserve-unknown-fields".into(), true.into());
+        result.insert("x-kubernetes-preserve-unknown-fields".into(), true.into());
     }
     if !of.kinds.is_empty() {
         let kinds = of.kinds.iter().map(
             |kind| json!({"group": &*kind.group, "version": &*kind.version, "kind": &*kind.kind}),
         );
-        made.insert("x-kubernetes-group-version-kind".into(), kinds.collect());
+        result.insert("x-kubernetes-group-version-kind".into(), kinds.collect());
     }
-    made.into()
+    result.into()
 }
 
 fn property(field: &Field, description: Option<&str>, refers: &mut Refers<'_>) -> Value {
@@ -220,33 +220,33 @@ fn slot(slot: &Slot, refers: &mut Refers<'_>) -> Value {
         Shape::Object(id) => refers.object(*id),
         Shape::List(list) => array(list, refers),
         Shape::Map(map) => {
-            let mut made = Map::new();
-            made.insert("type".into(), "object".into());
+            let mut result = Map::new();
+            result.insert("type".into(), "object".into());
             let values = self::slot(&map.value, refers);
-            made.insert("additionalProperties".into(), values);
+            result.insert("additionalProperties".into(), values);
             if map.atomic {
-                made.insert("x-kubernetes-map-type".into(), "atomic".into());
+                result.insert("x-kubernetes-map-type".into(), "atomic".into());
             }
-            made.into()
+            result.into()
         }
     }
 }
 
 fn array(list: &List, refers: &mut Refers<'_>) -> Value {
-    let mut made = Map::new();
-    made.insert("type".into(), "array".into());
-    made.insert("items".into(), slot(&list.item, refers));
+    let mut result = Map::new();
+    result.insert("type".into(), "array".into());
+    result.insert("items".into(), slot(&list.item, refers));
     let kind = match &list.kind {
         ListKind::Atomic => "atomic",
         ListKind::Set => "set",
         ListKind::Map(keys) => {
             let keys: Value = keys.iter().map(|key| &**key).collect();
-            made.insert("x-kubernetes-list-map-keys".into(), keys);
+            result.insert("x-kubernetes-list-map-keys".into(), keys);
             "map"
         }
     };
-    made.insert("x-kubernetes-list-type".into(), kind.into());
-    made.into()
+    result.insert("x-kubernetes-list-type".into(), kind.into());
+    result.into()
 }
 
 /// The name of a type of `meta/v1`.

@@ -3,9 +3,9 @@ use serde_json::json;
 use super::*;
 use crate::resources;
 
-struct Words;
+struct FakeDescriptions;
 
-impl Descriptions for Words {
+impl Descriptions for FakeDescriptions {
     fn kind(&self, name: &str) -> Option<&str> {
         (name == "io.k8s.api.core.v1.Pod").then_some("A pod.")
     }
@@ -62,7 +62,7 @@ fn with_custom<T>(make: impl FnOnce(Source<'_>) -> T) -> T {
 }
 
 #[test]
-fn schemas_have_what_clients_merge_by() {
+fn schemas_have_merge_keys() {
     let document = builtin("", "v1");
     let schemas = &document["components"]["schemas"];
     let container = &schemas["io.k8s.api.core.v1.Container"];
@@ -107,7 +107,7 @@ fn schemas_have_what_clients_merge_by() {
 }
 
 #[test]
-fn paths_tell_what_can_be_asked_of_whom() {
+fn paths_list_their_operations() {
     let document = builtin("apps", "v1");
     let item = &document["paths"]["/apis/apps/v1/namespaces/{namespace}/deployments/{name}"];
     let patch = &item["patch"];
@@ -152,8 +152,8 @@ fn paths_tell_what_can_be_asked_of_whom() {
     // DELETE returns the object for a pod, but a Status for a ConfigMap.
     let deleted = |plural: &str| {
         let path = format!("/api/v1/namespaces/{{namespace}}/{plural}/{{name}}");
-        let answer = &core["paths"][path]["delete"]["responses"]["200"];
-        answer["content"]["application/json"]["schema"]["$ref"].clone()
+        let response = &core["paths"][path]["delete"]["responses"]["200"];
+        response["content"]["application/json"]["schema"]["$ref"].clone()
     };
     assert_eq!(
         deleted("pods"),
@@ -184,7 +184,7 @@ fn check_references(document: &Value) {
 }
 
 #[test]
-fn every_document_is_whole() {
+fn all_references_resolve() {
     with_custom(|source| {
         for group in source.registry.groups() {
             for version in &group.versions {
@@ -201,12 +201,12 @@ fn every_document_is_whole() {
 }
 
 #[test]
-fn words_go_where_they_belong() {
+fn descriptions_are_attached() {
     let registry = Registry::builtin();
     let source = Source {
         registry: &registry,
         custom: &|_| None,
-        descriptions: &Words,
+        descriptions: &FakeDescriptions,
     };
     let document = group_version(source, "", "v1").unwrap();
     let pod = &document["components"]["schemas"]["io.k8s.api.core.v1.Pod"];
@@ -223,7 +223,7 @@ fn words_go_where_they_belong() {
 }
 
 #[test]
-fn custom_resources_are_there_too() {
+fn custom_resources_are_published() {
     with_custom(|source| {
         let document = group_version(source, "stable.example.com", "v1").unwrap();
         let schemas = &document["components"]["schemas"];
@@ -366,7 +366,7 @@ fn the_index_leads_to_documents_by_their_hash() {
 }
 
 #[test]
-fn a_schema_without_end_is_cut() {
+fn a_too_deep_schema_is_truncated() {
     let mut deep = json!({"type": "object"});
     for _ in 0..300 {
         deep = json!({"type": "object", "properties": {"a": deep}, "not": {"type": "string"}});

@@ -15,14 +15,14 @@ pub fn document(source: Source<'_>) -> Value {
     let mut definitions = Map::new();
     for group in source.registry.groups() {
         for version in &group.versions {
-            let Some(Value::Object(mut made)) = group_version(source, &group.name, &version.name)
+            let Some(Value::Object(mut result)) = group_version(source, &group.name, &version.name)
             else {
                 continue;
             };
-            if let Some(Value::Object(own)) = made.remove("paths") {
+            if let Some(Value::Object(own)) = result.remove("paths") {
                 paths.extend(own.into_iter().map(|(path, item)| (path, path_item(item))));
             }
-            let schemas = made
+            let schemas = result
                 .get_mut("components")
                 .and_then(|it| it.get_mut("schemas"));
             if let Some(Value::Object(own)) = schemas.map(Value::take) {
@@ -68,7 +68,7 @@ fn path_item(item: Value) -> Value {
     let Value::Object(item) = item else {
         return item;
     };
-    let made = item.into_iter().map(|(key, value)| {
+    let result = item.into_iter().map(|(key, value)| {
         let value = match (key.as_str(), value) {
             ("parameters", Value::Array(all)) => all.into_iter().map(parameter).collect(),
             (_, Value::Object(of)) => operation(of),
@@ -76,7 +76,7 @@ fn path_item(item: Value) -> Value {
         };
         (key, value)
     });
-    Value::Object(made.collect())
+    Value::Object(result.collect())
 }
 
 /// In OpenAPI v2, a parameter's schema is inlined.
@@ -100,27 +100,27 @@ fn operation(mut of: Map<String, Value>) -> Value {
         let content = body.remove("content").unwrap_or_default();
         let (forms, schema) = content_of(content);
         of.insert("consumes".into(), forms.into());
-        let mut made = Map::new();
-        made.insert("name".into(), "body".into());
-        made.insert("in".into(), "body".into());
+        let mut result = Map::new();
+        result.insert("name".into(), "body".into());
+        result.insert("in".into(), "body".into());
         if let Some(required) = body.remove("required") {
-            made.insert("required".into(), required);
+            result.insert("required".into(), required);
         }
-        made.insert("schema".into(), schema.unwrap_or_else(|| json!({})));
-        parameters.insert(0, made.into());
+        result.insert("schema".into(), schema.unwrap_or_else(|| json!({})));
+        parameters.insert(0, result.into());
     }
     if !parameters.is_empty() {
         of.insert("parameters".into(), parameters.into());
     }
     let mut produces = Vec::new();
     if let Some(Value::Object(answers)) = of.get_mut("responses") {
-        for answer in answers.values_mut().filter_map(Value::as_object_mut) {
-            if let Some(content) = answer.remove("content") {
+        for response in answers.values_mut().filter_map(Value::as_object_mut) {
+            if let Some(content) = response.remove("content") {
                 let (forms, schema) = content_of(content);
                 if produces.is_empty() {
                     produces = forms;
                 }
-                answer.extend(schema.map(|schema| ("schema".to_owned(), schema)));
+                response.extend(schema.map(|schema| ("schema".to_owned(), schema)));
             }
         }
     }

@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use crate::wire::{MOST_NESTING, nesting};
+use crate::wire::{MAX_NESTING, nesting};
 
 /// The deepest nesting of objects and lists in a patch or an applied configuration, apart from managed fields. The
 /// object that is patched may be as deep as [`nesting::STORED_NESTING`].
-pub const MAX_DEPTH: usize = MOST_NESTING;
+pub const MAX_DEPTH: usize = MAX_NESTING;
 
 /// Whether a tree is nested deeper than `limit`: a scalar is 0 deep, an empty list 1.
 #[must_use]

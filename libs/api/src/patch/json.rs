@@ -66,7 +66,7 @@ impl State {
             "add" => self.add(operation),
             "remove" => self.remove(operation),
             "replace" => self.replace(operation),
-            "move" => self.shift(operation),
+            "move" => self.move_value(operation),
             "test" => self.test(operation),
             "copy" => self.copy(operation),
             other => Err(format!("Unexpected kind: {other}")),
@@ -127,7 +127,7 @@ impl State {
     }
 
     /// The operation `move`.
-    fn shift(&mut self, operation: &Operation) -> Result<(), String> {
+    fn move_value(&mut self, operation: &Operation) -> Result<(), String> {
         let from = operation
             .from()
             .map_err(|error| format!("move operation failed to decode from: {error}"))?;

@@ -9,9 +9,9 @@ use super::{Format, Number, Quantity, QuantityError};
 /// Any number with this many digits fits an `i64`.
 const SAFE_DIGITS: usize = 18;
 /// More digits than this are rejected.
-const MOST_DIGITS: usize = 10_000;
+const DIGITS_MAX: usize = 10_000;
 /// Exponents further from zero than this are rejected.
-const MOST_EXPONENT: i64 = 10_000;
+const EXPONENT_MAX: i64 = 10_000;
 /// Finer digits than billionths are not kept.
 const NANO: i32 = -9;
 
@@ -34,7 +34,7 @@ pub(super) fn parse(text: &str) -> Result<Quantity, QuantityError> {
     let parts = split(text)?;
     let (base, exponent, format) = suffix(parts.suffix)?;
     let (whole, fraction) = (parts.whole, parts.fraction);
-    if whole.len() + fraction.len() > MOST_DIGITS {
+    if whole.len() + fraction.len() > DIGITS_MAX {
         return Err(QuantityError::Numeric);
     }
     if let Some(small) = small(&parts, text, base, exponent, format) {
@@ -123,13 +123,13 @@ fn big(
         number.scale = NANO;
     }
     if format == Format::BinarySi {
-        let most = Decimal::from(Amount {
+        let max = Decimal::from(Amount {
             value: i64::MAX,
             scale: 0,
         });
         let one = Decimal::from(Amount { value: 1, scale: 0 });
-        if number.compare(&most).is_gt() {
-            number = most;
+        if number.compare(&max).is_gt() {
+            number = max;
         }
         if number.compare(&one).is_lt() && number.sign().is_gt() {
             format = Format::DecimalSi;
@@ -207,7 +207,7 @@ fn suffix(text: &str) -> Result<(u32, i32, Format), QuantityError> {
             let exponent = text
                 .strip_prefix(['e', 'E'])
                 .and_then(|exponent| exponent.parse::<i64>().ok())
-                .filter(|exponent| exponent.abs() <= MOST_EXPONENT)
+                .filter(|exponent| exponent.abs() <= EXPONENT_MAX)
                 .and_then(|exponent| i32::try_from(exponent).ok())
                 .ok_or(QuantityError::Suffix)?;
             Ok((10, exponent, Format::DecimalExponent))

@@ -7,7 +7,7 @@ fn parsed(text: &str) -> Quantity {
 }
 
 #[test]
-fn quantities_are_read_and_printed_as_upstream_does() {
+fn quantities_are_read_and_printed_as_in_kubernetes() {
     for (text, printed, value, milli) in [
         ("100m", "100m", 1, 100),
         ("0.1", "100m", 1, 100),
@@ -58,7 +58,7 @@ fn quantities_are_read_and_printed_as_upstream_does() {
 }
 
 #[test]
-fn what_is_none_is_told() {
+fn malformed_quantities_are_rejected() {
     for (text, error) in [
         ("", QuantityError::Format),
         ("x", QuantityError::Format),
@@ -77,7 +77,7 @@ fn what_is_none_is_told() {
 }
 
 #[test]
-fn sums_keep_the_form_of_the_first_that_is_something() {
+fn sums_keep_the_format_of_the_first_non_zero_term() {
     let sum = |a: &str, b: &str| {
         let mut sum = parsed(a);
         sum.add(&parsed(b));
@@ -108,12 +108,12 @@ fn equal_amounts_in_different_forms_are_equal() {
 
 proptest! {
     #[test]
-    fn no_text_is_too_odd(text in "\\PC{0,20}") {
+    fn arbitrary_text_never_panics(text in "\\PC{0,20}") {
         let _ = Quantity::parse(&text);
     }
 
     #[test]
-    fn what_is_printed_is_read(text in "[+-]?[0-9]{0,25}(\\.[0-9]{0,12})?(n|u|m|k|M|G|Ki|Mi|Gi|e[0-9]{1,2})?") {
+    fn printed_values_round_trip(text in "[+-]?[0-9]{0,25}(\\.[0-9]{0,12})?(n|u|m|k|M|G|Ki|Mi|Gi|e[0-9]{1,2})?") {
         if let Ok(quantity) = Quantity::parse(&text) {
             let printed = quantity.to_string();
             let again = Quantity::parse(&printed).unwrap();

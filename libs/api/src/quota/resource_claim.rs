@@ -35,17 +35,17 @@ fn devices(request: &Value) -> (String, i64) {
 pub(super) fn usage(claim: &Value) -> ResourceList {
     let mut sums: BTreeMap<String, i64> = BTreeMap::new();
     for request in items(&claim["spec"]["devices"]["requests"]).iter() {
-        let mut most: BTreeMap<String, i64> = BTreeMap::new();
+        let mut max: BTreeMap<String, i64> = BTreeMap::new();
         let alternatives = items(&request["firstAvailable"]).iter().map(devices);
         for (name, number) in alternatives {
-            let found = most.entry(name).or_default();
+            let found = max.entry(name).or_default();
             *found = number.max(*found);
         }
-        most.retain(|_, number| *number > 0);
+        max.retain(|_, number| *number > 0);
         if items(&request["firstAvailable"]).is_empty() && request["exactly"].is_object() {
-            most.extend([devices(&request["exactly"])]);
+            max.extend([devices(&request["exactly"])]);
         }
-        for (name, number) in most {
+        for (name, number) in max {
             let sum = sums.entry(name).or_default();
             *sum = sum.saturating_add(number);
         }

@@ -34,7 +34,7 @@ pub fn custom(definition: &Value) -> Vec<Resource> {
     let hash =
         stored.map(|it| storage_hash(group, text(&it["name"]), text(&spec["names"]["kind"])));
     let served = versions.iter().filter(|it| it["served"] == true);
-    let made = served.map(|it| {
+    let result = served.map(|it| {
         let version = text(&it["name"]);
         Resource {
             group: group.into(),
@@ -52,14 +52,14 @@ pub fn custom(definition: &Value) -> Vec<Resource> {
             custom: true,
         }
     });
-    made.collect()
+    result.collect()
 }
 
 fn subresources(declared: &Value, group: &str, version: &str, kind: &str) -> Vec<Subresource> {
     let verbs: Verbs = [Verb::Get, Verb::Patch, Verb::Update].into_iter().collect();
-    let mut made = Vec::new();
+    let mut result = Vec::new();
     if declared["status"].is_object() {
-        made.push(Subresource {
+        result.push(Subresource {
             name: "status".into(),
             group: group.into(),
             version: version.into(),
@@ -70,7 +70,7 @@ fn subresources(declared: &Value, group: &str, version: &str, kind: &str) -> Vec
         });
     }
     if declared["scale"].is_object() {
-        made.push(Subresource {
+        result.push(Subresource {
             name: "scale".into(),
             group: "autoscaling".into(),
             version: "v1".into(),
@@ -80,7 +80,7 @@ fn subresources(declared: &Value, group: &str, version: &str, kind: &str) -> Vec
             type_id: builtin().kind(&Gvk::new("autoscaling", "v1", "Scale")),
         });
     }
-    made
+    result
 }
 
 /// The `storageVersionHash` of discovery.

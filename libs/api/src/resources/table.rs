@@ -11,7 +11,7 @@ use crate::schema::{Gvk, builtin};
 
 /// Parses the table. An error names its line.
 pub(super) fn read(table: &str) -> Result<Vec<Resource>, String> {
-    let mut made: Vec<Resource> = Vec::new();
+    let mut result: Vec<Resource> = Vec::new();
     let (mut group, mut version) = ("", "");
     for (at, line) in table.lines().enumerate() {
         let failed = |reason: &str| format!("line {}: {reason}", at + 1);
@@ -21,16 +21,16 @@ pub(super) fn read(table: &str) -> Result<Vec<Resource>, String> {
         }
         let words = Words::read(line).ok_or_else(|| failed("missing name or kind"))?;
         let Some((_, sub)) = words.name.split_once('/') else {
-            made.push(words.resource(group, version));
+            result.push(words.resource(group, version));
             continue;
         };
-        let resource = made.last_mut();
+        let resource = result.last_mut();
         let resource = resource.ok_or_else(|| failed("subresource before the first resource"))?;
         resource
             .subresources
             .push(words.subresource(sub, group, version));
     }
-    Ok(made)
+    Ok(result)
 }
 
 #[derive(Default)]
@@ -48,7 +48,7 @@ struct Words<'a> {
 impl<'a> Words<'a> {
     fn read(line: &'a str) -> Option<Self> {
         let mut words = line.trim_start().split(' ');
-        let mut made = Self {
+        let mut result = Self {
             name: words.next()?,
             kind: words.next()?,
             ..Self::default()
@@ -57,19 +57,19 @@ impl<'a> Words<'a> {
         for word in words {
             let (key, value) = word.split_once(':').unwrap_or((word, ""));
             match key {
-                "namespaced" => made.namespaced = true,
+                "namespaced" => result.namespaced = true,
                 "verbs" => {
                     let verbs: Option<Verbs> = value.split(',').map(Verb::parse).collect();
-                    made.verbs = verbs?;
+                    result.verbs = verbs?;
                 }
-                "short" => made.short = list(value),
-                "categories" => made.categories = list(value),
-                "hash" => made.hash = Some(value.into()),
-                "as" => made.foreign = Some(value),
+                "short" => result.short = list(value),
+                "categories" => result.categories = list(value),
+                "hash" => result.hash = Some(value.into()),
+                "as" => result.foreign = Some(value),
                 _ => return None,
             }
         }
-        Some(made)
+        Some(result)
     }
 
     fn resource(self, group: &str, version: &str) -> Resource {

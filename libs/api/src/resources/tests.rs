@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn the_table_is_whole() {
+fn the_embedded_table_is_valid() {
     let all = Registry::builtin();
     let pods = all.get("", "v1", "pods").unwrap();
     assert_eq!((&*pods.kind, &*pods.singular), ("Pod", "pod"));
@@ -26,7 +26,7 @@ fn the_table_is_whole() {
 }
 
 #[test]
-fn a_bad_table_is_told() {
+fn a_bad_table_is_reported() {
     assert_eq!(
         table::read("v1\n pods\n").unwrap_err(),
         "line 2: missing name or kind"
@@ -74,7 +74,7 @@ fn definition() -> serde_json::Value {
 }
 
 #[test]
-fn a_definition_adds_the_versions_it_serves_and_takes_them_away() {
+fn served_crd_versions_are_added_and_removed() {
     let builtin = Registry::builtin();
     let more = builtin.with(custom(&definition()));
     let last = more.groups().last().unwrap();
@@ -103,20 +103,20 @@ fn a_definition_adds_the_versions_it_serves_and_takes_them_away() {
 }
 
 #[test]
-fn a_definition_that_is_not_established_adds_nothing_and_a_dying_one_takes_no_writes() {
+fn unestablished_crds_are_not_served_and_terminating_ones_reject_writes() {
     let mut it = definition();
     it["status"]["conditions"] = json!([
         {"type": "Established", "status": "True"}, {"type": "Terminating", "status": "True"}
     ]);
-    let dying = custom(&it);
-    assert!(!dying[0].verbs.has(Verb::Create) && dying[0].verbs.has(Verb::Delete));
+    let terminating = custom(&it);
+    assert!(!terminating[0].verbs.has(Verb::Create) && terminating[0].verbs.has(Verb::Delete));
     it["status"]["conditions"] = json!([{"type": "Established", "status": "False"}]);
     assert!(custom(&it).is_empty());
     assert!(custom(&json!(null)).is_empty());
 }
 
 #[test]
-fn the_hash_of_a_stored_version_is_upstreams() {
+fn the_storage_version_hash_matches_kubernetes() {
     // deployments.apps of the table, which was taken from a server.
     let mut it = definition();
     it["spec"]["group"] = json!("apps");

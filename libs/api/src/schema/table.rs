@@ -50,19 +50,19 @@ fn finish(schema: &mut Schema, read: Option<(Type, Vec<Field>)>) {
         return;
     };
     fields.sort_by(|a, b| (&a.within, a.number).cmp(&(&b.within, b.number)));
-    let mut made = Type::new(&head.name, fields);
-    made.kinds = head.kinds;
-    made.atomic = head.atomic;
-    schema.add(made);
+    let mut result = Type::new(&head.name, fields);
+    result.kinds = head.kinds;
+    result.atomic = head.atomic;
+    schema.add(result);
 }
 
 fn header(line: &str) -> Result<Type, String> {
     let mut words = line.split(' ');
     let name = words.next().unwrap_or_default();
-    let mut made = Type::new(&full(name), Vec::new());
+    let mut result = Type::new(&full(name), Vec::new());
     for word in words {
         if word == "atomic" {
-            made.atomic = true;
+            result.atomic = true;
             continue;
         }
         let mut parts = word.split('/');
@@ -70,9 +70,9 @@ fn header(line: &str) -> Result<Type, String> {
         else {
             return Err(format!("invalid kind {word:?}"));
         };
-        made.kinds.push(Gvk::new(group, version, kind));
+        result.kinds.push(Gvk::new(group, version, kind));
     }
-    Ok(made)
+    Ok(result)
 }
 
 fn full(name: &str) -> String {
@@ -102,7 +102,7 @@ fn field(schema: &mut Schema, line: &str) -> Result<Field, String> {
             serde_json::from_str(default).map_err(|error| format!("{default:?}: {error}"))?;
         slot.default = Some(value);
     }
-    let mut made = Field {
+    let mut result = Field {
         json: json.into(),
         number,
         within: path.into(),
@@ -114,19 +114,19 @@ fn field(schema: &mut Schema, line: &str) -> Result<Field, String> {
     };
     for word in words {
         match word {
-            "!" => made.required = true,
-            "?" => made.pointer = true,
-            "~" => made.omit = true,
-            "merge" => made.patch.merge = true,
-            "retainKeys" => made.patch.retain_keys = true,
-            "replace" => made.patch.replace = true,
+            "!" => result.required = true,
+            "?" => result.pointer = true,
+            "~" => result.omit = true,
+            "merge" => result.patch.merge = true,
+            "retainKeys" => result.patch.retain_keys = true,
+            "replace" => result.patch.replace = true,
             _ => match word.strip_prefix("key:") {
-                Some(key) => made.patch.key = Some(key.into()),
+                Some(key) => result.patch.key = Some(key.into()),
                 None => return Err(format!("invalid flag {word:?}")),
             },
         }
     }
-    Ok(made)
+    Ok(result)
 }
 
 fn read_shape(schema: &mut Schema, text: &str) -> Result<Shape, String> {

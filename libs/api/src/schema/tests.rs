@@ -22,7 +22,7 @@ fn a_pod_has_containers_by_name() {
 }
 
 #[test]
-fn fields_are_found_by_the_messages_they_lie_in() {
+fn fields_are_found_in_inlined_messages() {
     let id = builtin().named("io.k8s.api.core.v1.Volume").unwrap();
     let volume = builtin().get(id);
     assert_eq!(&*volume.number(&[], 1).unwrap().json, "name");
@@ -32,13 +32,13 @@ fn fields_are_found_by_the_messages_they_lie_in() {
 }
 
 #[test]
-fn every_type_that_is_spoken_of_is_there() {
-    for (_, made) in builtin().types() {
+fn every_referenced_type_exists() {
+    for (_, result) in builtin().types() {
         // Some types are empty in Go, too; none of them is a kind.
         assert!(
-            !made.fields.is_empty() || made.kinds.is_empty(),
+            !result.fields.is_empty() || result.kinds.is_empty(),
             "{}",
-            made.name
+            result.name
         );
     }
     assert!(
@@ -49,7 +49,7 @@ fn every_type_that_is_spoken_of_is_there() {
 }
 
 #[test]
-fn a_bad_line_is_told() {
+fn a_bad_line_is_reported() {
     let error = table::read("type x\n name one s\n").unwrap_err();
     assert!(
         error

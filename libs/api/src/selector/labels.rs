@@ -219,10 +219,10 @@ impl Requirement {
             }
         }
         for (at, value) in values.iter().enumerate() {
-            let wrong = syntax::label_value(value);
-            if !wrong.is_empty() {
+            let problems = syntax::label_value(value);
+            if !problems.is_empty() {
                 let at = path.index(at);
-                errors.push(Error::invalid(&at.key(key), &**value, wrong.join("; ")));
+                errors.push(Error::invalid(&at.key(key), &**value, problems.join("; ")));
             }
         }
         if let Some(detail) = aggregate(errors.iter().map(ToString::to_string)) {
@@ -278,6 +278,6 @@ impl fmt::Display for Requirement {
 
 /// Validates a label key.
 pub(super) fn key_error(key: &str, path: &Path<'_>) -> Option<Error> {
-    let wrong = syntax::label_key(key);
-    (!wrong.is_empty()).then(|| Error::invalid(path, key, wrong.join("; ")))
+    let problems = syntax::label_key(key);
+    (!problems.is_empty()).then(|| Error::invalid(path, key, problems.join("; ")))
 }

@@ -164,16 +164,16 @@ impl Selectable {
     /// The selectable fields of a custom resource, from the `jsonPath`s of `selectableFields` (`.spec.color`).
     #[must_use]
     pub fn custom<'a>(namespaced: bool, paths: impl IntoIterator<Item = &'a str>) -> Self {
-        let mut made = if namespaced {
+        let mut result = if namespaced {
             Self::of(&[NAMESPACE], ErrorStyle::Plain)
         } else {
             Self::of(&[], ErrorStyle::Plain)
         };
         for path in paths {
             let path = path.strip_prefix('.').unwrap_or(path);
-            made.fields.push(Field::of(path, path, ""));
+            result.fields.push(Field::of(path, path, ""));
         }
-        made
+        result
     }
 
     fn of(rows: &[Row], error_style: ErrorStyle) -> Self {
@@ -187,16 +187,16 @@ impl Selectable {
     }
 
     fn regarding() -> Self {
-        let mut made = Self::of(&EVENT, ErrorStyle::Plain);
-        made.fields.retain(|field| &*field.label != "source");
-        for field in &mut made.fields {
+        let mut result = Self::of(&EVENT, ErrorStyle::Plain);
+        result.fields.retain(|field| &*field.label != "source");
+        for field in &mut result.fields {
             if let Some(rest) = field.label.strip_prefix("involvedObject") {
                 field.label = format!("regarding{rest}").into();
             } else if &*field.label == "reportingComponent" {
                 field.label = "reportingController".into();
             }
         }
-        made
+        result
     }
 
     /// The labels, in the order of [`Self::values`].

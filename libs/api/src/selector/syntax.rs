@@ -11,16 +11,16 @@ const SUBDOMAIN_TEXT: &str = "a lowercase RFC 1123 subdomain must consist of low
 /// Validates a label key or other qualified name, and returns Kubernetes' messages.
 #[must_use]
 pub fn label_key(key: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     let mut parts = key.split('/');
     let name = match (parts.next(), parts.next(), parts.next()) {
         (Some(name), None, _) => name,
         (Some(prefix), Some(name), None) => {
             if prefix.is_empty() {
-                wrong.push("prefix part must be non-empty".to_owned());
+                problems.push("prefix part must be non-empty".to_owned());
             } else {
                 let reported = subdomain(prefix).into_iter();
-                wrong.extend(reported.map(|text| format!("prefix part {text}")));
+                problems.extend(reported.map(|text| format!("prefix part {text}")));
             }
             name
         }
@@ -33,49 +33,49 @@ pub fn label_key(key: &str) -> Vec<String> {
         }
     };
     if name.is_empty() {
-        wrong.push("name part must be non-empty".to_owned());
+        problems.push("name part must be non-empty".to_owned());
     } else if name.len() > 63 {
-        wrong.push("name part must be no more than 63 bytes".to_owned());
+        problems.push("name part must be no more than 63 bytes".to_owned());
     }
     if !is_name(name) {
-        wrong.push(format!("name part {}", name_text()));
+        problems.push(format!("name part {}", name_text()));
     }
-    wrong
+    problems
 }
 
 /// Validates a label value, and returns Kubernetes' messages.
 #[must_use]
 pub fn label_value(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.len() > 63 {
-        wrong.push("must be no more than 63 bytes".to_owned());
+        problems.push("must be no more than 63 bytes".to_owned());
     }
     if !value.is_empty() && !is_name(value) {
         let rest = NAME_TEXT.trim_start_matches("must ");
-        wrong.push(format!(
+        problems.push(format!(
             "a valid label must be an empty string or {rest} (e.g. 'MyValue',  or 'my_value',  or \
              '12345', regex used for validation is '({NAME})?')"
         ));
     }
-    wrong
+    problems
 }
 
 fn subdomain(text: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if text.len() > 253 {
-        wrong.push("must be no more than 253 bytes".to_owned());
+        problems.push("must be no more than 253 bytes".to_owned());
     }
-    let well = text.split('.').all(|part| {
+    let is_valid = text.split('.').all(|part| {
         let bytes = part.as_bytes();
         let all = bytes
             .iter()
             .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || *b == b'-');
         all && !part.is_empty() && !part.starts_with('-') && !part.ends_with('-')
     });
-    if !well {
-        wrong.push(SUBDOMAIN_TEXT.to_owned());
+    if !is_valid {
+        problems.push(SUBDOMAIN_TEXT.to_owned());
     }
-    wrong
+    problems
 }
 
 fn is_name(text: &str) -> bool {

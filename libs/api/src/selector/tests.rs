@@ -10,7 +10,7 @@ fn labels() -> Value {
 #[test]
 fn labels_are_matched() {
     let labels = labels();
-    let told = [
+    let cases = [
         ("", true),
         ("a", true),
         ("!a", false),
@@ -37,7 +37,7 @@ fn labels_are_matched() {
         ("a=b,n=5,!q", true),
         ("a=b , n = 6", false),
     ];
-    for (text, expected) in told {
+    for (text, expected) in cases {
         let selector = LabelSelector::parse(text).unwrap();
         assert_eq!(selector.matches_labels(&labels), expected, "{text}");
         // The printed form round-trips.
@@ -53,11 +53,11 @@ fn selectors_are_printed_by_key_and_value() {
 }
 
 #[test]
-fn bad_label_selectors_are_told_as_upstream_does() {
+fn bad_label_selectors_are_reported_as_in_kubernetes() {
     let name = "must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an \
                 alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for \
                 validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')";
-    let told = [
+    let cases = [
         (
             "a,",
             "found '', expected: identifier after ','".to_owned(),
@@ -116,7 +116,7 @@ fn bad_label_selectors_are_told_as_upstream_does() {
             ),
         ),
     ];
-    for (text, expected) in told {
+    for (text, expected) in cases {
         assert_eq!(
             LabelSelector::parse(text).unwrap_err().to_string(),
             expected,
@@ -220,7 +220,7 @@ fn fields_are_matched_and_missing_ones_read_as_zero() {
 }
 
 #[test]
-fn unknown_fields_are_told_as_upstream_does() {
+fn unknown_fields_are_reported_as_in_kubernetes() {
     let refused = |group, kind, label: &str| {
         let of = Selectable::builtin(group, kind);
         FieldSelector::parse(&format!("{label}=1"), &of)
@@ -256,7 +256,7 @@ fn values_are_escaped() {
     let selector = FieldSelector::parse(r"metadata.name=a\,b\=c\\", &of).unwrap();
     assert_eq!(selector.exact("metadata.name"), Some(r"a,b=c\"));
     assert_eq!(selector.to_string(), r"metadata.name=a\,b\=c\\");
-    let told = [
+    let cases = [
         (
             "metadata.name",
             "invalid selector: 'metadata.name'; can't understand 'metadata.name'",
@@ -274,7 +274,7 @@ fn values_are_escaped() {
             r"invalid field selector: invalid escape sequence: \",
         ),
     ];
-    for (text, expected) in told {
+    for (text, expected) in cases {
         assert_eq!(
             FieldSelector::parse(text, &of).unwrap_err().to_string(),
             expected
@@ -306,7 +306,7 @@ fn custom_resources_name_their_fields() {
 }
 
 #[test]
-fn what_is_required_is_what_is_selected_by() {
+fn requirements_agree_with_the_selector() {
     let required = |text: &str| {
         let read = super::requirements(text).unwrap();
         let shown = read

@@ -23,23 +23,23 @@ impl Status {
         group: &str,
         resource: &str,
         name: &str,
-        said: &str,
+        server_message: &str,
         retry: u32,
     ) -> Self {
-        let (reason, mut message) = by_code(code, verb, said);
+        let (reason, mut message) = by_code(code, verb, server_message);
         let verb = verb.to_lowercase();
         match (full(group, resource).as_str(), name) {
             ("", _) => {}
             (subject, "") => message = format!("{message} ({verb} {subject})"),
             (subject, name) => message = format!("{message} ({verb} {subject} {name})"),
         }
-        let mut made = Self::about(reason, group, resource, name, message).retry_after(retry);
-        made.code = code;
-        made
+        let mut result = Self::about(reason, group, resource, name, message).retry_after(retry);
+        result.code = code;
+        result
     }
 }
 
-fn by_code(code: u16, verb: &str, said: &str) -> (Reason, String) {
+fn by_code(code: u16, verb: &str, server_message: &str) -> (Reason, String) {
     let (reason, message) = match code {
         400 => (
             Reason::BadRequest,
@@ -49,7 +49,7 @@ fn by_code(code: u16, verb: &str, said: &str) -> (Reason, String) {
             Reason::Unauthorized,
             "the server has asked for the client to provide credentials",
         ),
-        403 => (Reason::Forbidden, said),
+        403 => (Reason::Forbidden, server_message),
         404 => (
             Reason::NotFound,
             "the server could not find the requested resource",
@@ -58,14 +58,14 @@ fn by_code(code: u16, verb: &str, said: &str) -> (Reason, String) {
             Reason::MethodNotAllowed,
             "the server does not allow this method on the requested resource",
         ),
-        406 if said.is_empty() || said == "unknown" => (
+        406 if server_message.is_empty() || server_message == "unknown" => (
             Reason::NotAcceptable,
             "the server was unable to respond with a content type that the client supports",
         ),
-        406 => (Reason::NotAcceptable, said),
+        406 => (Reason::NotAcceptable, server_message),
         409 if verb == "POST" => (Reason::AlreadyExists, "the server reported a conflict"),
         409 => (Reason::Conflict, "the server reported a conflict"),
-        415 => (Reason::UnsupportedMediaType, said),
+        415 => (Reason::UnsupportedMediaType, server_message),
         422 => (
             Reason::Invalid,
             "the server rejected our request due to an error in our request",
@@ -84,9 +84,9 @@ fn by_code(code: u16, verb: &str, said: &str) -> (Reason, String) {
              processing the request",
         ),
         500.. => {
-            let said = text::quote(said);
+            let server_message = text::quote(server_message);
             let message = format!(
-                "an error on the server ({said}) has prevented the request from succeeding"
+                "an error on the server ({server_message}) has prevented the request from succeeding"
             );
             return (Reason::InternalError, message);
         }

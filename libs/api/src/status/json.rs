@@ -10,49 +10,49 @@ impl Status {
     pub fn to_value(&self) -> Value {
         let mut metadata = Map::new();
         put(&mut metadata, "continue", &self.continue_at);
-        let mut made = Map::new();
-        made.insert("kind".into(), "Status".into());
-        made.insert("apiVersion".into(), "v1".into());
-        made.insert("metadata".into(), metadata.into());
+        let mut result = Map::new();
+        result.insert("kind".into(), "Status".into());
+        result.insert("apiVersion".into(), "v1".into());
+        result.insert("metadata".into(), metadata.into());
         let status = if self.success { "Success" } else { "Failure" };
-        made.insert("status".into(), status.into());
-        put(&mut made, "message", &self.message);
-        put(&mut made, "reason", self.reason.as_str());
+        result.insert("status".into(), status.into());
+        put(&mut result, "message", &self.message);
+        put(&mut result, "reason", self.reason.as_str());
         if let Some(details) = &self.details {
-            made.insert("details".into(), details.to_value());
+            result.insert("details".into(), details.to_value());
         }
         if self.code != 0 {
-            made.insert("code".into(), self.code.into());
+            result.insert("code".into(), self.code.into());
         }
-        made.into()
+        result.into()
     }
 }
 
 impl Details {
     fn to_value(&self) -> Value {
-        let mut made = Map::new();
-        put(&mut made, "name", &self.name);
-        put(&mut made, "group", &self.group);
-        put(&mut made, "kind", &self.kind);
-        put(&mut made, "uid", &self.uid);
+        let mut result = Map::new();
+        put(&mut result, "name", &self.name);
+        put(&mut result, "group", &self.group);
+        put(&mut result, "kind", &self.kind);
+        put(&mut result, "uid", &self.uid);
         if !self.causes.is_empty() {
             let causes = self.causes.iter().map(Cause::to_value);
-            made.insert("causes".into(), causes.collect());
+            result.insert("causes".into(), causes.collect());
         }
         if self.retry_after_seconds != 0 {
-            made.insert("retryAfterSeconds".into(), json!(self.retry_after_seconds));
+            result.insert("retryAfterSeconds".into(), json!(self.retry_after_seconds));
         }
-        made.into()
+        result.into()
     }
 }
 
 impl Cause {
     fn to_value(&self) -> Value {
-        let mut made = Map::new();
-        put(&mut made, "reason", &self.reason);
-        put(&mut made, "message", &self.message);
-        put(&mut made, "field", &self.field);
-        made.into()
+        let mut result = Map::new();
+        put(&mut result, "reason", &self.reason);
+        put(&mut result, "message", &self.message);
+        put(&mut result, "field", &self.field);
+        result.into()
     }
 }
 

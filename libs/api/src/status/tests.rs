@@ -5,7 +5,7 @@ use super::text::{json as go_json, number};
 use super::*;
 
 #[test]
-fn a_missing_pod_is_told_as_upstream_does() {
+fn a_missing_pod_is_reported_as_in_kubernetes() {
     let expected = json!({
         "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
         "message": "pods \"x\" not found", "reason": "NotFound",
@@ -22,8 +22,8 @@ fn every_reason_has_a_name_and_a_failing_code() {
 }
 
 #[test]
-fn messages_are_upstreams() {
-    let told = [
+fn messages_match_kubernetes() {
+    let cases = [
         (
             Status::already_exists("apps", "deployments", "x"),
             409,
@@ -105,7 +105,7 @@ fn messages_are_upstreams() {
             "an error on the server (\"bad\") has prevented the request from succeeding",
         ),
     ];
-    for (status, code, message) in told {
+    for (status, code, message) in cases {
         assert_eq!(
             (status.code, status.message.as_str()),
             (code, message),
@@ -115,7 +115,7 @@ fn messages_are_upstreams() {
 }
 
 #[test]
-fn a_future_version_has_a_cause_and_a_time_to_come_back() {
+fn a_future_version_has_a_cause_and_retry_after() {
     let value = Status::resource_version_too_large(9, 5, 1).to_value();
     let expected = json!({
         "causes": [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}],
@@ -130,7 +130,7 @@ fn a_future_version_has_a_cause_and_a_time_to_come_back() {
 }
 
 #[test]
-fn an_invalid_object_tells_each_error_once_but_all_causes() {
+fn an_invalid_object_reports_each_error_once_but_all_causes() {
     let spec = Path::new("spec");
     let containers = spec.child("containers");
     let first = containers.index(0);
@@ -166,9 +166,9 @@ fn an_invalid_object_tells_each_error_once_but_all_causes() {
 }
 
 #[test]
-fn errors_of_fields_read_as_upstreams() {
+fn field_errors_match_kubernetes() {
     let at = Path::new("f");
-    let told = [
+    let cases = [
         (
             Error::invalid(&at, 5, "must be less"),
             "f: Invalid value: 5: must be less",
@@ -210,7 +210,7 @@ fn errors_of_fields_read_as_upstreams() {
         ),
         (Error::internal(&at, "boom"), "f: Internal error: boom"),
     ];
-    for (error, expected) in told {
+    for (error, expected) in cases {
         assert_eq!(error.to_string(), expected);
     }
     assert_eq!(Path::EMPTY.to_string(), "<nil>");

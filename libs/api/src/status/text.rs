@@ -31,9 +31,9 @@ pub fn number(of: &Number) -> String {
 }
 
 /// Formats a float, with an exponent if it is outside the given bounds. `padded` exponents have two digits.
-fn float64(value: f64, least: f64, most: f64, padded: bool) -> String {
+fn float64(value: f64, min: f64, max: f64, padded: bool) -> String {
     let size = value.abs();
-    if size == 0.0 || (size >= least && size < most) {
+    if size == 0.0 || (size >= min && size < max) {
         return value.to_string();
     }
     let text = format!("{value:e}");

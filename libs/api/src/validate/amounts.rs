@@ -71,31 +71,36 @@ pub(super) fn is_quota(name: &str) -> bool {
 
 /// Validates a resource name: a standard one, or one with a domain prefix.
 pub(super) fn resource(value: &str, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = invalid_each(name::qualified(value), path, value);
-    if wrong.is_empty() && !value.contains('/') && value != "storage" && !is_quota(value) {
+    let mut problems = invalid_each(name::qualified(value), path, value);
+    if problems.is_empty() && !value.contains('/') && value != "storage" && !is_quota(value) {
         let detail = "must be a standard resource type or fully qualified";
-        wrong.push(Error::invalid(path, value, detail));
+        problems.push(Error::invalid(path, value, detail));
     }
-    wrong
+    problems
 }
 
 /// The name of a resource that containers request.
 pub(super) fn of_container(value: &str, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = resource(value, path);
+    let mut problems = resource(value, path);
     if !value.contains('/') {
         if !matches!(value, "cpu" | "memory" | "ephemeral-storage") && !is_huge(value) {
             let detail = "must be a standard resource for containers";
-            wrong.push(Error::invalid(path, value, detail));
+            problems.push(Error::invalid(path, value, detail));
         }
     } else if !is_native(value) && !is_extended(value) {
         let detail = "doesn't follow extended resource name standard";
-        wrong.push(Error::invalid(path, value, detail));
+        problems.push(Error::invalid(path, value, detail));
     }
-    wrong
+    problems
 }
 
 /// Validates a resource quantity: non-negative, and an integer for counted resources.
-pub(super) fn well(resource: &str, value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+pub(super) fn resource_quantity(
+    resource: &str,
+    value: &Value,
+    path: &Path<'_>,
+    errors: &mut Vec<Error>,
+) {
     let amount = amount(value);
     if amount.sign().is_lt() {
         let detail = "must be greater than or equal to 0";

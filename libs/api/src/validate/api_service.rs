@@ -31,20 +31,20 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
         let detail = "only v1 may have an empty group and it better be legacy kube";
         errors.push(Error::required(&SPEC.child("group"), detail));
     }
-    let mut wrong = |field: &str, value: Value, details: Vec<String>| {
+    let mut reject = |field: &str, value: Value, details: Vec<String>| {
         let path = SPEC.child(field);
         let reported = details.into_iter();
         errors.extend(reported.map(|detail| Error::invalid(&path, value.clone(), detail)));
     };
     if !group.is_empty() {
-        wrong("group", group.into(), name::subdomain(group));
+        reject("group", group.into(), name::subdomain(group));
     }
-    wrong("version", version.into(), name::label_1035(version));
-    for (field, most) in [("groupPriorityMinimum", 20_000), ("versionPriority", 1000)] {
+    reject("version", version.into(), name::label_1035(version));
+    for (field, max) in [("groupPriorityMinimum", 20_000), ("versionPriority", 1000)] {
         let priority = int(&spec[field]);
-        if !(1..=most).contains(&priority) {
-            let detail = format!("must be positive and less than {most}");
-            wrong(field, priority.into(), vec![detail]);
+        if !(1..=max).contains(&priority) {
+            let detail = format!("must be positive and less than {max}");
+            reject(field, priority.into(), vec![detail]);
         }
     }
     let (service, authorities) = (&spec["service"], text(&spec["caBundle"]));
@@ -53,11 +53,11 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
         if !authorities.is_empty() {
             let detail = "local APIServices may not have a caBundle".to_owned();
             let shown = format!("{} bytes", length(authorities));
-            wrong("caBundle", shown.into(), vec![detail]);
+            reject("caBundle", shown.into(), vec![detail]);
         }
         if is_unchecked {
             let detail = "local APIServices may not have insecureSkipTLSVerify".to_owned();
-            wrong("insecureSkipTLSVerify", true.into(), vec![detail]);
+            reject("insecureSkipTLSVerify", true.into(), vec![detail]);
         }
         return errors;
     }

@@ -13,7 +13,7 @@ use crate::versions;
 
 const SPEC: Path<'static> = Path::new("spec");
 /// The maximum policy period and stabilization window, in seconds.
-const LONGEST: (i64, i64) = (1800, 3600);
+const SECONDS_MAX: (i64, i64) = (1800, 3600);
 /// Kinds of metrics and the fields that they are described in, in Kubernetes' order.
 const SOURCES: [(&str, &str); 5] = [
     ("Object", "object"),
@@ -30,11 +30,11 @@ pub(super) fn check(object: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let (object, old) = (&newest(object), &newest(old));
     let (spec, before) = (&object["spec"], &old["spec"]);
-    let (least, most) = (&spec["minReplicas"], int(&spec["maxReplicas"]));
+    let (min, max) = (&spec["minReplicas"], int(&spec["maxReplicas"]));
     let at = SPEC.child("maxReplicas");
-    if is_set(least) && most < int(least) {
+    if is_set(min) && max < int(min) {
         let detail = "must be greater than or equal to `minReplicas`";
-        errors.push(Error::invalid(&at, most, detail));
+        errors.push(Error::invalid(&at, max, detail));
     }
     let (target, was) = (&spec["scaleTargetRef"], &before["scaleTargetRef"]);
     let is_same = is_set(was)
@@ -55,21 +55,21 @@ pub(super) fn check(object: &Value, old: &Value) -> Vec<Error> {
         rules(&spec["behavior"][field], &path.child(field), &mut errors);
     }
     let detail = "must be greater than or equal to";
-    if int(least) < 0 {
+    if int(min) < 0 {
         errors.push(Error::invalid(
             &SPEC.child("minReplicas"),
-            int(least),
+            int(min),
             format!("{detail} 0"),
         ));
     }
-    match most {
+    match max {
         // Kubernetes has a different message on create.
         0 if int(&before["maxReplicas"]) == 0 && is_set(before) => {
             errors.push(Error::required(&at, "must be set and greater than 0"));
         }
         0 => errors.push(Error::required(&at, "")),
         1.. => {}
-        _ => errors.push(Error::invalid(&at, most, format!("{detail} 1"))),
+        _ => errors.push(Error::invalid(&at, max, format!("{detail} 1"))),
     }
     errors
 }
@@ -113,7 +113,7 @@ enum Version {
 }
 
 impl Version {
-    fn wrong(self, version: &str) -> Option<String> {
+    fn violation(self, version: &str) -> Option<String> {
         let parts = version.split('/').count();
         match self {
             Self::Any => None,
@@ -136,17 +136,18 @@ fn reference(of: &Value, rule: Version, path: &Path<'_>, errors: &mut Vec<Error>
         }
     }
     let version = text(&of["apiVersion"]);
-    let wrong = rule.wrong(version);
-    errors.extend(wrong.map(|detail| Error::invalid(&path.child("apiVersion"), version, detail)));
+    let violation = rule.violation(version);
+    errors
+        .extend(violation.map(|detail| Error::invalid(&path.child("apiVersion"), version, detail)));
 }
 
 fn metrics(spec: &Value, before: &Value, errors: &mut Vec<Error>) {
     let path = SPEC.child("metrics");
-    let had_odd = items(&before["metrics"]).iter().any(|metric| {
+    let had_invalid = items(&before["metrics"]).iter().any(|metric| {
         let version = text(&metric["object"]["describedObject"]["apiVersion"]);
-        metric["type"] == "Object" && Version::AnyGroup.wrong(version).is_some()
+        metric["type"] == "Object" && Version::AnyGroup.violation(version).is_some()
     });
-    let rule = if had_odd {
+    let rule = if had_invalid {
         Version::Any
     } else {
         Version::AnyGroup
@@ -185,11 +186,11 @@ fn one(metric: &Value, rule: Version, path: &Path<'_>, errors: &mut Vec<Error>) 
     if let [first, ..] = given.as_slice() {
         source(&metric[*first], first, rule, &path.child(first), errors);
     }
-    let wanted = SOURCES
+    let expected = SOURCES
         .iter()
         .find(|(own, _)| *own == kind)
         .map(|(_, field)| *field);
-    match wanted {
+    match expected {
         Some(field) if !given.contains(&field) => {
             let detail = "must populate information for the given metric source";
             errors.push(Error::required(&path.child(field), detail));
@@ -198,7 +199,7 @@ fn one(metric: &Value, rule: Version, path: &Path<'_>, errors: &mut Vec<Error>) 
         None => errors.push(Error::not_supported(&at, kind, known)),
     }
     if given.len() != 1 {
-        let others = given.iter().filter(|field| Some(**field) != wanted);
+        let others = given.iter().filter(|field| Some(**field) != expected);
         let detail = "must populate the given metric source only";
         errors.extend(others.map(|field| Error::forbidden(&path.child(field), detail)));
     }
@@ -214,12 +215,12 @@ fn source(source: &Value, kind: &str, rule: Version, path: &Path<'_>, errors: &m
         );
     }
     let has = |field: &str| is_set(&source["target"][field]);
-    let (called, at) = (text(&source["name"]), path.child("name"));
+    let (name, at) = (text(&source["name"]), path.child("name"));
     match kind {
-        "resource" | "containerResource" if called.is_empty() => {
+        "resource" | "containerResource" if name.is_empty() => {
             errors.push(Error::required(&at, "must specify a resource name"));
         }
-        "containerResource" => errors.extend(amounts::of_container(called, &at)),
+        "containerResource" => errors.extend(amounts::of_container(name, &at)),
         "resource" => {}
         _ => {
             let (metric, at) = (text(&source["metric"]["name"]), path.child("metric.name"));
@@ -318,8 +319,8 @@ fn rules(rules: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             window,
             "must be greater than or equal to zero",
         ));
-    } else if window > LONGEST.1 {
-        let detail = format!("must be less than or equal to {}", LONGEST.1);
+    } else if window > SECONDS_MAX.1 {
+        let detail = format!("must be less than or equal to {}", SECONDS_MAX.1);
         errors.push(Error::invalid(&at, window, detail));
     }
     let known = ["Disabled", "Max", "Min"];
@@ -350,8 +351,8 @@ fn rules(rules: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
                 ));
             }
         }
-        if int(&policy["periodSeconds"]) > LONGEST.0 {
-            let detail = format!("must be less than or equal to {}", LONGEST.0);
+        if int(&policy["periodSeconds"]) > SECONDS_MAX.0 {
+            let detail = format!("must be less than or equal to {}", SECONDS_MAX.0);
             errors.push(Error::invalid(
                 &at.child("periodSeconds"),
                 int(&policy["periodSeconds"]),

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::condition;
 use super::field::collect;
-use super::meta::{has_odd_value, not_negative, selector, selector_of_any};
-use super::numbers::{count_or_percent, not_more_than_all};
+use super::meta::{has_invalid_label_value, lenient_selector, not_negative, selector};
+use super::numbers::{at_most_100_percent, count_or_percent};
 use super::shown::shown;
 use crate::status::field::{Error, Path};
 
@@ -34,10 +34,10 @@ pub(super) fn update(object: &Value, old: &Value) -> Vec<Error> {
     for field in fields {
         let path = SPEC.child(field);
         count_or_percent(&spec[field], &path, &mut errors);
-        not_more_than_all(&spec[field], &path, &mut errors);
+        at_most_100_percent(&spec[field], &path, &mut errors);
     }
-    let selector = if has_odd_value(&old["spec"]["selector"]) {
-        selector_of_any
+    let selector = if has_invalid_label_value(&old["spec"]["selector"]) {
+        lenient_selector
     } else {
         selector
     };

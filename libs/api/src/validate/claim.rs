@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::amounts::{amount, positive, well};
-use super::meta::{annotations, immutable, invalid_each, labels, selector, selector_of_any};
+use super::amounts::{amount, positive, resource_quantity};
+use super::meta::{annotations, immutable, invalid_each, labels, lenient_selector, selector};
 use super::tree::{is_set, items, map, text};
 use super::{amounts, diff, name};
 use crate::status::field::{Error, Path};
@@ -99,9 +99,13 @@ pub(super) fn check(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec
     if items(&spec["accessModes"]).is_empty() {
         errors.push(Error::required(&at, "at least 1 access mode is required"));
     }
-    let had_odd = !selector(&old["selector"], &Path::EMPTY).is_empty();
-    let look = if had_odd { selector_of_any } else { selector };
-    errors.extend(look(&spec["selector"], &path.child("selector")));
+    let had_invalid = !selector(&old["selector"], &Path::EMPTY).is_empty();
+    let validate = if had_invalid {
+        lenient_selector
+    } else {
+        selector
+    };
+    errors.extend(validate(&spec["selector"], &path.child("selector")));
     access(&spec["accessModes"], &at, errors);
     let (size, at) = (
         &spec["resources"]["requests"]["storage"],
@@ -218,8 +222,8 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
         let diff = diff::of("PersistentVolumeClaimSpec", &then, &now);
         errors.push(Error::forbidden(&SPEC, format!("{detail}\n{diff}")));
     }
-    let (wanted, known) = (amount(&size(spec)), amount(&size(before)));
-    if wanted < known && wanted <= amount(&old["status"]["capacity"]["storage"]) {
+    let (expected, known) = (amount(&size(spec)), amount(&size(before)));
+    if expected < known && expected <= amount(&old["status"]["capacity"]["storage"]) {
         let at = SPEC.child("resources.requests.storage");
         errors.push(Error::forbidden(
             &at,
@@ -288,14 +292,14 @@ pub(super) fn status(new: &Value) -> Vec<Error> {
     }
     let path = Path::new("status.allocatedResources");
     for (resource, value) in map(&status["allocatedResources"]) {
-        let wrong = of_volume(resource, &path);
+        let problem = of_volume(resource, &path);
         let at = path.key(resource);
-        if !wrong.is_empty() {
-            errors.extend(wrong);
-        } else if let Some(wrong) = basic(value, &at) {
-            errors.push(wrong);
+        if !problem.is_empty() {
+            errors.extend(problem);
+        } else if let Some(problem) = basic(value, &at) {
+            errors.push(problem);
         } else {
-            well("storage", value, &at, &mut errors);
+            resource_quantity("storage", value, &at, &mut errors);
         }
     }
     errors
@@ -303,11 +307,11 @@ pub(super) fn status(new: &Value) -> Vec<Error> {
 
 /// Validates a PVC resource name: `storage`, or one with a driver's prefix.
 fn of_volume(name: &str, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = invalid_each(name::qualified(name), path, name);
-    if wrong.is_empty() && amounts::is_native(name) && name != "storage" {
-        wrong.push(Error::not_supported(path, name, ["storage"]));
+    let mut problems = invalid_each(name::qualified(name), path, name);
+    if problems.is_empty() && amounts::is_native(name) && name != "storage" {
+        problems.push(Error::not_supported(path, name, ["storage"]));
     }
-    wrong
+    problems
 }
 
 /// An amount that is not negative, reported as a whole number.

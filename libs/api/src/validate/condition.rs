@@ -37,9 +37,9 @@ pub(super) fn kind(condition: &Value) -> &str {
 }
 
 /// Returns whether a list has a condition with this type and status.
-pub(super) fn has(conditions: &Value, wanted: &str, status: &str) -> bool {
+pub(super) fn has(conditions: &Value, expected: &str, status: &str) -> bool {
     let mut all = items(conditions).iter();
-    all.any(|one| kind(one) == wanted && one["status"] == status)
+    all.any(|one| kind(one) == expected && one["status"] == status)
 }
 
 fn reason(reason: &str) -> Vec<String> {

@@ -46,13 +46,13 @@ pub(super) fn decoded(text: &str) -> usize {
 }
 
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
-    let mut errors = frozen(new, old, &["data", "binaryData"]);
+    let mut errors = immutable_fields(new, old, &["data", "binaryData"]);
     errors.extend(check(new));
     errors
 }
 
 /// Rejects changes to `fields` once `immutable` is set.
-pub(super) fn frozen(new: &Value, old: &Value, fields: &[&str]) -> Vec<Error> {
+pub(super) fn immutable_fields(new: &Value, old: &Value, fields: &[&str]) -> Vec<Error> {
     let mut errors = Vec::new();
     if old["immutable"] != true {
         return errors;

@@ -37,8 +37,8 @@ fn spec(spec: &Value, old: Option<&Value>) -> Vec<Error> {
     if schedule.is_empty() {
         errors.push(Error::required(&path, ""));
     } else {
-        if let Err(why) = cron::validate(schedule) {
-            errors.push(Error::invalid(&path, schedule, why));
+        if let Err(reason) = cron::validate(schedule) {
+            errors.push(Error::invalid(&path, schedule, reason));
         }
         let had_zone = old.is_some_and(|old| text(&old["schedule"]).contains("TZ"));
         let detail = match (schedule.contains("TZ"), had_zone) {
@@ -91,12 +91,12 @@ fn spec(spec: &Value, old: Option<&Value>) -> Vec<Error> {
 
 fn time_zone(zone: &str, errors: &mut Vec<Error>) {
     let path = SPEC.child("timeZone");
-    let mut wrong = |detail: String| errors.push(Error::invalid(&path, zone, detail));
+    let mut reject = |detail: String| errors.push(Error::invalid(&path, zone, detail));
     if zone.is_empty() {
-        wrong("timeZone must be nil or non-empty string".to_owned());
+        reject("timeZone must be nil or non-empty string".to_owned());
         return;
     }
-    let is_well = |part: &str| {
+    let is_valid = |part: &str| {
         (1..=14).contains(&part.len())
             && !matches!(part, "." | "..")
             && !part.starts_with('-')
@@ -104,18 +104,18 @@ fn time_zone(zone: &str, errors: &mut Vec<Error>) {
                 .bytes()
                 .all(|it| it.is_ascii_alphanumeric() || b".-_+".contains(&it))
     };
-    if !zone.split('/').all(is_well) {
-        wrong(format!("unknown time zone {zone}"));
+    if !zone.split('/').all(is_valid) {
+        reject(format!("unknown time zone {zone}"));
         return;
     }
     if zone.eq_ignore_ascii_case("local") {
         let detail =
             "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones";
-        wrong(detail.to_owned());
+        reject(detail.to_owned());
     }
     if zone.contains("..") {
-        wrong("invalid location name".to_owned());
-    } else if let Err(why) = cron::time_zone(zone) {
-        wrong(why);
+        reject("invalid location name".to_owned());
+    } else if let Err(reason) = cron::time_zone(zone) {
+        reject(reason);
     }
 }

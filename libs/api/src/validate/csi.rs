@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::amounts::amount;
 use super::meta::{
-    has_odd_value, immutable, invalid_each, not_negative, selector, selector_of_any,
+    has_invalid_label_value, immutable, invalid_each, lenient_selector, not_negative, selector,
 };
 use super::shown::shown;
 use super::tree::{int, is_set, items, map, text};
@@ -16,7 +16,7 @@ use crate::status::field::{Error, Path};
 
 const SPEC: Path<'static> = Path::new("spec");
 /// The maximum sizes of an error message and of attachment metadata, in bytes.
-const LONGEST: (usize, usize) = (1024, 256 * 1024);
+const BYTES_MAX: (usize, usize) = (1024, 256 * 1024);
 
 /// Validates a `CSIDriver`; `old` is null on create.
 pub(super) fn driver(object: &Value, old: &Value) -> Vec<Error> {
@@ -121,8 +121,8 @@ pub(super) fn node(object: &Value, old: &Value) -> Vec<Error> {
     let drivers = items(&object["spec"]["drivers"]);
     for (at, driver) in drivers.iter().enumerate() {
         let path = path.index(at);
-        let called = text(&driver["name"]);
-        csi_name(called, &path.child("name"), &mut errors);
+        let name = text(&driver["name"]);
+        csi_name(name, &path.child("name"), &mut errors);
         let (id, at_id) = (text(&driver["nodeID"]), path.child("nodeID"));
         match id.len() {
             0 => errors.push(Error::required(&at_id, "")),
@@ -136,9 +136,9 @@ pub(super) fn node(object: &Value, old: &Value) -> Vec<Error> {
         );
         if drivers[..at]
             .iter()
-            .any(|other| text(&other["name"]) == called)
+            .any(|other| text(&other["name"]) == name)
         {
-            errors.push(Error::duplicate(&path.child("name"), called));
+            errors.push(Error::duplicate(&path.child("name"), name));
         }
         let keys: Vec<&str> = items(&driver["topologyKeys"]).iter().map(text).collect();
         for (at, key) in keys.iter().enumerate() {
@@ -226,16 +226,16 @@ pub(super) fn attachment_status(object: &Value) -> Vec<Error> {
     let size: usize = map(&status["attachmentMetadata"])
         .map(|(key, value)| key.len() + text(value).len())
         .sum();
-    if size > LONGEST.1 {
+    if size > BYTES_MAX.1 {
         errors.push(Error::too_long(
             &path.child("attachmentMetadata"),
-            LONGEST.1,
+            BYTES_MAX.1,
         ));
     }
     for field in ["attachError", "detachError"] {
         let (error, path) = (&status[field], path.child(field));
-        if text(&error["message"]).len() > LONGEST.0 {
-            errors.push(Error::too_long(&path.child("message"), LONGEST.0));
+        if text(&error["message"]).len() > BYTES_MAX.0 {
+            errors.push(Error::too_long(&path.child("message"), BYTES_MAX.0));
         }
         let code = int(&error["errorCode"]);
         if code < 0 {
@@ -249,9 +249,13 @@ pub(super) fn attachment_status(object: &Value) -> Vec<Error> {
 /// A `CSIStorageCapacity`, in the place of another one (or of null): only the capacity may change.
 pub(super) fn capacity(object: &Value, old: &Value) -> Vec<Error> {
     let (topology, path) = (&object["nodeTopology"], Path::new("nodeTopology"));
-    let had_odd = has_odd_value(&old["nodeTopology"]);
-    let look = if had_odd { selector_of_any } else { selector };
-    let mut errors = look(topology, &path);
+    let had_invalid = has_invalid_label_value(&old["nodeTopology"]);
+    let validate = if had_invalid {
+        lenient_selector
+    } else {
+        selector
+    };
+    let mut errors = validate(topology, &path);
     let (class, class_path) = (
         text(&object["storageClassName"]),
         Path::new("storageClassName"),

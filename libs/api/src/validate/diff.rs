@@ -12,11 +12,11 @@ use super::shown::lines;
 use crate::quantity::Quantity;
 
 /// The lines of context around a change.
-const AROUND: usize = 3;
+const CONTEXT_LINES: usize = 3;
 /// With more lines than that, the difference is not reported: it would take too long.
-const MOST: usize = 5_000;
+const LINES_MAX: usize = 5_000;
 /// From this many lines on, frequent lines do not start a match.
-const MANY: usize = 200;
+const POPULAR_THRESHOLD: usize = 200;
 
 /// Semantic equality of canonical values: quantities are compared numerically.
 pub(super) fn same(a: &Value, b: &Value) -> bool {
@@ -53,7 +53,7 @@ fn same_in(field: &str, a: &Value, b: &Value) -> bool {
 pub(super) fn of(name: &str, old: &Value, new: &Value) -> String {
     let (old, new) = (lines(name, old), lines(name, new));
     let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
-    if old.len().max(new.len()) > MOST {
+    if old.len().max(new.len()) > LINES_MAX {
         return String::new();
     }
     unified(&old, &new)
@@ -63,18 +63,18 @@ pub(super) fn of(name: &str, old: &Value, new: &Value) -> String {
 type Block = (usize, usize, usize);
 
 fn unified(old: &[&str], new: &[&str]) -> String {
-    let mut places: HashMap<&str, Vec<usize>> = HashMap::new();
+    let mut positions: HashMap<&str, Vec<usize>> = HashMap::new();
     for (at, line) in new.iter().enumerate() {
-        places.entry(line).or_default().push(at);
+        positions.entry(line).or_default().push(at);
     }
-    if new.len() >= MANY {
-        places.retain(|_, at| at.len() <= new.len() / 100 + 1);
+    if new.len() >= POPULAR_THRESHOLD {
+        positions.retain(|_, at| at.len() <= new.len() / 100 + 1);
     }
     let mut blocks = Vec::new();
     // A stack of the ranges that remain to be compared.
     let mut parts = vec![((0, old.len()), (0, new.len()))];
     while let Some((a, b)) = parts.pop() {
-        let (in_old, in_new, count) = longest(old, new, &places, a, b);
+        let (in_old, in_new, count) = longest(old, new, &positions, a, b);
         if count == 0 {
             continue;
         }
@@ -94,7 +94,7 @@ fn unified(old: &[&str], new: &[&str]) -> String {
 fn longest(
     old: &[&str],
     new: &[&str],
-    places: &HashMap<&str, Vec<usize>>,
+    positions: &HashMap<&str, Vec<usize>>,
     a: (usize, usize),
     b: (usize, usize),
 ) -> Block {
@@ -103,7 +103,7 @@ fn longest(
     let mut runs: HashMap<usize, usize> = HashMap::new();
     for (at, line) in old.iter().enumerate().take(a.1).skip(a.0) {
         let mut next = HashMap::new();
-        let found = places.get(line).map_or(&[][..], Vec::as_slice);
+        let found = positions.get(line).map_or(&[][..], Vec::as_slice);
         for &other in found.iter().filter(|other| (b.0..b.1).contains(*other)) {
             let run = 1 + other
                 .checked_sub(1)
@@ -151,10 +151,11 @@ fn hunks(old: &[&str], new: &[&str], blocks: &[Block]) -> String {
     while let [first, ..] = rest {
         let far = rest
             .windows(2)
-            .position(|pair| pair[1] - pair[0] - 1 > 2 * AROUND);
+            .position(|pair| pair[1] - pair[0] - 1 > 2 * CONTEXT_LINES);
         let (hunk, later) = rest.split_at(far.map_or(rest.len(), |at| at + 1));
         let last = hunk.last().unwrap_or(first);
-        let lines = &all[first.saturating_sub(AROUND)..(last + 1 + AROUND).min(all.len())];
+        let lines =
+            &all[first.saturating_sub(CONTEXT_LINES)..(last + 1 + CONTEXT_LINES).min(all.len())];
         let range = |sign: char, start: usize| {
             let count = lines.iter().filter(|line| line.0 != sign).count();
             match count {

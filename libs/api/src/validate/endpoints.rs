@@ -82,8 +82,8 @@ fn port(port: &Value, has_name: bool, path: &Path<'_>, errors: &mut Vec<Error>) 
         errors.push(Error::required(&at, ""));
     }
     let (number, at) = (int(&port["port"]), path.child("port"));
-    let wrong = name::port(number).into_iter();
-    errors.extend(wrong.map(|wrong| Error::invalid(&at, number, wrong)));
+    let problems = name::port(number).into_iter();
+    errors.extend(problems.map(|problem| Error::invalid(&at, number, problem)));
     protocol(port, path, errors);
 }
 
@@ -238,10 +238,10 @@ fn domain(value: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
         return;
     }
     let value = value.strip_suffix('.').unwrap_or(value);
-    let wrong = name::subdomain(value);
+    let problems = name::subdomain(value);
     let labels = || value.split('.');
-    let (of, detail) = if !wrong.is_empty() {
-        (value, wrong.join(","))
+    let (of, detail) = if !problems.is_empty() {
+        (value, problems.join(","))
     } else if labels().count() < 2 {
         let detail = "should be a domain with at least two segments separated by dots";
         (value, detail.to_owned())

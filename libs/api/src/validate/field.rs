@@ -164,8 +164,8 @@ impl<'a> Field<'a> {
     }
 
     /// Returns whether this list has the string.
-    pub(super) fn contains(&self, wanted: &str) -> bool {
-        self.items().iter().any(|item| item == wanted)
+    pub(super) fn contains(&self, expected: &str) -> bool {
+        self.items().iter().any(|item| item == expected)
     }
 
     /// Returns the number of errors in the whole object so far.

@@ -141,27 +141,27 @@ fn http_path(of: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         return;
     };
     let (own, at) = (text(&of["path"]), path.child("path"));
-    let mut wrong = |detail: String| errors.push(Error::invalid(&at, own, detail));
+    let mut reject = |detail: String| errors.push(Error::invalid(&at, own, detail));
     let absolute = || "must be an absolute path".to_owned();
     match kind {
         "Exact" | "Prefix" => {
             if !own.starts_with('/') {
-                wrong(absolute());
+                reject(absolute());
             }
             for part in ["//", "/./", "/../", "%2f", "%2F"] {
                 if own.contains(part) {
-                    wrong(format!("must not contain '{part}'"));
+                    reject(format!("must not contain '{part}'"));
                 }
             }
             for end in ["/..", "/."] {
                 if own.ends_with(end) {
-                    wrong(format!("cannot end with '{end}'"));
+                    reject(format!("cannot end with '{end}'"));
                 }
             }
         }
         "ImplementationSpecific" => {
             if !own.is_empty() && !own.starts_with('/') {
-                wrong(absolute());
+                reject(absolute());
             }
         }
         other => {
@@ -211,8 +211,8 @@ fn service_backend(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         (true, 0) => errors.push(Error::required(path, "port name or number is required")),
         (true, _) => {
             let at = path.child("service.port.number");
-            let wrong = name::port(number).into_iter();
-            errors.extend(wrong.map(|wrong| Error::invalid(&at, number, wrong)));
+            let problems = name::port(number).into_iter();
+            errors.extend(problems.map(|problem| Error::invalid(&at, number, problem)));
         }
     }
 }

@@ -80,18 +80,18 @@ pub(super) fn reachable(ip: IpAddr, own: &str, path: &Path<'_>, errors: &mut Vec
             it.segments()[0] & 0xff0f == 0xff02,
         ),
     };
-    let mut wrong = |detail: String| errors.push(Error::invalid(path, own, detail));
+    let mut reject = |detail: String| errors.push(Error::invalid(path, own, detail));
     if ip.is_unspecified() {
-        wrong(format!("may not be unspecified ({own})"));
+        reject(format!("may not be unspecified ({own})"));
     }
     if ip.is_loopback() {
-        wrong("may not be in the loopback range (127.0.0.0/8, ::1/128)".to_owned());
+        reject("may not be in the loopback range (127.0.0.0/8, ::1/128)".to_owned());
     }
     if is_local {
-        wrong("may not be in the link-local range (169.254.0.0/16, fe80::/10)".to_owned());
+        reject("may not be in the link-local range (169.254.0.0/16, fe80::/10)".to_owned());
     }
     if is_local_multicast {
-        wrong("may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)".to_owned());
+        reject("may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)".to_owned());
     }
 }
 

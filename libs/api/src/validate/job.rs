@@ -14,9 +14,9 @@ use crate::status::text::quote;
 
 const SPEC: Path<'static> = Path::new("spec");
 /// The maximum parallelism of an indexed Job.
-const PARALLEL: i64 = 100_000;
-/// The limit on parallelism and failed indexes with more than `PARALLEL` completions.
-const PARALLEL_OF_MANY: i64 = 10_000;
+const PARALLELISM_MAX: i64 = 100_000;
+/// The limit on parallelism and failed indexes with more than `PARALLELISM_MAX` completions.
+const LARGE_JOB_PARALLELISM_MAX: i64 = 10_000;
 
 pub(super) fn check(job: &Value) -> Vec<Error> {
     let mut errors = generated(job);
@@ -46,7 +46,7 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
             "successPolicy" => "SuccessPolicy",
             _ => "",
         };
-        stays(of, &spec[field], &before[field], &SPEC.child(field), errors);
+        immutable_struct(of, &spec[field], &before[field], &SPEC.child(field), errors);
     };
     frozen("selector", &mut errors);
     template_update(new, old, &mut errors);
@@ -78,7 +78,7 @@ fn template_update(new: &Value, old: &Value, errors: &mut Vec<Error>) {
         && int(&old["status"]["active"]) == 0;
     let path = SPEC.child("template");
     if !is_open {
-        stays("PodTemplateSpec", template, &before, &path, errors);
+        immutable_struct("PodTemplateSpec", template, &before, &path, errors);
         return;
     }
     let keep = |to: &mut Value, from: &Value, field: &str| match from.get(field) {
@@ -106,11 +106,11 @@ fn template_update(new: &Value, old: &Value, errors: &mut Vec<Error>) {
         }
     }
     let path = path.child("spec");
-    stays("PodSpec", &template["spec"], &before["spec"], &path, errors);
+    immutable_struct("PodSpec", &template["spec"], &before["spec"], &path, errors);
 }
 
 /// Rejects a change to an immutable struct.
-fn stays(of: &str, new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+fn immutable_struct(of: &str, new: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if new != old {
         errors.push(Error::invalid_shown(
             path,
@@ -173,7 +173,7 @@ fn generated(job: &Value) -> Vec<Error> {
     if uid.is_empty() {
         errors.push(Error::required(&Path::new("metadata.uid"), ""));
     }
-    let wanted = [
+    let expected = [
         ("controller-uid", uid),
         ("job-name", own),
         ("batch.kubernetes.io/controller-uid", uid),
@@ -181,7 +181,7 @@ fn generated(job: &Value) -> Vec<Error> {
     ];
     let labels = &spec["template"]["metadata"]["labels"];
     let path = SPEC.child("template.metadata.labels");
-    for (key, value) in wanted {
+    for (key, value) in expected {
         let detail = format!("must be '{value}'");
         match labels.get(key) {
             None => errors.push(Error::required(&path.key(key), detail)),
@@ -192,7 +192,7 @@ fn generated(job: &Value) -> Vec<Error> {
         }
     }
     let of = |key: &str| {
-        wanted
+        expected
             .iter()
             .find(|(own, _)| *own == key)
             .map(|(_, it)| *it)
@@ -331,9 +331,10 @@ fn indexed(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         let at = path.child("completions");
         errors.push(Error::required(&at, "when completion mode is Indexed"));
     }
-    if parallelism.is_some_and(|it| it > PARALLEL) {
-        let detail =
-            format!("must be less than or equal to {PARALLEL} when completion mode is Indexed");
+    if parallelism.is_some_and(|it| it > PARALLELISM_MAX) {
+        let detail = format!(
+            "must be less than or equal to {PARALLELISM_MAX} when completion mode is Indexed"
+        );
         errors.push(invalid("parallelism", detail));
     }
     if let (Some(completions), Some(failed)) = (completions, failed)
@@ -342,21 +343,22 @@ fn indexed(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         let detail = "must be less than or equal to completions".to_owned();
         errors.push(invalid("maxFailedIndexes", detail));
     }
-    if failed.is_some_and(|it| it > PARALLEL) {
-        let detail = format!("must be less than or equal to {PARALLEL}");
+    if failed.is_some_and(|it| it > PARALLELISM_MAX) {
+        let detail = format!("must be less than or equal to {PARALLELISM_MAX}");
         errors.push(invalid("maxFailedIndexes", detail));
     }
-    if completions.is_none_or(|it| it <= PARALLEL) || spec["backoffLimitPerIndex"].is_null() {
+    if completions.is_none_or(|it| it <= PARALLELISM_MAX) || spec["backoffLimitPerIndex"].is_null()
+    {
         return;
     }
     if failed.is_none() {
-        let detail = format!("must be specified when completions is above {PARALLEL}");
+        let detail = format!("must be specified when completions is above {PARALLELISM_MAX}");
         errors.push(Error::required(&path.child("maxFailedIndexes"), detail));
     }
     for (field, value) in [("parallelism", parallelism), ("maxFailedIndexes", failed)] {
-        if value.is_some_and(|it| it > PARALLEL_OF_MANY) {
+        if value.is_some_and(|it| it > LARGE_JOB_PARALLELISM_MAX) {
             let detail = format!(
-                "must be less than or equal to {PARALLEL_OF_MANY} when completions are above {PARALLEL} and used with backoff limit per index"
+                "must be less than or equal to {LARGE_JOB_PARALLELISM_MAX} when completions are above {PARALLELISM_MAX} and used with backoff limit per index"
             );
             errors.push(invalid(field, detail));
         }
@@ -378,8 +380,8 @@ pub(super) fn domain_path(value: &str, path: &Path<'_>, errors: &mut Vec<Error>)
         return;
     };
     errors.extend(invalid_each(name::subdomain(host), path, host));
-    let is_well = |it: u8| it.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&it);
-    if !rest.bytes().all(is_well) {
+    let is_valid = |it: u8| it.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&it);
+    if !rest.bytes().all(is_valid) {
         let detail = name::form("Invalid path", "[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+", &[]);
         errors.push(Error::invalid(path, rest, detail));
     }

@@ -142,8 +142,8 @@ pub(super) fn success(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             }
             match count_indexes(indexes, completions) {
                 Ok(found) => total = found,
-                Err(why) => {
-                    let detail = format!("error parsing succeededIndexes: {why}");
+                Err(reason) => {
+                    let detail = format!("error parsing succeededIndexes: {reason}");
                     errors.push(Error::invalid(&at, indexes, detail));
                 }
             }
@@ -153,15 +153,15 @@ pub(super) fn success(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         }
         let at = path.child("succeededCount");
         not_negative(count, &at, errors);
-        let mut most = |most: i64, what: &str| {
-            if int(count) > most {
-                let detail = format!("must be less than or equal to {most} ({what})");
+        let mut at_most = |at_most: i64, what: &str| {
+            if int(count) > at_most {
+                let detail = format!("must be less than or equal to {at_most} ({what})");
                 errors.push(Error::invalid(&at, count.clone(), detail));
             }
         };
-        most(completions, "the number of specified completions");
+        at_most(completions, "the number of specified completions");
         if indexes.is_some() {
-            most(
+            at_most(
                 total,
                 "the number of indexes in the specified succeededIndexes field",
             );

@@ -159,9 +159,9 @@ impl Update<'_> {
         for (name, applies) in [("completedIndexes", true), ("failedIndexes", is_per_index)] {
             let indexes = self.status.get(name);
             if let Some(completions) = completions.filter(|_| applies && self.changes(name))
-                && let Err(why) = count_indexes(indexes.text(), completions)
+                && let Err(reason) = count_indexes(indexes.text(), completions)
             {
-                indexes.invalid(format!("error parsing {name}: {why}"));
+                indexes.invalid(format!("error parsing {name}: {reason}"));
             }
         }
         if completed.is_changed() && !completed.is_empty() && !self.is_indexed() {

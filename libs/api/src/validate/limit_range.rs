@@ -29,13 +29,13 @@ pub(super) fn check(object: &Value) -> Vec<Error> {
 }
 
 fn of_kind(kind: &str, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = invalid_each(name::qualified(kind), path, kind);
+    let mut problems = invalid_each(name::qualified(kind), path, kind);
     let is_known = matches!(kind, "Pod" | "Container" | "PersistentVolumeClaim");
-    if wrong.is_empty() && !kind.contains('/') && !is_known {
+    if problems.is_empty() && !kind.contains('/') && !is_known {
         let detail = "must be a standard limit type or fully qualified";
-        wrong.push(Error::invalid(path, kind, detail));
+        problems.push(Error::invalid(path, kind, detail));
     }
-    wrong
+    problems
 }
 
 fn one(limit: &Value, kind: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -88,7 +88,7 @@ fn in_order(limit: &Value, kind: &str, resource: &str, path: &Path<'_>, errors: 
         let counts = is_set(value) && !(kind == "Pod" && field.starts_with("default"));
         counts.then(|| (amount(value), text(value)))
     };
-    let [least, most, given, asked] = ["min", "max", "default", "defaultRequest"].map(get);
+    let [min, max, given, requested] = ["min", "max", "default", "defaultRequest"].map(get);
     let mut ordered = |low: (&Option<(Quantity, &str)>, &str),
                        high: (&Option<(Quantity, &str)>, &str),
                        field: &str,
@@ -108,27 +108,27 @@ fn in_order(limit: &Value, kind: &str, resource: &str, path: &Path<'_>, errors: 
             ));
         }
     };
-    ordered((&least, "min"), (&most, "max"), "min", true);
+    ordered((&min, "min"), (&max, "max"), "min", true);
     ordered(
-        (&least, "min"),
-        (&asked, "default request"),
+        (&min, "min"),
+        (&requested, "default request"),
         "defaultRequest",
         false,
     );
     ordered(
-        (&asked, "default request"),
-        (&most, "max"),
+        (&requested, "default request"),
+        (&max, "max"),
         "defaultRequest",
         true,
     );
     ordered(
-        (&asked, "default request"),
+        (&requested, "default request"),
         (&given, "default limit"),
         "defaultRequest",
         true,
     );
-    ordered((&least, "min"), (&given, "default"), "default", true);
-    ordered((&given, "default"), (&most, "max"), "default", false);
+    ordered((&min, "min"), (&given, "default"), "default", true);
+    ordered((&given, "default"), (&max, "max"), "default", false);
     if let Some((ratio, shown)) = get("maxLimitRequestRatio") {
         let at = path.child("maxLimitRequestRatio");
         let at = at.key(resource);
@@ -139,17 +139,17 @@ fn in_order(limit: &Value, kind: &str, resource: &str, path: &Path<'_>, errors: 
                 format!("ratio {shown} is less than 1"),
             ));
         }
-        if let (Some((least, _)), Some((most, _))) = (&least, &most) {
-            let (ratio, possible) = ratios(&ratio, least, most);
+        if let (Some((min, _)), Some((max, _))) = (&min, &max) {
+            let (ratio, possible) = ratios(&ratio, min, max);
             if ratio > possible {
                 let detail = format!("ratio {shown} is greater than max/min = {possible:.6}");
                 errors.push(Error::invalid(&at, shown, detail));
             }
         }
     }
-    if let (Some((given, given_text)), Some((asked, asked_text))) = (&given, &asked)
+    if let (Some((given, given_text)), Some((requested, asked_text))) = (&given, &requested)
         && !amounts::may_overcommit(resource)
-        && given != asked
+        && given != requested
     {
         let detail = format!(
             "default value {given_text} must equal to defaultRequest value {asked_text} in {resource}"
@@ -164,10 +164,10 @@ fn in_order(limit: &Value, kind: &str, resource: &str, path: &Path<'_>, errors: 
 
 /// The configured ratio and the largest possible one; in thousandths where they fit.
 #[expect(clippy::cast_precision_loss, reason = "upstream compares them so")]
-fn ratios(ratio: &Quantity, least: &Quantity, most: &Quantity) -> (f64, f64) {
-    let all = [ratio, least, most];
+fn ratios(ratio: &Quantity, min: &Quantity, max: &Quantity) -> (f64, f64) {
+    let all = [ratio, min, max];
     let fits = all.iter().all(|amount| amount.value() < i64::MAX / 1000);
-    let [ratio, least, most] = all.map(|amount| {
+    let [ratio, min, max] = all.map(|amount| {
         if fits {
             amount.milli_value()
         } else {
@@ -175,5 +175,5 @@ fn ratios(ratio: &Quantity, least: &Quantity, most: &Quantity) -> (f64, f64) {
         }
     });
     let ratio = ratio as f64 / if fits { 1000.0 } else { 1.0 };
-    (ratio, most as f64 / least as f64)
+    (ratio, max as f64 / min as f64)
 }

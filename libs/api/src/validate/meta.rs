@@ -26,10 +26,10 @@ const FOREGROUND: &str = "foregroundDeletion";
 #[must_use]
 pub fn create(meta: &Value, namespaced: bool, rule: Rule, path: &Path<'_>) -> Vec<Error> {
     let mut errors = Vec::new();
-    let wanted = text(&meta["generateName"]);
-    if !wanted.is_empty() {
+    let generate_name = text(&meta["generateName"]);
+    if !generate_name.is_empty() {
         let at = path.child("generateName");
-        errors.extend(invalid_each(rule(wanted, true), &at, wanted));
+        errors.extend(invalid_each(rule(generate_name, true), &at, generate_name));
     }
     let (own, at) = (text(&meta["name"]), path.child("name"));
     if own.is_empty() {
@@ -161,7 +161,7 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
         }
         let path_of = path.index(at);
         let version = text(&owner["apiVersion"]);
-        let is_well = match version.split('/').collect::<Vec<_>>().as_slice() {
+        let is_valid = match version.split('/').collect::<Vec<_>>().as_slice() {
             [one] => !one.is_empty(),
             [_, version] => !version.is_empty(),
             _ => false,
@@ -169,7 +169,7 @@ fn owners(owners: &Value, path: &Path<'_>) -> Vec<Error> {
         let required = |field: &str| Error::required(&path_of.child(field), "must not be empty");
         if version.is_empty() {
             errors.push(required("apiVersion"));
-        } else if !is_well {
+        } else if !is_valid {
             let detail = "must be <group>/<version> or <version>";
             errors.push(Error::invalid(
                 &path_of.child("apiVersion"),
@@ -315,7 +315,7 @@ pub fn selector(of: &Value, path: &Path<'_>) -> Vec<Error> {
 
 /// Validates a `LabelSelector`, but tolerates invalid label values, which old objects may have.
 #[must_use]
-pub fn selector_of_any(of: &Value, path: &Path<'_>) -> Vec<Error> {
+pub fn lenient_selector(of: &Value, path: &Path<'_>) -> Vec<Error> {
     selector_with(of, true, path)
 }
 
@@ -359,16 +359,16 @@ fn selector_with(selector: &Value, any_value: bool, path: &Path<'_>) -> Vec<Erro
 
 /// Whether a selector contains an invalid label value.
 #[must_use]
-pub fn has_odd_value(of: &Value) -> bool {
+pub fn has_invalid_label_value(of: &Value) -> bool {
     let expressions = items(&of["matchExpressions"]).iter();
     let mut values = expressions.flat_map(|one| items(&one["values"]));
     values.any(|value| !name::label_value(text(value)).is_empty())
 }
 
 /// Turns each message about `value` into an `Invalid` error.
-pub fn invalid_each(wrong: Vec<String>, path: &Path<'_>, value: &str) -> Vec<Error> {
-    let wrong = wrong.into_iter();
-    wrong
+pub fn invalid_each(problems: Vec<String>, path: &Path<'_>, value: &str) -> Vec<Error> {
+    let problems = problems.into_iter();
+    problems
         .map(|detail| Error::invalid(path, value, detail))
         .collect()
 }

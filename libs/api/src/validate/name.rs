@@ -32,8 +32,8 @@ pub fn max_length(max: usize) -> String {
 
 /// The message for a value outside a range.
 #[must_use]
-pub fn range(least: i64, most: i64) -> String {
-    format!("must be between {least} and {most}, inclusive")
+pub fn range(min: i64, max: i64) -> String {
+    format!("must be between {min} and {max}, inclusive")
 }
 
 /// The message for a value that does not match a pattern.
@@ -50,63 +50,63 @@ pub fn form(text: &str, regex: &str, examples: &[&str]) -> String {
 /// A DNS label (RFC 1123).
 #[must_use]
 pub fn label(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.len() > 63 {
-        wrong.push(max_length(63));
+        problems.push(max_length(63));
     }
     if is_label(value) {
-        return wrong;
+        return problems;
     }
     if is_subdomain(value) {
-        wrong.push("must not contain dots".to_owned());
+        problems.push("must not contain dots".to_owned());
     } else {
         let text = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', \
                     and must start and end with an alphanumeric character";
-        wrong.push(form(text, LABEL, &["my-name", "123-abc"]));
+        problems.push(form(text, LABEL, &["my-name", "123-abc"]));
     }
-    wrong
+    problems
 }
 
 /// A DNS label that begins with a letter (RFC 1035).
 #[must_use]
 pub fn label_1035(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.len() > 63 {
-        wrong.push(max_length(63));
+        problems.push(max_length(63));
     }
     if !is_label(value) || value.starts_with(|c: char| c.is_ascii_digit()) {
         let text = "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an \
                     alphabetic character, and end with an alphanumeric character";
-        wrong.push(form(
+        problems.push(form(
             text,
             "[a-z]([-a-z0-9]*[a-z0-9])?",
             &["my-name", "abc-123"],
         ));
     }
-    wrong
+    problems
 }
 
 /// A DNS subdomain (RFC 1123).
 #[must_use]
 pub fn subdomain(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.len() > 253 {
-        wrong.push(max_length(253));
+        problems.push(max_length(253));
     }
     if !is_subdomain(value) {
         let text = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or \
                     '.', and must start and end with an alphanumeric character";
-        wrong.push(form(text, SUBDOMAIN, &["example.com"]));
+        problems.push(form(text, SUBDOMAIN, &["example.com"]));
     }
-    wrong
+    problems
 }
 
 /// A DNS subdomain whose labels may have underscores, but not at their end.
 #[must_use]
 pub fn subdomain_with_underscores(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.len() > 253 {
-        wrong.push(max_length(253));
+        problems.push(max_length(253));
     }
     let is_label = |label: &str| {
         let bytes = label.strip_prefix('_').unwrap_or(label).as_bytes();
@@ -120,33 +120,33 @@ pub fn subdomain_with_underscores(value: &str) -> Vec<String> {
         let text = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or \
                     '.', and must start and end with an alphanumeric character";
         let label = "_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?";
-        wrong.push(form(
+        problems.push(form(
             text,
             &format!("{label}(\\.{label})*"),
             &["example.com"],
         ));
     }
-    wrong
+    problems
 }
 
 /// A subdomain whose first label may be `*`.
 #[must_use]
 pub fn wildcard_subdomain(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.len() > 253 {
-        wrong.push(max_length(253));
+        problems.push(max_length(253));
     }
     if !value.strip_prefix("*.").is_some_and(is_subdomain) {
         let text = "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, \
                     which must consist of lower case alphanumeric characters, '-' or '.' and end with an \
                     alphanumeric character";
-        wrong.push(form(
+        problems.push(form(
             text,
             &format!("\\*\\.{SUBDOMAIN}"),
             &["*.example.com"],
         ));
     }
-    wrong
+    problems
 }
 
 /// A name with an optional prefix, as keys of labels are.
@@ -210,11 +210,11 @@ pub fn port(number: i64) -> Vec<String> {
 
 /// A number in a range.
 #[must_use]
-pub fn in_range(number: i64, least: i64, most: i64) -> Vec<String> {
-    if (least..=most).contains(&number) {
+pub fn in_range(number: i64, min: i64, max: i64) -> Vec<String> {
+    if (min..=max).contains(&number) {
         Vec::new()
     } else {
-        vec![range(least, most)]
+        vec![range(min, max)]
     }
 }
 
@@ -227,25 +227,25 @@ pub fn id(number: i64) -> Vec<String> {
 /// The name of a port.
 #[must_use]
 pub fn port_name(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.len() > 15 {
-        wrong.push(max_length(15));
+        problems.push(max_length(15));
     }
     let bytes = value.as_bytes();
     if value.is_empty() || !bytes.iter().all(|it| is_low(*it) || *it == b'-') {
         let text = "must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)";
-        wrong.push(text.to_owned());
+        problems.push(text.to_owned());
     }
     if !bytes.iter().any(u8::is_ascii_lowercase) {
-        wrong.push("must contain at least one letter (a-z)".to_owned());
+        problems.push("must contain at least one letter (a-z)".to_owned());
     }
     if value.contains("--") {
-        wrong.push("must not contain consecutive hyphens".to_owned());
+        problems.push("must not contain consecutive hyphens".to_owned());
     }
     if value.starts_with('-') || value.ends_with('-') {
-        wrong.push("must not begin or end with a hyphen".to_owned());
+        problems.push("must not begin or end with a hyphen".to_owned());
     }
-    wrong
+    problems
 }
 
 /// Validates a percentage such as `25%`.
@@ -262,8 +262,8 @@ pub fn percent(value: &str) -> Vec<String> {
 /// The name of an HTTP header.
 #[must_use]
 pub fn http_header(value: &str) -> Vec<String> {
-    let is_well = |it: u8| it.is_ascii_alphanumeric() || it == b'-';
-    if !value.is_empty() && value.bytes().all(is_well) {
+    let is_valid = |it: u8| it.is_ascii_alphanumeric() || it == b'-';
+    if !value.is_empty() && value.bytes().all(is_valid) {
         return Vec::new();
     }
     let text = "a valid HTTP header must consist of alphanumeric characters or '-'";
@@ -273,9 +273,9 @@ pub fn http_header(value: &str) -> Vec<String> {
 /// The name of a variable of the environment: printable ASCII without `=`.
 #[must_use]
 pub fn env_var(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.is_empty() {
-        wrong.push("environment variable name must be non-empty".to_owned());
+        problems.push("environment variable name must be non-empty".to_owned());
     }
     if !value
         .bytes()
@@ -283,16 +283,16 @@ pub fn env_var(value: &str) -> Vec<String> {
     {
         let text = "a valid environment variable name must consist only of printable ASCII characters other \
                     than '='";
-        wrong.push(text.to_owned());
+        problems.push(text.to_owned());
     }
-    wrong
+    problems
 }
 
 /// A C identifier.
 #[must_use]
 pub fn c_identifier(value: &str) -> Vec<String> {
-    let is_well = |it: u8| it.is_ascii_alphanumeric() || it == b'_';
-    if !value.is_empty() && value.bytes().all(is_well) && !value.as_bytes()[0].is_ascii_digit() {
+    let is_valid = |it: u8| it.is_ascii_alphanumeric() || it == b'_';
+    if !value.is_empty() && value.bytes().all(is_valid) && !value.as_bytes()[0].is_ascii_digit() {
         return Vec::new();
     }
     let text = "a valid C identifier must start with alphabetic character or '_', followed by a string of \
@@ -307,25 +307,25 @@ pub fn c_identifier(value: &str) -> Vec<String> {
 /// A key of a config map or a secret: also the name of a file.
 #[must_use]
 pub fn config_key(value: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if value.len() > 253 {
-        wrong.push(max_length(253));
+        problems.push(max_length(253));
     }
-    let is_well = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_' | b'.');
-    if value.is_empty() || !value.bytes().all(is_well) {
+    let is_valid = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_' | b'.');
+    if value.is_empty() || !value.bytes().all(is_valid) {
         let text = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'";
-        wrong.push(form(
+        problems.push(form(
             text,
             "[-._a-zA-Z0-9]+",
             &["key.name", "KEY_NAME", "key-name"],
         ));
     }
     match value {
-        "." | ".." => wrong.push(format!("must not be '{value}'")),
-        _ if value.starts_with("..") => wrong.push("must not start with '..'".to_owned()),
+        "." | ".." => problems.push(format!("must not be '{value}'")),
+        _ if value.starts_with("..") => problems.push("must not start with '..'".to_owned()),
         _ => {}
     }
-    wrong
+    problems
 }
 
 #[cfg(test)]

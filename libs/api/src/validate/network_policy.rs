@@ -15,7 +15,7 @@ const SPEC: Path<'static> = Path::new("spec");
 const TYPES: [&str; 2] = ["Ingress", "Egress"];
 
 pub(super) fn check(object: &Value) -> Vec<Error> {
-    judge(object, &[])
+    validate_policy(object, &[])
 }
 
 /// Validates an update. CIDRs that the old object had are tolerated.
@@ -32,10 +32,10 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
         known.push(text(&block["cidr"]));
         known.extend(items(&block["except"]).iter().map(text));
     }
-    judge(new, &known)
+    validate_policy(new, &known)
 }
 
-fn judge(object: &Value, known: &[&str]) -> Vec<Error> {
+fn validate_policy(object: &Value, known: &[&str]) -> Vec<Error> {
     let spec = &object["spec"];
     let mut errors = selector(&spec["podSelector"], &SPEC.child("podSelector"));
     for (rules, peers) in [("ingress", "from"), ("egress", "to")] {
@@ -88,18 +88,18 @@ fn port(port: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             errors.extend(invalid_each(name::port_name(of), &at, of));
         }
         number => {
-            let invalid = |at: &Path<'_>, value: &Value, wrong: String| {
-                Error::invalid(at, value.clone(), wrong)
+            let invalid = |at: &Path<'_>, value: &Value, problems: String| {
+                Error::invalid(at, value.clone(), problems)
             };
-            let wrong = name::port(int(number)).into_iter();
-            errors.extend(wrong.map(|wrong| invalid(&at, number, wrong)));
+            let problems = name::port(int(number)).into_iter();
+            errors.extend(problems.map(|problem| invalid(&at, number, problem)));
             if !end.is_null() {
                 if int(end) < int(number) {
                     let detail = "must be greater than or equal to `port`";
                     errors.push(Error::invalid(&end_at, end.clone(), detail));
                 }
-                let wrong = name::port(int(end)).into_iter();
-                errors.extend(wrong.map(|wrong| invalid(&end_at, end, wrong)));
+                let problems = name::port(int(end)).into_iter();
+                errors.extend(problems.map(|problem| invalid(&end_at, end, problem)));
             }
         }
     }

@@ -89,7 +89,7 @@ fn resources(node: &Field<'_>) {
     for list in ["status.capacity", "status.allocatable"] {
         node.get(list).apply(|list, path, errors| {
             for (resource, amount) in map(list) {
-                amounts::well(resource, amount, &path.child(resource), errors);
+                amounts::resource_quantity(resource, amount, &path.child(resource), errors);
             }
         });
     }
@@ -102,10 +102,10 @@ fn features(features: &Field<'_>) {
             segment.starts_with(|c: char| c.is_ascii_alphabetic())
                 && segment.chars().all(|c| c.is_ascii_alphanumeric())
         };
-        let reject = |why: &str| {
+        let reject = |reason: &str| {
             features
                 .item(index)
-                .invalid(format!("invalid feature name {}: {why}", quote(name)));
+                .invalid(format!("invalid feature name {}: {reason}", quote(name)));
         };
         if name.len() > FEATURE_BYTES_MAX {
             reject(&name::max_length(FEATURE_BYTES_MAX));
@@ -137,7 +137,7 @@ fn pod_cidrs(cidrs: &Field<'_>) {
     };
     let families: Result<Vec<bool>, &str> = cidrs.items().iter().map(is_ipv4).collect();
     if let Err(malformed) = families {
-        let why = format!(
+        let reason = format!(
             "invalid PodCIDRs. failed to check with dual stack with error:invalid CIDR[{}]: <nil> (invalid CIDR address: {malformed})",
             cidrs
                 .items()
@@ -145,7 +145,7 @@ fn pod_cidrs(cidrs: &Field<'_>) {
                 .position(|cidr| cidr == malformed)
                 .unwrap_or_default(),
         );
-        cidrs.report([Error::internal(&cidrs.path, why)]);
+        cidrs.report([Error::internal(&cidrs.path, reason)]);
     }
     if !matches!(families.as_deref(), Ok([first, second]) if first != second) {
         cidrs.invalid("may specify no more than one CIDR for each IP family");

@@ -17,7 +17,7 @@ pub(super) fn count_or_percent(value: &Value, path: &Path<'_>, errors: &mut Vec<
 }
 
 /// Rejects a percentage above 100.
-pub(super) fn not_more_than_all(value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
+pub(super) fn at_most_100_percent(value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if share(value).is_some_and(|share| share > 100) {
         let detail = "must not be greater than 100%";
         errors.push(Error::invalid(path, value.clone(), detail));

@@ -195,9 +195,9 @@ fn capacity(capacity: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         errors.push(Error::required(path, ""));
     }
     if count != 1 || !is_set(&capacity["storage"]) {
-        let mut wrong = Error::not_supported(path, capacity.clone(), ["storage"]);
-        wrong.shown = Some(json(capacity));
-        errors.push(wrong);
+        let mut problem = Error::not_supported(path, capacity.clone(), ["storage"]);
+        problem.shown = Some(json(capacity));
+        errors.push(problem);
     }
     for (resource, value) in map(capacity) {
         let path = path.key(resource);
@@ -290,7 +290,7 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
         &mut errors,
     );
     let (affinity, was) = (&spec["nodeAffinity"], &before["nodeAffinity"]);
-    if is_set(was) && !is_same_place(affinity, was) {
+    if is_set(was) && !is_same_affinity(affinity, was) {
         let detail = "field is immutable, except for updating from beta label to GA";
         let shown = shown("VolumeNodeAffinity", affinity);
         errors.push(Error::invalid_shown(
@@ -308,7 +308,7 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
 }
 
 /// Whether two node affinities are equal, apart from renamed beta labels.
-fn is_same_place(now: &Value, was: &Value) -> bool {
+fn is_same_affinity(now: &Value, was: &Value) -> bool {
     let newer = |key: &str| match key {
         "failure-domain.beta.kubernetes.io/zone" => "topology.kubernetes.io/zone",
         "failure-domain.beta.kubernetes.io/region" => "topology.kubernetes.io/region",

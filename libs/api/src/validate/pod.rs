@@ -46,7 +46,7 @@ use super::tree::{is_set, is_true, items, text};
 use crate::status::field::{Error, Path};
 
 pub(super) use change::{ephemeral as update_ephemeral, update};
-pub(super) use node_term::{has_odd_value, selector as node_selector};
+pub(super) use node_term::{has_invalid_label_value, selector as node_selector};
 pub use qos::qos_class;
 pub(super) use resize::update as resize;
 pub(super) use status::update as update_status;
@@ -97,7 +97,7 @@ fn containers<'a>(spec: &'a Value, path: &Path<'_>, mut visit: impl FnMut(&'a Va
 
 /// Validates a new pod, except for its metadata.
 pub(super) fn create(pod: &Value) -> Vec<Error> {
-    let mut errors = whole(pod, &Value::Null);
+    let mut errors = validate_pod(pod, &Value::Null);
     let spec = &pod["spec"];
     if !items(&spec["ephemeralContainers"]).is_empty() {
         let at = SPEC.child("ephemeralContainers");
@@ -112,7 +112,7 @@ pub(super) fn create(pod: &Value) -> Vec<Error> {
 }
 
 /// The checks that create and update share, except for metadata.
-fn whole(pod: &Value, old: &Value) -> Vec<Error> {
+fn validate_pod(pod: &Value, old: &Value) -> Vec<Error> {
     let (meta, spec) = (&pod["metadata"], &pod["spec"]);
     let mut errors = Vec::new();
     let path = Path::new("metadata.annotations");

@@ -12,25 +12,26 @@ use crate::status::field::{Error, Path};
 /// The prefix reserved for system classes.
 const PREFIX: &str = "system-";
 /// The highest user-defined priority.
-const MOST: i64 = 1_000_000_000;
+const USER_PRIORITY_MAX: i64 = 1_000_000_000;
 /// Kubernetes' own classes.
 const KNOWN: [(&str, i64); 2] = [
-    ("system-node-critical", 2 * MOST + 1000),
-    ("system-cluster-critical", 2 * MOST),
+    ("system-node-critical", 2 * USER_PRIORITY_MAX + 1000),
+    ("system-cluster-critical", 2 * USER_PRIORITY_MAX),
 ];
 
 pub(super) fn check(object: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let (name, value) = (text(&object["metadata"]["name"]), int(&object["value"]));
     if name.starts_with(PREFIX) {
-        if let Err(why) = is_known(name, value, object["globalDefault"] == true) {
+        if let Err(reason) = is_known(name, value, object["globalDefault"] == true) {
             let detail = format!(
-                "priority class names with '{PREFIX}' prefix are reserved for system use only. error: {why}"
+                "priority class names with '{PREFIX}' prefix are reserved for system use only. error: {reason}"
             );
             errors.push(Error::forbidden(&Path::new("metadata.name"), detail));
         }
-    } else if value > MOST {
-        let detail = format!("maximum allowed value of a user defined priority is {MOST}");
+    } else if value > USER_PRIORITY_MAX {
+        let detail =
+            format!("maximum allowed value of a user defined priority is {USER_PRIORITY_MAX}");
         errors.push(Error::forbidden(&Path::new("value"), detail));
     }
     let policies = ["Never", "PreemptLowerPriority"];

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::amounts::{self, resource, well};
+use super::amounts::{self, resource, resource_quantity};
 use super::shown::shown;
 use super::tree::{is_set, items, map, text};
 use crate::status::field::{Error, Path};
@@ -63,7 +63,7 @@ fn amounts_of(list: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             let detail = "must be a standard resource for quota";
             errors.push(Error::invalid(&at, &**name, detail));
         }
-        well(name, value, &at, errors);
+        resource_quantity(name, value, &at, errors);
     }
 }
 
@@ -76,7 +76,7 @@ fn is_scope(scope: &str) -> bool {
 }
 
 /// Whether a scope applies to a resource.
-fn takes(scope: &str, resource: &str) -> bool {
+fn applies_to(scope: &str, resource: &str) -> bool {
     let is_pod = resource == "pods";
     let computes = matches!(
         resource,
@@ -93,10 +93,10 @@ fn takes(scope: &str, resource: &str) -> bool {
 }
 
 /// The number of the quota's resources that a scope does not apply to.
-fn foreign(spec: &Value, scope: &str) -> usize {
+fn count_unsupported(spec: &Value, scope: &str) -> usize {
     let names = map(&spec["hard"]).map(|(name, _)| name);
     names
-        .filter(|name| amounts::is_quota(name) && !takes(scope, name))
+        .filter(|name| amounts::is_quota(name) && !applies_to(scope, name))
         .count()
 }
 
@@ -117,13 +117,13 @@ fn scopes(spec: &Value, errors: &mut Vec<Error>) {
         SPEC.child("scopes"),
         items(&spec["scopes"]).iter().map(text).collect(),
     );
-    let mut wrong = |detail| errors.push(Error::invalid(&path, spec["scopes"].clone(), detail));
+    let mut reject = |detail| errors.push(Error::invalid(&path, spec["scopes"].clone(), detail));
     for scope in &scopes {
         if !is_scope(scope) {
-            wrong("unsupported scope");
+            reject("unsupported scope");
         }
-        for _ in 0..foreign(spec, scope) {
-            wrong("unsupported scope applied to resource");
+        for _ in 0..count_unsupported(spec, scope) {
+            reject("unsupported scope applied to resource");
         }
     }
     conflicts(&scopes, spec, &path, errors);
@@ -142,7 +142,7 @@ fn selector(spec: &Value, errors: &mut Vec<Error>) {
                 "unsupported scope",
             ));
         }
-        for _ in 0..foreign(spec, scope) {
+        for _ in 0..count_unsupported(spec, scope) {
             let shown = shown("ScopeSelector", &spec["scopeSelector"]);
             errors.push(Error::invalid_shown(
                 &path,

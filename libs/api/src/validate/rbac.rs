@@ -49,17 +49,17 @@ fn rule(rule: &Value, namespaced: bool, path: &Path<'_>, errors: &mut Vec<Error>
     }
     if !is_empty("nonResourceURLs") {
         let at = path.child("nonResourceURLs");
-        let mut wrong = |detail: &str| {
+        let mut reject = |detail: &str| {
             errors.push(Error::invalid(&at, rule["nonResourceURLs"].clone(), detail))
         };
         if namespaced {
-            wrong("namespaced rules cannot apply to non-resource URLs");
+            reject("namespaced rules cannot apply to non-resource URLs");
         }
         if !["apiGroups", "resources", "resourceNames"]
             .into_iter()
             .all(is_empty)
         {
-            wrong("rules cannot apply to both regular resources and non-resource URLs");
+            reject("rules cannot apply to both regular resources and non-resource URLs");
         }
         return;
     }

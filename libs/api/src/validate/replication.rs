@@ -29,14 +29,25 @@ pub(super) fn controller(object: &Value, old: &Value) -> Vec<Error> {
     } else {
         errors.push(Error::required(&at, ""));
     }
-    let (made, path) = (&spec["template"], SPEC.child("template"));
-    if !is_set(made) {
+    let (pod_template, path) = (&spec["template"], SPEC.child("template"));
+    if !is_set(pod_template) {
         errors.push(Error::required(&path, ""));
         return errors;
     }
-    template::selected(made, &LabelSelector::from_map(selector), &path, &mut errors);
+    template::selected(
+        pod_template,
+        &LabelSelector::from_map(selector),
+        &path,
+        &mut errors,
+    );
     let old = &old["spec"]["template"];
-    template::of_running(made, old, "ReplicationController", &path, &mut errors);
+    template::long_running(
+        pod_template,
+        old,
+        "ReplicationController",
+        &path,
+        &mut errors,
+    );
     errors
 }
 

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use super::bound::is_full;
-use super::config_map::{MAX, decoded, frozen};
+use super::config_map::{MAX, decoded, immutable_fields};
 use super::embedded::{Root, decode};
 use super::meta::{immutable, invalid_each};
 use super::name;
@@ -62,14 +62,14 @@ fn json(data: &Value, key: &str, path: &Path<'_>) -> Option<Error> {
         return Some(Error::required(&path, ""));
     };
     let bytes = STANDARD.decode(text(value)).unwrap_or_default();
-    let wrong = decode(&bytes, Root::Object, "map[string]interface {}").err()?;
-    Some(Error::invalid(&path, "<secret contents redacted>", wrong))
+    let problem = decode(&bytes, Root::Object, "map[string]interface {}").err()?;
+    Some(Error::invalid(&path, "<secret contents redacted>", problem))
 }
 
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     immutable(&new["type"], &old["type"], &Path::new("type"), &mut errors);
-    errors.extend(frozen(new, old, &["data"]));
+    errors.extend(immutable_fields(new, old, &["data"]));
     errors.extend(check(new));
     errors
 }

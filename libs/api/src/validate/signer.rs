@@ -10,7 +10,7 @@ use crate::status::field::{Error, Path};
 use crate::status::text::quote;
 
 /// Whether a signer is Kubernetes' own.
-pub(super) fn is_own(signer: &str) -> bool {
+pub(super) fn is_kubernetes_signer(signer: &str) -> bool {
     let host = signer.split('/').next().unwrap_or_default();
     host == "kubernetes.io" || host.ends_with(".kubernetes.io")
 }
@@ -33,46 +33,46 @@ pub(super) fn check(signer: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     if domain.len() > 253 {
         errors.push(Error::too_long(path, 253));
     }
-    errors.extend(first_wrong(domain, name::label, path));
+    errors.extend(first_invalid(domain, name::label, path));
     if !domain.contains('.') {
         let detail = "should be a domain with at least two segments separated by dots";
         errors.push(Error::invalid(path, domain, detail));
     }
-    errors.extend(first_wrong(rest, name::subdomain, path));
+    errors.extend(first_invalid(rest, name::subdomain, path));
     if signer.len() > 571 {
         errors.push(Error::too_long(path, 571));
     }
 }
 
 /// The errors of the first invalid segment.
-fn first_wrong(of: &str, rule: fn(&str) -> Vec<String>, path: &Path<'_>) -> Vec<Error> {
+fn first_invalid(of: &str, rule: fn(&str) -> Vec<String>, path: &Path<'_>) -> Vec<Error> {
     let parts = of.split('.').map(|part| (part, rule(part)));
-    let found = parts.into_iter().find(|(_, wrong)| !wrong.is_empty());
-    let (part, wrong) = found.unwrap_or_default();
-    let wrong = wrong.into_iter();
-    let wrong = wrong.map(|why| format!("validating label {}: {why}", quote(part)));
-    invalid_each(wrong.collect(), path, of)
+    let found = parts.into_iter().find(|(_, problems)| !problems.is_empty());
+    let (part, problems) = found.unwrap_or_default();
+    let problems = problems.into_iter();
+    let problems = problems.map(|reason| format!("validating label {}: {reason}", quote(part)));
+    invalid_each(problems.collect(), path, of)
 }
 
 /// Validates a reference to a ClusterTrustBundle. The text before the last colon is its signer.
-pub(super) fn bundle(called: &str) -> Vec<String> {
-    match called.rsplit_once(':') {
+pub(super) fn bundle(name: &str) -> Vec<String> {
+    match name.rsplit_once(':') {
         Some((signer, rest)) if !signer.is_empty() => name::subdomain(rest),
-        _ => bundle_of("", called),
+        _ => bundle_of("", name),
     }
 }
 
 /// Validates the name of a ClusterTrustBundle, which must start with its signer.
-pub(super) fn bundle_of(signer: &str, called: &str) -> Vec<String> {
+pub(super) fn bundle_of(signer: &str, name: &str) -> Vec<String> {
     if signer.is_empty() {
-        if called.contains(':') {
+        if name.contains(':') {
             let text = "ClusterTrustBundle without signer name must not have \":\" in its name";
             return vec![text.to_owned()];
         }
-        return name::subdomain(called);
+        return name::subdomain(name);
     }
     let start = format!("{}:", signer.replace('/', ":"));
-    match called.strip_prefix(&start) {
+    match name.strip_prefix(&start) {
         Some(rest) => name::subdomain(rest),
         None => vec![format!(
             "ClusterTrustBundle for signerName {signer} must be named with prefix {start}"

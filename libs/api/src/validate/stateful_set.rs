@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::meta::{invalid_each, labels, not_negative, selector as check_selector};
-use super::numbers::{count_or_percent, is_zero, not_more_than_all};
+use super::numbers::{at_most_100_percent, count_or_percent, is_zero};
 use super::shown::shown;
 use super::tree::{is_set, items, map, text};
 use super::{claim, name, pod, template};
@@ -95,7 +95,7 @@ fn strategy(strategy: &Value, errors: &mut Vec<Error>) {
             if is_set(gone) && is_zero(gone) {
                 errors.push(Error::invalid(&at, gone.clone(), "cannot be 0"));
             }
-            not_more_than_all(gone, &at, errors);
+            at_most_100_percent(gone, &at, errors);
         }
         _ => {
             let shown = shown("StatefulSetUpdateStrategy", strategy);
@@ -131,7 +131,11 @@ fn pods(spec: &Value, old: &Value, with_template: bool, errors: &mut Vec<Error>)
         template::selected(template, &found, &path, errors);
     }
     if with_template {
-        errors.extend(pod::template(&as_made(spec), &old["template"], &path));
+        errors.extend(pod::template(
+            &effective_template(spec),
+            &old["template"],
+            &path,
+        ));
     }
     // Kubernetes validates these a second time.
     let meta = &template["metadata"];
@@ -142,7 +146,7 @@ fn pods(spec: &Value, old: &Value, with_template: bool, errors: &mut Vec<Error>)
 }
 
 /// The template with the fields that the controller sets in each pod: PVC volumes and the host name.
-fn as_made(spec: &Value) -> Value {
+fn effective_template(spec: &Value) -> Value {
     let mut template = spec["template"].clone();
     let claims = items(&spec["volumeClaimTemplates"]).iter();
     let claims = claims.map(|claim| text(&claim["metadata"]["name"]));
@@ -175,8 +179,8 @@ fn as_made(spec: &Value) -> Value {
 pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
     let (spec, before) = (&new["spec"], &old["spec"]);
     // A template that was already invalid is tolerated.
-    let was_well = check(before, before, true).is_empty();
-    let mut errors = check(spec, before, was_well);
+    let was_valid = check(before, before, true).is_empty();
+    let mut errors = check(spec, before, was_valid);
     for field in [
         "selector",
         "volumeClaimTemplates",

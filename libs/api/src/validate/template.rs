@@ -23,7 +23,7 @@ pub(super) fn selected(
 }
 
 /// Validates the pod template of a long-running workload; `old` is null on create.
-pub(super) fn of_running(
+pub(super) fn long_running(
     template: &Value,
     old: &Value,
     owner: &str,

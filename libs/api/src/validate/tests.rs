@@ -11,7 +11,7 @@ fn of<'a>(group: &'a str, kind: &'a str) -> Subject<'a> {
     }
 }
 
-fn made(group: &str, kind: &str, rest: Value) -> Vec<String> {
+fn create_errors(group: &str, kind: &str, rest: Value) -> Vec<String> {
     let mut object = json!({"metadata": {"name": "a"}});
     if of(group, kind).namespaced {
         object["metadata"]["namespace"] = "b".into();
@@ -40,9 +40,12 @@ const NONE: [&str; 0] = [];
 
 #[test]
 fn config_maps_and_secrets() {
-    assert_eq!(made("", "ConfigMap", json!({"data": {"a.b": "c"}})), NONE);
     assert_eq!(
-        made(
+        create_errors("", "ConfigMap", json!({"data": {"a.b": "c"}})),
+        NONE
+    );
+    assert_eq!(
+        create_errors(
             "",
             "ConfigMap",
             json!({"data": {"..": "c", "b": "c"}, "binaryData": {"b": "AA=="}})
@@ -54,7 +57,7 @@ fn config_maps_and_secrets() {
     );
     let long = "x".repeat(1024 * 1024 + 1);
     assert_eq!(
-        made("", "ConfigMap", json!({"data": {"a": long}})),
+        create_errors("", "ConfigMap", json!({"data": {"a": long}})),
         ["[]: Too long: may not be more than 1048576 bytes"]
     );
     assert_eq!(
@@ -70,7 +73,7 @@ fn config_maps_and_secrets() {
         ]
     );
     assert_eq!(
-        made(
+        create_errors(
             "",
             "Secret",
             json!({"type": "kubernetes.io/tls", "data": {"tls.crt": ""}})
@@ -86,7 +89,7 @@ fn config_maps_and_secrets() {
         ),
         ["type: Invalid value: \"x\": field is immutable"]
     );
-    let found = made(
+    let found = create_errors(
         "",
         "Secret",
         json!({"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": "e30"}}),
@@ -97,7 +100,7 @@ fn config_maps_and_secrets() {
         )
     );
     assert_eq!(
-        made(
+        create_errors(
             "",
             "Secret",
             json!({"type": "kubernetes.io/dockerconfigjson", "data": {".dockerconfigjson": "e30="}})
@@ -116,7 +119,7 @@ fn namespaces_and_nodes() {
         "metadata.name: Invalid value: \"a.b\": must not contain dots"
     );
     assert_eq!(
-        made(
+        create_errors(
             "",
             "Namespace",
             json!({"spec": {"finalizers": ["kubernetes", "odd"]}})
@@ -126,7 +129,7 @@ fn namespaces_and_nodes() {
         ]
     );
     assert_eq!(
-        made(
+        create_errors(
             "",
             "Node",
             json!({"spec": {"taints": [{"key": "a", "effect": "NoSchedule"}, {"key": "a", "effect": "NoSchedule"}, {"key": "b", "effect": "x"}]}})
@@ -152,15 +155,18 @@ fn spec() -> Value {
 
 #[test]
 fn deployments() {
-    assert_eq!(made("apps", "Deployment", json!({"spec": spec()})), NONE);
-    let mut wrong = spec();
-    wrong["replicas"] = (-1).into();
-    wrong["template"]["metadata"]["labels"] = json!({"a": "c"});
-    wrong["template"]["spec"]["restartPolicy"] = "Never".into();
-    wrong["strategy"]["rollingUpdate"] = json!({"maxSurge": 0, "maxUnavailable": "0%"});
-    wrong["minReadySeconds"] = 600.into();
     assert_eq!(
-        made("apps", "Deployment", json!({"spec": wrong})),
+        create_errors("apps", "Deployment", json!({"spec": spec()})),
+        NONE
+    );
+    let mut invalid = spec();
+    invalid["replicas"] = (-1).into();
+    invalid["template"]["metadata"]["labels"] = json!({"a": "c"});
+    invalid["template"]["spec"]["restartPolicy"] = "Never".into();
+    invalid["strategy"]["rollingUpdate"] = json!({"maxSurge": 0, "maxUnavailable": "0%"});
+    invalid["minReadySeconds"] = 600.into();
+    assert_eq!(
+        create_errors("apps", "Deployment", json!({"spec": invalid})),
         [
             "spec.replicas: Invalid value: -1: must be greater than or equal to 0",
             "spec.template.metadata.labels: Invalid value: {\"a\":\"c\"}: `selector` does not match template `labels`",
@@ -185,18 +191,21 @@ fn deployments() {
     );
     let mut none = spec();
     none["selector"] = json!({});
-    assert!(made("apps", "Deployment", json!({"spec": none})).contains(
-        &"spec.selector: Invalid value: {}: empty selector is invalid for deployment".to_owned()
-    ));
+    assert!(
+        create_errors("apps", "Deployment", json!({"spec": none})).contains(
+            &"spec.selector: Invalid value: {}: empty selector is invalid for deployment"
+                .to_owned()
+        )
+    );
 }
 
 #[test]
-fn stateful_sets_change_only_in_parts() {
+fn stateful_sets_have_immutable_fields() {
     let mut old = spec();
     old["podManagementPolicy"] = "OrderedReady".into();
     old["updateStrategy"] = json!({"type": "RollingUpdate", "rollingUpdate": {"partition": 0}});
     assert_eq!(
-        made("apps", "StatefulSet", json!({"spec": old.clone()})),
+        create_errors("apps", "StatefulSet", json!({"spec": old.clone()})),
         NONE
     );
     let mut new = old.clone();
@@ -228,15 +237,18 @@ fn service() -> Value {
 
 #[test]
 fn services() {
-    assert_eq!(made("", "Service", json!({"spec": service()})), NONE);
-    let mut wrong = service();
-    wrong["ports"] = json!([
+    assert_eq!(
+        create_errors("", "Service", json!({"spec": service()})),
+        NONE
+    );
+    let mut invalid = service();
+    invalid["ports"] = json!([
         {"port": 0, "protocol": "TCP", "targetPort": 80, "nodePort": 30000},
         {"port": 80, "protocol": "X", "targetPort": 80, "name": "a"},
     ]);
-    wrong["sessionAffinityConfig"] = json!({});
+    invalid["sessionAffinityConfig"] = json!({});
     assert_eq!(
-        made("", "Service", json!({"spec": wrong})),
+        create_errors("", "Service", json!({"spec": invalid})),
         [
             "spec.ports[0].name: Required value",
             "spec.ports[0].port: Invalid value: 0: must be between 1 and 65535, inclusive",
@@ -248,7 +260,7 @@ fn services() {
     let mut none = service();
     none["ports"] = json!([]);
     assert_eq!(
-        made("", "Service", json!({"spec": none})),
+        create_errors("", "Service", json!({"spec": none})),
         ["spec.ports: Required value"]
     );
     let mut other = service();
@@ -264,7 +276,7 @@ fn services() {
         ["spec.clusterIPs[0]: Invalid value: [\"10.0.0.2\"]: may not change once set"]
     );
     let named = json!({"type": "ExternalName", "externalName": "a.b.", "sessionAffinity": "None"});
-    assert_eq!(made("", "Service", json!({"spec": named})), NONE);
+    assert_eq!(create_errors("", "Service", json!({"spec": named})), NONE);
 }
 
 #[test]

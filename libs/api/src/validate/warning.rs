@@ -16,7 +16,7 @@ const OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";
 const MOUNTABLE: &str = "kubernetes.io/enforce-mountable-secrets";
 const NAMES: &str = "Pod names and hostnames";
 /// The completions and parallelism above which an indexed Job may fail to track its indexes.
-const MANY: (i64, i64) = (100_000, 10_000);
+const LARGE_JOB: (i64, i64) = (100_000, 10_000);
 
 /// The warnings for a write; `old` is null on create.
 #[must_use]
@@ -129,9 +129,9 @@ pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
         ("storage.k8s.io", "StorageClass") => {
             for (at, one) in items(&new["allowedTopologies"]).iter().enumerate() {
                 for (index, one) in items(&one["matchLabelExpressions"]).iter().enumerate() {
-                    if let Some(why) = label(text(&one["key"])) {
+                    if let Some(reason) = label(text(&one["key"])) {
                         all.push(format!(
-                            "allowedTopologies[{at}].matchLabelExpressions[{index}].key: {why}"
+                            "allowedTopologies[{at}].matchLabelExpressions[{index}].key: {reason}"
                         ));
                     }
                 }
@@ -139,8 +139,8 @@ pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
         }
         ("storage.k8s.io", "CSIDriver") => {
             let tokens = &spec["tokenRequests"];
-            let is_told = !is_set(&spec["serviceAccountTokenInSecrets"]);
-            if is_told && !items(tokens).is_empty() && *tokens != old["spec"]["tokenRequests"] {
+            let is_unset = !is_set(&spec["serviceAccountTokenInSecrets"]);
+            if is_unset && !items(tokens).is_empty() && *tokens != old["spec"]["tokenRequests"] {
                 all.push("spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible logging of tokens in volume attributes".to_owned());
             }
         }
@@ -148,15 +148,15 @@ pub fn warnings(of: Subject<'_>, new: &Value, old: &Value) -> Vec<String> {
             let (topology, path) = (&new["nodeTopology"], Path::new("nodeTopology"));
             term(topology, false, &path, &mut all);
             for (key, _) in map(&topology["matchLabels"]) {
-                if let Some(why) = label(key) {
-                    all.push(format!("nodeTopology.matchLabels.{key}: {why}"));
+                if let Some(reason) = label(key) {
+                    all.push(format!("nodeTopology.matchLabels.{key}: {reason}"));
                 }
             }
         }
         ("node.k8s.io", "RuntimeClass") => {
             let keys = map(&new["scheduling"]["nodeSelector"]);
             let reported = keys.filter_map(|(key, _)| label(key));
-            all.extend(reported.map(|why| format!("scheduling.nodeSelector: {why}")));
+            all.extend(reported.map(|reason| format!("scheduling.nodeSelector: {reason}")));
         }
         _ => {}
     }
@@ -178,14 +178,15 @@ fn node(node: &Value, all: &mut Vec<String>) {
 
 fn many(job: &Value, path: &str, all: &mut Vec<String>) {
     let (completions, parallelism) = (int(&job["completions"]), int(&job["parallelism"]));
-    if job["completionMode"] == "Indexed" && completions > MANY.0 && parallelism > MANY.1 {
+    if job["completionMode"] == "Indexed" && completions > LARGE_JOB.0 && parallelism > LARGE_JOB.1
+    {
         all.push(format!("{path}: In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, Kubernetes might not be able to track completedIndexes when a big number of indexes fail"));
     }
 }
 
 fn volume(volume: &Value, all: &mut Vec<String>) {
     let spec = &volume["spec"];
-    for (key, why) in [
+    for (key, reason) in [
         (
             CLASS,
             "deprecated since v1.8; use \"storageClassName\" attribute instead",
@@ -196,7 +197,7 @@ fn volume(volume: &Value, all: &mut Vec<String>) {
         ),
     ] {
         if is_set(&volume["metadata"]["annotations"][key]) {
-            all.push(format!("metadata.annotations[{key}]: {why}"));
+            all.push(format!("metadata.annotations[{key}]: {reason}"));
         }
     }
     if spec["persistentVolumeReclaimPolicy"] == "Recycle" {
@@ -253,13 +254,13 @@ pub(super) fn term(term: &Value, is_preferred: bool, path: &Path<'_>, all: &mut 
     for (at, one) in items(&term["matchExpressions"]).iter().enumerate() {
         let path = path.child("matchExpressions");
         let (path, key) = (path.index(at), text(&one["key"]));
-        if let Some(why) = label(key) {
-            all.push(format!("{}: {key} is {why}", path.child("key")));
+        if let Some(reason) = label(key) {
+            all.push(format!("{}: {key} is {reason}", path.child("key")));
         }
         for (at, value) in items(&one["values"]).iter().map(text).enumerate() {
-            for why in name::label_value(value).iter().filter(|_| is_preferred) {
+            for reason in name::label_value(value).iter().filter(|_| is_preferred) {
                 let path = path.child("values");
-                all.push(format!("{}: {value} is invalid, {why}", path.index(at)));
+                all.push(format!("{}: {value} is invalid, {reason}", path.index(at)));
             }
         }
     }

@@ -2,8 +2,10 @@
 
 use serde_json::Value;
 
-use super::meta::{has_odd_value, not_negative, selector as check_selector, selector_of_any};
-use super::numbers::{count_or_percent, is_zero, not_more_than_all};
+use super::meta::{
+    has_invalid_label_value, lenient_selector, not_negative, selector as check_selector,
+};
+use super::numbers::{at_most_100_percent, count_or_percent, is_zero};
 use super::shown::shown;
 use super::template;
 use super::tree::{int, is_set, items, map, text};
@@ -51,7 +53,7 @@ fn template_of(spec: &Value, old: &Value, errors: &mut Vec<Error>) {
             if !found.is_empty() {
                 template::selected(&spec["template"], &found, &path, errors);
             }
-            template::of_running(
+            template::long_running(
                 &spec["template"],
                 &old["template"],
                 "ReplicaSet",
@@ -117,9 +119,9 @@ pub(super) fn deployment(spec: &Value, old: &Value) -> Vec<Error> {
 
 /// The error for an unsupported strategy type. Kubernetes prints the whole strategy.
 fn unknown(strategy: &Value, of: &str, known: [&str; 2], path: &Path<'_>) -> Error {
-    let mut wrong = Error::not_supported(path, Value::Null, known);
-    wrong.shown = Some(shown(of, strategy));
-    wrong
+    let mut problem = Error::not_supported(path, Value::Null, known);
+    problem.shown = Some(shown(of, strategy));
+    problem
 }
 
 fn rolling_update(rolling: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -131,7 +133,7 @@ fn rolling_update(rolling: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         let detail = "may not be 0 when `maxSurge` is 0";
         errors.push(Error::invalid(&at, gone.clone(), detail));
     }
-    not_more_than_all(gone, &at, errors);
+    at_most_100_percent(gone, &at, errors);
 }
 
 pub(super) fn replica_set(spec: &Value, old: &Value) -> Vec<Error> {
@@ -145,9 +147,9 @@ pub(super) fn replica_set(spec: &Value, old: &Value) -> Vec<Error> {
 pub(super) fn daemon_set(spec: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
     let (selector, at) = (&spec["selector"], SPEC.child("selector"));
-    let had_odd = has_odd_value(&old["selector"]);
-    errors.extend(if had_odd {
-        selector_of_any
+    let had_invalid = has_invalid_label_value(&old["selector"]);
+    errors.extend(if had_invalid {
+        lenient_selector
     } else {
         check_selector
     }(selector, &at));
@@ -156,7 +158,7 @@ pub(super) fn daemon_set(spec: &Value, old: &Value) -> Vec<Error> {
         template::selected(&spec["template"], &selector, &path, &mut errors);
     }
     not_empty(selector, "daemonset", &mut errors);
-    template::of_running(
+    template::long_running(
         &spec["template"],
         &old["template"],
         "DaemonSet",
@@ -175,8 +177,8 @@ pub(super) fn daemon_set(spec: &Value, old: &Value) -> Vec<Error> {
             let (gone_at, more_at) = (at.child("maxUnavailable"), at.child("maxSurge"));
             count_or_percent(gone, &gone_at, &mut errors);
             count_or_percent(more, &more_at, &mut errors);
-            not_more_than_all(gone, &gone_at, &mut errors);
-            not_more_than_all(more, &more_at, &mut errors);
+            at_most_100_percent(gone, &gone_at, &mut errors);
+            at_most_100_percent(more, &more_at, &mut errors);
             match (is_zero(gone), is_zero(more)) {
                 (false, false) => {
                     let detail = "may not be set when maxUnavailable is non-zero";
@@ -209,18 +211,18 @@ pub(super) fn update(
     old: &Value,
 ) -> Vec<Error> {
     let mut errors = check(&new["spec"], &old["spec"]);
-    selector_stays(new, old, &mut errors);
+    immutable_selector(new, old, &mut errors);
     errors
 }
 
 pub(super) fn daemon_set_update(new: &Value, old: &Value) -> Vec<Error> {
     let mut errors = Vec::new();
-    selector_stays(new, old, &mut errors);
+    immutable_selector(new, old, &mut errors);
     errors.extend(daemon_set(&new["spec"], &old["spec"]));
     errors
 }
 
-fn selector_stays(new: &Value, old: &Value, errors: &mut Vec<Error>) {
+fn immutable_selector(new: &Value, old: &Value, errors: &mut Vec<Error>) {
     let (now, before) = (&new["spec"]["selector"], &old["spec"]["selector"]);
     if now != before {
         let shown = shown("LabelSelector", now);

@@ -15,7 +15,7 @@ const DEFAULT_CPU: u32 = 80;
 
 /// Converts to `autoscaling/v1`.
 pub(super) fn to_v1(object: &mut Value) {
-    forget(object);
+    drop_annotations(object);
     let spec = take(object, "spec");
     let status = take(object, "status");
     let metrics = list(&spec, "metrics");
@@ -42,32 +42,32 @@ pub(super) fn to_v1(object: &mut Value) {
     if !conditions.is_empty() {
         annotate(object, CONDITIONS, &conditions.into());
     }
-    let mut made = only(&spec, &["scaleTargetRef", "minReplicas", "maxReplicas"]);
+    let mut result = only(&spec, &["scaleTargetRef", "minReplicas", "maxReplicas"]);
     // Kubernetes uses only the first CPU metric.
     if let Some(first) = metrics.iter().find(|metric| is_cpu(metric))
         && let Some(percent) = cpu(first, "target")
     {
-        made.insert("targetCPUUtilizationPercentage".to_owned(), percent.clone());
+        result.insert("targetCPUUtilizationPercentage".to_owned(), percent.clone());
     }
-    object["spec"] = made.into();
+    object["spec"] = result.into();
     let fields = [
         "observedGeneration",
         "lastScaleTime",
         "currentReplicas",
         "desiredReplicas",
     ];
-    let mut made = only(&status, &fields);
+    let mut result = only(&status, &fields);
     if let Some(percent) = current
         .iter()
         .filter_map(|it| cpu(it, "current"))
         .next_back()
     {
-        made.insert(
+        result.insert(
             "currentCPUUtilizationPercentage".to_owned(),
             percent.clone(),
         );
     }
-    object["status"] = made.into();
+    object["status"] = result.into();
 }
 
 /// Converts to `autoscaling/v2`.
@@ -103,27 +103,27 @@ pub(super) fn to_v2(object: &mut Value) {
     });
     let behavior = read(BEHAVIOR).filter(Value::is_object);
     let conditions = read(CONDITIONS).filter(Value::is_array);
-    forget(object);
-    let mut made = only(&spec, &["scaleTargetRef", "minReplicas", "maxReplicas"]);
-    made.insert("metrics".to_owned(), metrics.into());
+    drop_annotations(object);
+    let mut result = only(&spec, &["scaleTargetRef", "minReplicas", "maxReplicas"]);
+    result.insert("metrics".to_owned(), metrics.into());
     if let Some(behavior) = behavior {
-        made.insert("behavior".to_owned(), behavior::of_go(&behavior));
+        result.insert("behavior".to_owned(), behavior::of_go(&behavior));
     }
-    object["spec"] = made.into();
+    object["spec"] = result.into();
     let fields = [
         "observedGeneration",
         "lastScaleTime",
         "currentReplicas",
         "desiredReplicas",
     ];
-    let mut made = only(&status, &fields);
+    let mut result = only(&status, &fields);
     if let Some(current) = current {
-        made.insert("currentMetrics".to_owned(), current.into());
+        result.insert("currentMetrics".to_owned(), current.into());
     }
     if let Some(conditions) = conditions {
-        made.insert("conditions".to_owned(), conditions);
+        result.insert("conditions".to_owned(), conditions);
     }
-    object["status"] = made.into();
+    object["status"] = result.into();
 }
 
 /// Whether a v2 metric is the CPU resource metric.
@@ -162,7 +162,7 @@ fn annotate(object: &mut Value, key: &str, value: &Value) {
 }
 
 /// Drops the round-trip annotations.
-fn forget(object: &mut Value) {
+fn drop_annotations(object: &mut Value) {
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else {
         return;
     };

@@ -45,8 +45,8 @@ const VALUES: [&str; 3] = ["averageUtilization", "averageValue", "value"];
 
 /// Converts to `autoscaling/v1`.
 pub(super) fn to_v1(metric: &Value, part: &str) -> Value {
-    let mut made = Map::new();
-    made.insert("type".to_owned(), metric["type"].clone());
+    let mut result = Map::new();
+    result.insert("type".to_owned(), metric["type"].clone());
     for (source, naming) in SOURCES {
         let Some(found) = metric.get(source).filter(|it| it.is_object()) else {
             continue;
@@ -71,15 +71,15 @@ pub(super) fn to_v1(metric: &Value, part: &str) -> Value {
             // These are not optional in v1.
             fields.entry(value).or_insert_with(|| "0".into());
         }
-        made.insert(source.to_owned(), fields.into());
+        result.insert(source.to_owned(), fields.into());
     }
-    made.into()
+    result.into()
 }
 
 /// Converts to `autoscaling/v2`.
 pub(super) fn to_v2(metric: &Value, part: &str) -> Value {
-    let mut made = Map::new();
-    made.insert("type".to_owned(), metric["type"].clone());
+    let mut result = Map::new();
+    result.insert("type".to_owned(), metric["type"].clone());
     for (source, naming) in SOURCES {
         let Some(found) = metric.get(source).filter(|it| it.is_object()) else {
             continue;
@@ -111,9 +111,9 @@ pub(super) fn to_v2(metric: &Value, part: &str) -> Value {
             fields.insert("describedObject".to_owned(), found["target"].clone());
         }
         fields.insert(part.to_owned(), values.into());
-        made.insert(source.to_owned(), fields.into());
+        result.insert(source.to_owned(), fields.into());
     }
-    made.into()
+    result.into()
 }
 
 /// The values of a source that are not optional in v1.

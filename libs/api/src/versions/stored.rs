@@ -180,7 +180,7 @@ impl Version {
             fields.insert("apiVersion".to_owned(), self.served.api_version().into());
             fields.insert("kind".to_owned(), (*self.served.kind).into());
         }
-        super::to_kept(&mut object)?;
+        super::to_storage_version(&mut object)?;
         Ok(object)
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{convert, kept_as, to_kept};
+use super::{convert, storage_version, to_storage_version};
 
 fn read(object: &Value) -> Value {
     let (version, kind) = (
@@ -10,30 +10,30 @@ fn read(object: &Value) -> Value {
         object["kind"].as_str().unwrap(),
     );
     let id = super::type_of(version, kind).unwrap();
-    let mut made = object.clone();
-    crate::wire::normalize(super::builtin(), id, &mut made).unwrap();
-    made["apiVersion"] = version.into();
-    made["kind"] = kind.into();
-    made
+    let mut result = object.clone();
+    crate::wire::normalize(super::builtin(), id, &mut result).unwrap();
+    result["apiVersion"] = version.into();
+    result["kind"] = kind.into();
+    result
 }
 
 fn converted(object: &Value, to: &str) -> Value {
-    let mut made = read(object);
-    convert(&mut made, to).unwrap();
-    made
+    let mut result = read(object);
+    convert(&mut result, to).unwrap();
+    result
 }
 
 #[test]
-fn which_version_is_kept() {
-    assert_eq!(kept_as("events.k8s.io/v1", "Event"), Some("v1"));
-    assert_eq!(kept_as("v1", "Event"), None);
-    let v1 = kept_as("autoscaling/v1", "HorizontalPodAutoscaler");
+fn storage_versions() {
+    assert_eq!(storage_version("events.k8s.io/v1", "Event"), Some("v1"));
+    assert_eq!(storage_version("v1", "Event"), None);
+    let v1 = storage_version("autoscaling/v1", "HorizontalPodAutoscaler");
     assert_eq!(v1, Some("autoscaling/v2"));
-    assert_eq!(kept_as("autoscaling/v1", "Scale"), None);
+    assert_eq!(storage_version("autoscaling/v1", "Scale"), None);
 }
 
 #[test]
-fn an_event_goes_there_and_back() {
+fn events_round_trip() {
     let event = json!({
         "apiVersion": "events.k8s.io/v1", "kind": "Event",
         "metadata": {"name": "it", "namespace": "default"},
@@ -60,7 +60,7 @@ fn an_event_goes_there_and_back() {
 }
 
 #[test]
-fn a_plain_autoscaler_of_version_1_has_a_metric_of_processors() {
+fn a_plain_v1_hpa_has_a_cpu_metric() {
     let mut object = read(&json!({
         "apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler",
         "metadata": {"name": "it"},
@@ -68,7 +68,7 @@ fn a_plain_autoscaler_of_version_1_has_a_metric_of_processors() {
                  "scaleTargetRef": {"kind": "Deployment", "name": "d", "apiVersion": "apps/v1"}},
         "status": {"currentReplicas": 1, "desiredReplicas": 2},
     }));
-    to_kept(&mut object).unwrap();
+    to_storage_version(&mut object).unwrap();
     assert_eq!(object["apiVersion"], "autoscaling/v2");
     let resource =
         json!({"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 60}});
@@ -83,18 +83,18 @@ fn a_plain_autoscaler_of_version_1_has_a_metric_of_processors() {
 }
 
 #[test]
-fn what_version_1_leaves_out_is_filled_in() {
+fn fields_absent_in_v1_are_filled_in() {
     let object = json!({
         "apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler",
         "metadata": {"name": "it", "annotations": {"autoscaling.alpha.kubernetes.io/metrics": "{"}},
         "spec": {"maxReplicas": 5, "scaleTargetRef": {"kind": "Deployment", "name": "d"}},
     });
-    let made = converted(&object, "autoscaling/v2");
+    let result = converted(&object, "autoscaling/v2");
     assert_eq!(
-        made["spec"]["metrics"][0]["resource"]["target"]["averageUtilization"],
+        result["spec"]["metrics"][0]["resource"]["target"]["averageUtilization"],
         80
     );
-    assert_eq!(made["metadata"].get("annotations"), None);
+    assert_eq!(result["metadata"].get("annotations"), None);
 }
 
 #[test]

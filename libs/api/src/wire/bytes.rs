@@ -27,7 +27,7 @@ pub(super) fn from_base64(text: &str) -> Result<Vec<u8>, String> {
         text.as_bytes().into()
     };
     BASE64.decode(&joined).map_err(|_| {
-        let at = fault(text.as_bytes());
+        let at = error_offset(text.as_bytes());
         format!("illegal base64 data at input byte {at}")
     })
 }
@@ -42,7 +42,7 @@ fn is_break(byte: u8) -> bool {
 }
 
 /// The offset at which Go reports invalid base64.
-fn fault(text: &[u8]) -> usize {
+fn error_offset(text: &[u8]) -> usize {
     let mut letters = text
         .iter()
         .enumerate()

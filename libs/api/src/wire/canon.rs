@@ -5,7 +5,7 @@ use serde_json::{Map, Number, Value};
 use crate::schema::{Field, Schema, Shape, Type, TypeId};
 
 /// Sets a field, or omits it if Go would.
-pub(super) fn place(
+pub(super) fn set_field(
     schema: &Schema,
     loose: bool,
     map: &mut Map<String, Value>,

@@ -239,14 +239,14 @@ pub struct WatchEvent<'a> {
 /// The frame exceeds the size limit or is malformed.
 pub fn watch_event(
     bytes: &[u8],
-    most: usize,
+    max: usize,
 ) -> Result<Option<(WatchEvent<'_>, usize)>, DecodeError> {
     let Some((length, rest)) = bytes.split_first_chunk::<4>() else {
         return Ok(None);
     };
     let length = usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
-    if length > most {
-        let text = format!("watch frame of {length} bytes exceeds the limit of {most}");
+    if length > max {
+        let text = format!("watch frame of {length} bytes exceeds the limit of {max}");
         return Err(DecodeError::Protobuf(text));
     }
     let Some(body) = rest.get(..length) else {

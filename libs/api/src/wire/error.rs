@@ -30,7 +30,7 @@ pub enum EncodeError {
         /// The expected type.
         wanted: &'static str,
     },
-    /// The tree nests deeper than [`super::MOST_NESTING`].
+    /// The tree nests deeper than [`super::MAX_NESTING`].
     #[error("exceeded max depth")]
     Depth,
 }

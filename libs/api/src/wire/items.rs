@@ -6,7 +6,7 @@
 use serde_json::Value;
 
 use super::protobuf::{Input, Wire};
-use super::{DecodeError, MOST_NESTING};
+use super::{DecodeError, MAX_NESTING};
 use crate::schema::{Schema, Shape, TypeId};
 
 /// The number of list items in JSON text.
@@ -93,7 +93,7 @@ impl Counter<'_> {
         depth: usize,
     ) -> Result<(), DecodeError> {
         match shape {
-            Shape::Object(id) if depth <= MOST_NESTING => self.message(*id, &[], input, depth),
+            Shape::Object(id) if depth <= MAX_NESTING => self.message(*id, &[], input, depth),
             Shape::List(list) => self.value(&list.item.shape, input, depth),
             // A map's entry has its value as field 2; raw JSON is field 1 of its message.
             Shape::Map(_) | Shape::Raw | Shape::Fields | Shape::Any => {

@@ -176,7 +176,7 @@ fn moment(token: &Token<'_>, micro: bool) -> Result<Value, LeafError> {
 }
 
 /// Formats a timestamp; `Null` for Go's zero time.
-pub(super) fn print_moment(moment: time::Moment, micro: bool) -> Value {
+pub(super) fn print_moment(moment: time::UnixTime, micro: bool) -> Value {
     let moment = moment.clamped();
     match (moment.is_zero(), micro) {
         (true, _) => Value::Null,

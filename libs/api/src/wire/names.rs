@@ -62,7 +62,7 @@ fn go_type(schema: &Schema, shape: &Shape) -> String {
 }
 
 /// The Go type at a path below the type `root`.
-pub(super) fn place(schema: &Schema, root: TypeId, path: &[Step<'_, '_>]) -> String {
+pub(super) fn type_at(schema: &Schema, root: TypeId, path: &[Step<'_, '_>]) -> String {
     let below = path
         .iter()
         .rev()
@@ -108,7 +108,7 @@ fn item(shape: Shape) -> Shape {
 }
 
 /// Go's error for a type mismatch at a path.
-pub(super) fn mismatch(path: &[Step<'_, '_>], found: &str, wanted: &str) -> String {
+pub(super) fn mismatch(path: &[Step<'_, '_>], found: &str, expected: &str) -> String {
     let mut holder = None;
     let mut fields = Vec::new();
     for step in path {
@@ -123,11 +123,11 @@ pub(super) fn mismatch(path: &[Step<'_, '_>], found: &str, wanted: &str) -> Stri
     }
     match holder {
         Some(of) => format!(
-            "json: cannot unmarshal {found} into Go struct field {}.{} of type {wanted}",
+            "json: cannot unmarshal {found} into Go struct field {}.{} of type {expected}",
             bare(of),
             fields.join(".")
         ),
-        None => format!("json: cannot unmarshal {found} into Go value of type {wanted}"),
+        None => format!("json: cannot unmarshal {found} into Go value of type {expected}"),
     }
 }
 

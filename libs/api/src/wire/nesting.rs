@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-use super::MOST_NESTING;
+use super::MAX_NESTING;
 
 /// The limit for an object with its managed fields, which mirror the object and start five levels down.
-pub const MANAGED_NESTING: usize = MOST_NESTING + 16;
+pub const MANAGED_NESTING: usize = MAX_NESTING + 16;
 
 /// The limit for what is parsed, stored and patched. A default or an embedded object may add its own nesting to that
 /// of its place, and earlier releases stored the sum.
-pub const STORED_NESTING: usize = MOST_NESTING + MANAGED_NESTING + 16;
+pub const STORED_NESTING: usize = MAX_NESTING + MANAGED_NESTING + 16;
 
 /// Whether a tree nests deeper than `limit`: a scalar is 0 deep, an empty list 1. Recurses at most `limit` times.
 #[must_use]
@@ -22,18 +22,18 @@ pub fn exceeds(value: &Value, limit: usize) -> bool {
     }
 }
 
-/// Whether an object is too deep to be written: deeper than [`MOST_NESTING`], or than [`MANAGED_NESTING`] in its
+/// Whether an object is too deep to be written: deeper than [`MAX_NESTING`], or than [`MANAGED_NESTING`] in its
 /// managed fields.
 #[must_use]
 pub fn is_too_deep(object: &Value) -> bool {
     let in_metadata = |(key, value): (&String, &Value)| match key.as_str() {
         "managedFields" => exceeds(value, MANAGED_NESTING - 2),
-        _ => exceeds(value, MOST_NESTING - 2),
+        _ => exceeds(value, MAX_NESTING - 2),
     };
     let mut fields = object.as_object().into_iter().flatten();
     fields.any(|(key, value)| match value {
         Value::Object(metadata) if key == "metadata" => metadata.iter().any(in_metadata),
-        value => exceeds(value, MOST_NESTING - 1),
+        value => exceeds(value, MAX_NESTING - 1),
     })
 }
 
@@ -51,8 +51,8 @@ mod tests {
     #[test]
     fn managed_fields_have_their_own_limit() {
         let object = |spec: usize, fields: usize| json!({"metadata": {"managedFields": [{"fieldsV1": nested(fields - 4)}]}, "spec": nested(spec - 1)});
-        assert!(!is_too_deep(&object(MOST_NESTING, MANAGED_NESTING)));
-        assert!(is_too_deep(&object(MOST_NESTING + 1, 5)));
+        assert!(!is_too_deep(&object(MAX_NESTING, MANAGED_NESTING)));
+        assert!(is_too_deep(&object(MAX_NESTING + 1, 5)));
         assert!(is_too_deep(&object(2, MANAGED_NESTING + 1)));
     }
 

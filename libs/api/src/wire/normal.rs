@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::leaf::{self, LeafError, Token};
 use super::names::{self, Step};
-use super::{DecodeError, MOST_NESTING, canon};
+use super::{DecodeError, MAX_NESTING, canon};
 use crate::schema::{Schema, Shape, Slot, TypeId};
 
 /// Makes a tree canonical, as if it were encoded as JSON and decoded by [`super::json::read`]. This drops unknown
@@ -93,13 +93,13 @@ impl Normalizer<'_> {
     }
 
     fn nested<T>(&mut self, run: impl FnOnce(&mut Self) -> Result<T, String>) -> Result<T, String> {
-        if self.depth >= MOST_NESTING {
+        if self.depth >= MAX_NESTING {
             return Err("exceeded max depth".into());
         }
         self.depth += 1;
-        let made = run(self);
+        let result = run(self);
         self.depth -= 1;
-        made
+        result
     }
 
     fn object(&mut self, id: TypeId, map: &mut Map<String, Value>) -> Result<(), String> {
@@ -200,13 +200,13 @@ impl Normalizer<'_> {
         }
         leaf::read(shape, &token).map_err(|error| match error {
             LeafError::Type(found) => self.misplaced(&found),
-            LeafError::Inner(found, wanted) => names::mismatch(&self.path, &found, wanted),
+            LeafError::Inner(found, expected) => names::mismatch(&self.path, &found, expected),
             LeafError::Late(text) | LeafError::Now(text) => text,
         })
     }
 
     fn misplaced(&self, found: &str) -> String {
-        let wanted = names::place(self.schema, self.root, &self.path);
-        names::mismatch(&self.path, found, &wanted)
+        let expected = names::type_at(self.schema, self.root, &self.path);
+        names::mismatch(&self.path, found, &expected)
     }
 }

@@ -15,14 +15,14 @@ const LATEST: i64 = 253_402_300_799;
 
 /// A timestamp in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Moment {
+pub(super) struct UnixTime {
     /// Seconds since 1970.
     pub(super) seconds: i64,
     /// Nanoseconds from 0 to 999,999,999.
     pub(super) nanos: u32,
 }
 
-impl Moment {
+impl UnixTime {
     /// Whether this is Go's zero time, which JSON shows as `null`.
     pub(super) fn is_zero(self) -> bool {
         self.seconds == ZERO && self.nanos == 0
@@ -68,7 +68,7 @@ impl Moment {
 /// # Errors
 ///
 /// The input is malformed. The message is Go's.
-pub(super) fn parse(text: &str) -> Result<Moment, String> {
+pub(super) fn parse(text: &str) -> Result<UnixTime, String> {
     layout::parse(text, false)
 }
 
@@ -77,7 +77,7 @@ pub(super) fn parse(text: &str) -> Result<Moment, String> {
 /// # Errors
 ///
 /// The input is malformed. The message is Go's.
-pub(super) fn parse_micro(text: &str) -> Result<Moment, String> {
+pub(super) fn parse_micro(text: &str) -> Result<UnixTime, String> {
     layout::parse(text, true)
 }
 

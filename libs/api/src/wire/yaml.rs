@@ -31,10 +31,10 @@ fn strictly(
     bytes: &[u8],
     read: impl FnOnce(&[u8]) -> Result<Read, DecodeError>,
 ) -> Result<Read, DecodeError> {
-    let (json, twice) = to_json(bytes)?;
+    let (json, duplicates) = to_json(bytes)?;
     let mut read = read(&json)?;
-    if !twice.is_empty() {
-        let text = format!("yaml: unmarshal errors:\n  {}", twice.join("\n  "));
+    if !duplicates.is_empty() {
+        let text = format!("yaml: unmarshal errors:\n  {}", duplicates.join("\n  "));
         read.problems.insert(0, text);
     }
     Ok(read)

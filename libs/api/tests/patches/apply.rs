@@ -76,20 +76,20 @@ impl Step {
     fn difference(&self, result: &Result<Value, ApplyError>) -> Option<String> {
         let error = match result {
             Ok(object) => {
-                let wanted = self.object.as_ref().unwrap_or(&Value::Null);
-                if wanted != object {
+                let expected = self.object.as_ref().unwrap_or(&Value::Null);
+                if expected != object {
                     let mut found = Vec::new();
-                    differences(object, wanted, "", &mut found);
+                    differences(object, expected, "", &mut found);
                     return Some(format!("the object at {}", found.join("\n  ")));
                 }
                 return self.bytes(object);
             }
             Err(error) => error,
         };
-        let (wanted, ours) = (self.error.as_deref().unwrap_or_default(), error.to_string());
+        let (expected, ours) = (self.error.as_deref().unwrap_or_default(), error.to_string());
         // Kubernetes stops at the first unknown field, in random order.
         let unknown = |text: &str| text.contains("field not declared in schema");
-        let same = same_lines(wanted, &ours) || unknown(wanted) && unknown(&ours);
+        let same = same_lines(expected, &ours) || unknown(expected) && unknown(&ours);
         if !same {
             return Some("the error".into());
         }

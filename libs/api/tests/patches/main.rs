@@ -28,8 +28,8 @@ fn none_differ(differences: &[String], cases: usize) {
 }
 
 /// Where two trees differ.
-fn differences(ours: &Value, wanted: &Value, path: &str, found: &mut Vec<String>) {
-    match (ours, wanted) {
+fn differences(ours: &Value, expected: &Value, path: &str, found: &mut Vec<String>) {
+    match (ours, expected) {
         (Value::Object(left), Value::Object(right)) => {
             let keys: std::collections::BTreeSet<&String> =
                 left.keys().chain(right.keys()).collect();

@@ -29,7 +29,7 @@ struct Case {
 }
 
 /// Compares Pintle's encodings of an object with Kubernetes'.
-fn judge(case: &Case) -> Result<(), String> {
+fn compare(case: &Case) -> Result<(), String> {
     let schema = builtin();
     let kind = Gvk::parse(&case.api_version, &case.kind);
     let id = schema.kind(&kind).ok_or("no such kind")?;
@@ -42,11 +42,11 @@ fn judge(case: &Case) -> Result<(), String> {
         return Err(format!("JSON has problems: {:?}", read.problems));
     }
     let ours = envelope::write(schema, id, &read.value).map_err(|error| error.to_string())?;
-    let wanted: Value = serde_json::from_slice(text).map_err(|error| error.to_string())?;
+    let expected: Value = serde_json::from_slice(text).map_err(|error| error.to_string())?;
     let mut found = Vec::new();
     for (whose, written) in [("upstream's", &binary), ("our", &ours)] {
         let back = envelope::read(schema, written).map_err(|error| error.to_string())?;
-        differences(&back, &wanted, &format!("{whose} protobuf: "), &mut found);
+        differences(&back, &expected, &format!("{whose} protobuf: "), &mut found);
     }
     // JSON within protobuf is text, whose fields we keep in an order of our own.
     let holds_json = HOLD_JSON.contains(&&*case.kind);
@@ -70,13 +70,13 @@ fn objects_of_every_kind_are_the_same_in_both_encodings() {
         .map(|case| (&*case.api_version, &*case.kind))
         .collect();
     assert!(kinds.len() >= 70, "only {} kinds", kinds.len());
-    let told = |case: &Case| {
-        let reason = judge(case).err()?;
+    let describe = |case: &Case| {
+        let reason = compare(case).err()?;
         Some(format!(
             "{} {}: {reason}\n{}",
             case.api_version, case.kind, case.json
         ))
     };
-    let found: Vec<String> = cases.iter().filter_map(told).collect();
+    let found: Vec<String> = cases.iter().filter_map(describe).collect();
     none_differ(&found, cases.len());
 }

@@ -26,7 +26,7 @@ fn compare(sort: &str, apply: impl Fn(&Case) -> Result<Value, PatchError>) {
             (Ok(object), None) => *object == case.object,
             // Where Kubernetes' library panics, any result is accepted.
             (_, Some(_)) if case.panic => true,
-            (Err(error), Some(wanted)) => error == wanted,
+            (Err(error), Some(expected)) => error == expected,
             _ => false,
         };
         if !same {

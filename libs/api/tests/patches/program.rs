@@ -28,8 +28,8 @@ pub(crate) fn cases<T: DeserializeOwned>(sort: &str, count: usize) -> Vec<T> {
     let seed = setting("PINTLE_PATCH_SEED", 1);
     let mut program = Command::new(&*BINARY);
     program.args([sort, &seed.to_string(), &count.to_string()]);
-    if let Some(folder) = std::env::var_os("PINTLE_PATCH_OPENAPI") {
-        program.arg(folder);
+    if let Some(dir) = std::env::var_os("PINTLE_PATCH_OPENAPI") {
+        program.arg(dir);
     }
     let printed = output(&mut program);
     let lines = printed

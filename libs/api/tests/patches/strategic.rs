@@ -53,13 +53,13 @@ fn strategic_merge_patches() {
                 other_errors += 1;
                 continue;
             }
-            let wanted: Vec<_> = case
+            let expected: Vec<_> = case
                 .outcomes
                 .iter()
                 .map(|o| (&o.object, &o.error))
                 .collect();
             differences.push(format!(
-                "{} {}\n  patch: {}\n   ours: {result:?}\n wanted: {wanted:?}",
+                "{} {}\n  patch: {}\n   ours: {result:?}\n wanted: {expected:?}",
                 case.kind, case.original, case.patch
             ));
         }

@@ -45,10 +45,10 @@ pub(crate) fn thing() -> (Schema, TypeId) {
         ],
     );
     let whole = object(&mut schema, "Whole", vec![("a", Shape::String)]);
-    let mut atom = made("Atom", vec![("a", Shape::String), ("b", Shape::Int64)]);
+    let mut atom = new_type("Atom", vec![("a", Shape::String), ("b", Shape::Int64)]);
     atom.atomic = true;
     let atom = schema.add(atom);
-    let mut any = made("Any", vec![("known", Shape::String)]);
+    let mut any = new_type("Any", vec![("known", Shape::String)]);
     any.preserve = true;
     let any = schema.add(any);
     let free = object(&mut schema, "Free", Vec::new());
@@ -123,10 +123,10 @@ pub(crate) fn loose() -> (Schema, TypeId) {
 }
 
 fn object(schema: &mut Schema, name: &str, fields: Vec<(&str, Shape)>) -> TypeId {
-    schema.add(made(name, fields))
+    schema.add(new_type(name, fields))
 }
 
-fn made(name: &str, fields: Vec<(&str, Shape)>) -> Type {
+fn new_type(name: &str, fields: Vec<(&str, Shape)>) -> Type {
     let field = |(json, shape): (&str, Shape)| {
         let mut slot = Slot::of(shape);
         if json == "protocol" {

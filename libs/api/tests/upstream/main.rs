@@ -25,8 +25,10 @@ fn folder() -> PathBuf {
         .expect("start go, which has upstream's objects");
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "go has no {MODULE}: {error}");
-    let told: Value = serde_json::from_slice(&output.stdout).expect("go tells JSON");
-    let module = told["Dir"].as_str().expect("go tells where the module is");
+    let download: Value = serde_json::from_slice(&output.stdout).expect("go prints JSON");
+    let module = download["Dir"]
+        .as_str()
+        .expect("go prints the module's directory");
     Path::new(module).join("testdata/HEAD")
 }
 
@@ -65,15 +67,15 @@ fn objects() -> Vec<Object> {
             .expect("a file has a name")
             .to_string_lossy()
             .into_owned();
-        let beside = |extension| {
+        let sibling = |extension| {
             fs::read(path.with_extension(extension)).expect("the object in its other encodings")
         };
         let object = Object {
             name: name.clone(),
             id,
             json,
-            protobuf: beside("pb"),
-            yaml: beside("yaml"),
+            protobuf: sibling("pb"),
+            yaml: sibling("yaml"),
         };
         found.insert(name, object);
     }
@@ -166,7 +168,7 @@ fn json_is_read_as_it_is() {
 }
 
 #[test]
-fn json_becomes_upstreams_protobuf() {
+fn json_becomes_kubernetes_protobuf() {
     each(|object| {
         let read =
             json::read(schema(), object.id, &object.json).map_err(|error| error.to_string())?;
@@ -185,7 +187,7 @@ fn json_becomes_upstreams_protobuf() {
 }
 
 #[test]
-fn protobuf_becomes_upstreams_json() {
+fn protobuf_becomes_kubernetes_json() {
     each(|object| {
         let ours = envelope::read(schema(), &object.protobuf).map_err(|error| error.to_string())?;
         let theirs = serde_json::from_slice(&object.json).unwrap();
@@ -194,7 +196,7 @@ fn protobuf_becomes_upstreams_json() {
 }
 
 #[test]
-fn an_envelope_is_joined_as_upstream_does() {
+fn an_envelope_is_joined_as_in_kubernetes() {
     each(|object| {
         let around = envelope::split(&object.protobuf).map_err(|error| error.to_string())?;
         let joined = envelope::join(around.api_version, around.kind, around.raw);
@@ -212,7 +214,7 @@ fn an_envelope_is_joined_as_upstream_does() {
 }
 
 #[test]
-fn what_is_canonical_stays() {
+fn normalizing_a_canonical_object_is_a_no_op() {
     each(|object| {
         let theirs: Value = serde_json::from_slice(&object.json).unwrap();
         let mut ours = theirs.clone();
@@ -222,7 +224,7 @@ fn what_is_canonical_stays() {
 }
 
 #[test]
-fn yaml_is_read_and_printed_as_upstream_does() {
+fn yaml_is_read_and_printed_as_in_kubernetes() {
     each(|object| {
         let read =
             yaml::read(schema(), object.id, &object.yaml).map_err(|error| error.to_string())?;

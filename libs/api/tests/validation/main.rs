@@ -20,7 +20,7 @@ mod program;
 const SHOWN: usize = 8;
 
 #[test]
-fn the_same_is_wrong() {
+fn validation_matches_kubernetes() {
     let cases: Vec<Case> = program::cases(200);
     let mut groups: BTreeMap<String, (usize, String)> = BTreeMap::new();
     for case in &cases {

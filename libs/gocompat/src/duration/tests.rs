@@ -80,7 +80,7 @@ fn durations_parse_as_in_go() {
     assert_eq!(parse("1.5h"), Ok(5_400_000_000_000));
     assert_eq!(parse("+.5s"), Ok(500_000_000));
     assert_eq!(parse("0"), Ok(0));
-    for (text, why) in [
+    for (text, error) in [
         ("", "time: invalid duration \"\""),
         ("x", "time: invalid duration \"x\""),
         (".s", "time: invalid duration \".s\""),
@@ -88,7 +88,7 @@ fn durations_parse_as_in_go() {
         ("3x", "time: unknown unit \"x\" in duration \"3x\""),
         ("9999999999h", "time: invalid duration \"9999999999h\""),
     ] {
-        assert_eq!(parse(text), Err(why.to_owned()));
+        assert_eq!(parse(text), Err(error.to_owned()));
     }
 }
 

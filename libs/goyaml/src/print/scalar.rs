@@ -69,10 +69,10 @@ impl Analysis {
     }
 
     /// The closest usable style to the preferred one. Keys must fit on one line.
-    pub(super) fn style(&self, wanted: Style, key: bool) -> Style {
-        let style = match wanted {
+    pub(super) fn style(&self, preferred: Style, key: bool) -> Style {
+        let style = match preferred {
             Style::Plain if self.not_plain => Style::Single,
-            wanted => wanted,
+            preferred => preferred,
         };
         match style {
             Style::Single if self.not_single => Style::Double,

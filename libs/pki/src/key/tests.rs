@@ -6,9 +6,9 @@ use std::time::SystemTime;
 use super::to_pkcs8;
 use crate::{Names, ensure};
 
-fn openssl(folder: &Path, arguments: &str) -> String {
+fn openssl(dir: &Path, arguments: &str) -> String {
     let mut command = Command::new("openssl");
-    let command = command.current_dir(folder).args(arguments.split(' '));
+    let command = command.current_dir(dir).args(arguments.split(' '));
     let output = command.output().expect("openssl is installed");
     assert!(output.status.success(), "{arguments}: {output:?}");
     String::from_utf8(output.stdout).unwrap()
@@ -21,40 +21,40 @@ fn cas_and_service_account_keys_load_from_pkcs1_and_sec1() {
         ("ecparam -genkey -name prime256v1", "BEGIN EC PRIVATE KEY"),
         ("ecparam -genkey -name secp384r1", "BEGIN EC PRIVATE KEY"),
     ] {
-        let folder = tempfile::tempdir().unwrap();
-        let folder = folder.path();
-        let key = openssl(folder, generate);
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let key = openssl(dir, generate);
         assert!(key.contains(label), "{generate}");
         for name in ["ca.key", "sa.key"] {
-            fs::write(folder.join(name), &key).unwrap();
+            fs::write(dir.join(name), &key).unwrap();
         }
         openssl(
-            folder,
+            dir,
             "req -x509 -key ca.key -subj /CN=kubernetes -days 3650 -out ca.crt",
         );
-        let ca = fs::read_to_string(folder.join("ca.crt")).unwrap();
+        let ca = fs::read_to_string(dir.join("ca.crt")).unwrap();
         let names = Names {
             node: "node".into(),
             ..Names::default()
         };
-        let pki = ensure(folder, &names, SystemTime::now()).unwrap();
+        let pki = ensure(dir, &names, SystemTime::now()).unwrap();
         assert_eq!(pki.ca.cert_pem, ca);
         assert_eq!(pki.ca.key_pem, to_pkcs8(&key).unwrap());
-        assert_eq!(fs::read_to_string(folder.join("ca.key")).unwrap(), key);
-        openssl(folder, "verify -CAfile ca.crt apiserver.crt admin.crt");
-        let public = openssl(folder, "pkey -in sa.key -pubout");
+        assert_eq!(fs::read_to_string(dir.join("ca.key")).unwrap(), key);
+        openssl(dir, "verify -CAfile ca.crt apiserver.crt admin.crt");
+        let public = openssl(dir, "pkey -in sa.key -pubout");
         assert_eq!(pki.service_account.public_pem, public);
-        fs::write(folder.join("converted.key"), &pki.ca.key_pem).unwrap();
-        assert_eq!(openssl(folder, "pkey -in converted.key -pubout"), public);
+        fs::write(dir.join("converted.key"), &pki.ca.key_pem).unwrap();
+        assert_eq!(openssl(dir, "pkey -in converted.key -pubout"), public);
         // Certificates signed by an RSA CA are recognized, and not reissued.
-        assert_eq!(ensure(folder, &names, SystemTime::now()).unwrap(), pki);
+        assert_eq!(ensure(dir, &names, SystemTime::now()).unwrap(), pki);
     }
 }
 
 #[test]
 fn other_keys_are_rejected() {
-    let folder = tempfile::tempdir().unwrap();
-    let make = |arguments| openssl(folder.path(), arguments);
+    let dir = tempfile::tempdir().unwrap();
+    let make = |arguments| openssl(dir.path(), arguments);
     for text in [
         make("genrsa -traditional 1024"),
         make("ecparam -genkey -name secp256k1"),

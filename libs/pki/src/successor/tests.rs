@@ -3,8 +3,8 @@ use std::time::Duration;
 use super::*;
 use crate::{Names, Pki, ensure};
 
-fn cluster(folder: &tempfile::TempDir) -> Pki {
-    ensure(folder.path(), &Names::default(), SystemTime::now()).unwrap()
+fn cluster(dir: &tempfile::TempDir) -> Pki {
+    ensure(dir.path(), &Names::default(), SystemTime::now()).unwrap()
 }
 
 fn successor(pki: &Pki) -> Successor {
@@ -29,12 +29,12 @@ fn only_endorsed_cas_are_taken_over() {
 
 #[test]
 fn a_renewal_keeps_the_rest_of_the_bundle() {
-    let folder = tempfile::tempdir().unwrap();
-    let before = cluster(&folder);
+    let dir = tempfile::tempdir().unwrap();
+    let before = cluster(&dir);
     let next = successor(&before).cert;
     std::fs::write(&before.ca.cert, format!("{}{next}", before.ca.cert_pem)).unwrap();
     let later = SystemTime::now() + Duration::from_secs(8 * 365 * 24 * 3600);
-    let after = ensure(folder.path(), &Names::default(), later).unwrap();
+    let after = ensure(dir.path(), &Names::default(), later).unwrap();
     let bundle = Vec::from_iter(certificates(&after.ca.cert_pem));
     assert_ne!(bundle[0], before.ca.cert_pem.trim());
     assert_eq!(bundle[1..], [next.trim()]);

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_util::sync::CancellationToken;
 
-use super::{End, taken, upgraded};
+use super::{End, take_upgrade, upgraded};
 use crate::pipe::{Duplex, Reader, Writer};
 use crate::spdy::{Connection, Role};
 use crate::upgrade::{self, Taken};
@@ -102,7 +102,7 @@ impl Sizes {
                     self.buffer.advance(read);
                     return Some(size);
                 }
-                Some(Err(why)) if !why.is_eof() => return None,
+                Some(Err(error)) if !error.is_eof() => return None,
                 _ => {}
             }
             let from = self.from.as_mut()?;
@@ -114,7 +114,7 @@ impl Sizes {
 }
 
 /// The transport of a session.
-enum Carrier {
+enum Transport {
     Spdy(Connection),
     WebSocket(Channels),
 }
@@ -126,7 +126,7 @@ pub struct Ending {
     /// half too.
     _silent: Vec<Writer>,
     is_json: bool,
-    carrier: Carrier,
+    carrier: Transport,
 }
 
 impl std::fmt::Debug for Ending {
@@ -147,8 +147,8 @@ impl Ending {
     #[must_use]
     pub fn gone(&self) -> CancellationToken {
         match &self.carrier {
-            Carrier::Spdy(connection) => connection.gone(),
-            Carrier::WebSocket(channels) => channels.gone(),
+            Transport::Spdy(connection) => connection.gone(),
+            Transport::WebSocket(channels) => channels.gone(),
         }
     }
 }
@@ -160,7 +160,7 @@ impl Ending {
 pub fn exec(parts: &mut Parts, wanted: Wanted) -> Taken<Session> {
     if upgrade::is_websocket(&parts.headers) {
         let (response, protocol) = upgrade::websocket(&parts.headers, &SUBPROTOCOLS)?;
-        let upgrade = taken(parts);
+        let upgrade = take_upgrade(parts);
         let session = async move {
             let io = upgraded(upgrade).await?;
             let socket = websocket::accepted(io).await;
@@ -169,7 +169,7 @@ pub fn exec(parts: &mut Parts, wanted: Wanted) -> Taken<Session> {
         return Ok((response, session.boxed()));
     }
     let (response, protocol) = upgrade::spdy(&parts.headers, &PROTOCOLS)?;
-    let upgrade = taken(parts);
+    let upgrade = take_upgrade(parts);
     let session = async move {
         let connection = Connection::start(upgraded(upgrade).await?, Role::Server);
         let opening = tokio::time::timeout(
@@ -177,8 +177,8 @@ pub fn exec(parts: &mut Parts, wanted: Wanted) -> Taken<Session> {
             streams(connection, protocol, wanted),
         );
         let late = |_| {
-            let why = "timed out waiting for client to create streams";
-            io::Error::new(io::ErrorKind::TimedOut, why)
+            let error = "timed out waiting for client to create streams";
+            io::Error::new(io::ErrorKind::TimedOut, error)
         };
         opening.await.map_err(late)?
     };
@@ -208,15 +208,15 @@ async fn streams(
         };
         let kind = stream.headers.get("streamtype");
         match names.iter().position(|name| *name == kind) {
-            Some(place) => found[place] = Some(stream.io),
+            Some(index) => found[index] = Some(stream.io),
             None => tracing::debug!(kind, "ignoring stream of unknown type"),
         }
     }
     connection.refuse_more();
     let [errors, stdin, stdout, stderr, sizes] = found;
     let errors = errors.expect("it was waited for").writer;
-    let (stdin, silent) = parted(stdin);
-    let (sizes, more) = parted(sizes);
+    let (stdin, silent) = split_halves(stdin);
+    let (sizes, more) = split_halves(sizes);
     Ok(Session {
         stdin,
         stdout: stdout.map(|it| it.writer),
@@ -226,13 +226,13 @@ async fn streams(
             errors,
             _silent: silent.into_iter().chain(more).collect(),
             is_json,
-            carrier: Carrier::Spdy(connection),
+            carrier: Transport::Spdy(connection),
         },
     })
 }
 
 /// Both halves of a stream.
-fn parted(stream: Option<Duplex>) -> (Option<Reader>, Option<Writer>) {
+fn split_halves(stream: Option<Duplex>) -> (Option<Reader>, Option<Writer>) {
     stream.map(|it| (it.reader, it.writer)).unzip()
 }
 
@@ -271,7 +271,7 @@ where
             errors: errors.writer,
             _silent: Vec::new(),
             is_json: protocol.starts_with('v'),
-            carrier: Carrier::WebSocket(carrier),
+            carrier: Transport::WebSocket(carrier),
         },
     }
 }

@@ -7,7 +7,7 @@ use http::request::Parts;
 use tokio::io::AsyncWriteExt as _;
 
 use super::tunnel::{TUNNEL, tunnel};
-use super::{taken, upgraded};
+use super::{take_upgrade, upgraded};
 use crate::pipe::{Duplex, Writer};
 use crate::spdy::{Connection, Role, Stream};
 use crate::upgrade::{self, Taken};
@@ -126,7 +126,7 @@ fn port(stream: &Stream) -> Option<u16> {
 pub fn forward(parts: &mut Parts, ports: &[u16]) -> Taken<Forwards> {
     if !upgrade::is_websocket(&parts.headers) {
         let (response, _) = upgrade::spdy(&parts.headers, &[PROTOCOL])?;
-        let upgrade = taken(parts);
+        let upgrade = take_upgrade(parts);
         let forwards = async move {
             let io = upgraded(upgrade).await?;
             Ok(Forwards::new(Connection::start(io, Role::Server)))
@@ -143,7 +143,7 @@ pub fn forward(parts: &mut Parts, ports: &[u16]) -> Taken<Forwards> {
         "v4.base64.channel.k8s.io" => Coding::Base64,
         _ => Coding::Plain,
     };
-    let upgrade = taken(parts);
+    let upgrade = take_upgrade(parts);
     // Each port needs two channels, and a channel number is one byte.
     let ports: Vec<u16> = ports.iter().copied().take(127).collect();
     let forwards = async move {

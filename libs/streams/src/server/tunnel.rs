@@ -3,7 +3,7 @@
 use futures::FutureExt as _;
 use http::request::Parts;
 
-use super::{Upgraded, taken, upgraded};
+use super::{Upgraded, take_upgrade, upgraded};
 use crate::upgrade::{self, Taken};
 use crate::websocket::{self, Tunnel};
 
@@ -19,7 +19,7 @@ pub type Tunnelled = Tunnel<Upgraded>;
 /// The request is not a WebSocket upgrade for [`TUNNEL`].
 pub fn tunnel(parts: &mut Parts) -> Taken<Tunnelled> {
     let (response, _) = upgrade::websocket(&parts.headers, &[TUNNEL])?;
-    let upgrade = taken(parts);
+    let upgrade = take_upgrade(parts);
     let tunnel = async move {
         let socket = websocket::accepted(upgraded(upgrade).await?).await;
         Ok(Tunnel::new(socket))

@@ -15,18 +15,18 @@ use tokio_util::sync::CancellationToken;
 use super::Malformed;
 use super::frame::{self, Decoder, Frame, Status};
 use super::headers::{Deflater, Headers};
-use crate::pipe::{ByteBudget, CHUNK_SIZE, Duplex, Inlet, Item, Reader, Writer, queue};
+use crate::pipe::{ByteBudget, CHUNK_SIZE, Duplex, Item, ReadSender, Reader, Writer, queue};
 
 /// The receive buffer of a connection, in bytes.
 const INCOMING: usize = 1024 * 1024;
 /// The send buffer of a connection, in bytes.
 const OUTGOING: usize = 256 * 1024;
 /// The maximum number of queued control replies.
-const ANSWERS: usize = 4096;
+const REPLIES_MAX: usize = 4096;
 /// The maximum number of concurrent streams.
 const STREAMS: usize = 1024;
 /// The threshold for a window update: half of the initial window.
-const GRANT: u32 = 32 * 1024;
+const WINDOW_UPDATE_BYTES: u32 = 32 * 1024;
 /// How long a client may take to read the remaining output, which may go to a pager.
 const LINGER: Duration = Duration::from_secs(600);
 
@@ -60,34 +60,34 @@ struct Shared {
     items: mpsc::UnboundedSender<Item>,
     outgoing: ByteBudget,
     incoming: ByteBudget,
-    answers: Arc<Semaphore>,
-    numbers: Mutex<Numbers>,
+    reply_permits: Arc<Semaphore>,
+    numbers: Mutex<WireState>,
     streams: Mutex<HashMap<u32, Entry>>,
     gone: CancellationToken,
 }
 
 /// State that must change in the order of the frames on the wire.
-struct Numbers {
+struct WireState {
     deflater: Deflater,
     /// The next local stream ID.
     next: u32,
     /// The peer's last stream ID.
     last: u32,
     /// Bytes received since the last window update.
-    taken: u32,
+    unacknowledged: u32,
 }
 
 /// A stream that at least one side has not ended.
 struct Entry {
     /// None once the other side has ended it.
-    inlet: Option<Inlet>,
+    inlet: Option<ReadSender>,
     /// Whether this side has ended it.
     is_sent: bool,
     is_reset: Arc<AtomicBool>,
     /// Notified when the peer accepts the stream.
     reply: Option<oneshot::Sender<()>>,
     /// Bytes received since the stream's last window update.
-    taken: u32,
+    unacknowledged: u32,
 }
 
 impl Connection {
@@ -106,12 +106,12 @@ impl Connection {
             items,
             outgoing: ByteBudget::new(OUTGOING),
             incoming: ByteBudget::new(INCOMING),
-            answers: Arc::new(Semaphore::new(ANSWERS)),
-            numbers: Mutex::new(Numbers {
+            reply_permits: Arc::new(Semaphore::new(REPLIES_MAX)),
+            numbers: Mutex::new(WireState {
                 deflater: Deflater::default(),
                 next,
                 last,
-                taken: 0,
+                unacknowledged: 0,
             }),
             streams: Mutex::default(),
             gone: CancellationToken::new(),
@@ -166,12 +166,12 @@ impl Connection {
                 is_sent: false,
                 is_reset: is_reset.clone(),
                 reply: Some(reply),
-                taken: 0,
+                unacknowledged: 0,
             };
             self.shared.insert(id, entry)?;
             let _ = self.shared.items.send(Item::Frame {
                 bytes: frame::open(id, headers, &mut numbers.deflater),
-                _room: None,
+                _permit: None,
             });
             id
         };
@@ -184,7 +184,7 @@ impl Connection {
 
     /// The free space in the send buffer, in bytes.
     #[cfg(test)]
-    pub(super) fn room(&self) -> usize {
+    pub(super) fn send_capacity(&self) -> usize {
         self.shared.outgoing.left()
     }
 
@@ -224,39 +224,43 @@ impl Shared {
     }
 
     /// Queues a control reply, and fails if too many are queued.
-    fn answer(&self, bytes: Bytes) -> Result<(), Malformed> {
-        let room = self.answers.clone().try_acquire_owned();
-        let _room = Some(room.map_err(|_| Malformed::Flood)?);
-        let _ = self.items.send(Item::Frame { bytes, _room });
+    fn queue_reply(&self, bytes: Bytes) -> Result<(), Malformed> {
+        let permit = self.reply_permits.clone().try_acquire_owned();
+        let _permit = Some(permit.map_err(|_| Malformed::Flood)?);
+        let _ = self.items.send(Item::Frame { bytes, _permit });
         Ok(())
     }
 
     /// Queues an optional control frame, unless too many are queued.
-    fn offer(&self, frame: Bytes) {
-        if self.answers.available_permits() > ANSWERS / 2 {
-            let _ = self.answer(frame);
+    fn try_queue(&self, frame: Bytes) {
+        if self.reply_permits.available_permits() > REPLIES_MAX / 2 {
+            let _ = self.queue_reply(frame);
         }
     }
 
     /// Sends window updates for a stream and the session, for peers that use flow control.
-    fn grant(&self, stream: u32, count: u32) {
+    fn update_windows(&self, stream: u32, count: u32) {
         let mut granted = [(0, 0); 2];
         {
             let mut numbers = self.numbers.lock();
             let mut streams = self.streams.lock();
-            let own = streams.get_mut(&stream).map(|entry| &mut entry.taken);
-            let all = Some(&mut numbers.taken);
-            for (place, (id, taken)) in granted.iter_mut().zip([(stream, own), (0, all)]) {
-                if let Some(taken) = taken {
-                    *taken += count;
-                    if *taken >= GRANT {
-                        *place = (id, std::mem::take(taken));
+            let own = streams
+                .get_mut(&stream)
+                .map(|entry| &mut entry.unacknowledged);
+            let all = Some(&mut numbers.unacknowledged);
+            for (location, (id, unacknowledged)) in
+                granted.iter_mut().zip([(stream, own), (0, all)])
+            {
+                if let Some(unacknowledged) = unacknowledged {
+                    *unacknowledged += count;
+                    if *unacknowledged >= WINDOW_UPDATE_BYTES {
+                        *location = (id, std::mem::take(unacknowledged));
                     }
                 }
             }
         }
         for (id, count) in granted.into_iter().filter(|(_, count)| *count > 0) {
-            self.offer(frame::window(id, count));
+            self.try_queue(frame::window(id, count));
         }
     }
 
@@ -281,14 +285,14 @@ impl Shared {
                     entry.is_reset.store(true, Ordering::Release);
                 }
             }
-            Frame::Ping(id) => self.offer(frame::ping(id)),
+            Frame::Ping(id) => self.try_queue(frame::ping(id)),
             Frame::Data {
                 stream,
                 bytes,
                 is_last,
             } => {
                 let count = u32::try_from(bytes.len()).expect("pieces are short");
-                self.grant(stream, count);
+                self.update_windows(stream, count);
                 let inlet = |entry: &Entry| entry.inlet.clone();
                 let inlet = self.streams.lock().get(&stream).and_then(inlet);
                 if let Some(inlet) = inlet {
@@ -311,11 +315,11 @@ impl Shared {
     ) -> Result<(), Malformed> {
         let mut numbers = self.numbers.lock();
         if stream <= numbers.last || stream % 2 == numbers.next % 2 {
-            return self.answer(frame::reset(stream, Status::Protocol));
+            return self.queue_reply(frame::reset(stream, Status::Protocol));
         }
         numbers.last = stream;
         if opened.is_closed() || self.streams.lock().len() >= STREAMS {
-            return self.answer(frame::reset(stream, Status::Refused));
+            return self.queue_reply(frame::reset(stream, Status::Refused));
         }
         let (inlet, reader) = Reader::new();
         let is_reset = Arc::new(AtomicBool::new(false));
@@ -324,13 +328,13 @@ impl Shared {
             is_sent: false,
             is_reset: is_reset.clone(),
             reply: None,
-            taken: 0,
+            unacknowledged: 0,
         };
         if self.insert(stream, entry).is_err() {
             return Ok(());
         }
         // The reply must precede all data, which Go's client would otherwise drop.
-        self.answer(frame::reply(stream, &mut numbers.deflater))?;
+        self.queue_reply(frame::reply(stream, &mut numbers.deflater))?;
         let writer = self.writer(stream, is_reset);
         let _ = opened.try_send(Stream {
             id: stream,
@@ -374,8 +378,8 @@ async fn read<R: AsyncRead + Unpin>(
     let mut decoder = Decoder::new();
     loop {
         while let Some(frame) = decoder.next(&mut buffer).map_err(io::Error::other)? {
-            let taken = shared.take(frame, opened).await;
-            taken.map_err(io::Error::other)?;
+            let unacknowledged = shared.take(frame, opened).await;
+            unacknowledged.map_err(io::Error::other)?;
         }
         buffer.reserve(CHUNK_SIZE);
         if io.read_buf(&mut buffer).await? == 0 {

@@ -29,14 +29,14 @@ const TAIL: &str = "100101201202205206300302303304305306307402405406407408409410
 
 /// The dictionary of SPDY/3.
 pub(super) fn dictionary() -> Vec<u8> {
-    let mut made = Vec::with_capacity(1423);
+    let mut result = Vec::with_capacity(1423);
     for word in WORDS.split(' ') {
         let word = word.replace('_', " ");
-        made.put_u32(u32::try_from(word.len()).expect("words are short"));
-        made.put_slice(word.as_bytes());
+        result.put_u32(u32::try_from(word.len()).expect("words are short"));
+        result.put_slice(word.as_bytes());
     }
-    made.put_slice(TAIL.as_bytes());
-    made
+    result.put_slice(TAIL.as_bytes());
+    result
 }
 
 /// Names, in lower case, and their values.
@@ -62,12 +62,12 @@ impl Headers {
             Ok(String::from_utf8_lossy(&text).into_owned())
         }
         let count = block.try_get_u32().map_err(|_| Malformed::Headers)?;
-        let mut made = Vec::new();
+        let mut result = Vec::new();
         for _ in 0..count {
             let name = text(&mut block)?.to_ascii_lowercase();
-            made.push((name, text(&mut block)?));
+            result.push((name, text(&mut block)?));
         }
-        Ok(Self(made))
+        Ok(Self(result))
     }
 }
 
@@ -81,33 +81,33 @@ impl Inflater {
 
     /// Decodes the next header block.
     pub(super) fn read(&mut self, mut block: &[u8]) -> Result<Headers, Malformed> {
-        let mut made = Vec::with_capacity(1024);
+        let mut built = Vec::with_capacity(1024);
         loop {
             let (taken, given) = (self.0.total_in(), self.0.total_out());
             let result = self
                 .0
-                .decompress_vec(block, &mut made, FlushDecompress::Sync);
+                .decompress_vec(block, &mut built, FlushDecompress::Sync);
             let taken = usize::try_from(self.0.total_in() - taken).expect("it fits the block");
             block = &block[taken..];
             match result {
-                Ok(_) if made.len() > MAX => return Err(Malformed::TooLong),
-                Ok(_) if block.is_empty() && made.len() < made.capacity() => break,
+                Ok(_) if built.len() > MAX => return Err(Malformed::TooLong),
+                Ok(_) if block.is_empty() && built.len() < built.capacity() => break,
                 Ok(_)
                     if taken == 0
                         && self.0.total_out() == given
-                        && made.len() < made.capacity() =>
+                        && built.len() < built.capacity() =>
                 {
                     return Err(Malformed::Headers);
                 }
-                Ok(_) => made.reserve(1024),
-                Err(why) if why.needs_dictionary().is_some() => {
+                Ok(_) => built.reserve(1024),
+                Err(error) if error.needs_dictionary().is_some() => {
                     let set = self.0.set_dictionary(&dictionary());
                     set.map_err(|_| Malformed::Headers)?;
                 }
                 Err(_) => return Err(Malformed::Headers),
             }
         }
-        Headers::read(made.into())
+        Headers::read(built.into())
     }
 }
 

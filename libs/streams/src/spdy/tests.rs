@@ -47,7 +47,7 @@ fn the_dictionary_is_that_of_the_specification() {
 }
 
 #[test]
-fn frames_of_go_are_read_however_they_come() {
+fn frames_from_go_decode_at_any_chunk_size() {
     let all: Vec<u8> = GO.iter().flat_map(|hex| bytes(hex)).collect();
     for step in [1, 7, all.len()] {
         let (mut decoder, mut buffer, mut frames) = (Decoder::new(), BytesMut::new(), Vec::new());
@@ -91,7 +91,7 @@ fn frames_of_go_are_read_however_they_come() {
 }
 
 #[test]
-fn what_is_written_is_read() {
+fn written_frames_round_trip() {
     let (mut deflater, mut decoder, mut wire) =
         (Deflater::default(), Decoder::new(), BytesMut::new());
     // Longer than a stored block can be.
@@ -143,14 +143,14 @@ fn noise(seed: u64) -> impl FnMut() -> u8 {
 }
 
 #[test]
-fn any_bytes_are_read_or_refused() {
+fn any_bytes_are_read_or_rejected() {
     let good: Vec<u8> = GO.iter().flat_map(|hex| bytes(hex)).collect();
     for seed in 0..2_000 {
         let mut next = noise(seed * 7919 + 3);
         let mut wire = BytesMut::from(&good[..]);
         for _ in 0..=next() % 4 {
-            let place = usize::from(next()) % wire.len();
-            wire[place] = next();
+            let index = usize::from(next()) % wire.len();
+            wire[index] = next();
         }
         let mut decoder = Decoder::new();
         let before = wire.len();
@@ -165,7 +165,7 @@ fn any_bytes_are_read_or_refused() {
 }
 
 #[test]
-fn what_is_too_long_or_of_another_time_is_refused() {
+fn oversized_frames_and_other_versions_are_rejected() {
     let next = |hex: &str| Decoder::new().next(&mut BytesMut::from(&bytes(hex)[..]));
     assert_eq!(next("8003000100ffffff"), Err(Malformed::TooLong));
     assert_eq!(next("8002000600000004"), Err(Malformed::Version));
@@ -175,10 +175,10 @@ fn what_is_too_long_or_of_another_time_is_refused() {
 
 /// Two ends of one connection.
 fn pair() -> (Connection, Connection) {
-    let (here, there) = duplex(4096);
+    let (here, present) = duplex(4096);
     (
         Connection::start(here, Role::Client),
-        Connection::start(there, Role::Server),
+        Connection::start(present, Role::Server),
     )
 }
 
@@ -207,7 +207,7 @@ async fn streams_carry_bytes_both_ways_and_end_one_by_one() {
 }
 
 #[tokio::test]
-async fn a_stream_that_nobody_wants_is_refused() {
+async fn an_unaccepted_stream_is_refused() {
     let (client, mut server) = pair();
     server.refuse_more();
     assert!(client.open(&[]).await.is_err());
@@ -218,15 +218,15 @@ async fn a_stream_that_nobody_wants_is_refused() {
 
 /// Opens a stream from a client that writes raw frames.
 async fn raw() -> (DuplexStream, Connection) {
-    let (mut here, there) = duplex(4096);
-    let server = Connection::start(there, Role::Server);
+    let (mut here, present) = duplex(4096);
+    let server = Connection::start(present, Role::Server);
     let opened = frame::open(1, &[("streamtype", "stdout")], &mut Deflater::default());
     here.write_all(&opened).await.unwrap();
     (here, server)
 }
 
 #[tokio::test]
-async fn a_peer_that_never_reads_holds_up_writers_until_it_is_gone() {
+async fn a_peer_that_never_reads_blocks_writers_until_it_disconnects() {
     let (here, mut server) = raw().await;
     let mut stream = server.accept().await.unwrap();
     let writing = tokio::spawn(async move {
@@ -238,7 +238,7 @@ async fn a_peer_that_never_reads_holds_up_writers_until_it_is_gone() {
         count
     });
     // Waits until the buffers are full.
-    while server.room() > 1024 {
+    while server.send_capacity() > 1024 {
         tokio::task::yield_now().await;
     }
     assert!(!writing.is_finished());
@@ -248,7 +248,7 @@ async fn a_peer_that_never_reads_holds_up_writers_until_it_is_gone() {
 }
 
 #[tokio::test]
-async fn pings_without_end_are_answered_or_dropped() {
+async fn a_ping_flood_is_echoed_or_dropped() {
     let (mut here, server) = raw().await;
     // Far more pings than the reply queue holds, and no reply is read.
     let pings = frame::ping(1).repeat(20_000);

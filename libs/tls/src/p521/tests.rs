@@ -14,7 +14,7 @@ fn bytes(hex: &str) -> Vec<u8> {
 }
 
 #[test]
-fn signatures_over_each_digest_are_told_from_others() {
+fn signatures_verify_only_with_their_digest() {
     let [r, s] = [SHA256_R, SHA256_S].map(|hex| FieldBytes::clone_from_slice(&bytes(hex)));
     let signature = Signature::from_scalars(r, s).unwrap().to_der();
     let public = bytes(PUBLIC);
@@ -27,7 +27,7 @@ fn signatures_over_each_digest_are_told_from_others() {
 }
 
 #[test]
-fn what_a_key_signs_is_its_own() {
+fn a_signature_verifies_with_its_key() {
     let mut secret = [7; 66];
     secret[0] = 0;
     let key = SigningKey::from_slice(&secret).unwrap();

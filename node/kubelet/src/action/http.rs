@@ -37,7 +37,7 @@ pub(crate) async fn probe(
             let warning = format!("Probe terminated redirects, Response body: {body}");
             return (Outcome::good(body), Some(warning));
         }
-        Ok(Ok((status, body))) => judge(status, body),
+        Ok(Ok((status, body))) => outcome_of(status, body),
         Ok(Err(error)) => Outcome::bad(format!("Get {url:?}: {error}")),
         Err(_) => Outcome::bad(format!(
             "Get {url:?}: context deadline exceeded (Client.Timeout exceeded while awaiting headers)"
@@ -73,7 +73,7 @@ fn url(action: &HTTPGetAction, host: &str, port: u16) -> String {
     }
 }
 
-fn judge(status: StatusCode, body: String) -> Outcome {
+fn outcome_of(status: StatusCode, body: String) -> Outcome {
     if (200..400).contains(&status.as_u16()) {
         return Outcome::good(body);
     }
@@ -86,17 +86,17 @@ fn judge(status: StatusCode, body: String) -> Outcome {
 async fn follow(action: &HTTPGetAction, url: &str) -> Result<(StatusCode, String), String> {
     let mut uri: Uri = url.parse().map_err(|error| format!("{error}"))?;
     for _ in 0..REDIRECTS {
-        let answer = fetch(action, &uri).await?;
-        let place = answer.headers().get(http::header::LOCATION);
-        let place = place.filter(|_| answer.status().is_redirection());
-        let place = place.and_then(|place| place.to_str().ok());
-        let next = place.and_then(|place| relative(&uri, place));
+        let response = fetch(action, &uri).await?;
+        let location = response.headers().get(http::header::LOCATION);
+        let location = location.filter(|_| response.status().is_redirection());
+        let location = location.and_then(|location| location.to_str().ok());
+        let next = location.and_then(|location| relative(&uri, location));
         match next {
             // The port and the scheme may change. Another host's health says nothing about the container.
             Some(next) if next.host() == uri.host() => uri = next,
             _ => {
-                let status = answer.status();
-                let body = Limited::new(answer.into_body(), LONGEST).collect().await;
+                let status = response.status();
+                let body = Limited::new(response.into_body(), LONGEST).collect().await;
                 let body = body.map(|body| body.to_bytes()).unwrap_or_default();
                 return Ok((status, String::from_utf8_lossy(&body).into_owned()));
             }

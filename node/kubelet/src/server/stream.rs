@@ -17,12 +17,12 @@ use super::reply::{Reply, Response, full};
 /// How long the runtime may take to accept a connection.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum bytes read of an error response.
-const REFUSAL_MAX: usize = 64 * 1024;
+const ERROR_BODY_MAX: usize = 64 * 1024;
 
 /// Parses the runtime's streaming URL.
 pub(super) fn url(text: &str) -> Result<Uri, Reply> {
     text.parse()
-        .map_err(|why| Reply::internal(format!("parse {text:?}: {why}")))
+        .map_err(|error| Reply::internal(format!("parse {text:?}: {error}")))
 }
 
 /// Connects to where a URL leads. All bytes of a stream pass this connection, so its idle timeout applies here.
@@ -36,10 +36,10 @@ pub(super) async fn dial(
     }
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
     let connecting = TcpStream::connect((host, url.port_u16().unwrap_or(80)));
-    let failed = |why: String| Reply::internal(format!("error dialing backend: {why}"));
+    let failed = |error: String| Reply::internal(format!("error dialing backend: {error}"));
     let connected = tokio::time::timeout(DIAL_TIMEOUT, connecting).await;
     let socket = connected.map_err(|_| failed("i/o timeout".to_owned()))?;
-    let socket = socket.map_err(|why| failed(why.to_string()))?;
+    let socket = socket.map_err(|error| failed(error.to_string()))?;
     // Best effort: Nagle's algorithm would delay keystrokes.
     let _ = socket.set_nodelay(true);
     Ok(IdleTimeout::new(socket, idle_timeout))
@@ -63,20 +63,20 @@ pub(super) async fn pass(
     let host = HeaderValue::from_str(host).map_err(Reply::internal)?;
     request.headers_mut().insert(HOST, host);
     request.headers_mut().remove(http::header::AUTHORIZATION);
-    let answer = dial::http::send(socket, request).await;
-    let mut answer = answer.map_err(Reply::internal)?;
-    if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-        let (parts, body) = answer.into_parts();
-        let body = Limited::new(body, REFUSAL_MAX).collect().await;
+    let response = dial::http::send(socket, request).await;
+    let mut response = response.map_err(Reply::internal)?;
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        let (parts, body) = response.into_parts();
+        let body = Limited::new(body, ERROR_BODY_MAX).collect().await;
         let body = body.map(http_body_util::Collected::to_bytes);
-        let mut refusal = Response::from_parts(parts, full(body.unwrap_or_default()));
-        refusal
+        let mut rejection = Response::from_parts(parts, full(body.unwrap_or_default()));
+        rejection
             .headers_mut()
             .remove(http::header::TRANSFER_ENCODING);
-        return Ok(refusal);
+        return Ok(rejection);
     }
-    let runtime = hyper::upgrade::on(&mut answer);
-    let (parts, _) = answer.into_parts();
+    let runtime = hyper::upgrade::on(&mut response);
+    let (parts, _) = response.into_parts();
     tokio::spawn(async move {
         match futures::future::try_join(client, runtime).await {
             Ok((client, runtime)) => {

@@ -8,7 +8,7 @@ fn set(value: serde_json::Value) -> FieldSet {
 }
 
 #[test]
-fn the_bytes_are_upstreams() {
+fn encoding_matches_kubernetes() {
     // Keys sort as path elements: 9 before 80; fields, then keys, values and indexes.
     let json = concat!(
         r#"{"f:a<b>":{},"f:ports":{".":{},"k:{\"containerPort\":9,\"protocol\":\"TCP\"}":{".":{},"f:name":{}},"#,
@@ -20,7 +20,7 @@ fn the_bytes_are_upstreams() {
 }
 
 #[test]
-fn what_is_empty_is_a_member() {
+fn an_empty_object_is_a_member() {
     let set = set(json!({"f:a": {}, "f:b": {".": {}}, "f:c": {"f:d": {}}, "f:e": {"x:new": {}}}));
     let shown: Vec<String> = set
         .paths()
@@ -35,7 +35,7 @@ fn what_is_empty_is_a_member() {
 }
 
 #[test]
-fn what_is_no_set() {
+fn malformed_sets_are_rejected() {
     for json in [
         "[]",
         "{\"f:a\":1}",
@@ -99,7 +99,7 @@ fn any_set() -> impl Strategy<Value = FieldSet> {
 
 proptest! {
     #[test]
-    fn sets_come_back_as_they_were(set in any_set()) {
+    fn sets_round_trip(set in any_set()) {
         prop_assert_eq!(FieldSet::from_json(&set.to_json()).unwrap(), set.clone());
         prop_assert_eq!(FieldSet::from_value(&set.to_value()).unwrap(), set.clone());
         prop_assert_eq!(set.paths().into_iter().fold(FieldSet::new(), |mut all, path| {
@@ -109,7 +109,7 @@ proptest! {
     }
 
     #[test]
-    fn sets_behave(left in any_set(), right in any_set()) {
+    fn set_operations_obey_set_algebra(left in any_set(), right in any_set()) {
         let both = left.union(&right);
         prop_assert_eq!(&both, &right.union(&left));
         prop_assert_eq!(left.difference(&right).union(&left.intersection(&right)), left.clone());
@@ -124,7 +124,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_it_stumble(text in "[{}\\[\\]\":,.fkvi0-9a\\\\ ]{0,40}") {
+    fn arbitrary_bytes_never_panic(text in "[{}\\[\\]\":,.fkvi0-9a\\\\ ]{0,40}") {
         if let Ok(set) = FieldSet::from_json(&text) {
             prop_assert_eq!(FieldSet::from_json(&set.to_json()).unwrap(), set);
         }

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::change::Baseline;
 use super::conflict::{ApplyError, ManagerConflict, TrackError};
-use super::owners::{Managed, Owned, entries, set_entries};
+use super::owners::{ManagedFields, ManagerEntry, entries, set_entries};
 use super::prune::prune;
-use super::updating::{kind_text, named, owner, record_update};
+use super::updating::{describe_object, kind_text, owner, record_update};
 use super::versions::Versioned;
 use super::{Request, STRIPPED, empty, last_applied};
 use crate::apply::STORED_DEPTH;
@@ -40,7 +40,7 @@ pub fn apply(
     }
     let fresh = empty::empty(request);
     let live = live.unwrap_or(&fresh);
-    let decoded = Managed::decode(entries(live).map(Vec::as_slice).unwrap_or_default());
+    let decoded = ManagedFields::decode(entries(live).map(Vec::as_slice).unwrap_or_default());
     let mut managed = decoded
         .map_err(|error| ApplyError::Failed(format!("failed to decode managed fields: {error}")))?;
     check_kind(request, applied)?;
@@ -88,14 +88,14 @@ fn merge(
     request: &Request<'_>,
     live: &Value,
     applied: &Value,
-    managed: &mut Managed,
+    managed: &mut ManagedFields,
     force: bool,
 ) -> Result<Value, ApplyError> {
     let typed = |role, value, duplicates| {
         Typed::new(request.schema, request.id, Cow::Borrowed(value), duplicates).map_err(|source| {
             TrackError::ApplySchema {
                 role,
-                name: named(request, value),
+                name: describe_object(request, value),
                 source,
             }
         })
@@ -104,7 +104,7 @@ fn merge(
     let before = Versioned::new(request, typed("live", live, Duplicates::Allowed)?);
     let baseline = Baseline::load(request, &before, managed)?;
 
-    let mut entry = Owned {
+    let mut entry = ManagerEntry {
         owner: owner(request, request.manager, "Apply"),
         set: applied.to_set().map_err(TrackError::FieldSet)?,
         version: request.api_version.into(),

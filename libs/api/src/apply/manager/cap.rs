@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use super::owners::{Managed, Owned, Owner};
+use super::owners::{ManagedFields, ManagerEntry, ManagerKey};
 
 /// The maximum number of `Update` entries.
-const MOST: usize = 10;
+const UPDATE_ENTRIES_MAX: usize = 10;
 
 /// The manager that the oldest entries are merged into.
 const ANCIENT: &str = "ancient-changes";
 
 /// Merges the oldest entries of updates, those of each version into one, until there are no more than ten, or no
 /// two of a version are left to be merged.
-pub(super) fn cap(managed: &mut Managed) {
+pub(super) fn cap(managed: &mut ManagedFields) {
     let mut ids: Vec<String> = managed
         .owners
         .iter()
@@ -20,13 +20,13 @@ pub(super) fn cap(managed: &mut Managed) {
         .map(|(id, _)| id.clone())
         .collect();
     let mut count = ids.len();
-    if count <= MOST {
+    if count <= UPDATE_ENTRIES_MAX {
         return;
     }
     ids.sort_by_cached_key(|id| (managed.seconds(id), id.clone()));
     let mut first_of: BTreeMap<String, String> = BTreeMap::new();
     for id in ids {
-        if count <= MOST {
+        if count <= UPDATE_ENTRIES_MAX {
             return;
         }
         // A bucket may itself be in the list, and may already have been merged.
@@ -37,7 +37,7 @@ pub(super) fn cap(managed: &mut Managed) {
             first_of.insert(owned.version, id);
             continue;
         };
-        let bucket = Owner {
+        let bucket = ManagerKey {
             manager: ANCIENT.into(),
             operation: "Update".into(),
             api_version: owned.version.clone(),
@@ -49,7 +49,7 @@ pub(super) fn cap(managed: &mut Managed) {
         {
             managed.owners.insert(
                 bucket_id.clone(),
-                Owned {
+                ManagerEntry {
                     owner: bucket,
                     ..taken
                 },

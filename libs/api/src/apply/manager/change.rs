@@ -8,7 +8,7 @@ use std::mem;
 
 use super::Request;
 use super::conflict::{ManagerConflict, TrackError};
-use super::owners::Managed;
+use super::owners::ManagedFields;
 use super::versions::Versioned;
 use crate::apply::fields::FieldSet;
 use crate::apply::typed::Typed;
@@ -26,7 +26,7 @@ impl<'a> Baseline<'a> {
     pub(super) fn load(
         request: &'a Request<'a>,
         live: &'a Versioned<'a>,
-        managed: &mut Managed,
+        managed: &mut ManagedFields,
     ) -> Result<Self, TrackError> {
         let mut other_versions = BTreeMap::new();
         for entry in managed.owners.values() {
@@ -56,7 +56,7 @@ impl<'a> Baseline<'a> {
     pub(super) fn change_to(
         mut self,
         new: &Versioned<'_>,
-        managed: &Managed,
+        managed: &ManagedFields,
     ) -> Result<Change, TrackError> {
         let ignored = self.request.reset;
         let mut change = Change {
@@ -85,7 +85,7 @@ pub(super) struct Change {
 
 impl Change {
     /// The owned fields that the write overwrites, by manager. Removing a field is never a conflict.
-    pub(super) fn conflicts(&self, managed: &Managed) -> Vec<ManagerConflict> {
+    pub(super) fn conflicts(&self, managed: &ManagedFields) -> Vec<ManagerConflict> {
         let conflicts = managed.owners.iter().filter_map(|(id, entry)| {
             let fields = entry.set.intersection(&self.diff(&entry.version).written);
             (!fields.is_empty()).then(|| ManagerConflict {
@@ -98,7 +98,7 @@ impl Change {
     }
 
     /// Ends all ownership of the touched fields, and returns the written ones in the request's version.
-    pub(super) fn commit(self, managed: &mut Managed) -> FieldSet {
+    pub(super) fn commit(self, managed: &mut ManagedFields) -> FieldSet {
         managed.owners.retain(|_, entry| {
             let diff = self.diff(&entry.version);
             entry.set.subtract(&diff.written);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::owners::Owner;
+use super::owners::ManagerKey;
 use super::prune::PruneError;
 use super::versions::ConvertError;
 use crate::apply::element::show;
@@ -85,7 +85,7 @@ impl fmt::Display for Conflicts {
 #[derive(Debug)]
 pub(super) struct ManagerConflict {
     pub(super) id: String,
-    pub(super) owner: Owner,
+    pub(super) owner: ManagerKey,
     pub(super) fields: FieldSet,
 }
 
@@ -145,7 +145,7 @@ impl From<&[ManagerConflict]> for Conflicts {
 }
 
 /// Formats a manager for a conflict message.
-fn name(owner: &Owner) -> String {
+fn name(owner: &ManagerKey) -> String {
     let mut name = go::quote(&owner.manager);
     if !owner.subresource.is_empty() {
         name = format!("{name} with subresource {}", go::quote(&owner.subresource));

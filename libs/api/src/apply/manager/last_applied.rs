@@ -16,7 +16,7 @@ pub(super) const MANAGER: &str = "kubectl";
 const ANNOTATION: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The maximum total size of an object's annotations, in bytes.
-const MOST: usize = 256 * 1024;
+const ANNOTATIONS_BYTES_MAX: usize = 256 * 1024;
 
 /// The object's annotations, if all are strings.
 fn annotations(object: &Value) -> Option<&Map<String, Value>> {
@@ -96,7 +96,7 @@ pub(super) fn refresh(object: &mut Value, applied: &Value) {
     };
     annotations.insert(ANNOTATION.into(), Value::String(text));
     let size = |(key, value): (&String, &Value)| key.len() + value.as_str().map_or(0, str::len);
-    if annotations.iter().map(size).sum::<usize>() > MOST {
+    if annotations.iter().map(size).sum::<usize>() > ANNOTATIONS_BYTES_MAX {
         annotations.remove(ANNOTATION);
     }
 }

@@ -10,7 +10,7 @@ use crate::go;
 
 /// The identity of a `managedFields` entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Owner {
+pub(super) struct ManagerKey {
     pub(super) manager: String,
     pub(super) operation: String,
     /// Empty for `Apply`, which has one entry across all versions.
@@ -18,7 +18,7 @@ pub(super) struct Owner {
     pub(super) subresource: String,
 }
 
-impl Owner {
+impl ManagerKey {
     /// The JSON by which Kubernetes identifies and sorts managers.
     pub(super) fn id(&self) -> String {
         let fields = [
@@ -39,8 +39,8 @@ impl Owner {
 
 /// A decoded `managedFields` entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Owned {
-    pub(super) owner: Owner,
+pub(super) struct ManagerEntry {
+    pub(super) owner: ManagerKey,
     pub(super) set: FieldSet,
     /// The API version that the paths refer to.
     pub(super) version: String,
@@ -50,9 +50,9 @@ pub(super) struct Owned {
 
 /// The decoded `managedFields` of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Managed {
+pub(super) struct ManagedFields {
     /// The entries, keyed by [`Owner::id`].
-    pub(super) owners: BTreeMap<String, Owned>,
+    pub(super) owners: BTreeMap<String, ManagerEntry>,
     /// Each manager's last write. May include managers that no longer have an entry.
     pub(super) times: BTreeMap<String, Option<String>>,
 }
@@ -81,10 +81,10 @@ pub(super) fn is_reset(entries: &[Value]) -> bool {
 /// # Errors
 /// A `managedFields` entry is malformed.
 pub fn validate_managed_fields(entries: &[Value]) -> Result<(), String> {
-    Managed::decode(entries).map(drop)
+    ManagedFields::decode(entries).map(drop)
 }
 
-impl Managed {
+impl ManagedFields {
     /// Reads the entries of an object.
     pub(super) fn decode(entries: &[Value]) -> Result<Self, String> {
         let mut managed = Self::default();
@@ -118,7 +118,7 @@ impl Managed {
                     )
                 })?,
             };
-            let owner = Owner {
+            let owner = ManagerKey {
                 manager: text("manager").into(),
                 operation: text("operation").into(),
                 api_version: if applied {
@@ -133,7 +133,7 @@ impl Managed {
             managed.times.insert(id.clone(), time);
             managed.owners.insert(
                 id,
-                Owned {
+                ManagerEntry {
                     owner,
                     set,
                     version: version.into(),
@@ -154,7 +154,7 @@ impl Managed {
 
     /// Writes the entries into an object, sorted by operation and then by time.
     pub(super) fn encode(&self, object: &mut Value) {
-        let mut entries: Vec<(&String, &Owned)> = self.owners.iter().collect();
+        let mut entries: Vec<(&String, &ManagerEntry)> = self.owners.iter().collect();
         entries.sort_by_cached_key(|&(id, owned)| {
             (
                 owned.operation(),
@@ -176,7 +176,7 @@ fn seconds(time: &str) -> i64 {
     time.parse::<Timestamp>().map_or(0, Timestamp::as_second)
 }
 
-impl Owned {
+impl ManagerEntry {
     fn operation(&self) -> &str {
         if self.applied {
             "Apply"

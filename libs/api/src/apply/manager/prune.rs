@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::Request;
-use super::owners::Owned;
+use super::owners::ManagerEntry;
 use super::versions::{ConvertError, Versioned};
 use crate::apply::fields::FieldSet;
 use crate::apply::typed::Scope;
@@ -37,8 +37,8 @@ pub(super) enum PruneError {
 pub(super) fn prune<'a, 'm>(
     request: &Request<'a>,
     object: Versioned<'a>,
-    previous: &'a Owned,
-    managers: impl Iterator<Item = &'m Owned>,
+    previous: &'a ManagerEntry,
+    managers: impl Iterator<Item = &'m ManagerEntry>,
 ) -> Result<Versioned<'a>, PruneError> {
     let mut object = object
         .into_version(request, &previous.version)
@@ -55,7 +55,7 @@ fn fields_in_use<'m>(
     request: &Request<'_>,
     object: &Versioned<'_>,
     candidates: &FieldSet,
-    managers: impl Iterator<Item = &'m Owned>,
+    managers: impl Iterator<Item = &'m ManagerEntry>,
 ) -> Result<FieldSet, PruneError> {
     let mut claims: BTreeMap<&str, Vec<&FieldSet>> = BTreeMap::new();
     for entry in managers {

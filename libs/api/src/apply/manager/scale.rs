@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::owners::{Managed, entries, set_entries};
+use super::owners::{ManagedFields, entries, set_entries};
 use crate::apply::element::PathElement;
 use crate::apply::fields::FieldSet;
 
@@ -29,7 +29,7 @@ fn in_scale() -> FieldSet {
 /// # Errors
 /// A `managedFields` entry is malformed.
 pub fn scale_of(parent: &[Value], replicas: Replicas<'_>) -> Result<Vec<Value>, String> {
-    let mut managed = Managed::decode(parent)?;
+    let mut managed = ManagedFields::decode(parent)?;
     managed.owners.retain(|_, owned| {
         let path = path_in(replicas, &owned.version).flatten();
         path.is_some_and(|path| owned.set.has(&path))
@@ -51,11 +51,11 @@ pub fn parent_of(
     version: &str,
     replicas: Replicas<'_>,
 ) -> Result<Vec<Value>, String> {
-    let before = Managed::decode(parent)?;
-    let mut scale = Managed::decode(scale)?;
-    let mut after = Managed {
+    let before = ManagedFields::decode(parent)?;
+    let mut scale = ManagedFields::decode(scale)?;
+    let mut after = ManagedFields {
         times: before.times.clone(),
-        ..Managed::default()
+        ..ManagedFields::default()
     };
     for (id, owned) in &before.owners {
         let Some(path) = path_in(replicas, &owned.version) else {
@@ -76,9 +76,9 @@ pub fn parent_of(
     }
     let mut set = FieldSet::new();
     set.insert(path_in(replicas, version).flatten().unwrap_or_default());
-    let wanted = [PathElement::field("spec"), PathElement::field("replicas")];
+    let expected = [PathElement::field("spec"), PathElement::field("replicas")];
     for (id, mut owned) in scale.owners {
-        if owned.set.has(&wanted) {
+        if owned.set.has(&expected) {
             owned.set = set.clone();
             owned.version = version.into();
             after.owners.insert(id, owned);
@@ -87,7 +87,7 @@ pub fn parent_of(
     Ok(encoded(&after))
 }
 
-fn encoded(managed: &Managed) -> Vec<Value> {
+fn encoded(managed: &ManagedFields) -> Vec<Value> {
     let mut object = json!({});
     set_entries(&mut object, None);
     managed.encode(&mut object);

@@ -87,7 +87,7 @@ fn stored(mut object: Value) -> Value {
 }
 
 #[test]
-fn applied_fields_are_owned_and_go_when_they_are_not_applied() {
+fn applied_fields_are_owned_and_pruned_when_omitted() {
     let one = client("a", FIRST)
         .apply(None, json!({"replicas": 1, "paused": true}), false)
         .unwrap();
@@ -128,8 +128,8 @@ fn others_fields_are_conflicts() {
     let error = client("a", SECOND)
         .apply(Some(&two), json!({"replicas": 3}), false)
         .unwrap_err();
-    let wanted = "Apply failed with 1 conflict: conflict with \"kubectl-edit\" using apps/v1: .spec.replicas";
-    assert_eq!(error.to_string(), wanted);
+    let expected = "Apply failed with 1 conflict: conflict with \"kubectl-edit\" using apps/v1: .spec.replicas";
+    assert_eq!(error.to_string(), expected);
     let ApplyError::Conflicts(conflicts) = error else {
         panic!("{error}");
     };
@@ -159,21 +159,21 @@ fn several_conflicts_have_lines_of_their_own() {
     let error = client("c", SECOND)
         .apply(Some(&two), spec, false)
         .unwrap_err();
-    let wanted = "Apply failed with 3 conflicts: conflicts with \"a\":\n- .spec.paused\n- .spec.replicas\nconflicts with \"b\" with subresource \"status\":\n- .spec.minReadySeconds";
-    assert_eq!(error.to_string(), wanted);
+    let expected = "Apply failed with 3 conflicts: conflicts with \"a\":\n- .spec.paused\n- .spec.replicas\nconflicts with \"b\" with subresource \"status\":\n- .spec.minReadySeconds";
+    assert_eq!(error.to_string(), expected);
 }
 
 #[test]
-fn what_was_there_before_has_an_owner() {
+fn existing_fields_belong_to_before_first_apply() {
     let live = stored(deployment(json!({"replicas": 1})));
-    let made = client("a", FIRST)
+    let result = client("a", FIRST)
         .apply(Some(&live), json!({"paused": true}), false)
         .unwrap();
-    let wanted = [
+    let expected = [
         "a Apply 00Z: .spec.paused",
         "before-first-apply Update 00Z: .spec.replicas",
     ];
-    assert_eq!(owners(&made), wanted);
+    assert_eq!(owners(&result), expected);
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn objects_without_managed_fields_are_not_tracked() {
 }
 
 #[test]
-fn managed_fields_can_be_given_up() {
+fn managed_fields_can_be_cleared() {
     let one = stored(
         client("a", FIRST)
             .apply(None, json!({"replicas": 1}), false)
@@ -204,7 +204,7 @@ fn managed_fields_can_be_given_up() {
 }
 
 #[test]
-fn a_status_is_not_owned_by_who_may_not_write_it() {
+fn reset_fields_are_not_owned() {
     let mut main = client("a", FIRST);
     main.reset = FieldSet::of(&["status"]);
     let mut new = deployment(json!({"replicas": 1}));
@@ -217,7 +217,7 @@ fn a_status_is_not_owned_by_who_may_not_write_it() {
 }
 
 #[test]
-fn there_are_ten_who_update_at_most() {
+fn update_entries_are_capped_at_ten() {
     let mut live = stored(client("m00", FIRST).update(
         &client("", FIRST).with(empty),
         deployment(json!({"replicas": 1})),
@@ -237,7 +237,7 @@ fn there_are_ten_who_update_at_most() {
 }
 
 #[test]
-fn kubectl_takes_over_from_itself() {
+fn kubectl_migrates_from_client_side_apply() {
     let last = deployment(json!({"replicas": 1})).to_string();
     let annotations = json!({"kubectl.kubernetes.io/last-applied-configuration": last});
     let mut new = deployment(json!({"replicas": 1}));
@@ -249,11 +249,12 @@ fn kubectl_takes_over_from_itself() {
             .apply(Some(&live), json!({"replicas": 2}), false)
             .is_err()
     );
-    let made = client("kubectl", SECOND)
+    let result = client("kubectl", SECOND)
         .apply(Some(&live), json!({"replicas": 2}), false)
         .unwrap();
-    let note = made["metadata"]["annotations"]["kubectl.kubernetes.io/last-applied-configuration"]
-        .as_str();
+    let note =
+        result["metadata"]["annotations"]["kubectl.kubernetes.io/last-applied-configuration"]
+            .as_str();
     assert!(
         note.unwrap().ends_with("\"spec\":{\"replicas\":2}}\n"),
         "{note:?}"
@@ -261,7 +262,7 @@ fn kubectl_takes_over_from_itself() {
 }
 
 #[test]
-fn what_may_not_be_applied() {
+fn invalid_apply_patches_are_rejected() {
     let run =
         |applied: Value| client("a", FIRST).with(|request| apply(request, None, &applied, false));
     let mut applied = deployment(json!({}));
@@ -272,12 +273,12 @@ fn what_may_not_be_applied() {
     let error = ApplyError::Malformed("invalid object type: /v1, Kind=Pod".into());
     assert_eq!(run(other), Err(error));
     let error = run(deployment(json!({"x": 1}))).unwrap_err().to_string();
-    let wanted = "failed to create typed patch object (default/x; apps/v1, Kind=Deployment): .spec.x: field not declared in schema";
-    assert_eq!(error, wanted);
+    let expected = "failed to create typed patch object (default/x; apps/v1, Kind=Deployment): .spec.x: field not declared in schema";
+    assert_eq!(error, expected);
 }
 
 #[test]
-fn a_write_that_only_changes_times_is_none() {
+fn a_write_that_only_changes_timestamps_is_a_no_op() {
     let one = stored(
         client("a", FIRST)
             .apply(None, json!({"replicas": 1}), false)
@@ -294,7 +295,7 @@ fn a_write_that_only_changes_times_is_none() {
 }
 
 #[test]
-fn managers_without_a_name_are_called_by_their_program() {
+fn the_manager_defaults_to_the_user_agent() {
     assert_eq!(manager_of_agent("x", "kubectl/v1"), "x");
     assert_eq!(
         manager_of_agent("", "kub\u{7}ectl/v1.37 (linux)"),
@@ -328,7 +329,7 @@ fn managed_fields_are_checked() {
 }
 
 #[test]
-fn trees_have_a_depth() {
+fn nesting_is_limited() {
     let deep = |levels: usize| (0..levels).fold(json!("x"), |value, _| json!({ "a": value }));
     let mut schema = Schema::new();
     let mut of = crate::schema::Type::new("Any", Vec::new());

@@ -16,15 +16,15 @@ pub fn keep_times(old: &Value, new: Value) -> Value {
         && before
             .iter()
             .zip(after)
-            .all(|(before, after)| same_but(before, after, &["time"]));
-    if same_entries && same_but(old, &new, &["metadata", "managedFields"]) {
+            .all(|(before, after)| equal_except(before, after, &["time"]));
+    if same_entries && equal_except(old, &new, &["metadata", "managedFields"]) {
         return old.clone();
     }
     new
 }
 
 /// Whether two objects are equal except at `path`.
-fn same_but(left: &Value, right: &Value, path: &[&str]) -> bool {
+fn equal_except(left: &Value, right: &Value, path: &[&str]) -> bool {
     let (Value::Object(left), Value::Object(right), Some((head, rest))) =
         (left, right, path.split_first())
     else {
@@ -32,7 +32,7 @@ fn same_but(left: &Value, right: &Value, path: &[&str]) -> bool {
     };
     let last = rest.is_empty();
     let same = |name: &String, value: &Value| match right.get(name) {
-        Some(other) if name == head => last || same_but(value, other, rest),
+        Some(other) if name == head => last || equal_except(value, other, rest),
         Some(other) => value == other,
         None => last && name == head,
     };

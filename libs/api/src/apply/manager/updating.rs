@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::change::Baseline;
 use super::conflict::TrackError;
-use super::owners::{Managed, Owned, Owner, entries, is_reset, set_entries};
+use super::owners::{ManagedFields, ManagerEntry, ManagerKey, entries, is_reset, set_entries};
 use super::versions::Versioned;
 use super::{Request, STRIPPED, cap};
 use crate::apply::STORED_DEPTH;
@@ -35,28 +35,28 @@ pub fn update(request: &Request<'_>, live: &Value, mut new: Value) -> Value {
 }
 
 /// The managed fields that the write starts from.
-fn before(request: &Request<'_>, live: &Value, new: &Value) -> Managed {
+fn before(request: &Request<'_>, live: &Value, new: &Value) -> ManagedFields {
     if request.subresource.is_empty()
         && let Some(given) = entries(new)
     {
         if is_reset(given) {
-            return Managed::default();
+            return ManagedFields::default();
         }
-        if let Ok(managed) = Managed::decode(given)
+        if let Ok(managed) = ManagedFields::decode(given)
             && !managed.owners.is_empty()
         {
             return managed;
         }
     }
     let live = entries(live).map(Vec::as_slice).unwrap_or_default();
-    Managed::decode(live).unwrap_or_default()
+    ManagedFields::decode(live).unwrap_or_default()
 }
 
 fn track(
     request: &Request<'_>,
     live: &Value,
     new: &Value,
-    managed: &mut Managed,
+    managed: &mut ManagedFields,
 ) -> Result<(), TrackError> {
     let stored = live
         .get("metadata")
@@ -74,12 +74,12 @@ pub(super) fn record_update(
     request: &Request<'_>,
     live: &Value,
     new: &Value,
-    managed: &mut Managed,
+    managed: &mut ManagedFields,
     manager: &str,
 ) -> Result<(), TrackError> {
     let untyped = |role, value, source| TrackError::UpdateSchema {
         role,
-        name: named(request, value),
+        name: describe_object(request, value),
         source,
     };
     let new_typed = Typed::new(
@@ -96,7 +96,7 @@ pub(super) fn record_update(
     let change = Baseline::load(request, &before, managed)
         .and_then(|baseline| baseline.change_to(&after, managed))
         .map_err(|error| TrackError::Update {
-            name: named(request, new),
+            name: describe_object(request, new),
             source: Box::new(error),
         })?;
     let mut written = change.commit(managed);
@@ -105,7 +105,7 @@ pub(super) fn record_update(
         let owner = owner(request, manager, "Update");
         let id = owner.id();
         managed.times.insert(id.clone(), Some(request.now.into()));
-        let entry = managed.owners.entry(id).or_insert_with(|| Owned {
+        let entry = managed.owners.entry(id).or_insert_with(|| ManagerEntry {
             owner,
             set: FieldSet::new(),
             version: request.api_version.into(),
@@ -118,9 +118,9 @@ pub(super) fn record_update(
 }
 
 /// The identity of the request's entry.
-pub(super) fn owner(request: &Request<'_>, manager: &str, operation: &str) -> Owner {
+pub(super) fn owner(request: &Request<'_>, manager: &str, operation: &str) -> ManagerKey {
     let applies = operation == "Apply";
-    Owner {
+    ManagerKey {
         manager: if manager.is_empty() {
             "unknown"
         } else {
@@ -134,7 +134,7 @@ pub(super) fn owner(request: &Request<'_>, manager: &str, operation: &str) -> Ow
 }
 
 /// Formats an object for messages: `default/x; apps/v1, Kind=Deployment`.
-pub(super) fn named(request: &Request<'_>, object: &Value) -> String {
+pub(super) fn describe_object(request: &Request<'_>, object: &Value) -> String {
     let meta = |name: &str| {
         let value = object.get("metadata").and_then(|meta| meta.get(name));
         value.and_then(Value::as_str).unwrap_or_default().to_owned()

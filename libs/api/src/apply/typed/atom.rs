@@ -8,13 +8,13 @@ use crate::schema::{Field, ListKind, Schema, Shape, Type, TypeId};
 #[derive(Clone, Copy)]
 pub(in crate::apply) struct SchemaNode<'a> {
     schema: &'a Schema,
-    of: Of<'a>,
+    of: NodeKind<'a>,
     /// An enclosing object preserves unknown fields.
     open: bool,
 }
 
 #[derive(Clone, Copy)]
-enum Of<'a> {
+enum NodeKind<'a> {
     /// No value is allowed.
     Nothing,
     /// An object of this type.
@@ -77,12 +77,12 @@ impl<'a> SchemaNode<'a> {
     pub(in crate::apply) fn root(schema: &'a Schema, id: TypeId) -> Self {
         Self {
             schema,
-            of: Of::Type(id),
+            of: NodeKind::Type(id),
             open: false,
         }
     }
 
-    fn at(self, of: Of<'a>) -> Self {
+    fn at(self, of: NodeKind<'a>) -> Self {
         Self { of, ..self }
     }
 
@@ -92,40 +92,44 @@ impl<'a> SchemaNode<'a> {
             ..Atom::default()
         };
         match self.of {
-            Of::Nothing => Atom::default(),
-            Of::Type(id) => self.object(id, self.schema.get(id).atomic),
-            Of::Granular(id) => self.object(id, false),
-            Of::Text => scalar(Scalar::Text),
-            Of::Deduced => self.anything(self.at(Of::Deduced), false),
-            Of::Whole => self.anything(self.at(Of::Whole), true),
-            Of::Shape(shape) => match shape {
+            NodeKind::Nothing => Atom::default(),
+            NodeKind::Type(id) => self.object(id, self.schema.get(id).atomic),
+            NodeKind::Granular(id) => self.object(id, false),
+            NodeKind::Text => scalar(Scalar::Text),
+            NodeKind::Deduced => self.anything(self.at(NodeKind::Deduced), false),
+            NodeKind::Whole => self.anything(self.at(NodeKind::Whole), true),
+            NodeKind::Shape(shape) => match shape {
                 Shape::Bool => scalar(Scalar::Boolean),
                 Shape::Int32 | Shape::Int64 | Shape::Double => scalar(Scalar::Number),
                 Shape::String | Shape::Bytes | Shape::Duration => scalar(Scalar::Text),
                 Shape::Time | Shape::MicroTime | Shape::Quantity => scalar(Scalar::Any),
-                Shape::Raw => self.anything(self.at(Of::Whole), true),
+                Shape::Raw => self.anything(self.at(NodeKind::Whole), true),
                 // The OpenAPI documents give these no type.
                 Shape::IntOrString
                 | Shape::Any
                 | Shape::SchemaOrList(_)
                 | Shape::SchemaOrBool(_)
-                | Shape::SchemaOrStrings(_) => self.anything(self.at(Of::Deduced), false),
+                | Shape::SchemaOrStrings(_) => self.anything(self.at(NodeKind::Deduced), false),
                 Shape::Fields => Atom {
-                    map: Some(self.map(None, self.at(Of::Deduced), false)),
+                    map: Some(self.map(None, self.at(NodeKind::Deduced), false)),
                     ..Atom::default()
                 },
-                Shape::Strings => self.list(&ListKind::Atomic, Of::Text),
+                Shape::Strings => self.list(&ListKind::Atomic, NodeKind::Text),
                 Shape::Object(id) => self.object(*id, self.schema.get(*id).atomic),
-                Shape::List(list) => self.list(&list.kind, Of::Shape(&list.item.shape)),
+                Shape::List(list) => self.list(&list.kind, NodeKind::Shape(&list.item.shape)),
                 Shape::Map(map) => Atom {
-                    map: Some(self.map(None, self.at(Of::Shape(&map.value.shape)), map.atomic)),
+                    map: Some(self.map(
+                        None,
+                        self.at(NodeKind::Shape(&map.value.shape)),
+                        map.atomic,
+                    )),
                     ..Atom::default()
                 },
             },
         }
     }
 
-    fn list(self, kind: &'a ListKind, item: Of<'a>) -> Atom<'a> {
+    fn list(self, kind: &'a ListKind, item: NodeKind<'a>) -> Atom<'a> {
         Atom {
             list: Some(ListAtom {
                 kind,
@@ -149,7 +153,7 @@ impl<'a> SchemaNode<'a> {
             scalar: Some(Scalar::Any),
             list: Some(ListAtom {
                 kind: &ListKind::Atomic,
-                item: self.at(Of::Whole),
+                item: self.at(NodeKind::Whole),
             }),
             map: Some(self.map(None, others, atomic)),
         }
@@ -161,9 +165,9 @@ impl<'a> SchemaNode<'a> {
         let open = of.preserve || (self.open && !of.name.starts_with("io.k8s."));
         let node = Self { open, ..self };
         let others = if open || of.fields.is_empty() {
-            Of::Deduced
+            NodeKind::Deduced
         } else {
-            Of::Nothing
+            NodeKind::Nothing
         };
         Atom {
             map: Some(node.map(Some(of), node.at(others), atomic)),
@@ -192,19 +196,19 @@ impl<'a> SchemaNode<'a> {
 
     /// Whether no value is allowed here.
     pub(super) fn is_nothing(self) -> bool {
-        matches!(self.of, Of::Nothing)
+        matches!(self.of, NodeKind::Nothing)
     }
 
     /// A node that allows no value, and so has no children.
     pub(super) fn nothing(self) -> Self {
-        self.at(Of::Nothing)
+        self.at(NodeKind::Nothing)
     }
 
     /// Whether the type is deduced from the value.
     pub(super) fn is_deduced(self) -> bool {
         match self.of {
-            Of::Deduced => true,
-            Of::Shape(shape) => matches!(shape, Shape::Time | Shape::MicroTime),
+            NodeKind::Deduced => true,
+            NodeKind::Shape(shape) => matches!(shape, Shape::Time | Shape::MicroTime),
             _ => false,
         }
     }
@@ -246,8 +250,8 @@ impl<'a> MapAtom<'a> {
             return Some(default.clone());
         }
         // Kubernetes' OpenAPI documents default non-optional Go fields to zero; the schema table omits those defaults.
-        let there = !field.pointer && !field.omit || EMPTY.contains(&(&*of.name, name));
-        if !there || !of.name.starts_with("io.k8s.") {
+        let has_zero_default = !field.pointer && !field.omit || EMPTY.contains(&(&*of.name, name));
+        if !has_zero_default || !of.name.starts_with("io.k8s.") {
             return None;
         }
         match field.slot.shape {
@@ -265,9 +269,9 @@ impl<'a> MapAtom<'a> {
         };
         match field.slot.shape {
             Shape::Object(id) if GRANULAR.contains(&(&*of.name, name)) => {
-                self.node.at(Of::Granular(id))
+                self.node.at(NodeKind::Granular(id))
             }
-            ref shape => self.node.at(Of::Shape(shape)),
+            ref shape => self.node.at(NodeKind::Shape(shape)),
         }
     }
 

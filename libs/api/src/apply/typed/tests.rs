@@ -19,13 +19,13 @@ fn spec(typed: &Typed<'_>) -> Value {
 }
 
 #[test]
-fn a_tree_sets_its_leaves() {
+fn the_field_set_holds_the_leaves() {
     let pod = pod(json!({
         "containers": [{"name": "a", "ports": [{"containerPort": 80}], "args": ["x"], "resources": {}}],
         "nodeSelector": {"a": "b"},
         "hostname": null,
     }));
-    let wanted = json!({"f:spec": {
+    let expected = json!({"f:spec": {
         "f:containers": {"k:{\"name\":\"a\"}": {
             ".": {},
             "f:name": {},
@@ -36,11 +36,11 @@ fn a_tree_sets_its_leaves() {
         "f:nodeSelector": {},
         "f:hostname": {},
     }});
-    assert_eq!(pod.unwrap().to_set().unwrap().to_value(), wanted);
+    assert_eq!(pod.unwrap().to_set().unwrap().to_value(), expected);
 }
 
 #[test]
-fn trees_differ() {
+fn comparison_finds_changed_fields() {
     let old = pod(
         json!({"hostname": "a", "subdomain": "b", "containers": [{"name": "a"}, {"name": "b"}]}),
     );
@@ -80,9 +80,9 @@ fn merged_lists_are_in_order() {
         let live = json!({"spec": {"containers": names(old)}});
         let old = pod(json!({})).unwrap().with(live);
         let new = pod(json!({"containers": names(new)})).unwrap();
-        let made = old.merge(&new);
+        let result = old.merge(&new);
         assert_eq!(
-            spec(&made)["containers"],
+            spec(&result)["containers"],
             Value::from(names(merged)),
             "{merged}"
         );
@@ -106,7 +106,7 @@ fn unclaimed_fields_in_scope_are_removed() {
 }
 
 #[test]
-fn what_does_not_follow_the_schema_is_told() {
+fn schema_violations_are_reported() {
     let cases = [
         (json!({"x": 1}), ".spec.x: field not declared in schema"),
         (
@@ -145,7 +145,7 @@ fn what_does_not_follow_the_schema_is_told() {
 }
 
 #[test]
-fn parts_of_what_has_become_whole_are_owned_as_one() {
+fn a_container_that_became_atomic_is_owned_as_one() {
     let pod = pod(json!({"nodeSelector": {"a": "b"}})).unwrap();
     let set = |value: Value| FieldSet::from_value(&json!({ "f:spec": value })).unwrap();
     let parts = set(json!({"f:nodeSelector": {".": {}, "f:a": {}}, "f:hostname": {}}));

@@ -14,15 +14,15 @@ fn object() -> Value {
 
 fn cell(kind: &str, path: &str) -> Value {
     let columns = json!([{"name": "C", "type": kind, "jsonPath": path}]);
-    let (printer, wrong) = Printer::custom(&columns);
-    assert_eq!(wrong, None, "{path}");
+    let (printer, problems) = Printer::custom(&columns);
+    assert_eq!(problems, None, "{path}");
     let table = printer.table(&[object()], &json!({}), options());
     table["rows"][0]["cells"][1].clone()
 }
 
 #[test]
 fn paths_lead_to_values() {
-    let told = [
+    let cases = [
         ("string", ".spec.size", json!("3")),
         ("integer", ".spec.size", json!(3)),
         ("integer", ".spec.ratio", json!(1)),
@@ -64,7 +64,7 @@ fn paths_lead_to_values() {
         ("boolean", ".spec.size", json!(null)),
         ("string", "spec.size", json!(null)),
     ];
-    for (kind, path, expected) in told {
+    for (kind, path, expected) in cases {
         assert_eq!(cell(kind, path), expected, "{kind} {path}");
     }
 }
@@ -75,8 +75,8 @@ fn columns_are_described() {
         {"name": "A", "type": "string", "jsonPath": ".a", "priority": 1},
         {"name": "B", "type": "integer", "format": "int32", "jsonPath": ".b", "description": "It is b."},
     ]);
-    let (printer, wrong) = Printer::custom(&columns);
-    assert_eq!(wrong, None);
+    let (printer, problems) = Printer::custom(&columns);
+    assert_eq!(problems, None);
     let columns = printer.columns();
     assert_eq!(columns.len(), 3);
     assert_eq!(
@@ -92,7 +92,7 @@ fn columns_are_described() {
 }
 
 #[test]
-fn a_bad_path_is_told_and_ends_the_columns() {
+fn a_bad_path_is_reported_and_ends_the_columns() {
     let nested = format!(".a{}", "[?(@.b".repeat(100));
     for path in [".a[", ".a[x]", ".a[?(@.b", "....a", ".a[1:2:3:4]", &nested] {
         let columns = json!([
@@ -100,9 +100,9 @@ fn a_bad_path_is_told_and_ends_the_columns() {
             {"name": "B", "type": "string", "jsonPath": path},
             {"name": "C", "type": "string", "jsonPath": ".c"},
         ]);
-        let (printer, wrong) = Printer::custom(&columns);
+        let (printer, problems) = Printer::custom(&columns);
         assert!(
-            wrong
+            problems
                 .expect(path)
                 .to_string()
                 .starts_with("unrecognized column definition"),
@@ -114,7 +114,7 @@ fn a_bad_path_is_told_and_ends_the_columns() {
 
 proptest::proptest! {
     #[test]
-    fn no_path_breaks_it(path in "[.a0-9*@?(){}\\[\\]'\"=<,:ä -]{0,20}") {
+    fn arbitrary_paths_never_panic(path in "[.a0-9*@?(){}\\[\\]'\"=<,:ä -]{0,20}") {
         let columns = json!([{"name": "C", "type": "string", "jsonPath": path}]);
         let (printer, _) = Printer::custom(&columns);
         let _ = printer.table(&[json!({"a": [{"a": 1}, "a", {"0": [1, 2, 3]}]})], &json!({}), options());

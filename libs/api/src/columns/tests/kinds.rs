@@ -99,7 +99,7 @@ fn workloads() {
 }
 
 #[test]
-fn services_and_what_is_behind_them() {
+fn services_and_endpoints() {
     let service = json!({
         "metadata": meta(),
         "spec": {"type": "LoadBalancer", "clusterIPs": ["10.0.0.1"], "externalIPs": ["1.1.1.1"],
@@ -233,7 +233,7 @@ fn events_of_both_groups_look_alike() {
 }
 
 #[test]
-fn the_rest_in_short() {
+fn other_kinds() {
     let quota = json!({"metadata": meta(), "status": {
         "hard": {"limits.cpu": "2", "pods": "4", "requests.cpu": "1"}, "used": {"pods": "1"}}});
     assert_eq!(
@@ -309,7 +309,7 @@ fn the_rest_in_short() {
 }
 
 #[test]
-fn what_is_used() {
+fn resource_usage() {
     let usage = |cpu: &str, memory: &str| json!({"cpu": cpu, "memory": memory});
     let node = json!({"metadata": meta(), "window": "15.2s", "usage": usage("250m", "1Gi")});
     assert_eq!(

@@ -47,7 +47,7 @@ fn a_running_pod() {
 }
 
 #[test]
-fn a_pod_in_its_first_steps() {
+fn a_starting_pod() {
     assert_eq!(
         shown(pod(json!({"phase": "Pending"}))),
         ["0/2", "Pending", "0"]
@@ -112,7 +112,7 @@ fn sidecars_count_as_containers() {
 }
 
 #[test]
-fn a_pod_that_ends() {
+fn a_terminated_pod() {
     let done = json!({"state": {"terminated": {"exitCode": 0, "reason": "Completed"}}});
     let failed = json!({"state": {"terminated": {"exitCode": 1, "reason": "Error"}}});
     let of = |states: Value, conditions: Value| {

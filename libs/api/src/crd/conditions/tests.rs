@@ -12,7 +12,7 @@ fn status_of<'s>(status: &'s Value, condition: &str) -> (&'s str, &'s str, &'s s
 }
 
 #[test]
-fn free_names_are_accepted_and_the_definition_established() {
+fn free_names_are_accepted_and_the_crd_established() {
     let mut definition = cron_tab();
     let status = conditions(&definition, &[], "2024-01-01T00:00:00Z");
     assert_eq!(
@@ -42,7 +42,7 @@ fn free_names_are_accepted_and_the_definition_established() {
 }
 
 #[test]
-fn names_in_use_are_refused() {
+fn names_in_use_are_rejected() {
     let mut other = cron_tab();
     other["status"] = conditions(&other, &[], "2024-01-01T00:00:00Z");
     let mut definition = cron_tab();

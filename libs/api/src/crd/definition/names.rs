@@ -25,8 +25,8 @@ pub(super) fn formats(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         if name.is_empty() {
             continue;
         }
-        if let Some(wrong) = label_1035(&name.to_lowercase()) {
-            let detail = format!("may have mixed case, but should otherwise match: {wrong}");
+        if let Some(problem) = label_1035(&name.to_lowercase()) {
+            let detail = format!("may have mixed case, but should otherwise match: {problem}");
             errors.push(Error::invalid(&path.child(key), name, detail));
         }
     }
@@ -42,16 +42,16 @@ pub(super) fn formats(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 /// Validates a name, unless it is missing, which is reported elsewhere.
 fn label(name: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     if !name.is_empty()
-        && let Some(wrong) = label_1035(name)
+        && let Some(problem) = label_1035(name)
     {
-        errors.push(Error::invalid(path, name, wrong));
+        errors.push(Error::invalid(path, name, problem));
     }
 }
 
 fn list(names: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for (at, name) in items(names).iter().map(text).enumerate() {
-        if let Some(wrong) = label_1035(name) {
-            errors.push(Error::invalid(&path.index(at), name, wrong));
+        if let Some(problem) = label_1035(name) {
+            errors.push(Error::invalid(&path.index(at), name, problem));
         }
     }
 }

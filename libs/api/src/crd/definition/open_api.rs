@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::status::field::{Error, Path};
 use crate::unstructured::{empty, items, text};
-use crate::wire::MOST_NESTING;
+use crate::wire::MAX_NESTING;
 
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
 
@@ -44,7 +44,7 @@ fn walk(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &mu
     if !schema.is_object() {
         return;
     }
-    if context.depth >= MOST_NESTING {
+    if context.depth >= MAX_NESTING {
         errors.push(Error::forbidden(path, "nests too deeply"));
         return;
     }
@@ -122,11 +122,11 @@ fn plain(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &m
         "$ref",
     ];
     for key in unsupported {
-        let there = match key {
+        let present = match key {
             "additionalItems" | "dependencies" | "$ref" => !schema[key].is_null(),
             key => !empty(&schema[key]),
         };
-        if there {
+        if present {
             let detail = format!("{key} is not supported");
             errors.push(Error::forbidden(&path.child(key), detail));
         }
@@ -147,12 +147,12 @@ fn plain(schema: &Value, context: SchemaContext<'_>, path: &Path<'_>, errors: &m
 }
 
 /// Checks the type that an extension requires.
-fn typed(of: &str, wanted: &str, key: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
+fn typed(of: &str, expected: &str, key: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let path = path.child("type");
-    let detail = format!("must be {wanted} if {key} is specified");
+    let detail = format!("must be {expected} if {key} is specified");
     if of.is_empty() {
         errors.push(Error::required(&path, detail));
-    } else if of != wanted {
+    } else if of != expected {
         errors.push(Error::invalid(&path, of, detail));
     }
 }

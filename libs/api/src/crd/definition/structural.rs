@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::regexp;
 use crate::status::field::{Error, Path};
 use crate::unstructured::{empty, items, text};
-use crate::wire::MOST_NESTING;
+use crate::wire::MAX_NESTING;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Level {
@@ -25,7 +25,7 @@ pub(in crate::crd) fn check(schema: &Value, path: &Path<'_>) -> Vec<Error> {
 }
 
 fn walk(schema: &Value, level: Level, path: &Path<'_>, depth: usize, errors: &mut Vec<Error>) {
-    if depth >= MOST_NESTING {
+    if depth >= MAX_NESTING {
         errors.push(Error::forbidden(path, "nests too deeply"));
         return;
     }
@@ -165,12 +165,12 @@ fn metadata(
 ) {
     let path = path.child("properties");
     let resource = level == Level::Root || embedded;
-    let wanted = [
+    let expected = [
         ("kind", "string"),
         ("apiVersion", "string"),
         ("metadata", "object"),
     ];
-    for (key, of) in wanted {
+    for (key, of) in expected {
         let Some(property) = properties.get(key).filter(|_| resource) else {
             continue;
         };
@@ -271,7 +271,7 @@ fn nested(schema: &Value, skip: Skip, path: &Path<'_>, depth: usize, errors: &mu
             "must be undefined to be structural",
         ),
     ];
-    if depth >= MOST_NESTING {
+    if depth >= MAX_NESTING {
         errors.push(Error::forbidden(path, "nests too deeply"));
         return;
     }
@@ -285,11 +285,11 @@ fn nested(schema: &Value, skip: Skip, path: &Path<'_>, depth: usize, errors: &mu
         nested(property, Skip::default(), &path.key(key), depth + 1, errors);
     }
     for (key, detail) in FORBIDDEN {
-        let there = match detail {
+        let present = match detail {
             "must be undefined to be structural" => !schema[key].is_null(),
             _ => !empty(&schema[key]),
         };
-        if there {
+        if present {
             errors.push(Error::forbidden(&path.child(key), detail));
         }
     }

@@ -51,7 +51,7 @@ fn names_and_group() {
 }
 
 #[test]
-fn versions_and_their_parts() {
+fn versions_are_validated() {
     let errors = check(|it| it["spec"]["versions"][0]["storage"] = false.into());
     assert!(
         errors[0].ends_with("must have exactly one version marked as storage version"),
@@ -162,7 +162,7 @@ fn updates_keep_names_and_stored_versions() {
 }
 
 #[test]
-fn groups_of_the_project_need_approval() {
+fn kubernetes_groups_need_approval() {
     let errors = check(|it| {
         it["spec"]["group"] = "x.k8s.io".into();
         it["metadata"]["name"] = "crontabs.x.k8s.io".into();
@@ -180,10 +180,10 @@ fn groups_of_the_project_need_approval() {
 /// Replays errors recorded from Kubernetes. Each line has edits to the example (a JSON pointer, and a value unless it
 /// is a removal) and the expected messages.
 #[test]
-fn all_is_said_as_upstream_says_it() {
-    let mut wrong = Vec::new();
+fn errors_match_those_recorded_from_kubernetes() {
+    let mut problems = Vec::new();
     for line in include_str!("upstream.jsonl").lines() {
-        let (changes, mut wanted): (Vec<Vec<Value>>, Vec<String>) =
+        let (changes, mut expected): (Vec<Vec<Value>>, Vec<String>) =
             serde_json::from_str(line).unwrap();
         let found = check(|definition| {
             for change in &changes {
@@ -213,15 +213,20 @@ fn all_is_said_as_upstream_says_it() {
         };
         let mut found = found;
         found.iter_mut().for_each(plain);
-        wanted.iter_mut().for_each(plain);
+        expected.iter_mut().for_each(plain);
         found.sort();
-        wanted.sort();
-        if found != wanted {
+        expected.sort();
+        if found != expected {
             let changes = Value::from(changes.concat());
-            wrong.push(format!(
-                "{changes}\n  wanted {wanted:#?}\n  found  {found:#?}"
+            problems.push(format!(
+                "{changes}\n  wanted {expected:#?}\n  found  {found:#?}"
             ));
         }
     }
-    assert!(wrong.is_empty(), "{}\n{}", wrong.len(), wrong.join("\n"));
+    assert!(
+        problems.is_empty(),
+        "{}\n{}",
+        problems.len(),
+        problems.join("\n")
+    );
 }

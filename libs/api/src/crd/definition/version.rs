@@ -48,8 +48,8 @@ pub(super) fn all(
         let name = text(&version["name"]);
         stored += u32::from(version["storage"] == true);
         unique &= names.insert(name);
-        if let Some(wrong) = label_1035(name) {
-            errors.push(Error::invalid(&at.child("name"), name, wrong));
+        if let Some(problem) = label_1035(name) {
+            errors.push(Error::invalid(&at.child("name"), name, problem));
         }
         deprecation(version, &at, errors);
         let status = version["subresources"]["status"].is_object();
@@ -88,8 +88,8 @@ pub(super) fn all(
     };
     // The legacy field `spec.version` is the first version's name.
     let name = text(&first["name"]);
-    if let Some(wrong) = label_1035(name).filter(|_| !name.is_empty()) {
-        errors.push(Error::invalid(&path.child("version"), name, wrong));
+    if let Some(problem) = label_1035(name).filter(|_| !name.is_empty()) {
+        errors.push(Error::invalid(&path.child("version"), name, problem));
     }
     let schemas = versions.iter().map(|it| &it["schema"]["openAPIV3Schema"]);
     if spec["preserveUnknownFields"] == true && schemas.clone().any(defaults::any) {
@@ -118,24 +118,24 @@ fn deprecation(version: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let Some(warning) = version["deprecationWarning"].as_str() else {
         return;
     };
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if version["deprecated"] == true {
         if warning.len() > 256 {
-            wrong.push("must be <= 256 characters long".to_owned());
+            problems.push("must be <= 256 characters long".to_owned());
         }
         if warning.is_empty() {
-            wrong.push("must not be an empty string".to_owned());
+            problems.push("must not be an empty string".to_owned());
         }
         let unprintable = |c: char| c.is_control() || (c.is_whitespace() && c != ' ');
         if let Some(at) = warning.find(unprintable) {
-            wrong.push(format!(
+            problems.push(format!(
                 "must only contain printable UTF-8 characters; non-printable character found at index {at}"
             ));
         }
     } else {
-        wrong.push("can only be set for deprecated versions".to_owned());
+        problems.push("can only be set for deprecated versions".to_owned());
     }
-    for detail in wrong {
+    for detail in problems {
         let path = path.child("deprecationWarning");
         errors.push(Error::invalid(&path, warning, detail));
     }
@@ -255,7 +255,7 @@ fn subresources(given: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if !scale.is_object() {
         return;
     }
-    let wanted = [
+    let expected = [
         ("specReplicasPath", &[".spec."][..], ".spec"),
         ("statusReplicasPath", &[".status."], ".status"),
         (
@@ -264,7 +264,7 @@ fn subresources(given: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             "either .spec or .status",
         ),
     ];
-    for (key, below, shown) in wanted {
+    for (key, below, shown) in expected {
         let at = path.child("scale");
         let at = at.child(key);
         let given = text(&scale[key]);
@@ -314,7 +314,7 @@ fn columns(given: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 /// Validates `selectableFields`: at most eight paths to strings, integers or booleans.
 fn selectable(version: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    const MOST: usize = 8;
+    const SELECTABLE_FIELDS_MAX: usize = 8;
     let path = path.child("selectableFields");
     if !empty(&version["selectableFields"]) && !version["schema"]["openAPIV3Schema"].is_object() {
         let detail = "may only be set when validations.schema is included";
@@ -354,7 +354,11 @@ fn selectable(version: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
             errors.push(Error::duplicate(&at, json));
         }
     }
-    if seen.len() > MOST {
-        errors.push(Error::too_many(&path, Some(seen.len()), MOST));
+    if seen.len() > SELECTABLE_FIELDS_MAX {
+        errors.push(Error::too_many(
+            &path,
+            Some(seen.len()),
+            SELECTABLE_FIELDS_MAX,
+        ));
     }
 }

@@ -9,8 +9,8 @@ fn to_a_scale_and_back() {
         "metadata": {"name": "a", "namespace": "b", "labels": {"x": "y"}},
         "spec": {"replicas": 3}, "status": {"replicas": 2, "labelSelector": "a=b"}
     });
-    let (mut scale, there) = paths.read(&object).unwrap();
-    assert!(there);
+    let (mut scale, present) = paths.read(&object).unwrap();
+    assert!(present);
     assert_eq!(
         scale,
         json!({
@@ -27,7 +27,7 @@ fn to_a_scale_and_back() {
 }
 
 #[test]
-fn no_replicas_and_wrong_ones() {
+fn missing_and_mistyped_replicas() {
     let definition = cron_tab();
     let paths = ScalePaths::of_version(version(&definition, "v1").unwrap()).unwrap();
     let mut object = json!({"metadata": {"name": "a"}});
@@ -40,9 +40,9 @@ fn no_replicas_and_wrong_ones() {
         .write(&mut object, &json!({"spec": {"replicas": 1}}))
         .unwrap();
     assert_eq!(object["spec"]["replicas"], 1);
-    let wrong = json!({"spec": {"replicas": "x"}});
+    let invalid = json!({"spec": {"replicas": "x"}});
     assert_eq!(
-        paths.read(&wrong).unwrap_err().to_string(),
+        paths.read(&invalid).unwrap_err().to_string(),
         ".spec.replicas accessor error: x is of the type string, expected int64"
     );
 }

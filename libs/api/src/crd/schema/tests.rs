@@ -15,7 +15,7 @@ fn read(text: &Value) -> wire::Read {
 }
 
 #[test]
-fn values_stay_what_they_are_and_absent_fields_stay_absent() {
+fn values_are_not_coerced_and_absent_fields_stay_absent() {
     let object = json!({
         "apiVersion": "stable.example.com/v1", "kind": "CronTab",
         "metadata": {"name": "a"},
@@ -35,7 +35,7 @@ fn values_stay_what_they_are_and_absent_fields_stay_absent() {
 }
 
 #[test]
-fn unknown_fields_go_but_where_they_are_kept() {
+fn unknown_fields_are_pruned_unless_preserved() {
     let found = read(&json!({
         "metadata": {"name": "a", "nix": 1},
         "spec": {"nix": 1, "free": {"nix": 1}, "ports": [{"nix": 1}],
@@ -68,7 +68,7 @@ fn metadata_is_read_strictly() {
 }
 
 #[test]
-fn without_a_schema_all_stays() {
+fn without_a_schema_nothing_is_pruned() {
     let mut definition = cron_tab();
     definition["spec"]["versions"][0]["schema"] = Value::Null;
     let (schema, id) = schema(&definition, "v1").unwrap();

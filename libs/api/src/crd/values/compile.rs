@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::format;
 use crate::regexp::LazyRegexp;
 use crate::schema::ListKind;
-use crate::wire::MOST_NESTING;
+use crate::wire::MAX_NESTING;
 
 /// The compiled constraints on a value.
 #[derive(Clone, Debug, Default)]
@@ -46,7 +46,7 @@ pub(super) struct Node {
 impl Node {
     /// Compiles a schema; `None` if it nests too deeply.
     pub(super) fn new(schema: &Value, depth: usize) -> Option<Self> {
-        if depth >= MOST_NESTING {
+        if depth >= MAX_NESTING {
             return None;
         }
         let below = |key: &str| Self::new(&schema[key], depth + 1);

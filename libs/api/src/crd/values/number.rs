@@ -14,34 +14,34 @@ pub(super) fn check(node: &Node, name: &str, given: &Number, out: &mut Outcome) 
         let factor = Bound::new(node, name, given, factor, "MultipleOf", out);
         multiple(name, given, &factor, out);
     }
-    if let Some(least) = node.minimum {
-        let least = Bound::new(node, name, given, least, "Minimum boundary", out);
-        if least.passed(given, node.exclusive_minimum, |a, b| a < b) {
+    if let Some(min) = node.minimum {
+        let min = Bound::new(node, name, given, min, "Minimum boundary", out);
+        if min.passed(given, node.exclusive_minimum, |a, b| a < b) {
             let words = if node.exclusive_minimum {
                 "greater than"
             } else {
                 "greater than or equal to"
             };
-            let rest = format!("should be {words} {}", least.shown());
+            let rest = format!("should be {words} {}", min.shown());
             out.invalid(name, Value::Number(given.clone()), &rest);
         }
     }
-    if let Some(most) = node.maximum {
-        let most = Bound::new(node, name, given, most, "Maximum boundary", out);
-        if most.passed(given, node.exclusive_maximum, |a, b| a > b) {
+    if let Some(max) = node.maximum {
+        let max = Bound::new(node, name, given, max, "Maximum boundary", out);
+        if max.passed(given, node.exclusive_maximum, |a, b| a > b) {
             let words = if node.exclusive_maximum {
                 "less than"
             } else {
                 "less than or equal to"
             };
-            let rest = format!("should be {words} {}", most.shown());
+            let rest = format!("should be {words} {}", max.shown());
             out.invalid(name, Value::Number(given.clone()), &rest);
         }
     }
 }
 
 /// Whether `given` equals `other` after conversion to the latter's type, integer or float.
-pub(super) fn as_other(given: &Number, other: &Number) -> bool {
+pub(super) fn equals_converted(given: &Number, other: &Number) -> bool {
     match (given.as_i64(), other.as_i64()) {
         (None, Some(other)) => given.as_f64().is_some_and(|it| cut(it) == other),
         _ => given.as_f64() == other.as_f64(),
@@ -64,8 +64,8 @@ impl Bound {
         what: &str,
         out: &mut Outcome,
     ) -> Self {
-        const MOST: f64 = 9_223_372_036_854_775_808.0;
-        let whole = value.fract() == 0.0 && (-MOST..MOST).contains(&value);
+        const MAGNITUDE_MAX: f64 = 9_223_372_036_854_775_808.0;
+        let whole = value.fract() == 0.0 && (-MAGNITUDE_MAX..MAGNITUDE_MAX).contains(&value);
         let number = match Number::from_f64(value) {
             Some(float) if !whole => float,
             _ => Number::from(cut(value)),

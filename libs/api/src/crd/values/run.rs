@@ -42,10 +42,10 @@ impl Outcome {
         self.add(Kind::Invalid, name, Some(value), in_body(name, rest));
     }
 
-    fn type_invalid(&mut self, name: &str, wanted: &str, found: &str) {
+    fn type_invalid(&mut self, name: &str, expected: &str, found: &str) {
         let detail = in_body(
             name,
-            &format!("must be of type {wanted}: {}", text::quote(found)),
+            &format!("must be of type {expected}: {}", text::quote(found)),
         );
         self.add(Kind::TypeInvalid, name, Some(found.into()), detail);
     }
@@ -70,7 +70,7 @@ pub(super) fn run(node: &Node, value: &Value, old: Option<&Value>) -> Vec<Error>
 
 /// Validates a value, ratcheting against its correlated old value.
 fn schema(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcome {
-    let found = whole(node, name, value, old);
+    let found = all_constraints(node, name, value, old);
     if found.fails() && old.is_some_and(|old| correlate::is_unchanged(node, value, old)) {
         return Outcome {
             errors: Vec::new(),
@@ -80,7 +80,7 @@ fn schema(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcom
     found
 }
 
-fn whole(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcome {
+fn all_constraints(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcome {
     let mut out = Outcome::default();
     if value.is_null() {
         if !node.types.is_empty() && !node.nullable {
@@ -99,11 +99,11 @@ fn whole(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcome
         Value::String(text) => {
             string(node, name, text, &mut out);
             out.matches += 1;
-            if let Some(wanted) = &node.format
-                && format::known(wanted)
+            if let Some(expected) = &node.format
+                && format::known(expected)
             {
-                if !format::holds(wanted, text) {
-                    out.type_invalid(name, wanted, text);
+                if !format::holds(expected, text) {
+                    out.type_invalid(name, expected, text);
                 }
                 out.matches += 1;
             }
@@ -138,11 +138,11 @@ fn types(node: &Node, name: &str, value: &Value, out: &mut Outcome) {
         Value::Array(_) => ("array", ""),
         Value::Object(_) => ("object", ""),
     };
-    let whole = found == "number"
+    let all_constraints = found == "number"
         && node.is_of("integer")
         && value.as_f64().is_some_and(|it| it.fract() == 0.0);
     let widened = found == "integer" && node.is_of("number");
-    let fits = node.is_of(found) || whole || widened;
+    let fits = node.is_of(found) || all_constraints || widened;
     let sequence = matches!(value, Value::String(_) | Value::Array(_));
     if let Some(format) = &node.format {
         if !sequence && !fits && **format != *own {
@@ -163,7 +163,7 @@ fn types(node: &Node, name: &str, value: &Value, out: &mut Outcome) {
 fn schemas(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outcome {
     let mut out = Outcome::default();
     // The alternatives get the same old value, but are not themselves ratcheted.
-    let check = |of: &Node| whole(of, name, value, old);
+    let check = |of: &Node| all_constraints(of, name, value, old);
     if !node.any_of.is_empty() {
         let mut best: Option<Outcome> = None;
         let mut fitting = None;
@@ -240,13 +240,13 @@ fn schemas(node: &Node, name: &str, value: &Value, old: Option<&Value>) -> Outco
 /// The first rule that a text breaks is reported.
 fn string(node: &Node, name: &str, value: &str, out: &mut Outcome) {
     let length = i64::try_from(value.chars().count()).unwrap_or(i64::MAX);
-    if let Some(most) = node.max_length.filter(|most| length > *most) {
-        let unit = if most == 1 { "byte" } else { "bytes" };
-        let detail = format!("may not be more than {most} {unit}");
+    if let Some(max) = node.max_length.filter(|max| length > *max) {
+        let unit = if max == 1 { "byte" } else { "bytes" };
+        let detail = format!("may not be more than {max} {unit}");
         return out.add(Kind::TooLong, name, None, detail);
     }
-    if let Some(least) = node.min_length.filter(|least| length < *least) {
-        let rest = format!("should be at least {least} chars long");
+    if let Some(min) = node.min_length.filter(|min| length < *min) {
+        let rest = format!("should be at least {min} chars long");
         return out.invalid(name, value.into(), &rest);
     }
     let Some(pattern) = &node.pattern else {
@@ -263,9 +263,9 @@ fn string(node: &Node, name: &str, value: &str, out: &mut Outcome) {
     out.invalid(name, value.into(), &rest);
 }
 
-fn too_many(out: &mut Outcome, name: &str, actual: i64, most: i64) {
-    let unit = if most == 1 { "item" } else { "items" };
-    let detail = format!("must have at most {most} {unit}");
+fn too_many(out: &mut Outcome, name: &str, actual: i64, max: i64) {
+    let unit = if max == 1 { "item" } else { "items" };
+    let detail = format!("must have at most {max} {unit}");
     out.add(Kind::TooMany, name, Some(actual.into()), detail);
 }
 
@@ -278,12 +278,12 @@ fn list(node: &Node, name: &str, items: &[Value], old: Option<&Value>, out: &mut
         }
     }
     let size = i64::try_from(items.len()).unwrap_or(i64::MAX);
-    if let Some(least) = node.min_items.filter(|least| size < *least) {
-        let rest = format!("should have at least {least} items");
+    if let Some(min) = node.min_items.filter(|min| size < *min) {
+        let rest = format!("should have at least {min} items");
         out.invalid(name, size.into(), &rest);
     }
-    if let Some(most) = node.max_items.filter(|most| size > *most) {
-        too_many(out, name, size, most);
+    if let Some(max) = node.max_items.filter(|max| size > *max) {
+        too_many(out, name, size, max);
     }
     if node.unique {
         let mut seen = HashSet::new();
@@ -299,7 +299,7 @@ fn enumeration(node: &Node, name: &str, value: &Value, out: &mut Outcome) {
         (Value::Null, _) => false,
         (Value::Number(one), Value::Number(other)) => {
             // Go first converts the value to the other's type.
-            one == other || number::as_other(other, one)
+            one == other || number::equals_converted(other, one)
         }
         (one, other) => one == other,
     };
@@ -326,12 +326,12 @@ fn object(
     out: &mut Outcome,
 ) {
     let size = i64::try_from(map.len()).unwrap_or(i64::MAX);
-    if let Some(least) = node.min_properties.filter(|least| size < *least) {
-        let rest = format!("should have at least {least} properties");
+    if let Some(min) = node.min_properties.filter(|min| size < *min) {
+        let rest = format!("should have at least {min} properties");
         out.invalid(name, size.into(), &rest);
     }
-    if let Some(most) = node.max_properties.filter(|most| size > *most) {
-        too_many(out, name, size, most);
+    if let Some(max) = node.max_properties.filter(|max| size > *max) {
+        too_many(out, name, size, max);
     }
     for (key, value) in map {
         if node.properties.contains_key(key.as_str()) {

@@ -14,7 +14,7 @@ fn check(schema: &Value, value: &Value) -> Vec<String> {
 }
 
 #[test]
-fn cron_tabs_are_checked_in_upstreams_words() {
+fn cron_tabs_are_checked_with_kubernetes_messages() {
     let object = json!({"spec": {"replicas": "x", "mode": "C", "labels": {"a": 1}}});
     let errors = validate_value(&cron_tab(), "v1", &object).unwrap();
     assert_eq!(
@@ -44,7 +44,7 @@ fn cron_tabs_are_checked_in_upstreams_words() {
 }
 
 #[test]
-fn what_did_not_change_is_forgiven() {
+fn unchanged_values_are_ratcheted() {
     let validator = Validator::of_version(&cron_tab(), "v1").unwrap();
     let old = json!({"spec": {"cronSpec": "no", "mode": "C", "ports": [{"name": "a", "protocol": 1}, {"name": "b"}]}});
     let mut new = old.clone();
@@ -178,7 +178,7 @@ fn formats() {
 }
 
 #[test]
-fn items_that_stand_twice() {
+fn duplicate_items() {
     let (schema, id) = schema(&cron_tab(), "v1").unwrap();
     let object = json!({"spec": {
         "set": ["a", "b", "a", "a"],
@@ -195,19 +195,25 @@ fn items_that_stand_twice() {
 
 /// Replays errors recorded from Kubernetes. Each line has a schema, a value and the expected messages.
 #[test]
-fn all_is_said_as_upstream_says_it() {
-    let mut wrong = Vec::new();
+fn errors_match_those_recorded_from_kubernetes() {
+    let mut problems = Vec::new();
     for line in include_str!("upstream.jsonl").lines() {
-        let (of, value, wanted): (Value, Value, Vec<String>) = serde_json::from_str(line).unwrap();
+        let (of, value, expected): (Value, Value, Vec<String>) =
+            serde_json::from_str(line).unwrap();
         let mut found = check(&of, &value);
         found.sort();
-        if found != wanted {
-            wrong.push(format!(
-                "{of} {value}\n  wanted {wanted:?}\n  found  {found:?}"
+        if found != expected {
+            problems.push(format!(
+                "{of} {value}\n  wanted {expected:?}\n  found  {found:?}"
             ));
         }
     }
-    assert!(wrong.is_empty(), "{}\n{}", wrong.len(), wrong.join("\n"));
+    assert!(
+        problems.is_empty(),
+        "{}\n{}",
+        problems.len(),
+        problems.join("\n")
+    );
 }
 
 proptest::proptest! {

@@ -22,12 +22,15 @@ impl<'a> Path<'a> {
     pub(super) fn find<'d>(&self, doc: &'d mut Value) -> Option<(&'d mut Value, Cow<'a, str>)> {
         // Text before the first slash is ignored.
         let (_, parts) = self.0.split_once('/')?;
-        let (way, key) = match parts.rsplit_once('/') {
-            Some((way, key)) => (Some(way), key),
+        let (parent_path, key) = match parts.rsplit_once('/') {
+            Some((parent_path, key)) => (Some(parent_path), key),
             None => (None, parts),
         };
         let mut at = doc;
-        for part in way.into_iter().flat_map(|way| way.split('/')) {
+        for part in parent_path
+            .into_iter()
+            .flat_map(|parent_path| parent_path.split('/'))
+        {
             at = child(at, &decode(part))?;
             if !at.is_object() && !at.is_array() {
                 return None;

@@ -60,7 +60,7 @@ impl Operation {
     }
 }
 
-fn mismatch(value: &Value, wanted: &str) -> String {
+fn mismatch(value: &Value, expected: &str) -> String {
     let kind = match value {
         Value::Null => "null",
         Value::Bool(_) => "bool",
@@ -69,5 +69,5 @@ fn mismatch(value: &Value, wanted: &str) -> String {
         Value::Array(_) => "array",
         Value::Object(_) => "object",
     };
-    format!("json: cannot unmarshal {kind} into Go value of type {wanted}")
+    format!("json: cannot unmarshal {kind} into Go value of type {expected}")
 }

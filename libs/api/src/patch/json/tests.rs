@@ -8,7 +8,7 @@ fn run(doc: Value, patch: &Value) -> Result<Value, String> {
 }
 
 #[test]
-fn operations_that_do() {
+fn operations_that_succeed() {
     let doc = json!({"a": [1, 2], "b": {"c/d": 1}});
     let cases = [
         (
@@ -96,33 +96,33 @@ fn operations_that_fail() {
 }
 
 #[test]
-fn patches_that_are_none() {
+fn malformed_patches_are_rejected() {
     let error = apply(&json!({}), b"{}").unwrap_err();
     assert_eq!(error.status(), 400);
-    let wanted = "json: cannot unmarshal object into Go value of type jsonpatch.Patch";
-    assert_eq!(error.to_string(), wanted);
+    let expected = "json: cannot unmarshal object into Go value of type jsonpatch.Patch";
+    assert_eq!(error.to_string(), expected);
     assert_eq!(apply(&json!({}), b"[").unwrap_err().status(), 400);
 }
 
 #[test]
-fn there_is_an_end_to_it() {
+fn size_limits_are_enforced() {
     let many = vec![json!({"op": "test", "path": "/a"}); MAX_OPERATIONS + 1];
     let error = apply(&json!({}), json!(many).to_string().as_bytes()).unwrap_err();
     assert_eq!(error.status(), 413);
-    let wanted = "The allowed maximum operations in a JSON patch is 10000, got 10001";
-    assert_eq!(error.to_string(), wanted);
+    let expected = "The allowed maximum operations in a JSON patch is 10000, got 10001";
+    assert_eq!(error.to_string(), expected);
 
     // 1 MiB of text and its quotation marks: the fourth copy is one too many.
     let doc = json!({"a": "x".repeat(1024 * 1024 - 2)});
     let copy = |n: usize| json!({"op": "copy", "from": "/a", "path": format!("/{n}")});
     let copies = |n| Value::from((0..n).map(copy).collect::<Vec<_>>());
     assert!(run(doc.clone(), &copies(3)).is_ok());
-    let wanted = "Unable to complete the copy, the accumulated size increase of copy is 4194304, exceeding the limit 3145728";
-    assert_eq!(run(doc, &copies(4)), Err(wanted.into()));
+    let expected = "Unable to complete the copy, the accumulated size increase of copy is 4194304, exceeding the limit 3145728";
+    assert_eq!(run(doc, &copies(4)), Err(expected.into()));
 }
 
 #[test]
-fn copies_into_themselves_do_not_grow_without_end() {
+fn recursive_copies_are_bounded() {
     let copy = json!({"op": "copy", "from": "/a", "path": "/a/a"});
     let error = run(json!({"a": {}}), &json!(vec![copy; 400])).unwrap_err();
     assert_eq!(error, format!("nested deeper than {MAX_DEPTH} levels"));
@@ -146,13 +146,13 @@ fn tree() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn no_patch_makes_it_stumble(doc in tree(), patch in tree(), bytes in "[{}\\[\\]\":,opathvlue/-]{0,40}") {
+    fn arbitrary_patches_never_panic(doc in tree(), patch in tree(), bytes in "[{}\\[\\]\":,opathvlue/-]{0,40}") {
         let _ = apply(&doc, bytes.as_bytes());
         let _ = apply(&doc, patch.to_string().as_bytes());
     }
 
     #[test]
-    fn no_path_makes_it_stumble(
+    fn arbitrary_paths_never_panic(
         doc in tree(),
         op in prop::sample::select(vec!["add", "remove", "replace", "move", "copy", "test"]),
         path in "(/[ab012~-]{0,2}){0,3}",

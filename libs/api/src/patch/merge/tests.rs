@@ -48,7 +48,7 @@ fn the_examples_of_the_rfc() {
 }
 
 #[test]
-fn nulls_within_lists_stay_only_where_an_object_stood() {
+fn nulls_in_a_list_stay_only_if_it_replaces_an_object() {
     let list = json!([{"x": null}, null]);
     let cases = [
         (json!({}), json!([{}, null])),
@@ -63,7 +63,7 @@ fn nulls_within_lists_stay_only_where_an_object_stood() {
 }
 
 #[test]
-fn what_is_no_patch() {
+fn malformed_patches_are_rejected() {
     for patch in [json!(null), json!("x"), json!(1)] {
         let error = apply(json!({}), patch).unwrap_err();
         assert_eq!(error, PatchError::Malformed("Invalid JSON Patch".into()));

@@ -45,16 +45,18 @@ pub(super) fn merge_list(
     }
     let (mut merged, patch) = follow_directives(original, patch, how.key)?;
     let known = merged.len();
-    let asked = Ranks::of(&patch, how.key, true)?;
+    let requested = Ranks::of(&patch, how.key, true)?;
     merge_objects(&mut merged, patch, how)?;
     if merged.len() > 1 {
         // To order them, Kubernetes compares each with the others and itself.
         let mut keys = merged.iter().filter_map(|item| item.get(how.key));
         keys.try_for_each(|key| Identity::of(key).map(drop))?;
     }
-    let (named, others) = by_patch(merged.iter(), &asked, how.key)?;
+    let (named, others) = by_patch(merged.iter(), &requested, how.key)?;
     let live = Ranks::of(&merged[..known], how.key, true)?;
-    Ok(order::interleave(merged, &named, &others, &asked, &live))
+    Ok(order::interleave(
+        merged, &named, &others, &requested, &live,
+    ))
 }
 
 /// Whether the items are objects. They must all have one type, and must not be lists.
@@ -107,7 +109,7 @@ fn merge_scalars(
         as_map(original.iter().chain(&patch).next().unwrap_or(&Value::Null))?;
     }
     let live = Ranks::of(&original, "", false)?;
-    let asked = Ranks::of(&patch, "", false)?;
+    let requested = Ranks::of(&patch, "", false)?;
     let mut seen = HashSet::new();
     let mut merged = Vec::with_capacity(original.len() + patch.len());
     for item in original.into_iter().chain(patch) {
@@ -115,8 +117,10 @@ fn merge_scalars(
             merged.push(item);
         }
     }
-    let (named, others) = order::split(&merged, &asked)?;
-    Ok(order::interleave(merged, &named, &others, &asked, &live))
+    let (named, others) = order::split(&merged, &requested)?;
+    Ok(order::interleave(
+        merged, &named, &others, &requested, &live,
+    ))
 }
 
 /// Applies the directives among the items, and returns the remaining original and patch items.
@@ -175,10 +179,10 @@ fn merge_objects(
     patch: Vec<Value>,
     how: &Merging<'_>,
 ) -> Result<(), PatchError> {
-    let mut places: HashMap<Identity, usize> = HashMap::new();
+    let mut indexes: HashMap<Identity, usize> = HashMap::new();
     for (at, item) in merged.iter().enumerate() {
         if let Some(Ok(value)) = item.get(how.key).map(Identity::of) {
-            places.entry(value).or_insert(at);
+            indexes.entry(value).or_insert(at);
         }
     }
     for item in patch {
@@ -189,7 +193,7 @@ fn merge_objects(
             .get(how.key)
             .ok_or_else(|| no_merge_key(&item, how.key))?;
         let value = Identity::of(value)?;
-        match places.get(&value) {
+        match indexes.get(&value) {
             Some(at) => {
                 let old: Map<String, Value> = match merged[*at].take() {
                     Value::Object(old) => old,
@@ -198,7 +202,7 @@ fn merge_objects(
                 merged[*at] = Value::Object(merge_map(old, item, how.node)?);
             }
             None => {
-                places.insert(value, merged.len());
+                indexes.insert(value, merged.len());
                 merged.push(Value::Object(item));
             }
         }

@@ -7,13 +7,13 @@ use crate::schema::{Field, Schema, Shape, TypeId};
 #[derive(Clone, Copy)]
 pub(super) struct SchemaNode<'a> {
     schema: &'a Schema,
-    of: Of<'a>,
+    of: NodeKind<'a>,
     /// A pointer in Go.
     pointer: bool,
 }
 
 #[derive(Clone, Copy)]
-enum Of<'a> {
+enum NodeKind<'a> {
     Type(TypeId),
     Shape(&'a Shape),
     /// The bytes of a byte slice.
@@ -34,7 +34,7 @@ impl<'a> SchemaNode<'a> {
     pub(super) fn root(schema: &'a Schema, id: TypeId) -> Self {
         Self {
             schema,
-            of: Of::Type(id),
+            of: NodeKind::Type(id),
             pointer: false,
         }
     }
@@ -43,7 +43,7 @@ impl<'a> SchemaNode<'a> {
     pub(super) fn field(self, key: &str) -> Result<(Self, Strategy, &'a str), PatchError> {
         let field = self.lookup(key)?;
         let node = Self {
-            of: Of::Shape(&field.slot.shape),
+            of: NodeKind::Shape(&field.slot.shape),
             ..self
         };
         let pointer = match field.slot.shape {
@@ -63,14 +63,14 @@ impl<'a> SchemaNode<'a> {
     pub(super) fn items(self, key: &str) -> Result<(Self, Strategy, &'a str), PatchError> {
         let (node, strategy, merge_key) = self.field(key)?;
         let of = match node.of {
-            Of::Shape(Shape::List(list)) => match list.item.shape {
+            NodeKind::Shape(Shape::List(list)) => match list.item.shape {
                 Shape::List(_) | Shape::Bytes | Shape::Strings => {
                     return Err(failed("unexpected slice of slice".into()));
                 }
-                ref shape => Of::Shape(shape),
+                ref shape => NodeKind::Shape(shape),
             },
-            Of::Shape(Shape::Strings) => Of::Text,
-            Of::Shape(Shape::Bytes) => Of::Byte,
+            NodeKind::Shape(Shape::Strings) => NodeKind::Text,
+            NodeKind::Shape(Shape::Bytes) => NodeKind::Byte,
             of if node.pointer => of,
             _ => {
                 let kind = self.kind();
@@ -93,8 +93,8 @@ impl<'a> SchemaNode<'a> {
     fn lookup(self, key: &str) -> Result<&'a Field, PatchError> {
         let id =
             match self.of {
-                Of::Type(id) => id,
-                Of::Shape(Shape::Object(id)) => *id,
+                NodeKind::Type(id) => id,
+                NodeKind::Shape(Shape::Object(id)) => *id,
                 _ => {
                     let name = self.opaque().ok_or_else(|| {
                     let kind = Self { pointer: false, ..self }.kind();
@@ -119,7 +119,7 @@ impl<'a> SchemaNode<'a> {
 
     /// The name of a Go struct whose fields JSON does not show.
     fn opaque(self) -> Option<&'static str> {
-        let Of::Shape(shape) = self.of else {
+        let NodeKind::Shape(shape) = self.of else {
             return None;
         };
         Some(match shape {
@@ -144,10 +144,10 @@ impl<'a> SchemaNode<'a> {
             return "ptr";
         }
         match self.of {
-            Of::Type(_) => "struct",
-            Of::Byte => "uint8",
-            Of::Text => "string",
-            Of::Shape(shape) => match shape {
+            NodeKind::Type(_) => "struct",
+            NodeKind::Byte => "uint8",
+            NodeKind::Text => "string",
+            NodeKind::Shape(shape) => match shape {
                 Shape::Bool => "bool",
                 Shape::Int32 => "int32",
                 Shape::Int64 => "int64",

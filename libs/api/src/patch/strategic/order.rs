@@ -93,10 +93,10 @@ impl<'a> Ranks<'a> {
 type Split = (Vec<usize>, Vec<usize>);
 
 /// Splits scalars by whether they are in the list.
-pub(super) fn split(items: &[Value], asked: &Ranks<'_>) -> Result<Split, PatchError> {
+pub(super) fn split(items: &[Value], requested: &Ranks<'_>) -> Result<Split, PatchError> {
     let mut split = (Vec::new(), Vec::new());
     for (at, item) in items.iter().enumerate() {
-        let found = asked.of.contains_key(&Identity::of(item)?);
+        let found = requested.of.contains_key(&Identity::of(item)?);
         if found { &mut split.0 } else { &mut split.1 }.push(at);
     }
     Ok(split)
@@ -105,7 +105,7 @@ pub(super) fn split(items: &[Value], asked: &Ranks<'_>) -> Result<Split, PatchEr
 /// Splits objects by whether one of the same key is in the list.
 pub(super) fn by_patch<'v>(
     items: impl Iterator<Item = &'v Value>,
-    asked: &Ranks<'_>,
+    requested: &Ranks<'_>,
     key: &str,
 ) -> Result<Split, PatchError> {
     let mut split = (Vec::new(), Vec::new());
@@ -114,8 +114,8 @@ pub(super) fn by_patch<'v>(
         let value = map.get(key).ok_or_else(|| no_merge_key(map, key))?;
         let found = Identity::of(value)
             .ok()
-            .and_then(|value| asked.of.get(&value));
-        match (found, asked.stray) {
+            .and_then(|value| requested.of.get(&value));
+        match (found, requested.stray) {
             (Some(found), Some(stray)) if *found > stray => return Err(not_a_map(stray)),
             (None, Some(stray)) => return Err(not_a_map(stray)),
             (Some(_), _) => split.0.push(at),
@@ -135,10 +135,10 @@ pub(super) fn interleave(
     items: Vec<Value>,
     named: &[usize],
     others: &[usize],
-    asked: &Ranks<'_>,
+    requested: &Ranks<'_>,
     live: &Ranks<'_>,
 ) -> Vec<Value> {
-    let named = sort(named, |at| asked.rank(&items[at]));
+    let named = sort(named, |at| requested.rank(&items[at]));
     let others = sort(others, |at| live.rank(&items[at]));
     let mut order = Vec::with_capacity(items.len());
     let mut others = others.into_iter().peekable();
@@ -253,14 +253,14 @@ fn merge_one(
         }
         (_, new) => new.unwrap_or_default(),
     };
-    let asked = Ranks::lenient(order, merge_key, !merge_key.is_empty())?;
+    let requested = Ranks::lenient(order, merge_key, !merge_key.is_empty())?;
     let (named, others) = if merge_key.is_empty() {
-        split(&merged, &asked)?
+        split(&merged, &requested)?
     } else {
-        by_patch(merged.iter(), &asked, merge_key)?
+        by_patch(merged.iter(), &requested, merge_key)?
     };
     let are_objects = are_objects()?;
-    let asked = Ranks::of(order, merge_key, are_objects)?;
+    let requested = Ranks::of(order, merge_key, are_objects)?;
     let mut live: Vec<&Value> = old.iter().flatten().collect();
     if let Some(new) = &new
         && strategy == Strategy::Merge
@@ -269,7 +269,7 @@ fn merge_one(
         live = reused(live, new, merge_key);
     }
     let live = Ranks::of(live, merge_key, are_objects)?;
-    let merged = interleave(merged, &named, &others, &asked, &live);
+    let merged = interleave(merged, &named, &others, &requested, &live);
     original.insert(key.into(), Value::Array(merged));
     patch.remove(key);
     Ok(())
@@ -287,7 +287,7 @@ fn reused<'v>(old: Vec<&'v Value>, new: &'v [Value], key: &str) -> Vec<&'v Value
         .filter(|item| is(item, "delete"))
         .filter_map(|item| identity(item))
         .collect();
-    let room = old.len();
+    let capacity = old.len();
     let mut left = old;
     left.retain(|item| identity(item).is_none_or(|identity| !gone.contains(&identity)));
     if special.iter().any(|item| is(item, "replace")) {
@@ -295,7 +295,7 @@ fn reused<'v>(old: Vec<&'v Value>, new: &'v [Value], key: &str) -> Vec<&'v Value
     }
     let mut known: HashSet<Identity> = left.iter().filter_map(|item| identity(item)).collect();
     for item in plain {
-        if left.len() < room && identity(item).is_some_and(|identity| known.insert(identity)) {
+        if left.len() < capacity && identity(item).is_some_and(|identity| known.insert(identity)) {
             left.push(item);
         }
     }
@@ -307,28 +307,28 @@ fn check(patch: &[Value], order: &[Value], key: &str) -> Result<(), PatchError> 
     if patch.is_empty() || order.is_empty() {
         return Ok(());
     }
-    let mut wanted = Vec::with_capacity(patch.len());
+    let mut expected = Vec::with_capacity(patch.len());
     for item in patch {
         let deleted = !key.is_empty() && as_map(item)?.get(DIRECTIVE) == Some(&json!("delete"));
         if !deleted {
-            wanted.push(item);
+            expected.push(item);
         }
     }
-    let mut wanted = wanted.into_iter().peekable();
+    let mut expected = expected.into_iter().peekable();
     for listed in order {
         // An item with a directive counts as long as there is something left to compare with.
-        while wanted
+        while expected
             .next_if(|item| item.get(DIRECTIVE).is_some())
             .is_some()
         {}
-        let Some(item) = wanted.peek() else {
+        let Some(item) = expected.peek() else {
             break;
         };
         if same(item, listed, key)? {
-            wanted.next();
+            expected.next();
         }
     }
-    if wanted.peek().is_some() {
+    if expected.peek().is_some() {
         return Err(PatchError::Failed(format!(
             "The order in patch list:\n{}\n doesn't match {SET_ORDER} list:\n{}\n",
             go::plain_list(patch),

@@ -29,14 +29,14 @@ fn lists_are_merged_by_key() {
     let original = json!({"containers": [{"name": "a", "image": "1"}, {"name": "b", "tty": true}]});
     let patch = json!({"containers": [{"name": "c"}, {"name": "a", "image": "2"}]});
     let merged = pod(&original, &patch).unwrap();
-    let wanted = json!([{"name": "b", "tty": true}, {"name": "c"}, {"name": "a", "image": "2"}]);
+    let expected = json!([{"name": "b", "tty": true}, {"name": "c"}, {"name": "a", "image": "2"}]);
     // No patched item follows b in the original, so the patched items come first.
     assert_eq!(names(&merged), "c a b");
     assert_eq!(
         merged["containers"].as_array().unwrap().len(),
-        wanted.as_array().unwrap().len()
+        expected.as_array().unwrap().len()
     );
-    assert_eq!(merged["containers"][2], wanted[0]);
+    assert_eq!(merged["containers"][2], expected[0]);
 }
 
 #[test]
@@ -84,8 +84,8 @@ fn the_order_can_be_set() {
         "containers": [{"name": "d"}],
     });
     let error = pod(&original, &patch).unwrap_err().to_string();
-    let wanted = "The order in patch list:\n[map[name:d]]\n doesn't match $setElementOrder list:\n[map[name:c]]\n";
-    assert_eq!(error, wanted);
+    let expected = "The order in patch list:\n[map[name:d]]\n doesn't match $setElementOrder list:\n[map[name:c]]\n";
+    assert_eq!(error, expected);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn scalars_are_merged_as_sets() {
 }
 
 #[test]
-fn fields_are_retained_or_go() {
+fn retain_keys_removes_other_fields() {
     let kind = Gvk::new("apps", "v1", "Deployment");
     let original = json!({"spec": {"strategy": {"type": "RollingUpdate", "rollingUpdate": {}}}});
     let patch =
@@ -122,7 +122,7 @@ fn fields_are_retained_or_go() {
 }
 
 #[test]
-fn what_is_wrong_is_told_in_upstreams_words() {
+fn errors_match_kubernetes() {
     let original = json!({"containers": [{"name": "a"}], "nodeSelector": {"a": "b"}});
     let cases = [
         (
@@ -154,12 +154,12 @@ fn what_is_wrong_is_told_in_upstreams_words() {
         assert_eq!(pod(&original, &patch).unwrap_err().to_string(), error);
     }
     let error = run(&Gvk::new("", "v1", "Pod"), &json!({}), &json!([])).unwrap_err();
-    let wanted = "json: cannot unmarshal array into Go value of type map[string]interface {}";
-    assert_eq!(error, PatchError::Malformed(wanted.into()));
+    let expected = "json: cannot unmarshal array into Go value of type map[string]interface {}";
+    assert_eq!(error, PatchError::Malformed(expected.into()));
 }
 
 #[test]
-fn trees_have_a_depth() {
+fn nesting_is_limited() {
     let deep = |levels: usize| (0..levels).fold(json!("x"), |value, _| json!({ "spec": value }));
     let kind = Gvk::new("", "v1", "Pod");
     assert!(run(&kind, &json!({}), &deep(MAX_DEPTH)).is_ok());
@@ -206,7 +206,7 @@ fn tree() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn no_patch_makes_it_stumble(original in tree(), patch in tree()) {
+    fn arbitrary_patches_never_panic(original in tree(), patch in tree()) {
         let _ = run(&Gvk::new("", "v1", "Pod"), &original, &patch);
         let wrapped = |value: Value| json!({"metadata": {"finalizers": value}, "spec": {"containers": value}});
         let _ = run(&Gvk::new("", "v1", "Pod"), &wrapped(original), &wrapped(patch));

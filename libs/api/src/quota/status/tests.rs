@@ -84,10 +84,10 @@ fn overhead_adds_to_existing_limits_only() {
 
 #[test]
 fn a_pod_past_its_grace_period_does_not_count() {
-    let dying = |grace: i64| json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z", "deletionGracePeriodSeconds": grace}});
+    let terminating = |grace: i64| json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z", "deletionGracePeriodSeconds": grace}});
     let quota = quota(&["pods", "count/pods"]);
     assert_eq!(
-        used(&quota, &[dying(30), dying(90)]),
+        used(&quota, &[terminating(30), terminating(90)]),
         json!({"pods": "1", "count/pods": "2"})
     );
 }
@@ -119,7 +119,7 @@ fn services_count_their_ports() {
 }
 
 #[test]
-fn claims_count_by_class() {
+fn pvcs_count_by_storage_class() {
     let claim = |class: &str, size: &str, allocated: &str| {
         json!({"spec": {"storageClassName": class, "resources": {"requests": {"storage": size}}},
                "status": {"allocatedResources": {"storage": allocated}}})

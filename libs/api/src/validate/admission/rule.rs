@@ -14,7 +14,7 @@ const ALL: &str = "*";
 const OPERATIONS: [&str; 5] = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 
 /// Checks that a wildcard is the only value of its list.
-fn alone(values: &Value, what: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
+fn wildcard_alone(values: &Value, what: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     let list = items(values);
     if list.is_empty() {
         errors.push(Error::required(path, ""));
@@ -27,20 +27,20 @@ fn alone(values: &Value, what: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 pub(super) fn check(rule: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let at = path.child("operations");
-    alone(&rule["operations"], "operations", &at, errors);
+    wildcard_alone(&rule["operations"], "operations", &at, errors);
     for (index, one) in items(&rule["operations"]).iter().map(text).enumerate() {
         if !OPERATIONS.contains(&one) {
             errors.push(Error::not_supported(&at.index(index), one, OPERATIONS));
         }
     }
-    alone(
+    wildcard_alone(
         &rule["apiGroups"],
         "API groups",
         &path.child("apiGroups"),
         errors,
     );
     let at = path.child("apiVersions");
-    alone(&rule["apiVersions"], "API versions", &at, errors);
+    wildcard_alone(&rule["apiVersions"], "API versions", &at, errors);
     for (index, one) in items(&rule["apiVersions"]).iter().enumerate() {
         if text(one).is_empty() {
             errors.push(Error::required(&at.index(index), ""));

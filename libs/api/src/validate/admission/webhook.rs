@@ -6,13 +6,13 @@ use super::expression::{self, Compiler};
 use super::{one_of, rule};
 use crate::status::field::{Error, Path};
 use crate::status::text::quote;
-use crate::validate::meta::{invalid_each, selector, selector_of_any};
+use crate::validate::meta::{invalid_each, lenient_selector, selector};
 use crate::validate::name;
 use crate::validate::tree::{int, is_set, items, text};
 
 /// The supported versions of `AdmissionReview` and `ConversionReview`.
 const VERSIONS: [&str; 2] = ["v1", "v1beta1"];
-const HARMLESS: [&str; 2] = ["None", "NoneOnDryRun"];
+const NO_SIDE_EFFECTS: [&str; 2] = ["None", "NoneOnDryRun"];
 const SELECTORS: [&str; 2] = ["namespaceSelector", "objectSelector"];
 
 /// Validates a webhook configuration; `old` is null on create. Violations that `old` already had are tolerated.
@@ -24,16 +24,16 @@ pub(super) fn check(
     errors: &mut Vec<Error>,
 ) {
     let (hooks, before) = (items(&object["webhooks"]), items(&old["webhooks"]));
-    let has_odd = |hook: &Value| {
+    let has_invalid = |hook: &Value| {
         SELECTORS
             .iter()
             .any(|field| !selector(&hook[*field], &Path::EMPTY).is_empty())
     };
-    let had = Had {
+    let had = Tolerated {
         effects: before
             .iter()
-            .any(|hook| !HARMLESS.contains(&text(&hook["sideEffects"]))),
-        values: before.iter().any(has_odd),
+            .any(|hook| !NO_SIDE_EFFECTS.contains(&text(&hook["sideEffects"]))),
+        values: before.iter().any(has_invalid),
         versions: before
             .iter()
             .any(|hook| has_only_unknown(&hook["admissionReviewVersions"])),
@@ -44,12 +44,12 @@ pub(super) fn check(
                 .zip(hooks)
                 .all(|(a, b)| a["matchConditions"] == b["matchConditions"]),
     };
-    let is_twice = |list: &[Value], at: usize| {
+    let is_duplicate = |list: &[Value], at: usize| {
         list[..at]
             .iter()
             .any(|other| other["name"] == list[at]["name"])
     };
-    let had_twice = (0..before.len()).any(|at| is_twice(before, at));
+    let had_duplicates = (0..before.len()).any(|at| is_duplicate(before, at));
     let path = Path::new("webhooks");
     for (at, hook) in hooks.iter().enumerate() {
         let path = path.index(at);
@@ -63,9 +63,9 @@ pub(super) fn check(
             &path.child("admissionReviewVersions"),
             errors,
         );
-        let called = text(&hook["name"]);
-        if !had_twice && !called.is_empty() && is_twice(hooks, at) {
-            errors.push(Error::duplicate(&path.child("name"), called));
+        let name = text(&hook["name"]);
+        if !had_duplicates && !name.is_empty() && is_duplicate(hooks, at) {
+            errors.push(Error::duplicate(&path.child("name"), name));
         }
     }
 }
@@ -77,14 +77,14 @@ pub(crate) fn has_only_unknown(versions: &Value) -> bool {
 }
 
 /// The violations that the old configuration already had.
-struct Had {
+struct Tolerated {
     effects: bool,
     values: bool,
     versions: bool,
     conditions: bool,
 }
 
-fn one(hook: &Value, had: &Had, mutates: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
+fn one(hook: &Value, had: &Tolerated, mutates: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
     full_name(text(&hook["name"]), &path.child("name"), errors);
     let at = path.child("rules");
     for (index, one) in items(&hook["rules"]).iter().enumerate() {
@@ -95,7 +95,7 @@ fn one(hook: &Value, had: &Had, mutates: bool, path: &Path<'_>, errors: &mut Vec
     let effects: &[&str] = if had.effects {
         &["None", "NoneOnDryRun", "Some", "Unknown"]
     } else {
-        &HARMLESS
+        &NO_SIDE_EFFECTS
     };
     if !is_set(&hook["sideEffects"]) {
         let detail = format!("must specify one of {}", effects.join(", "));
@@ -112,12 +112,12 @@ fn one(hook: &Value, had: &Had, mutates: bool, path: &Path<'_>, errors: &mut Vec
         ));
     }
     for field in SELECTORS {
-        let look = if had.values {
-            selector_of_any
+        let validate = if had.values {
+            lenient_selector
         } else {
             selector
         };
-        errors.extend(look(&hook[field], &path.child(field)));
+        errors.extend(validate(&hook[field], &path.child(field)));
     }
     if mutates {
         one_of(
@@ -132,15 +132,15 @@ fn one(hook: &Value, had: &Had, mutates: bool, path: &Path<'_>, errors: &mut Vec
 }
 
 /// Requires a domain with at least three labels.
-fn full_name(called: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let wrong = name::subdomain(called);
-    if called.is_empty() {
+fn full_name(name: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
+    let problems = name::subdomain(name);
+    if name.is_empty() {
         errors.push(Error::required(path, ""));
-    } else if !wrong.is_empty() {
-        errors.push(Error::invalid(path, called, wrong.join(",")));
-    } else if called.split('.').count() < 3 {
+    } else if !problems.is_empty() {
+        errors.push(Error::invalid(path, name, problems.join(",")));
+    } else if name.split('.').count() < 3 {
         let detail = "should be a domain with at least three segments separated by dots";
-        errors.push(Error::invalid(path, called, detail));
+        errors.push(Error::invalid(path, name, detail));
     }
 }
 
@@ -214,19 +214,19 @@ fn url(address: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
     } else if has_colon {
         Some("first path segment in URL cannot contain colon".to_owned())
     } else {
-        wrong_escape(path_of).map(|escape| format!("invalid URL escape {}", quote(escape)))
+        invalid_escape(path_of).map(|escape| format!("invalid URL escape {}", quote(escape)))
     };
-    if let Some(why) = malformed {
+    if let Some(reason) = malformed {
         let whole = quote(
             whole
                 .strip_suffix(fragment)
                 .unwrap_or(whole)
                 .trim_end_matches('#'),
         );
-        let why = format!("parse {whole}: {why}");
+        let reason = format!("parse {whole}: {reason}");
         errors.push(Error::required(
             path,
-            format!("url must be a valid URL: {why}{FORM}"),
+            format!("url must be a valid URL: {reason}{FORM}"),
         ));
         return;
     }
@@ -263,14 +263,14 @@ fn url(address: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
 }
 
 /// The first malformed percent escape.
-fn wrong_escape(path: &str) -> Option<&str> {
-    let is_well = |rest: &str| {
+fn invalid_escape(path: &str) -> Option<&str> {
+    let is_valid = |rest: &str| {
         let digits = rest.as_bytes().get(1..3);
         digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
     };
     let (at, _) = path
         .match_indices('%')
-        .find(|(at, _)| !is_well(&path[*at..]))?;
+        .find(|(at, _)| !is_valid(&path[*at..]))?;
     let end = (at + 3).min(path.len());
     path.get(at..end).or(path.get(at..=at))
 }
@@ -283,17 +283,17 @@ fn of_service(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         }
     }
     let port = int(&service["port"]);
-    let wrong = name::port(port);
-    if !wrong.is_empty() {
-        let detail = format!("port is not valid: {}", wrong.join(", "));
+    let reject = name::port(port);
+    if !reject.is_empty() {
+        let detail = format!("port is not valid: {}", reject.join(", "));
         errors.push(Error::invalid(&path.child("port"), port, detail));
     }
     let (target, at) = (text(&service["path"]), path.child("path"));
-    let mut wrong = |detail: String| errors.push(Error::invalid(&at, target, detail));
+    let mut reject = |detail: String| errors.push(Error::invalid(&at, target, detail));
     match target {
         "" | "/" => return,
-        "//" => return wrong("segment[0] may not be empty".to_owned()),
-        _ if !target.starts_with('/') => wrong("must start with a '/'".to_owned()),
+        "//" => return reject("segment[0] may not be empty".to_owned()),
+        _ if !target.starts_with('/') => reject("must start with a '/'".to_owned()),
         _ => {}
     }
     // Kubernetes leaves out the first byte, whatever it is.
@@ -306,11 +306,11 @@ fn of_service(service: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         .enumerate()
     {
         if step.is_empty() {
-            wrong(format!("segment[{at}] may not be empty"));
+            reject(format!("segment[{at}] may not be empty"));
             continue;
         }
-        for why in name::subdomain(step) {
-            wrong(format!("segment[{at}]: {why}"));
+        for reason in name::subdomain(step) {
+            reject(format!("segment[{at}]: {reason}"));
         }
     }
 }

@@ -2,12 +2,12 @@ use serde_json::json;
 
 use super::*;
 
-fn told(errors: &[Error]) -> Vec<String> {
+fn messages(errors: &[Error]) -> Vec<String> {
     errors.iter().map(ToString::to_string).collect()
 }
 
 #[test]
-fn those_of_services_and_of_this_server() {
+fn remote_and_local_api_services() {
     let of = |name: &str, more: Value| {
         let mut spec = json!({"group": "a.example", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 10});
         for (key, value) in more.as_object().unwrap() {
@@ -25,7 +25,7 @@ fn those_of_services_and_of_this_server() {
         []
     );
     assert_eq!(
-        told(&check(&of(
+        messages(&check(&of(
             "v2.a.example",
             json!({"versionPriority": 1001})
         ))),
@@ -35,7 +35,7 @@ fn those_of_services_and_of_this_server() {
         ]
     );
     assert_eq!(
-        told(&check(&of(
+        messages(&check(&of(
             "v1.a.example",
             json!({"caBundle": "YWJj", "insecureSkipTLSVerify": true})
         ))),
@@ -47,7 +47,7 @@ fn those_of_services_and_of_this_server() {
     let service =
         json!({"service": {"port": 0}, "caBundle": "YWJj", "insecureSkipTLSVerify": true});
     assert_eq!(
-        told(&check(&of("v1.a.example", service))),
+        messages(&check(&of("v1.a.example", service))),
         [
             "spec.service.namespace: Required value",
             "spec.service.name: Required value",
@@ -63,7 +63,7 @@ fn conditions() {
         |status: &str| json!({"status": {"conditions": [{"type": "Available", "status": status}]}});
     assert_eq!(status(&of("True")), []);
     assert_eq!(
-        told(&status(&of("yes"))),
+        messages(&status(&of("yes"))),
         [
             "status.conditions[0].status: Unsupported value: \"yes\": supported values: \"True\", \"False\", \"Unknown\""
         ]

@@ -21,7 +21,7 @@ pub(super) fn check(request: &Field<'_>, host: &dyn Host) {
     let blocks = pem::blocks(chain.text());
     let leaf = match leaf(&blocks) {
         Ok(leaf) => leaf,
-        Err(why) => return chain.invalid_text(why),
+        Err(reason) => return chain.invalid_text(reason),
     };
     names(&chain, &leaf);
     let stub = request.get("spec.stubPKCS10Request");
@@ -42,7 +42,7 @@ pub(super) fn check(request: &Field<'_>, host: &dyn Host) {
     status.get("beginRefreshAt").require(detail);
     if request.error_count() == 0 && times(request, &leaf, host.now()) {
         let fault = blocks[1..].iter().find_map(intermediate_fault);
-        fault.into_iter().for_each(|why| chain.invalid(why));
+        fault.into_iter().for_each(|reason| chain.invalid(reason));
     }
 }
 
@@ -97,8 +97,8 @@ fn names(chain: &Field<'_>, leaf: &X509Certificate<'_>) {
             ),
             _ => continue,
         };
-        for (_, why) in faults.iter().filter(|(is_faulty, _)| *is_faulty) {
-            chain.invalid_as(name, *why);
+        for (_, reason) in faults.iter().filter(|(is_faulty, _)| *is_faulty) {
+            chain.invalid_as(name, *reason);
         }
     }
 }
@@ -162,6 +162,6 @@ fn times(request: &Field<'_>, leaf: &X509Certificate<'_>, now: Option<i64>) -> b
     ];
     let broken = rules.iter().find(|(_, holds, _)| !holds);
     broken
-        .inspect(|(field, _, why)| field.invalid(*why))
+        .inspect(|(field, _, reason)| field.invalid(*reason))
         .is_none()
 }

@@ -7,10 +7,10 @@ const PRIVATE_KEY: &str = "PRIVATE KEY";
 /// Takes the base64 values of `tls.crt` and `tls.key`. Whether the key is that of the certificate is not checked.
 pub(in crate::validate) fn warning(certificate: &str, key: &str) -> Option<String> {
     let (chain, keys) = (pem::blocks_of_bytes(certificate), pem::blocks_of_bytes(key));
-    let skipped = |wanted: &str, input: &str, blocks: &[pem::Block]| {
+    let skipped = |expected: &str, input: &str, blocks: &[pem::Block]| {
         let labels = Vec::from_iter(blocks.iter().map(|block| &*block.label)).join(" ");
         format!(
-            "tls: failed to find {wanted} in {input} input after skipping PEM blocks of the following types: [{labels}]"
+            "tls: failed to find {expected} in {input} input after skipping PEM blocks of the following types: [{labels}]"
         )
     };
     let Some(leaf) = chain.iter().find(|block| block.label == pem::CERTIFICATE) else {

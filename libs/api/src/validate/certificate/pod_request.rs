@@ -35,7 +35,13 @@ pub(in crate::validate) fn create(request: &Field<'_>) {
     if !lifetime.require("must be set") {
         return;
     }
-    let max = 24 * HOUR * if signer::is_own(signer.text()) { 1 } else { 91 };
+    let max = 24
+        * HOUR
+        * if signer::is_kubernetes_signer(signer.text()) {
+            1
+        } else {
+            91
+        };
     if !(HOUR..=max).contains(&lifetime.int()) {
         lifetime.invalid(format!("must be in the range [{HOUR}, {max}]"));
     }

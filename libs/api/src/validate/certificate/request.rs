@@ -71,8 +71,8 @@ pub(in crate::validate) fn check(csr: &Field<'_>, subresource: &str) {
 
 fn spec(spec: &Field<'_>) {
     let request = spec.get("request");
-    if let Err(why) = verify(request.text()) {
-        request.invalid(why);
+    if let Err(reason) = verify(request.text()) {
+        request.invalid(reason);
     }
     let usages = spec.get("usages");
     usages.require("");

@@ -33,7 +33,7 @@ fn schedules() {
 }
 
 #[test]
-fn names_leave_room() {
+fn name_length_allows_for_the_job_suffix() {
     let mut long = of("@daily", Value::Null);
     long["metadata"]["name"] = "a".repeat(53).into();
     assert!(texts(check(&long))[0].ends_with(": must be no more than 52 characters"));

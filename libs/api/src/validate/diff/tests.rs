@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn lines_around_a_change_are_told() {
+fn diffs_have_context_lines() {
     let old: Vec<String> = (0..20).map(|it| it.to_string()).collect();
     let old: Vec<&str> = old.iter().map(|it| &**it).collect();
     let mut new = old.clone();

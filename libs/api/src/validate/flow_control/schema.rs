@@ -166,7 +166,7 @@ fn url_fault(url: &str) -> Option<&'static str> {
     ];
     faults
         .into_iter()
-        .find_map(|(is_faulty, why)| is_faulty.then_some(why))
+        .find_map(|(is_faulty, reason)| is_faulty.then_some(reason))
 }
 
 /// Returns the fixed spec of a FlowSchema that every cluster has.

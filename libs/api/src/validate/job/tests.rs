@@ -20,11 +20,11 @@ fn job() -> Value {
 #[test]
 fn new_jobs() {
     assert_eq!(check(&job()), []);
-    let mut wrong = job();
-    wrong["spec"]["parallelism"] = json!(-1);
-    wrong["spec"]["template"]["spec"]["restartPolicy"] = json!("Always");
-    wrong["spec"]["template"]["metadata"]["labels"]["job-name"] = json!("b");
-    let found = texts(check(&wrong));
+    let mut invalid = job();
+    invalid["spec"]["parallelism"] = json!(-1);
+    invalid["spec"]["template"]["spec"]["restartPolicy"] = json!("Always");
+    invalid["spec"]["template"]["metadata"]["labels"]["job-name"] = json!("b");
+    let found = texts(check(&invalid));
     assert!(found[0].starts_with("spec.template.metadata.labels[job-name]: Invalid value: {"));
     assert!(found[0].ends_with(": must be 'a'"));
     assert_eq!(
@@ -38,13 +38,13 @@ fn new_jobs() {
 
 #[test]
 fn indexes() {
-    let mut wrong = job();
-    wrong["spec"]["completionMode"] = json!("Indexed");
-    wrong["spec"]["maxFailedIndexes"] = json!(2);
-    wrong["metadata"]["name"] = json!("a".repeat(62));
-    wrong["spec"]["manualSelector"] = json!(true);
+    let mut invalid = job();
+    invalid["spec"]["completionMode"] = json!("Indexed");
+    invalid["spec"]["maxFailedIndexes"] = json!(2);
+    invalid["metadata"]["name"] = json!("a".repeat(62));
+    invalid["spec"]["manualSelector"] = json!(true);
     assert_eq!(
-        texts(check(&wrong)),
+        texts(check(&invalid)),
         [
             "spec.backoffLimitPerIndex: Required value: when maxFailedIndexes is specified"
                 .to_owned(),
@@ -59,7 +59,7 @@ fn indexes() {
 }
 
 #[test]
-fn templates_stay() {
+fn templates_are_immutable() {
     let old = job();
     let mut new = job();
     new["spec"]["template"]["spec"]["containers"][0]["image"] = json!("c");
@@ -74,7 +74,7 @@ fn templates_stay() {
 }
 
 #[test]
-fn what_is_suspended_may_run_elsewhere() {
+fn a_suspended_job_may_change_its_scheduling() {
     let mut old = job();
     old["spec"]["suspend"] = json!(true);
     let mut new = old.clone();
@@ -83,9 +83,9 @@ fn what_is_suspended_may_run_elsewhere() {
     spec["affinity"] = json!({"nodeAffinity": {}});
     spec["containers"][0]["resources"] = json!({"limits": {"cpu": "1"}});
     assert_eq!(update(&new, &old), []);
-    let mut wrong = new.clone();
-    wrong["spec"]["template"]["spec"]["containers"][0]["image"] = json!("c");
-    let found = texts(update(&wrong, &old));
+    let mut invalid = new.clone();
+    invalid["spec"]["template"]["spec"]["containers"][0]["image"] = json!("c");
+    let found = texts(update(&invalid, &old));
     assert!(found[0].starts_with("spec.template.spec: Invalid value: {"));
     old["status"]["active"] = json!(1);
     assert_eq!(update(&new, &old).len(), 1);

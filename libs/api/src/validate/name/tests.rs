@@ -22,7 +22,7 @@ fn labels_and_subdomains() {
 }
 
 #[test]
-fn the_beginning_of_a_name_may_end_in_a_dash() {
+fn a_name_prefix_may_end_in_a_dash() {
     assert_eq!(is_label_name("web-", true), [""; 0]);
     assert_eq!(is_label_name("web-", false).len(), 1);
     assert_eq!(is_label_name("-", true).len(), 1);

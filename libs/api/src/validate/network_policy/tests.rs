@@ -29,7 +29,7 @@ fn rules() {
 }
 
 #[test]
-fn blocks_that_were_there_stay() {
+fn existing_cidrs_are_tolerated() {
     let of = |cidr: &str| json!({"spec": {"egress": [{"to": [{"ipBlock": {"cidr": cidr}}]}]}});
     let (old, new) = (of("10.0.0.1/8"), of("10.0.0.2/8"));
     assert_eq!(texts(update(&old, &old)), [""; 0]);

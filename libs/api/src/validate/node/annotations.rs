@@ -12,7 +12,7 @@ pub(super) fn check(annotations: &Field<'_>) {
     if !taints.is_empty() {
         match decode(taints.text().as_bytes(), Root::List, "[]core.Taint") {
             Ok(list) => super::taints(&taints.at(annotations.path.child(TAINTS)).holding(&list)),
-            Err(why) => annotations.invalid_as(TAINTS, why),
+            Err(reason) => annotations.invalid_as(TAINTS, reason),
         }
     }
     let avoided = annotations.entry(AVOID_PODS);
@@ -24,7 +24,7 @@ pub(super) fn check(annotations: &Field<'_>) {
                     .holding(&object["preferAvoidPods"])
                     .each(avoided_pod);
             }
-            Err(why) => annotations.get("AvoidPods").invalid_as(AVOID_PODS, why),
+            Err(reason) => annotations.get("AvoidPods").invalid_as(AVOID_PODS, reason),
         }
     }
 }

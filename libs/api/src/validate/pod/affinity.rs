@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Pod, node_term};
 use crate::status::field::{Error, Path};
-use crate::validate::meta::{invalid_each, selector, selector_of_any};
+use crate::validate::meta::{invalid_each, lenient_selector, selector};
 use crate::validate::name;
 use crate::validate::tree::{int, is_set, items, text};
 
@@ -51,7 +51,8 @@ fn weight(of: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 fn nodes(pod: &Pod<'_>, of: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if is_set(&of[REQUIRED]) {
-        let had = node_term::has_odd_value(&pod.old["affinity"]["nodeAffinity"][REQUIRED]);
+        let had =
+            node_term::has_invalid_label_value(&pod.old["affinity"]["nodeAffinity"][REQUIRED]);
         node_term::selector(&of[REQUIRED], had, &path.child(REQUIRED), errors);
     }
     let path = path.child(PREFERRED);
@@ -67,11 +68,11 @@ const SELECTORS: [&str; 2] = ["labelSelector", "namespaceSelector"];
 fn term(pod: &Pod<'_>, term: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     for field in SELECTORS {
         let at = path.child(field);
-        let wrong = selector(&term[field], &at);
-        if wrong.is_empty() || !had_wrong_selector(pod.old) {
-            errors.extend(wrong);
+        let problems = selector(&term[field], &at);
+        if problems.is_empty() || !had_invalid_selector(pod.old) {
+            errors.extend(problems);
         } else {
-            errors.extend(selector_of_any(&term[field], &at));
+            errors.extend(lenient_selector(&term[field], &at));
         }
     }
     for namespace in items(&term["namespaces"]).iter().map(text) {
@@ -90,7 +91,7 @@ fn term(pod: &Pod<'_>, term: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     errors.extend(invalid_each(name::qualified(topology), &at, topology));
 }
 
-fn had_wrong_selector(old: &Value) -> bool {
+fn had_invalid_selector(old: &Value) -> bool {
     let kinds = ["podAffinity", "podAntiAffinity"].map(|field| &old["affinity"][field]);
     let mut terms = kinds.into_iter().flat_map(|of| {
         let preferred = items(&of[PREFERRED])

@@ -64,8 +64,8 @@ pub(super) fn check(
 
 /// Whether a deletion cost is an integer without a plus sign or leading zeros.
 fn is_cost(value: &str) -> bool {
-    let starts_well = value == "0" || value.starts_with(|c| matches!(c, '-' | '1'..='9'));
-    starts_well && value.parse::<i32>().is_ok()
+    let has_valid_start = value == "0" || value.starts_with(|c| matches!(c, '-' | '1'..='9'));
+    has_valid_start && value.parse::<i32>().is_ok()
 }
 
 fn seccomp(profile: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
@@ -89,11 +89,11 @@ fn apparmor(
     path: &Path<'_>,
     errors: &mut Vec<Error>,
 ) {
-    let mut is_there = false;
+    let mut is_present = false;
     containers(spec, path, |one, _| {
-        is_there |= text(&one["name"]) == container
+        is_present |= text(&one["name"]) == container
     });
-    if !is_there {
+    if !is_present {
         errors.push(Error::invalid(path, container, "container not found"));
     }
     if !matches!(profile, "" | "runtime/default" | "unconfined")

@@ -6,7 +6,7 @@ use crate::status::field::{Error, Path};
 use crate::validate::tree::{is_set, text};
 
 /// `PATH_MAX` without the terminating NUL.
-const LONGEST: usize = 4095;
+const PATH_BYTES_MAX: usize = 4095;
 
 pub(super) fn check(profile: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if !is_set(profile) {
@@ -30,8 +30,8 @@ pub(super) fn check(profile: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
                     "must not be padded with whitespace",
                 ));
             }
-            if file.len() > LONGEST {
-                errors.push(Error::too_long(&at, LONGEST));
+            if file.len() > PATH_BYTES_MAX {
+                errors.push(Error::too_long(&at, PATH_BYTES_MAX));
             }
         }
         "RuntimeDefault" | "Unconfined" => errors.extend(file.map(|file| {

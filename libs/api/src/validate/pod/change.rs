@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use serde_json::{Value, json};
 
-use super::{SPEC, annotations, toleration, whole};
+use super::{SPEC, annotations, toleration, validate_pod};
 use crate::status::field::{Error, Path};
 use crate::status::text::json as as_json;
 use crate::validate::shown::shown;
@@ -73,7 +73,7 @@ pub(in crate::validate) fn update(new: &Value, old: &Value) -> Vec<Error> {
 
 /// Validates the new pod, and the changes to its annotations.
 pub(super) fn own_and_annotations(new: &Value, old: &Value) -> Vec<Error> {
-    let mut errors = whole(new, old);
+    let mut errors = validate_pod(new, old);
     annotations::changed(new, old, &mut errors);
     errors
 }
@@ -92,10 +92,10 @@ fn keep(spec: &mut Value, before: &Value, field: &str) {
 fn deadline(spec: &Value, before: &Value, errors: &mut Vec<Error>) -> bool {
     let path = SPEC.child("activeDeadlineSeconds");
     let [now, was] = [spec, before].map(|of| of["activeDeadlineSeconds"].as_i64());
-    let most = i64::from(i32::MAX);
+    let max = i64::from(i32::MAX);
     match (now, was) {
-        (Some(now), _) if !(0..=most).contains(&now) => {
-            errors.push(Error::invalid(&path, now, name::range(0, most)));
+        (Some(now), _) if !(0..=max).contains(&now) => {
+            errors.push(Error::invalid(&path, now, name::range(0, max)));
             true
         }
         (Some(now), Some(was)) if was < now => {
@@ -165,15 +165,15 @@ fn nodes(rest: &mut Value, before: &Value, errors: &mut Vec<Error>) {
         ));
     }
     keep(rest, before, "nodeSelector");
-    let (wanted, was) = (
+    let (expected, was) = (
         &rest["affinity"]["nodeAffinity"],
         &before["affinity"]["nodeAffinity"],
     );
-    if wanted == was {
+    if expected == was {
         return;
     }
     terms(
-        &wanted[REQUIRED]["nodeSelectorTerms"],
+        &expected[REQUIRED]["nodeSelectorTerms"],
         &was[REQUIRED]["nodeSelectorTerms"],
         errors,
     );
@@ -232,16 +232,16 @@ pub(in crate::validate) fn ephemeral(new: &Value, old: &Value) -> Vec<Error> {
     let list = "ephemeralContainers";
     let path = SPEC.child(list);
     for was in items(&old["spec"][list]) {
-        let called = crate::status::text::quote(text(&was["name"]));
+        let name = crate::status::text::quote(text(&was["name"]));
         let found = items(&new["spec"][list])
             .iter()
             .rfind(|now| now["name"] == was["name"]);
         let detail = match found {
-            None => format!("existing ephemeral containers {called} may not be removed\n"),
+            None => format!("existing ephemeral containers {name} may not be removed\n"),
             Some(now) if diff::same(was, now) => continue,
             Some(now) => {
                 let diff = diff::of("EphemeralContainer", was, now);
-                format!("existing ephemeral containers {called} may not be changed\n{diff}")
+                format!("existing ephemeral containers {name} may not be changed\n{diff}")
             }
         };
         errors.push(Error::forbidden(&path, detail));

@@ -25,18 +25,18 @@ pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         }
         let path = path.index(at);
         common(pod, container, &path, errors);
-        let called = text(&container["name"]);
-        if !names.insert(called) {
-            errors.push(Error::duplicate(&path.child("name"), called));
+        let name = text(&container["name"]);
+        if !names.insert(name) {
+            errors.push(Error::duplicate(&path.child("name"), name));
         }
-        of_long_life(pod, container, &path, errors);
+        hooks_and_probes(pod, container, &path, errors);
         restart::check(container, &path, errors);
     }
-    ports::taken(containers, path, errors);
+    ports::unique_host_ports(containers, path, errors);
 }
 
 /// Validates the lifecycle hooks and probes of a regular or sidecar container.
-pub(super) fn of_long_life(
+pub(super) fn hooks_and_probes(
     pod: &Pod<'_>,
     container: &Value,
     path: &Path<'_>,
@@ -50,11 +50,11 @@ pub(super) fn of_long_life(
 }
 
 pub(super) fn common(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let (called, at) = (text(&container["name"]), path.child("name"));
-    if called.is_empty() {
+    let (name, at) = (text(&container["name"]), path.child("name"));
+    if name.is_empty() {
         errors.push(Error::required(&at, ""));
     } else {
-        errors.extend(invalid_each(name::label(called), &at, called));
+        errors.extend(invalid_each(name::label(name), &at, name));
     }
     if text(&container["image"]).is_empty() {
         errors.push(Error::required(&path.child("image"), ""));

@@ -8,7 +8,7 @@ use crate::validate::tree::{is_set, is_true, items, text};
 use crate::validate::{ip, name};
 
 /// The limits of libc's resolver: name servers, search domains, and the total length of the latter.
-const MOST: (usize, usize, usize) = (3, 32, 2048);
+const RESOLVER_LIMITS: (usize, usize, usize) = (3, 32, 2048);
 
 pub(super) fn check(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let config = &spec["dnsConfig"];
@@ -26,8 +26,8 @@ pub(super) fn check(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         }
     }
     let at = path.child("nameservers");
-    if servers.len() > MOST.0 {
-        let detail = format!("must not have more than {} nameservers", MOST.0);
+    if servers.len() > RESOLVER_LIMITS.0 {
+        let detail = format!("must not have more than {} nameservers", RESOLVER_LIMITS.0);
         errors.push(Error::invalid(&at, servers.to_vec(), detail));
     }
     for (index, server) in servers.iter().enumerate() {
@@ -43,15 +43,15 @@ pub(super) fn check(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 }
 
 fn searches(domains: &[Value], path: &Path<'_>, errors: &mut Vec<Error>) {
-    if domains.len() > MOST.1 {
-        let detail = format!("must not have more than {} search paths", MOST.1);
+    if domains.len() > RESOLVER_LIMITS.1 {
+        let detail = format!("must not have more than {} search paths", RESOLVER_LIMITS.1);
         errors.push(Error::invalid(path, domains.to_vec(), detail));
     }
     let length: usize = domains.iter().map(|domain| text(domain).len() + 1).sum();
-    if length > MOST.2 + 1 {
+    if length > RESOLVER_LIMITS.2 + 1 {
         let detail = format!(
             "must not have more than {} characters (including spaces) in the search list",
-            MOST.2
+            RESOLVER_LIMITS.2
         );
         errors.push(Error::invalid(path, domains.to_vec(), detail));
     }

@@ -83,8 +83,9 @@ fn field(source: &Value, known: &[&str], path: &Path<'_>, errors: &mut Vec<Error
     }
     let (version, given) = (text(&source["apiVersion"]), text(&source["fieldPath"]));
     let at = path.child("fieldPath");
-    let unknown =
-        |why: String| Error::invalid(&at, given, format!("error converting fieldPath: {why}"));
+    let unknown = |reason: String| {
+        Error::invalid(&at, given, format!("error converting fieldPath: {reason}"))
+    };
     if version != "v1" {
         errors.push(unknown(format!("unsupported pod version: {version}")));
         return;

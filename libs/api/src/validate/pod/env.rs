@@ -12,11 +12,11 @@ pub(super) fn check(container: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
     let at = path.child("env");
     for (index, variable) in items(&container["env"]).iter().enumerate() {
         let path = at.index(index);
-        let (called, at) = (text(&variable["name"]), path.child("name"));
-        if called.is_empty() {
+        let (name, at) = (text(&variable["name"]), path.child("name"));
+        if name.is_empty() {
             errors.push(Error::required(&at, ""));
         } else {
-            errors.extend(invalid_each(name::env_var(called), &at, called));
+            errors.extend(invalid_each(name::env_var(name), &at, name));
         }
         if is_set(&variable["valueFrom"]) {
             from(variable, &path.child("valueFrom"), errors);
@@ -57,11 +57,11 @@ fn from(variable: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 /// A key of a config map or of a secret.
 fn key(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let (called, key) = (text(&source["name"]), text(&source["key"]));
+    let (name, key) = (text(&source["name"]), text(&source["key"]));
     errors.extend(invalid_each(
-        name::subdomain(called),
+        name::subdomain(name),
         &path.child("name"),
-        called,
+        name,
     ));
     let at = path.child("key");
     if key.is_empty() {
@@ -89,16 +89,12 @@ fn all(sources: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
                 continue;
             }
             count += 1;
-            let (called, path) = (text(&source[field]["name"]), of.child(field));
+            let (name, path) = (text(&source[field]["name"]), of.child(field));
             let at = path.child("name");
-            if called.is_empty() {
+            if name.is_empty() {
                 errors.push(Error::required(&at, ""));
             } else {
-                errors.extend(invalid_each(
-                    name::is_subdomain_name(called, true),
-                    &at,
-                    called,
-                ));
+                errors.extend(invalid_each(name::is_subdomain_name(name, true), &at, name));
             }
         }
         let detail = match count {

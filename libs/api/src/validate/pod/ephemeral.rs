@@ -15,9 +15,9 @@ pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         let path = path.index(at);
         container::common(pod, container, &path, errors);
         container::trimmed(container, &path, errors);
-        let called = text(&container["name"]);
-        if !names.insert(called) {
-            errors.push(Error::duplicate(&path.child("name"), called));
+        let name = text(&container["name"]);
+        if !names.insert(name) {
+            errors.push(Error::duplicate(&path.child("name"), name));
         }
         let target = text(&container["targetContainerName"]);
         if !target.is_empty() && !others.contains(target) {

@@ -14,9 +14,9 @@ use crate::validate::volume::path::{local, no_backsteps};
 use crate::validate::{name, signer};
 
 /// The minimum lifetime of a pod certificate, in seconds.
-const LEAST: i64 = 3600;
+const EXPIRATION_MIN: i64 = 3600;
 /// The maximum lifetimes for Kubernetes' own signers and for others.
-const MOST: (i64, i64) = (24 * 3600, 91 * 24 * 3600);
+const EXPIRATION_MAX: (i64, i64) = (24 * 3600, 91 * 24 * 3600);
 
 pub(super) fn secret(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     of_keys(source, "secretName", path, errors);
@@ -26,9 +26,9 @@ pub(super) fn config_map(source: &Value, path: &Path<'_>, errors: &mut Vec<Error
     of_keys(source, "name", path, errors);
 }
 
-fn of_keys(source: &Value, called: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
-    if text(&source[called]).is_empty() {
-        errors.push(Error::required(&path.child(called), ""));
+fn of_keys(source: &Value, name: &str, path: &Path<'_>, errors: &mut Vec<Error>) {
+    if text(&source[name]).is_empty() {
+        errors.push(Error::required(&path.child(name), ""));
     }
     mode(source, "defaultMode", path, errors);
     let path = path.child("items");
@@ -138,8 +138,8 @@ impl<'a> Projected<'a> {
         if !is_set(source) {
             return;
         }
-        let called = text(&source["name"]);
-        if called.is_empty() {
+        let name = text(&source["name"]);
+        if name.is_empty() {
             errors.push(Error::required(&path.child("name"), ""));
         }
         let path = path.child("items");
@@ -147,7 +147,7 @@ impl<'a> Projected<'a> {
             key(item, &path.index(at), errors);
             let file = text(&item["path"]);
             if !file.is_empty() {
-                self.take(file, called, errors);
+                self.take(file, name, errors);
             }
         }
     }
@@ -174,20 +174,20 @@ impl<'a> Projected<'a> {
             errors.push(Error::required(&at, ""));
             return;
         }
-        let mut wrong = Vec::new();
-        local(file, &at, &mut wrong);
-        if !wrong.is_empty() && !self.had_other_paths() {
-            errors.extend(wrong);
+        let mut problems = Vec::new();
+        local(file, &at, &mut problems);
+        if !problems.is_empty() && !self.had_other_paths() {
+            errors.extend(problems);
         }
     }
 
     fn had_other_paths(&self) -> bool {
         before::any(&self.old["volumes"], |volume| {
             before::any(&volume["projected"]["sources"], |source| {
-                let mut wrong = Vec::new();
+                let mut problems = Vec::new();
                 let token = &source["serviceAccountToken"];
-                local(text(&token["path"]), &Path::EMPTY, &mut wrong);
-                !wrong.is_empty()
+                local(text(&token["path"]), &Path::EMPTY, &mut problems);
+                !problems.is_empty()
             })
         })
     }
@@ -203,14 +203,15 @@ impl<'a> Projected<'a> {
                 let detail = "only one of name and signerName may be used";
                 errors.push(Error::invalid_shown(path, shown, detail));
             }
-            (Some(called), None) => {
+            (Some(name), None) => {
                 let at = path.child("name");
-                if called.is_empty() {
+                if name.is_empty() {
                     errors.push(Error::required(&at, "must be a valid object name"));
                 }
-                let wrong = signer::bundle(called).into_iter();
-                let wrong = wrong.map(|why| format!("not a valid clustertrustbundlename: {why}"));
-                errors.extend(invalid_each(wrong.collect(), &at, called));
+                let problems = signer::bundle(name).into_iter();
+                let problems =
+                    problems.map(|reason| format!("not a valid clustertrustbundlename: {reason}"));
+                errors.extend(invalid_each(problems.collect(), &at, name));
                 if is_set(labels) {
                     let shown = shown("LabelSelector", labels);
                     let detail = "labelSelector must be unset if name is specified";
@@ -264,22 +265,22 @@ impl<'a> Projected<'a> {
         if !known.contains(&kind) {
             errors.push(Error::not_supported(&path.child("keyType"), kind, known));
         }
-        let most = if signer::is_own(signer) {
-            MOST.0
+        let max = if signer::is_kubernetes_signer(signer) {
+            EXPIRATION_MAX.0
         } else {
-            MOST.1
+            EXPIRATION_MAX.1
         };
         let (seconds, at) = (
             &source["maxExpirationSeconds"],
             path.child("maxExpirationSeconds"),
         );
-        let wrong = match is_set(seconds).then(|| int(seconds)) {
-            Some(seconds) if seconds < LEAST => Some(format!(">= {LEAST}")),
-            Some(seconds) if seconds > most => Some(format!("<= {most}")),
+        let problem = match is_set(seconds).then(|| int(seconds)) {
+            Some(seconds) if seconds < EXPIRATION_MIN => Some(format!(">= {EXPIRATION_MIN}")),
+            Some(seconds) if seconds > max => Some(format!("<= {max}")),
             _ => None,
         };
-        errors.extend(wrong.map(|wrong| {
-            let detail = format!("if provided, maxExpirationSeconds must be {wrong}");
+        errors.extend(problem.map(|problem| {
+            let detail = format!("if provided, maxExpirationSeconds must be {problem}");
             Error::invalid(&at, int(seconds), detail)
         }));
         let fields = ["credentialBundlePath", "keyPath", "certificateChainPath"];

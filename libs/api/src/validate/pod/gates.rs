@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use serde_json::Value;
 
 /// The field paths of each disabled feature. `*` matches each list item, `C` each container list, and `P` each probe.
-const OFF: [&[&str]; 8] = [
+const DISABLED_FIELDS: [&[&str]; 8] = [
     &["schedulingGroup"],
     &["evictionResponders"],
     &["volumes/*/emptyDir/mode"],
@@ -36,16 +36,16 @@ const OFF: [&[&str]; 8] = [
 ];
 
 /// Drops the fields of disabled features, unless the old spec uses them; `old` is null on create.
-pub(super) fn close(spec: &mut Value, old: &Value) {
+pub(super) fn drop_disabled(spec: &mut Value, old: &Value) {
     if spec == old || !mentions_gated_name(spec) {
         return;
     }
-    for places in OFF {
-        if places.iter().any(|place| has(old, place)) {
+    for field_paths in DISABLED_FIELDS {
+        if field_paths.iter().any(|field_path| has(old, field_path)) {
             continue;
         }
-        for place in places {
-            take(spec, place);
+        for field_path in field_paths {
+            take(spec, field_path);
         }
     }
 }
@@ -53,8 +53,8 @@ pub(super) fn close(spec: &mut Value, old: &Value) {
 /// Whether any field in a tree has the name of a gated one. Looking costs less than visiting each place.
 fn mentions_gated_name(value: &Value) -> bool {
     static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-        let places = OFF.into_iter().flatten();
-        let names: BTreeSet<_> = places.filter_map(|it| it.rsplit('/').next()).collect();
+        let field_paths = DISABLED_FIELDS.into_iter().flatten();
+        let names: BTreeSet<_> = field_paths.filter_map(|it| it.rsplit('/').next()).collect();
         names.into_iter().collect()
     });
     match value {
@@ -75,9 +75,9 @@ fn names<'a>(step: &'a &'a str) -> &'a [&'a str] {
     }
 }
 
-fn has(of: &Value, place: &str) -> bool {
-    let Some((step, rest)) = place.split_once('/') else {
-        return !of[place].is_null();
+fn has(of: &Value, field_path: &str) -> bool {
+    let Some((step, rest)) = field_path.split_once('/') else {
+        return !of[field_path].is_null();
     };
     match of {
         Value::Null => false,
@@ -86,13 +86,13 @@ fn has(of: &Value, place: &str) -> bool {
     }
 }
 
-fn take(from: &mut Value, place: &str) {
-    match (from, place.split_once('/')) {
+fn take(from: &mut Value, field_path: &str) {
+    match (from, field_path.split_once('/')) {
         (Value::Array(items), Some((_, rest))) => {
             items.iter_mut().for_each(|item| take(item, rest))
         }
         (Value::Object(fields), None) => {
-            fields.remove(place);
+            fields.remove(field_path);
         }
         (Value::Object(fields), Some((step, rest))) => {
             for &name in names(&step) {

@@ -47,11 +47,11 @@ fn http(action: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         errors.push(Error::not_supported(&path.child("scheme"), scheme, known));
     }
     for header in items(&action["httpHeaders"]) {
-        let called = text(&header["name"]);
+        let name = text(&header["name"]);
         errors.extend(invalid_each(
-            name::http_header(called),
+            name::http_header(name),
             &path.child("httpHeaders"),
-            called,
+            name,
         ));
     }
 }
@@ -59,7 +59,7 @@ fn http(action: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 /// A port by number or by name.
 fn port(port: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     match port.as_str() {
-        Some(called) => errors.extend(invalid_each(name::port_name(called), path, called)),
+        Some(name) => errors.extend(invalid_each(name::port_name(name), path, name)),
         None => in_range(int(port), path, errors),
     }
 }

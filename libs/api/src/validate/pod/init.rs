@@ -25,16 +25,16 @@ pub(super) fn all(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         let path = list.index(at);
         container::common(pod, container, &path, errors);
         restart::of_init(container, &path, errors);
-        let called = text(&container["name"]);
-        if names.contains(called) {
-            errors.push(Error::duplicate(&path.child("name"), called));
-        } else if !called.is_empty() {
-            names.insert(called);
+        let name = text(&container["name"]);
+        if names.contains(name) {
+            errors.push(Error::duplicate(&path.child("name"), name));
+        } else if !name.is_empty() {
+            names.insert(name);
         }
         // Init containers run one at a time, so each is checked alone. Kubernetes reports each at index 0.
-        ports::taken(std::slice::from_ref(container), list, errors);
+        ports::unique_host_ports(std::slice::from_ref(container), list, errors);
         if is_sidecar(container) {
-            container::of_long_life(pod, container, &path, errors);
+            container::hooks_and_probes(pod, container, &path, errors);
         } else {
             for field in ["lifecycle"].into_iter().chain(probe::ALL) {
                 if is_set(&container[field]) {

@@ -15,13 +15,13 @@ pub(super) fn all(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mu
     let mut points = HashSet::new();
     for (at, mount) in items(&container["volumeMounts"]).iter().enumerate() {
         let path = list.index(at);
-        let (called, point) = (text(&mount["name"]), text(&mount["mountPath"]));
+        let (name, point) = (text(&mount["name"]), text(&mount["mountPath"]));
         let at = path.child("name");
-        if called.is_empty() {
+        if name.is_empty() {
             errors.push(Error::required(&at, ""));
         }
-        if !pod.volumes.contains_key(called) {
-            errors.push(Error::not_found(&at, called));
+        if !pod.volumes.contains_key(name) {
+            errors.push(Error::not_found(&at, name));
         }
         let point_at = path.child("mountPath");
         if point.is_empty() {
@@ -30,9 +30,9 @@ pub(super) fn all(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors: &mu
         if !points.insert(point) {
             errors.push(Error::invalid(&point_at, point, "must be unique"));
         }
-        if device_names.contains(called) {
+        if device_names.contains(name) {
             let detail = "must not already exist in volumeDevices";
-            errors.push(Error::invalid(&at, called, detail));
+            errors.push(Error::invalid(&at, name, detail));
         }
         if device_paths.contains(point) {
             let detail = "must not already exist as a path in volumeDevices";
@@ -104,21 +104,21 @@ pub(super) fn devices(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors:
     let (mut names, mut paths) = (HashSet::new(), HashSet::new());
     for (at, device) in items(&container["volumeDevices"]).iter().enumerate() {
         let path = list.index(at);
-        let (called, target) = (text(&device["name"]), text(&device["devicePath"]));
+        let (name, target) = (text(&device["name"]), text(&device["devicePath"]));
         let (at, target_at) = (path.child("name"), path.child("devicePath"));
-        if called.is_empty() {
+        if name.is_empty() {
             errors.push(Error::required(&at, ""));
         }
-        if names.contains(called) {
-            errors.push(Error::invalid(&at, called, "must be unique"));
+        if names.contains(name) {
+            errors.push(Error::invalid(&at, name, "must be unique"));
         }
-        match pod.volumes.get(called) {
-            None => errors.push(Error::not_found(&at, called)),
+        match pod.volumes.get(name) {
+            None => errors.push(Error::not_found(&at, name)),
             Some(volume)
                 if !is_set(&volume["persistentVolumeClaim"]) && !is_set(&volume["ephemeral"]) =>
             {
                 let detail = "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode";
-                errors.push(Error::invalid(&at, called, detail));
+                errors.push(Error::invalid(&at, name, detail));
             }
             Some(_) => {}
         }
@@ -128,24 +128,24 @@ pub(super) fn devices(pod: &Pod<'_>, container: &Value, path: &Path<'_>, errors:
         if paths.contains(target) {
             errors.push(Error::invalid(&target_at, target, "must be unique"));
         }
-        let mut wrong = Vec::new();
-        no_backsteps(target, &target_at, &mut wrong);
-        if wrong.is_empty() {
+        let mut problems = Vec::new();
+        no_backsteps(target, &target_at, &mut problems);
+        if problems.is_empty() {
             paths.insert(target);
         } else {
             let detail = "can not contain backsteps ('..')";
             errors.push(Error::invalid(&target_at, target, detail));
         }
-        if mount_names.contains(called) {
+        if mount_names.contains(name) {
             let detail = "must not already exist in volumeMounts";
-            errors.push(Error::invalid(&at, called, detail));
+            errors.push(Error::invalid(&at, name, detail));
         }
         if mount_paths.contains(target) {
             let detail = "must not already exist as a path in volumeMounts";
             errors.push(Error::invalid(&target_at, target, detail));
         }
-        if !called.is_empty() {
-            names.insert(called);
+        if !name.is_empty() {
+            names.insert(name);
         }
     }
 }

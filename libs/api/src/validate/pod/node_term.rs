@@ -26,7 +26,7 @@ pub(in crate::validate) fn selector(
 }
 
 /// Whether a selector contains an invalid label value.
-pub(in crate::validate) fn has_odd_value(selector: &Value) -> bool {
+pub(in crate::validate) fn has_invalid_label_value(selector: &Value) -> bool {
     let terms = items(&selector["nodeSelectorTerms"]).iter();
     let requirements = terms.flat_map(|term| items(&term["matchExpressions"]));
     let mut values = requirements.flat_map(|one| items(&one["values"]));

@@ -15,14 +15,14 @@ pub(super) fn check(ports: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     let mut names = HashSet::new();
     for (at, port) in items(ports).iter().enumerate() {
         let path = path.index(at);
-        let called = text(&port["name"]);
-        if !called.is_empty() {
+        let name = text(&port["name"]);
+        if !name.is_empty() {
             let at = path.child("name");
-            let wrong = invalid_each(name::port_name(called), &at, called);
-            if wrong.is_empty() && !names.insert(called) {
-                errors.push(Error::duplicate(&at, called));
+            let problems = invalid_each(name::port_name(name), &at, name);
+            if problems.is_empty() && !names.insert(name) {
+                errors.push(Error::duplicate(&at, name));
             }
-            errors.extend(wrong);
+            errors.extend(problems);
         }
         let at = path.child("containerPort");
         match int(&port["containerPort"]) {
@@ -43,13 +43,13 @@ pub(super) fn check(ports: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
 }
 
 pub(super) fn in_range(number: i64, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let wrong = name::port(number).into_iter();
-    errors.extend(wrong.map(|it| Error::invalid(path, number, it)));
+    let problems = name::port(number).into_iter();
+    errors.extend(problems.map(|it| Error::invalid(path, number, it)));
 }
 
 /// Rejects duplicate host ports.
-pub(super) fn taken(containers: &[Value], path: &Path<'_>, errors: &mut Vec<Error>) {
-    let mut taken = HashSet::new();
+pub(super) fn unique_host_ports(containers: &[Value], path: &Path<'_>, errors: &mut Vec<Error>) {
+    let mut unique_host_ports = HashSet::new();
     for (at, container) in containers.iter().enumerate() {
         let path = path.index(at);
         let path = path.child("ports");
@@ -63,7 +63,7 @@ pub(super) fn taken(containers: &[Value], path: &Path<'_>, errors: &mut Vec<Erro
                 text(&port["protocol"]),
                 text(&port["hostIP"])
             );
-            if !taken.insert(port.clone()) {
+            if !unique_host_ports.insert(port.clone()) {
                 errors.push(Error::duplicate(&path.index(at).child("hostPort"), port));
             }
         }

@@ -5,6 +5,8 @@ use serde_json::{Map, Value, json};
 
 use super::annotations::APPARMOR_OF;
 use super::{apparmor, containers, gates};
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_prepare::*;
 use crate::pod_resources::{self, Field, JsonPod, Options, is_pod_level_resource};
 use crate::quantity::Quantity;
 use crate::status::field::Path;
@@ -22,7 +24,7 @@ const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 /// Drops the disabled fields of a pod or template; `old` is null on create.
-pub fn close(object: &mut Value, old: &Value) {
+pub fn drop_disabled_fields(object: &mut Value, old: &Value) {
     let annotations = object.pointer_mut("/metadata/annotations");
     if let Some(annotations) = annotations.and_then(Value::as_object_mut) {
         OLD.iter().for_each(|key| {
@@ -35,16 +37,16 @@ pub fn close(object: &mut Value, old: &Value) {
         }
     }
     if is_set(&object["spec"]) {
-        gates::close(&mut object["spec"], &old["spec"]);
+        gates::drop_disabled(&mut object["spec"], &old["spec"]);
     }
 }
 
 /// Prepares a new pod for storage, and returns warnings.
 pub fn create(pod: &mut Value) -> Vec<String> {
-    close(pod, &Value::Null);
+    drop_disabled_fields(pod, &Value::Null);
     merge_keys(pod);
     let warnings = profiles(pod);
-    whole_resources(&mut pod["spec"]);
+    default_pod_resources(&mut pod["spec"]);
     warnings
 }
 
@@ -122,19 +124,19 @@ fn profiles(pod: &mut Value) -> Vec<String> {
             if is_set(&container["securityContext"]["appArmorProfile"]) {
                 continue;
             }
-            let made = profile(annotation).filter(|made| {
-                let mut wrong = Vec::new();
-                apparmor::check(made, &Path::EMPTY, &mut wrong);
-                wrong.is_empty()
+            let converted = profile(annotation).filter(|converted| {
+                let mut problems = Vec::new();
+                apparmor::check(converted, &Path::EMPTY, &mut problems);
+                problems.is_empty()
             });
-            if made.as_ref() == Some(&whole) {
+            if converted.as_ref() == Some(&whole) {
                 continue;
             }
-            if let Some(made) = made {
+            if let Some(converted) = converted {
                 if !is_set(&container["securityContext"]) {
                     container["securityContext"] = json!({});
                 }
-                container["securityContext"]["appArmorProfile"] = made;
+                container["securityContext"]["appArmorProfile"] = converted;
             }
             warnings.push(format!(
                 "metadata.annotations[{key}]: deprecated since v1.30; use the \"appArmorProfile\" field instead"
@@ -145,7 +147,7 @@ fn profiles(pod: &mut Value) -> Vec<String> {
 }
 
 /// Defaults pod-level resources from those of the containers.
-pub(super) fn whole_resources(spec: &mut Value) {
+pub(super) fn default_pod_resources(spec: &mut Value) {
     let own = &spec["resources"];
     let get =
         |field: &str| -> Map<String, Value> { own[field].as_object().cloned().unwrap_or_default() };
@@ -155,8 +157,8 @@ pub(super) fn whole_resources(spec: &mut Value) {
     }
     let total =
         |field| pod_resources::total(&JsonPod::from_spec(spec), field, Options::CONTAINERS_ONLY);
-    let most = total(Field::Limits);
-    for (name, sum) in &most {
+    let max = total(Field::Limits);
+    for (name, sum) in &max {
         if amounts::is_huge(name) && !requests.contains_key(name) && !limits.contains_key(name) {
             limits.insert(name.clone(), sum.to_string().into());
         }
@@ -185,10 +187,10 @@ pub(super) fn whole_resources(spec: &mut Value) {
         if !is_pod_level_resource(name) || limits.contains_key(name) || !is_limited(name) {
             continue;
         }
-        if let Some(sum) = most.get(name.as_str()) {
-            let asked = amounts::amount(request);
-            let most: &Quantity = if asked > *sum { &asked } else { sum };
-            limits.insert(name.clone(), most.to_string().into());
+        if let Some(sum) = max.get(name.as_str()) {
+            let requested = amounts::amount(request);
+            let max: &Quantity = if requested > *sum { &requested } else { sum };
+            limits.insert(name.clone(), max.to_string().into());
         }
     }
     for (field, list) in [("requests", requests), ("limits", limits)] {
@@ -204,7 +206,7 @@ pub fn update(pod: &mut Value, old: &Value) {
     if !is_set(&pod["spec"]["resources"]) && is_set(&old["spec"]["resources"]) {
         pod["spec"]["resources"] = old["spec"]["resources"].clone();
     }
-    close(pod, old);
+    drop_disabled_fields(pod, old);
 }
 
 /// Prepares a resize: only resource changes are kept, unless the list of containers differs.
@@ -238,9 +240,9 @@ pub fn resize(pod: &mut Value, old: &Value) {
         pod["spec"]["resources"] = old["spec"]["resources"].clone();
     }
     if is_set(&pod["spec"]["resources"]) {
-        whole_resources(&mut pod["spec"]);
+        default_pod_resources(&mut pod["spec"]);
     }
-    close(pod, old);
+    drop_disabled_fields(pod, old);
 }
 
 fn put(object: &mut Value, field: &str, value: &Value) {

@@ -33,11 +33,11 @@ fn common(mut classes: impl Iterator<Item = &'static str>) -> &'static str {
 
 fn class(resources: &Value) -> &'static str {
     common(["cpu", "memory"].into_iter().map(|name| {
-        let [asked, most] =
+        let [requested, max] =
             ["requests", "limits"].map(|list| amounts::amount(&resources[list][name]));
-        match asked == most {
+        match requested == max {
             false => "Burstable",
-            true if asked.is_zero() => "BestEffort",
+            true if requested.is_zero() => "BestEffort",
             true => "Guaranteed",
         }
     }))

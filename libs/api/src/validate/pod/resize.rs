@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::qos::qos_class;
-use super::{SPEC, annotations, init, whole};
+use super::{SPEC, annotations, init, validate_pod};
 use crate::status::field::{Error, Path};
 use crate::validate::diff;
 use crate::validate::tree::{is_set, items, map, text};
@@ -19,7 +19,7 @@ pub(in crate::validate) fn update(new: &Value, old: &Value) -> Vec<Error> {
     if old["spec"]["os"]["name"] == "windows" {
         return refused("windows pods cannot be resized");
     }
-    let mut errors = whole(new, old);
+    let mut errors = validate_pod(new, old);
     let (spec, before) = (&new["spec"], &old["spec"]);
     let class = match text(&old["status"]["qosClass"]) {
         "" => qos_class(before),

@@ -34,7 +34,7 @@ fn check(pod: &Pod<'_>, resources: &Value, rule: Rule, path: &Path<'_>, errors: 
         }
         let at = limits_at.key(resource);
         errors.extend(rule(resource, &at));
-        amounts::well(resource, value, &at, errors);
+        amounts::resource_quantity(resource, value, &at, errors);
         pages(pod, resource, value, &at, errors);
     }
     for (resource, value) in map(requests) {
@@ -43,22 +43,22 @@ fn check(pod: &Pod<'_>, resources: &Value, rule: Rule, path: &Path<'_>, errors: 
         }
         let at = requests_at.key(resource);
         errors.extend(rule(resource, &at));
-        amounts::well(resource, value, &at, errors);
+        amounts::resource_quantity(resource, value, &at, errors);
         let (limit, may_differ) = (&limits[resource], amounts::may_overcommit(resource));
-        let (asked, most) = (amounts::amount(value), amounts::amount(limit));
-        let wrong = if !is_set(limit) {
+        let (requested, max) = (amounts::amount(value), amounts::amount(limit));
+        let problem = if !is_set(limit) {
             if !may_differ {
                 let detail = "Limit must be set for non overcommitable resources";
                 errors.push(Error::required(&limits_at, detail));
             }
             None
-        } else if !may_differ && asked != most {
+        } else if !may_differ && requested != max {
             Some("equal to")
         } else {
-            (asked > most).then_some("less than or equal to")
+            (requested > max).then_some("less than or equal to")
         };
-        errors.extend(wrong.map(|wrong| {
-            let detail = format!("must be {wrong} {resource} limit of {}", text(limit));
+        errors.extend(problem.map(|problem| {
+            let detail = format!("must be {problem} {resource} limit of {}", text(limit));
             Error::invalid(&requests_at, text(value), detail)
         }));
         pages(pod, resource, value, &at, errors);
@@ -103,37 +103,37 @@ fn devices(pod: &Pod<'_>, claims: &Value, path: &Path<'_>, errors: &mut Vec<Erro
             break;
         }
         let path = path.index(at);
-        let (called, request) = (text(&claim["name"]), text(&claim["request"]));
-        if called.is_empty() {
+        let (name, request) = (text(&claim["name"]), text(&claim["request"]));
+        if name.is_empty() {
             errors.push(Error::required(&path, ""));
             continue;
         }
         let has = |key: &str| used.contains(key);
-        if has(called) {
-            errors.push(Error::duplicate(&path, called));
+        if has(name) {
+            errors.push(Error::duplicate(&path, name));
         } else {
-            let mut key = called.to_owned();
+            let mut key = name.to_owned();
             if !request.is_empty() {
                 errors.extend(invalid_each(
                     name::label(request),
                     &path.child("request"),
                     request,
                 ));
-                key = format!("{called}/{request}");
+                key = format!("{name}/{request}");
             }
             if has(&key) {
                 errors.push(Error::duplicate(&path, &*key));
             } else if request.is_empty() {
                 // The whole claim overlaps with an earlier reference to one of its requests.
-                let parts = used.range(format!("{called}/")..format!("{called}0"));
+                let parts = used.range(format!("{name}/")..format!("{name}0"));
                 let parts = parts.filter_map(|it| it.split_once('/'));
-                let parts = parts.filter(|(of, _)| *of == called);
-                errors.extend(parts.map(|_| Error::duplicate(&path, called)));
+                let parts = parts.filter(|(of, _)| *of == name);
+                errors.extend(parts.map(|_| Error::duplicate(&path, name)));
             }
             used.insert(key);
         }
-        if !pod.claims.contains(called) {
-            let mut unknown = Error::not_found(&path, called);
+        if !pod.claims.contains(name) {
+            let mut unknown = Error::not_found(&path, name);
             let known: Vec<&str> = pod.claims.iter().copied().take(MAX_LISTED).collect();
             unknown.detail = "must be one of the names in pod.spec.resourceClaims".to_owned();
             unknown.detail += &match known.as_slice() {
@@ -155,13 +155,13 @@ pub(super) fn claims(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
             errors.push(Error::forbidden(&Path::new(""), detail));
             continue;
         }
-        let (called, at) = (text(&claim["name"]), path.child("name"));
-        if called.is_empty() {
+        let (name, at) = (text(&claim["name"]), path.child("name"));
+        if name.is_empty() {
             errors.push(Error::required(&at, ""));
-        } else if names.insert(called) {
-            errors.extend(invalid_each(name::label(called), &at, called));
+        } else if names.insert(name) {
+            errors.extend(invalid_each(name::label(name), &at, name));
         } else {
-            errors.push(Error::duplicate(&at, called));
+            errors.push(Error::duplicate(&at, name));
         }
         let sources = ["resourceClaimName", "resourceClaimTemplateName"];
         let detail = match sources.map(|field| is_set(&claim[field])) {
@@ -247,9 +247,9 @@ pub(super) fn of_pod(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
     for (at, container) in items(&pod.spec["containers"]).iter().enumerate() {
         let path = path.index(at);
         for (resource, value) in map(&container["resources"]["limits"]) {
-            let most = &own["limits"][resource];
-            if is_set(most) && amounts::amount(value) > amounts::amount(most) {
-                let detail = format!("must be less than or equal to pod limits of {}", text(most));
+            let max = &own["limits"][resource];
+            if is_set(max) && amounts::amount(value) > amounts::amount(max) {
+                let detail = format!("must be less than or equal to pod limits of {}", text(max));
                 let path = path.key(resource);
                 errors.push(Error::invalid(&path.child("limits"), text(value), detail));
             }
@@ -259,10 +259,10 @@ pub(super) fn of_pod(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 /// Checks that a resource is supported at pod level.
 fn supported(resource: &str, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = amounts::resource(resource, path);
-    if wrong.is_empty() && !pod_resources::is_pod_level_resource(resource) {
+    let mut problems = amounts::resource(resource, path);
+    if problems.is_empty() && !pod_resources::is_pod_level_resource(resource) {
         let known = ["cpu", "hugepages-", "memory"];
-        wrong.push(Error::not_supported(path, resource, known));
+        problems.push(Error::not_supported(path, resource, known));
     }
-    wrong
+    problems
 }

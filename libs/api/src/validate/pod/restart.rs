@@ -6,7 +6,7 @@ use crate::status::field::{Error, Path};
 use crate::validate::tree::{is_set, items, text};
 
 /// The maximum number of restart rules, and of exit codes per rule.
-const MOST: (usize, usize) = (20, 255);
+const RULE_LIMITS: (usize, usize) = (20, 255);
 const MISSING: &str = "must specify restartPolicy when restart rules are used";
 
 /// Validates an init container's restart policy. Without one, its rules are ignored.
@@ -35,8 +35,8 @@ pub(super) fn check(container: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
         Some(_) => {}
     }
     let path = path.child("restartPolicyRules");
-    if rules.len() > MOST.0 {
-        errors.push(Error::too_many(&path, Some(rules.len()), MOST.0));
+    if rules.len() > RULE_LIMITS.0 {
+        errors.push(Error::too_many(&path, Some(rules.len()), RULE_LIMITS.0));
     }
     for (at, rule) in rules.iter().enumerate() {
         let path = path.index(at);
@@ -58,8 +58,12 @@ pub(super) fn check(container: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
             ));
         }
         let count = items(&codes["values"]).len();
-        if count > MOST.1 {
-            errors.push(Error::too_many(&path.child("values"), Some(count), MOST.1));
+        if count > RULE_LIMITS.1 {
+            errors.push(Error::too_many(
+                &path.child("values"),
+                Some(count),
+                RULE_LIMITS.1,
+            ));
         }
     }
 }

@@ -15,14 +15,14 @@ use crate::validate::volume::path::descending;
 
 const SYSCTL: &str = "^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$";
 static IS_SYSCTL: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(SYSCTL).expect("the form is right"));
+    LazyLock::new(|| Regex::new(SYSCTL).expect("the pattern is valid"));
 const ADMIN: &str = "CAP_SYS_ADMIN";
 
 /// Validates a UID or GID.
 fn ids(value: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     if is_set(value) {
-        let wrong = name::id(int(value)).into_iter();
-        errors.extend(wrong.map(|detail| Error::invalid(path, int(value), detail)));
+        let problems = name::id(int(value)).into_iter();
+        errors.extend(problems.map(|detail| Error::invalid(path, int(value), detail)));
     }
 }
 
@@ -89,26 +89,26 @@ fn sysctls(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
         .enumerate()
     {
         let path = path.index(at);
-        let (called, path) = (text(&sysctl["name"]), path.child("name"));
-        if called.is_empty() {
+        let (name, path) = (text(&sysctl["name"]), path.child("name"));
+        if name.is_empty() {
             errors.push(Error::required(&path, ""));
-        } else if called.len() > 253 || !IS_SYSCTL.is_match(called) {
+        } else if name.len() > 253 || !IS_SYSCTL.is_match(name) {
             let detail = format!("must have at most 253 characters and match regex {SYSCTL}");
-            errors.push(Error::invalid(&path, called, detail));
-        } else if names.contains(called) {
-            errors.push(Error::duplicate(&path, called));
+            errors.push(Error::invalid(&path, name, detail));
+        } else if names.contains(name) {
+            errors.push(Error::duplicate(&path, name));
         }
         let had = || {
             let old = &pod.old["securityContext"]["sysctls"];
             before::any(old, |old| of_host(text(&old["name"]), pod.old).is_some())
         };
-        if let Some(field) = of_host(called, pod.spec)
+        if let Some(field) = of_host(name, pod.spec)
             && !had()
         {
             let detail = format!("may not be specified when '{field}' is true");
-            errors.push(Error::invalid(&path, called, detail));
+            errors.push(Error::invalid(&path, name, detail));
         }
-        names.insert(called);
+        names.insert(name);
     }
 }
 
@@ -212,12 +212,12 @@ pub(super) fn of_container(
         errors,
     );
     if context["allowPrivilegeEscalation"] == false {
-        let mut wrong = |detail| {
+        let mut reject = |detail| {
             let shown = shown("SecurityContext", context);
             errors.push(Error::invalid_shown(path, shown, detail));
         };
         if is_privileged(container) {
-            wrong("cannot set `allowPrivilegeEscalation` to false and `privileged` to true");
+            reject("cannot set `allowPrivilegeEscalation` to false and `privileged` to true");
         }
         let admins = |context: &Value| {
             let added = items(&context["capabilities"]["add"]).iter();
@@ -231,7 +231,7 @@ pub(super) fn of_container(
         };
         if admins(context) > 0 && !had() {
             for _ in 0..admins(context) {
-                wrong(
+                reject(
                     "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN",
                 );
             }

@@ -162,10 +162,10 @@ fn names(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
     let deadline = &spec["activeDeadlineSeconds"];
     if is_set(deadline) {
-        let most = i64::from(i32::MAX);
-        let wrong = name::in_range(int(deadline), 1, most).into_iter();
+        let max = i64::from(i32::MAX);
+        let problems = name::in_range(int(deadline), 1, max).into_iter();
         let at = path.child("activeDeadlineSeconds");
-        errors.extend(wrong.map(|detail| Error::invalid(&at, int(deadline), detail)));
+        errors.extend(problems.map(|detail| Error::invalid(&at, int(deadline), detail)));
     }
     for field in ["hostname", "subdomain"] {
         let value = text(&spec[field]);

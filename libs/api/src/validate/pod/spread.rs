@@ -42,14 +42,14 @@ pub(super) fn check(pod: &Pod<'_>, path: &Path<'_>, errors: &mut Vec<Error>) {
             errors.push(Error::duplicate(&at, format!("{{{topology}, {action}}}")));
         }
         if is_set(&one["minDomains"]) {
-            let (least, at) = (int(&one["minDomains"]), path.child("minDomains"));
-            positive(least, &at, errors);
+            let (min, at) = (int(&one["minDomains"]), path.child("minDomains"));
+            positive(min, &at, errors);
             if action != ACTIONS[0] {
                 let detail = format!(
                     "can only use minDomains if whenUnsatisfiable={}, not {action}",
                     ACTIONS[0]
                 );
-                errors.push(Error::invalid(&at, least, detail));
+                errors.push(Error::invalid(&at, min, detail));
             }
         }
         for field in ["nodeAffinityPolicy", "nodeTaintsPolicy"] {
@@ -89,15 +89,15 @@ fn positive(number: i64, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 /// Validates `matchLabelKeys`. Since 1.34, their values are merged into the selector.
 fn merged(one: &Value, path: &Path<'_>) -> Vec<Error> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     affinity::keys(
         &one["matchLabelKeys"],
         &Value::Null,
         &one["labelSelector"],
         path,
-        &mut wrong,
+        &mut problems,
     );
-    wrong
+    problems
 }
 
 /// The rule for these keys before 1.34.

@@ -45,7 +45,7 @@ pub(in crate::validate) fn update(new: &Value, old: &Value) -> Vec<Error> {
         ));
     }
     for (field, list) in LISTS {
-        back_to_life(
+        state_transitions(
             &status[field],
             &before[field],
             &old["spec"],
@@ -104,7 +104,7 @@ fn nominated(node: &str, old: &Value, errors: &mut Vec<Error>) {
 }
 
 /// Rejects a transition out of the terminated state, unless the restart policy allows it.
-fn back_to_life(
+fn state_transitions(
     now: &Value,
     before: &Value,
     spec: &Value,
@@ -135,9 +135,9 @@ fn back_to_life(
             && container.is_some_and(|it| restarts(it, spec, int(&ended["exitCode"])));
         if !may {
             let detail = "may not be transitioned to non-terminated state";
-            let wrong = Error::forbidden(&path.index(at).child("state"), detail);
+            let problem = Error::forbidden(&path.index(at).child("state"), detail);
             errors.extend(std::iter::repeat_n(
-                wrong,
+                problem,
                 if is_ephemeral { count } else { 1 },
             ));
         }
@@ -179,16 +179,16 @@ fn claims(status: &Value, spec: &Value, errors: &mut Vec<Error>) {
     let mut names = HashSet::new();
     for (at, one) in items(&status["resourceClaimStatuses"]).iter().enumerate() {
         let path = path.index(at);
-        let (called, at) = (text(&one["name"]), path.child("name"));
+        let (name, at) = (text(&one["name"]), path.child("name"));
         if !items(&spec["resourceClaims"])
             .iter()
-            .any(|claim| text(&claim["name"]) == called)
+            .any(|claim| text(&claim["name"]) == name)
         {
             let detail = "must match the name of an entry in `spec.resourceClaims`";
-            errors.push(Error::invalid(&at, called, detail));
+            errors.push(Error::invalid(&at, name, detail));
         }
-        if !names.insert(called) {
-            errors.push(Error::duplicate(&at, called));
+        if !names.insert(name) {
+            errors.push(Error::duplicate(&at, name));
         }
         if let Some(claim) = one["resourceClaimName"].as_str() {
             errors.extend(invalid_each(
@@ -342,13 +342,14 @@ fn users(statuses: &Value, spec: &Value, path: &Path<'_>, errors: &mut Vec<Error
                 errors.push(Error::forbidden(&path, "cannot be set for a windows pod"))
             }
             None | Some("linux") => {
-                let most = i64::from(u32::MAX);
+                let max = i64::from(u32::MAX);
                 let uid = int(&user["uid"]);
-                let wrong = name::in_range(uid, 0, most).into_iter();
-                errors.extend(wrong.map(|detail| Error::invalid(&path.child("uid"), uid, detail)));
+                let problems = name::in_range(uid, 0, max).into_iter();
+                errors
+                    .extend(problems.map(|detail| Error::invalid(&path.child("uid"), uid, detail)));
                 let mut group = |id: &Value, path: &Path<'_>| {
-                    let wrong = name::id(int(id)).into_iter();
-                    errors.extend(wrong.map(|detail| Error::invalid(path, int(id), detail)));
+                    let problems = name::id(int(id)).into_iter();
+                    errors.extend(problems.map(|detail| Error::invalid(path, int(id), detail)));
                 };
                 group(&user["gid"], &path.child("gid"));
                 let at = path.child("supplementalGroups");
@@ -382,11 +383,11 @@ fn devices(status: &Value, field: &str, containers: &Value, errors: &mut Vec<Err
         for (at, resource) in list.iter().enumerate() {
             let path = path.index(at);
             if let Some(container) = container {
-                let called = text(&resource["name"]);
-                let wrong =
-                    is_given(called, container, &status["extendedResourceClaimStatus"]).err();
+                let name = text(&resource["name"]);
+                let problems =
+                    is_given(name, container, &status["extendedResourceClaimStatus"]).err();
                 errors.extend(
-                    wrong.map(|detail| Error::invalid(&path.child("name"), called, detail)),
+                    problems.map(|detail| Error::invalid(&path.child("name"), name, detail)),
                 );
             }
             let list = path.child("resources");
@@ -408,30 +409,30 @@ fn devices(status: &Value, field: &str, containers: &Value, errors: &mut Vec<Err
 }
 
 /// Whether the container requested this resource: `claim:CLAIM/REQUEST`, or a resource name.
-fn is_given(called: &str, container: &Value, extended: &Value) -> Result<(), &'static str> {
+fn is_given(name: &str, container: &Value, extended: &Value) -> Result<(), &'static str> {
     let resources = &container["resources"];
-    let Some(given) = called.strip_prefix("claim:") else {
-        let is_asked = is_set(&resources["requests"][called]);
-        return is_asked
+    let Some(given) = name.strip_prefix("claim:") else {
+        let is_requested = is_set(&resources["requests"][name]);
+        return is_requested
             .then_some(())
             .ok_or("must match one of the container's resource requests");
     };
     let (claim, request) = given.split_once('/').unwrap_or((given, ""));
-    let is_asked = items(&resources["claims"]).iter().any(|one| {
+    let is_requested = items(&resources["claims"]).iter().any(|one| {
         text(&one["name"]) == claim
             && text(&one["request"]) == request
             && (!request.is_empty() || !given.contains('/'))
     });
     let by_name = |one: &Value| {
-        let asked = &resources["requests"][text(&one["resourceName"])];
+        let requested = &resources["requests"][text(&one["resourceName"])];
         one["containerName"] == container["name"]
             && text(&one["requestName"]) == request
-            && !crate::validate::amounts::amount(asked).is_zero()
+            && !crate::validate::amounts::amount(requested).is_zero()
     };
     let is_extended = !request.is_empty()
         && text(&extended["resourceClaimName"]) == claim
         && items(&extended["requestMappings"]).iter().any(by_name);
-    (is_asked || is_extended).then_some(()).ok_or(
+    (is_requested || is_extended).then_some(()).ok_or(
         "must match one of the container's resource claims as 'claim:<claimName>/<requestName>' when \
          container.resources.claims[*].request is set or 'claim:<claimName>' when it is empty",
     )

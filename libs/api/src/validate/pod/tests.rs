@@ -2,7 +2,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-fn wrong(of: &Value) -> Vec<String> {
+fn messages(of: &Value) -> Vec<String> {
     let errors = create(&json!({"metadata": {"name": "a"}, "spec": of}));
     errors.iter().map(ToString::to_string).collect()
 }
@@ -26,11 +26,11 @@ fn dns() -> Value {
 
 #[test]
 fn a_usual_pod_passes() {
-    assert_eq!(wrong(&dns()), [""; 0]);
+    assert_eq!(messages(&dns()), [""; 0]);
 }
 
 #[test]
-fn each_part_is_told_in_order() {
+fn errors_are_reported_in_order() {
     let mut pod = dns();
     pod["restartPolicy"] = "Often".into();
     pod["volumes"][0] = json!({"name": "config"});
@@ -58,15 +58,15 @@ fn each_part_is_told_in_order() {
         "spec.initContainers[0].name: Duplicate value: \"coredns\"",
         "spec.restartPolicy: Unsupported value: \"Often\": supported values: \"Always\", \"OnFailure\", \"Never\"",
     ];
-    assert_eq!(wrong(&pod), expected);
+    assert_eq!(messages(&pod), expected);
 }
 
 #[test]
-fn containers_have_to_be_there() {
+fn containers_are_required() {
     let mut none = dns();
     none["containers"] = json!([]);
     none["initContainers"] = json!([]);
-    assert_eq!(wrong(&none), ["spec.containers: Required value"]);
+    assert_eq!(messages(&none), ["spec.containers: Required value"]);
 }
 
 #[test]
@@ -80,5 +80,5 @@ fn probes_are_bounded() {
         "spec.containers[0].livenessProbe.periodSeconds: Invalid value: -1: must be greater than or equal to 0",
         "spec.containers[0].livenessProbe.successThreshold: Invalid value: 2: must be 1",
     ];
-    assert_eq!(wrong(&pod), expected);
+    assert_eq!(messages(&pod), expected);
 }

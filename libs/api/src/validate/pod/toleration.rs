@@ -34,9 +34,9 @@ pub(in crate::validate) fn all(
         }
         match operator {
             "" | "Equal" => {
-                let wrong = name::label_value(value);
-                if !wrong.is_empty() {
-                    errors.push(Error::invalid(&at, value, wrong.join(";")));
+                let problems = name::label_value(value);
+                if !problems.is_empty() {
+                    errors.push(Error::invalid(&at, value, problems.join(";")));
                 }
             }
             "Exists" if !value.is_empty() => {
@@ -75,13 +75,13 @@ fn compared(operator: &str, value: &str, old: &Value, path: &Path<'_>, errors: &
         errors.push(Error::invalid(&at, value, detail));
     }
     if value.parse::<i64>().is_err() {
-        let why = if is_number {
+        let reason = if is_number {
             "value out of range"
         } else {
             "invalid syntax"
         };
         let detail = format!(
-            "strconv.ParseInt: parsing {}: {why}",
+            "strconv.ParseInt: parsing {}: {reason}",
             crate::status::text::quote(value)
         );
         errors.push(Error::invalid(&at, value, detail));

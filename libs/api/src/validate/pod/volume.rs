@@ -84,7 +84,7 @@ pub(super) fn all<'a>(
 ) -> HashMap<&'a str, &'a Value> {
     let list = items(&pod.spec["volumes"]);
     let owner = pod.meta.map_or("", |meta| text(&meta["name"]));
-    let made: HashSet<String> = list
+    let generated: HashSet<String> = list
         .iter()
         .filter(|volume| !owner.is_empty() && is_set(&volume["ephemeral"]))
         .map(|volume| format!("{owner}-{}", text(&volume["name"])))
@@ -92,23 +92,23 @@ pub(super) fn all<'a>(
     let mut found = HashMap::new();
     for (at, volume) in list.iter().enumerate() {
         let path = path.index(at);
-        let (called, at) = (text(&volume["name"]), path.child("name"));
-        let mut wrong = Vec::new();
-        source(pod, volume, owner, &path, &mut wrong);
-        if called.is_empty() {
-            wrong.push(Error::required(&at, ""));
+        let (name, at) = (text(&volume["name"]), path.child("name"));
+        let mut problems = Vec::new();
+        source(pod, volume, owner, &path, &mut problems);
+        if name.is_empty() {
+            problems.push(Error::required(&at, ""));
         } else {
-            wrong.extend(invalid_each(name::label(called), &at, called));
+            problems.extend(invalid_each(name::label(name), &at, name));
         }
-        if found.contains_key(called) {
-            wrong.push(Error::duplicate(&at, called));
+        if found.contains_key(name) {
+            problems.push(Error::duplicate(&at, name));
         }
-        if wrong.is_empty() {
-            found.insert(called, volume);
+        if problems.is_empty() {
+            found.insert(name, volume);
         }
-        errors.extend(wrong);
+        errors.extend(problems);
         let claim = text(&volume["persistentVolumeClaim"]["claimName"]);
-        if made.contains(claim) {
+        if generated.contains(claim) {
             let detail = "must not reference a PVC that gets created for an ephemeral volume";
             errors.push(Error::invalid(
                 &path.child("persistentVolumeClaim.claimName"),
@@ -130,7 +130,7 @@ fn source(pod: &Pod<'_>, volume: &Value, owner: &str, path: &Path<'_>, errors: &
         let detail = "SizeLimit field must be a valid resource quantity";
         errors.push(Error::forbidden(&path.child("emptyDir.sizeLimit"), detail));
     }
-    let called = text(&volume["name"]);
+    let name = text(&volume["name"]);
     for (field, twice, shown, check) in SOURCES {
         let source = &volume[field];
         if !is_set(source) {
@@ -144,12 +144,13 @@ fn source(pod: &Pod<'_>, volume: &Value, owner: &str, path: &Path<'_>, errors: &
             check(source, &path.child(shown), errors);
         }
         match field {
-            "iscsi" => errors.extend(block::too_long(source, called, &path.child("name"), called)),
-            "ephemeral" if !has_one && !owner.is_empty() && !called.is_empty() => {
-                let claim = format!("{owner}-{called}");
-                let wrong = name::subdomain(&claim).into_iter();
-                let wrong = wrong.map(|detail| format!("PVC name {}: {detail}", quote(&claim)));
-                errors.extend(invalid_each(wrong.collect(), &path.child("name"), called));
+            "iscsi" => errors.extend(block::too_long(source, name, &path.child("name"), name)),
+            "ephemeral" if !has_one && !owner.is_empty() && !name.is_empty() => {
+                let claim = format!("{owner}-{name}");
+                let problems = name::subdomain(&claim).into_iter();
+                let problems =
+                    problems.map(|detail| format!("PVC name {}: {detail}", quote(&claim)));
+                errors.extend(invalid_each(problems.collect(), &path.child("name"), name));
             }
             _ => {}
         }
@@ -218,15 +219,15 @@ pub(super) fn of_variables(spec: &Value, path: &Path<'_>, errors: &mut Vec<Error
                 continue;
             }
             let path = path.index(at);
-            let (called, at) = (
+            let (name, at) = (
                 text(&source["volumeName"]),
                 path.child("valueFrom.fileKeyRef.volumeName"),
             );
-            match volumes.get(called) {
-                None => errors.push(Error::not_found(&at, called)),
+            match volumes.get(name) {
+                None => errors.push(Error::not_found(&at, name)),
                 Some(volume) if !is_set(&volume["emptyDir"]) => {
                     let detail = "referenced volume must be of type emptyDir";
-                    errors.push(Error::invalid(&at, called, detail));
+                    errors.push(Error::invalid(&at, name, detail));
                 }
                 Some(_) => {}
             }

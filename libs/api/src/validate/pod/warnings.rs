@@ -84,15 +84,15 @@ pub(in crate::validate) fn of(pod: &Value, path: &Path<'_>, is_template: bool) -
     let (spec, annotations) = (&pod["spec"], &pod["metadata"]["annotations"]);
     let (path, notes) = (&path.child("spec"), &path.child("metadata.annotations"));
     nodes(spec, path, &mut all);
-    for (key, why) in ANNOTATIONS {
+    for (key, reason) in ANNOTATIONS {
         if is_set(&annotations[key]) {
-            all.push(format!("{}: {why}", notes.key(key)));
+            all.push(format!("{}: {reason}", notes.key(key)));
         }
     }
     for (at, volume) in items(&spec["volumes"]).iter().enumerate() {
         let path = path.child("volumes");
         let path = path.index(at);
-        for (field, shown, why) in VOLUMES {
+        for (field, shown, reason) in VOLUMES {
             if field == "ephemeral" {
                 let path = path.child("ephemeral.volumeClaimTemplate.spec");
                 claim_spec(
@@ -101,21 +101,21 @@ pub(in crate::validate) fn of(pod: &Value, path: &Path<'_>, is_template: bool) -
                     &mut all,
                 );
             } else if is_set(&volume[field]) {
-                all.push(format!("{}: {why}", path.child(shown)));
+                all.push(format!("{}: {reason}", path.child(shown)));
             }
         }
     }
     for volume in items(&spec["volumes"]) {
         overlaps(volume, &mut all);
     }
-    twice(
+    duplicates(
         &spec["hostAliases"],
         "ip",
         &path.child("hostAliases"),
         &mut all,
     );
     let secrets = (&spec["imagePullSecrets"], path.child("imagePullSecrets"));
-    twice(secrets.0, "name", &secrets.1, &mut all);
+    duplicates(secrets.0, "name", &secrets.1, &mut all);
     for (at, secret) in items(secrets.0).iter().enumerate() {
         if text(&secret["name"]).is_empty() {
             let at = secrets.1.index(at);
@@ -147,8 +147,8 @@ pub(in crate::validate) fn of(pod: &Value, path: &Path<'_>, is_template: bool) -
             && let Some(annotation) = annotations[&key].as_str()
             && (!is_set(profile) || prepare::profile(annotation).as_ref() != Some(profile))
         {
-            let why = "deprecated since v1.30; use the \"appArmorProfile\" field instead";
-            all.push(format!("{}: {why}", notes.key(&key)));
+            let reason = "deprecated since v1.30; use the \"appArmorProfile\" field instead";
+            all.push(format!("{}: {reason}", notes.key(&key)));
         }
         for name in ["memory", "ephemeral-storage"] {
             for list in ["limits", "requests"] {
@@ -161,9 +161,9 @@ pub(in crate::validate) fn of(pod: &Value, path: &Path<'_>, is_template: bool) -
     });
     ports(spec, path, &mut all);
     if int(&spec["terminationGracePeriodSeconds"]) < 0 {
-        let why = "must be >= 0; negative values are invalid and will be treated as 1";
+        let reason = "must be >= 0; negative values are invalid and will be treated as 1";
         all.push(format!(
-            "{}: {why}",
+            "{}: {reason}",
             path.child("terminationGracePeriodSeconds")
         ));
     }
@@ -185,8 +185,8 @@ pub(in crate::validate) fn of(pod: &Value, path: &Path<'_>, is_template: bool) -
 /// Warns about deprecated node labels.
 fn nodes(spec: &Value, path: &Path<'_>, all: &mut Vec<String>) {
     for (key, _) in map(&spec["nodeSelector"]) {
-        if let Some(why) = label(key) {
-            all.push(format!("{}: {why}", path.child("nodeSelector").key(key)));
+        if let Some(reason) = label(key) {
+            all.push(format!("{}: {reason}", path.child("nodeSelector").key(key)));
         }
     }
     let (affinity, at) = (
@@ -214,8 +214,8 @@ fn nodes(spec: &Value, path: &Path<'_>, all: &mut Vec<String>) {
     let path = path.child("topologySpreadConstraints");
     for (at, one) in items(&spec["topologySpreadConstraints"]).iter().enumerate() {
         let (path, key) = (path.index(at), text(&one["topologyKey"]));
-        if let Some(why) = label(key) {
-            all.push(format!("{}: {key} is {why}", path.child("topologyKey")));
+        if let Some(reason) = label(key) {
+            all.push(format!("{}: {key} is {reason}", path.child("topologyKey")));
         }
         if !is_set(&one["labelSelector"]) {
             all.push(format!("{}: {NO_SELECTOR}", path.child("labelSelector")));
@@ -249,7 +249,7 @@ fn affinities(affinity: &Value, path: &Path<'_>, all: &mut Vec<String>) {
 }
 
 /// Warns about duplicate items.
-fn twice(list: &Value, field: &str, path: &Path<'_>, all: &mut Vec<String>) {
+fn duplicates(list: &Value, field: &str, path: &Path<'_>, all: &mut Vec<String>) {
     let mut seen = HashSet::new();
     for (at, one) in items(list).iter().enumerate() {
         let value = text(&one[field]);
@@ -383,7 +383,7 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
             .map(|file| (text(&file["path"]).to_owned(), from.to_owned()))
             .collect()
     };
-    let tell = |files: Vec<File>, known: &mut Files, what: &str, all: &mut Vec<String>| {
+    let report = |files: Vec<File>, known: &mut Files, what: &str, all: &mut Vec<String>| {
         for (path, source) in files {
             let file = (path.trim_end_matches('/').to_owned(), source);
             if file.0.is_empty() || file.0.len() > MAX_PATH || all.len() >= MAX_WARNINGS {
@@ -398,18 +398,18 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
             known.add(file);
         }
     };
-    let called = |kind: &str, of: &Value, field: &str| {
+    let given_name = |kind: &str, of: &Value, field: &str| {
         let name: String = text(&of[field]).chars().take(MAX_NAME).collect();
         format!("{kind} {}", quote(&name))
     };
     for (field, source) in map(volume) {
         let what = match field.as_str() {
-            "configMap" => called("ConfigMap", source, "name"),
-            "secret" => called("Secret", source, "secretName"),
+            "configMap" => given_name("ConfigMap", source, "name"),
+            "secret" => given_name("Secret", source, "secretName"),
             "downwardAPI" => "DownwardAPI".to_owned(),
             _ => continue,
         };
-        tell(files(source, ""), &mut Files::default(), &what, all);
+        report(files(source, ""), &mut Files::default(), &what, all);
     }
     let mut known = Files::default();
     for source in items(&volume["projected"]["sources"]) {
@@ -423,9 +423,9 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
         );
         let certificate = &source["podCertificate"];
         let found = if is_set(&map["items"]) {
-            files(map, &called("ConfigMap", map, "name"))
+            files(map, &given_name("ConfigMap", map, "name"))
         } else if is_set(&secret["items"]) {
-            files(secret, &called("Secret", secret, "name"))
+            files(secret, &given_name("Secret", secret, "name"))
         } else if is_set(&source["downwardAPI"]["items"]) {
             files(&source["downwardAPI"], "DownwardAPI")
         } else if is_set(token) {
@@ -439,7 +439,7 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
             } else {
                 "signerName"
             };
-            let of = called("ClusterTrustBundle", bundle, field);
+            let of = given_name("ClusterTrustBundle", bundle, field);
             vec![(text(&bundle["path"]).to_owned(), of)]
         } else {
             let parts = [
@@ -454,15 +454,15 @@ fn overlaps(volume: &Value, all: &mut Vec<String>) {
                 .filter(|(path, _)| !path.is_empty())
                 .collect()
         };
-        tell(found, &mut known, "Projected", all);
+        report(found, &mut known, "Projected", all);
     }
 }
 
 /// Warns about a name that is unsuitable for the pod names or host names derived from it.
 pub(in crate::validate) fn named(object: &Value, used: &str) -> Option<String> {
-    let wrong = name::label(text(&object["metadata"]["name"]));
-    let wrong = (!wrong.is_empty()).then(|| wrong.join(" "))?;
+    let problem = name::label(text(&object["metadata"]["name"]));
+    let problem = (!problem.is_empty()).then(|| problem.join(" "))?;
     Some(format!(
-        "metadata.name: this is used in {used}, which can result in surprising behavior; a DNS label is recommended: [{wrong}]"
+        "metadata.name: this is used in {used}, which can result in surprising behavior; a DNS label is recommended: [{problem}]"
     ))
 }

@@ -14,7 +14,7 @@ use crate::validate::tree::{is_set, is_true};
 /// Names of domains, by NetBIOS and by DNS.
 static DOMAINS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
     let label = "[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?";
-    let make = |form: &str| Regex::new(form).expect("the form is right");
+    let make = |form: &str| Regex::new(form).expect("the pattern is valid");
     [
         make(r#"^[^\\/:\*\?"<>|\.][^\\/:\*\?"<>|]{0,14}$"#),
         make(&format!(r"^{label}(?:\.{label})*$")),
@@ -22,9 +22,9 @@ static DOMAINS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
 });
 
 pub(super) fn options(options: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    if let Some(called) = options["gmsaCredentialSpecName"].as_str() {
+    if let Some(name) = options["gmsaCredentialSpecName"].as_str() {
         let at = path.child("gmsaCredentialSpecName");
-        errors.extend(invalid_each(name::subdomain(called), &at, called));
+        errors.extend(invalid_each(name::subdomain(name), &at, name));
     }
     if let Some(spec) = options["gmsaCredentialSpec"].as_str() {
         let detail = match spec.len() {
@@ -41,10 +41,10 @@ pub(super) fn options(options: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
         }
     }
     if let Some(user) = options["runAsUserName"].as_str() {
-        let wrong = of_user(user).into_iter();
-        let wrong = wrong.map(|detail| format!("runAsUserName{detail}"));
+        let problems = of_user(user).into_iter();
+        let problems = problems.map(|detail| format!("runAsUserName{detail}"));
         errors.extend(invalid_each(
-            wrong.collect(),
+            problems.collect(),
             &path.child("runAsUserName"),
             user,
         ));
@@ -64,25 +64,25 @@ fn of_user(given: &str) -> Vec<&'static str> {
         [domain, user] => (Some(*domain), *user),
         _ => return vec![" cannot contain more than one backslash"],
     };
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if domain.is_some_and(|domain| domain.len() >= 256) {
-        wrong.push("'s Domain length must be under 256 characters");
+        problems.push("'s Domain length must be under 256 characters");
     }
     if domain.is_some_and(|domain| !DOMAINS.iter().any(|form| form.is_match(domain))) {
-        wrong.push("'s Domain doesn't match the NetBios nor the DNS format");
+        problems.push("'s Domain doesn't match the NetBios nor the DNS format");
     }
     match user.len() {
-        0 => wrong.push("'s User cannot be empty"),
+        0 => problems.push("'s User cannot be empty"),
         1..=104 => {}
-        _ => wrong.push("'s User length must not be longer than 104 characters"),
+        _ => problems.push("'s User length must not be longer than 104 characters"),
     }
     if !user.is_empty() && user.chars().all(|c| matches!(c, '.' | ' ')) {
-        wrong.push("'s User cannot contain only periods or spaces");
+        problems.push("'s User cannot contain only periods or spaces");
     }
     if user.contains(|c| "\"/\\:;|=,+*?<>@[]".contains(c)) {
-        wrong.push("'s User cannot contain the following characters: \"/\\:;|=,+*?<>@[]");
+        problems.push("'s User cannot contain the following characters: \"/\\:;|=,+*?<>@[]");
     }
-    wrong
+    problems
 }
 
 /// Either all containers are HostProcess containers or none is, and they need `hostNetwork`.

@@ -9,10 +9,10 @@ fn texts(errors: Vec<Error>) -> Vec<String> {
 #[test]
 fn classes() {
     let of = |name: &str, value: i64| json!({"metadata": {"name": name}, "value": value});
-    assert_eq!(check(&of("a", MOST)), []);
+    assert_eq!(check(&of("a", USER_PRIORITY_MAX)), []);
     assert_eq!(check(&of("system-node-critical", 2_000_001_000)), []);
     assert_eq!(
-        texts(check(&of("a", MOST + 1))),
+        texts(check(&of("a", USER_PRIORITY_MAX + 1))),
         ["value: Forbidden: maximum allowed value of a user defined priority is 1000000000"]
     );
     assert_eq!(

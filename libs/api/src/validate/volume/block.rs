@@ -12,7 +12,7 @@ use crate::validate::name;
 
 /// The patterns of iSCSI initiator and target names, by prefix.
 static NAMES: LazyLock<[(&str, Regex); 3]> = LazyLock::new(|| {
-    let make = |form| Regex::new(form).expect("the form is right");
+    let make = |form| Regex::new(form).expect("the pattern is valid");
     [
         (
             "iqn",
@@ -27,9 +27,9 @@ const TOO_LONG: &str = "Total length of <volume name>:<iscsi.targetPortal> must 
                         is specified.";
 
 /// Whether an iSCSI name is valid; `None` if its prefix is unknown.
-fn kind(called: &str) -> Option<bool> {
-    let found = NAMES.iter().find(|(start, _)| called.starts_with(start));
-    found.map(|(_, form)| form.is_match(called))
+fn kind(name: &str) -> Option<bool> {
+    let found = NAMES.iter().find(|(start, _)| name.starts_with(start));
+    found.map(|(_, form)| form.is_match(name))
 }
 
 /// Checks the combined length of volume name and portal if `initiatorName` is set.
@@ -69,14 +69,14 @@ pub(in crate::validate) fn persistent_iscsi(
 /// Validates all iSCSI fields except the portal.
 fn target(source: &Value, is_persistent: bool, path: &Path<'_>, errors: &mut Vec<Error>) {
     let iqn = text(&source["iqn"]);
-    let wrong = |called: &str| match kind(called) {
+    let invalid = |name: &str| match kind(name) {
         None if !is_persistent => Some("must be valid format starting with iqn, eui, or naa"),
         None | Some(false) => Some("must be valid format"),
         Some(true) => None,
     };
     required(source, &["iqn"], path, errors);
     if !iqn.is_empty() {
-        errors.extend(wrong(iqn).map(|detail| Error::invalid(&path.child("iqn"), iqn, detail)));
+        errors.extend(invalid(iqn).map(|detail| Error::invalid(&path.child("iqn"), iqn, detail)));
     }
     let lun = int(&source["lun"]);
     if !(0..=255).contains(&lun) {
@@ -92,7 +92,7 @@ fn target(source: &Value, is_persistent: bool, path: &Path<'_>, errors: &mut Vec
     }
     if let Some(initiator) = source["initiatorName"].as_str() {
         let at = path.child("initiatorname");
-        errors.extend(wrong(initiator).map(|detail| Error::invalid(&at, initiator, detail)));
+        errors.extend(invalid(initiator).map(|detail| Error::invalid(&at, initiator, detail)));
     }
 }
 

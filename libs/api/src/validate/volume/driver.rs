@@ -28,15 +28,15 @@ pub(in crate::validate) fn csi(source: &Value, path: &Path<'_>, errors: &mut Vec
     csi_name(text(&source["driver"]), &path.child("driver"), errors);
     let secret = &source["nodePublishSecretRef"];
     if is_set(secret) {
-        let called = text(&secret["name"]);
-        if called.is_empty() {
+        let name = text(&secret["name"]);
+        if name.is_empty() {
             let at = path.child("nodePublishSecretRef.name");
             errors.push(Error::required(&at, ""));
         } else {
             errors.extend(invalid_each(
-                name::subdomain(called),
+                name::subdomain(name),
                 &path.child("name"),
-                called,
+                name,
             ));
         }
     }
@@ -59,11 +59,11 @@ pub(in crate::validate) fn persistent_csi(
         if !is_set(secret) {
             continue;
         }
-        let (called, at) = (text(&secret["name"]), path.child("name"));
-        if called.is_empty() {
+        let (name, at) = (text(&secret["name"]), path.child("name"));
+        if name.is_empty() {
             errors.push(Error::required(&at, ""));
         } else {
-            errors.extend(invalid_each(name::subdomain(called), &at, called));
+            errors.extend(invalid_each(name::subdomain(name), &at, name));
         }
         let at = path.child("namespace");
         if text(&secret["namespace"]).is_empty() {
@@ -91,18 +91,18 @@ pub(in crate::validate) fn flex(source: &Value, path: &Path<'_>, errors: &mut Ve
 }
 
 pub(in crate::validate) fn flocker(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
-    let (called, id) = (text(&source["datasetName"]), text(&source["datasetUUID"]));
-    if called.is_empty() && id.is_empty() {
+    let (name, id) = (text(&source["datasetName"]), text(&source["datasetUUID"]));
+    if name.is_empty() && id.is_empty() {
         let detail = "one of datasetName and datasetUUID is required";
         errors.push(Error::required(path, detail));
     }
-    if !called.is_empty() && !id.is_empty() {
+    if !name.is_empty() && !id.is_empty() {
         let detail = "datasetName and datasetUUID can not be specified simultaneously";
         errors.push(Error::invalid(path, "resource", detail));
     }
-    if called.contains('/') {
+    if name.contains('/') {
         let at = path.child("datasetName");
-        errors.push(Error::invalid(&at, called, "must not contain '/'"));
+        errors.push(Error::invalid(&at, name, "must not contain '/'"));
     }
 }
 

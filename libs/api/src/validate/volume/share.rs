@@ -52,8 +52,8 @@ pub(in crate::validate) fn quobyte(source: &Value, path: &Path<'_>, errors: &mut
         let detail = "must be a UUID and may not exceed a length of 64 characters";
         errors.push(Error::required(&path.child("tenant"), detail));
     } else {
-        let wrong = registry.split(',').filter(|pair| !is_host_port(pair));
-        errors.extend(wrong.map(|_| Error::invalid(&at, registry, detail)));
+        let problems = registry.split(',').filter(|pair| !is_host_port(pair));
+        errors.extend(problems.map(|_| Error::invalid(&at, registry, detail)));
     }
     required(source, &["volume"], path, errors);
 }

@@ -15,7 +15,7 @@ fn bytes_are_read_as_go_does() {
 }
 
 #[test]
-fn what_is_no_base64_is_told_where_go_sees_it() {
+fn invalid_base64_is_reported_at_the_same_offset_as_in_go() {
     for (text, at) in [
         ("*", 0),
         ("ab", 0),

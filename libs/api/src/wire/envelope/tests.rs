@@ -15,7 +15,7 @@ fn an_envelope_is_these_bytes() {
 }
 
 #[test]
-fn what_is_no_envelope_is_told_in_upstreams_words() {
+fn envelope_errors_match_kubernetes() {
     let error = |bytes: &[u8]| split(bytes).unwrap_err().to_string();
     assert_eq!(error(b""), "empty data");
     assert_eq!(
@@ -35,7 +35,7 @@ fn a_watch_frame_is_these_bytes() {
 }
 
 #[test]
-fn frames_are_taken_off_one_by_one() {
+fn frames_are_decoded_one_by_one() {
     let bytes = [watch_frame("ADDED", b"a"), watch_frame("DELETED", b"b")].concat();
     let (first, used) = watch_event(&bytes, 100).unwrap().unwrap();
     assert_eq!((first.event, first.object), ("ADDED", &b"a"[..]));
@@ -49,7 +49,7 @@ fn frames_are_taken_off_one_by_one() {
 }
 
 #[test]
-fn a_frame_beyond_the_bound_is_refused() {
+fn a_frame_beyond_the_bound_is_rejected() {
     let error = watch_event(b"\xff\xff\xff\xff", 1000).unwrap_err();
     assert_eq!(
         error.to_string(),
@@ -59,14 +59,14 @@ fn a_frame_beyond_the_bound_is_refused() {
 
 proptest! {
     #[test]
-    fn no_bytes_are_too_odd(bytes in prop::collection::vec(any::<u8>(), 0..100)) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..100)) {
         let _ = split(&bytes);
         let _ = split(&[MAGIC, &bytes].concat());
         let _ = watch_event(&bytes, 1000);
     }
 
     #[test]
-    fn what_is_joined_is_split(version in "[a-z0-9/.]{0,9}", kind in "[A-Za-z]{0,9}", raw in prop::collection::vec(any::<u8>(), 0..3000)) {
+    fn envelopes_round_trip(version in "[a-z0-9/.]{0,9}", kind in "[A-Za-z]{0,9}", raw in prop::collection::vec(any::<u8>(), 0..3000)) {
         let joined = join(&version, &kind, &raw);
         let around = split(&joined).unwrap();
         prop_assert_eq!(around.api_version, version);

@@ -10,7 +10,7 @@ use super::seen::Seen;
 use crate::schema::{Schema, Shape, Slot, Type, TypeId};
 use crate::wire::leaf::{self, LeafError, Token};
 use crate::wire::names::Step;
-use crate::wire::{DecodeError, MOST_NESTING, Read, canon};
+use crate::wire::{DecodeError, MAX_NESTING, Read, canon};
 
 /// Why reading stopped.
 pub(super) enum Fail {
@@ -93,7 +93,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         let value = match self.scan.start()? {
             Start::Object => self.object(id, Map::new())?,
             start => {
-                self.wrong(start)?;
+                self.type_error(start)?;
                 canon::zero_object(self.schema, id)
             }
         };
@@ -107,7 +107,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
     }
 
     fn deeper(&mut self) -> Result<(), Fail> {
-        self.deeper_within(MOST_NESTING)
+        self.deeper_within(MAX_NESTING)
     }
 
     pub(super) fn deeper_within(&mut self, limit: usize) -> Result<(), Fail> {
@@ -170,7 +170,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         let kept = is_kept.then(|| before.take());
         let value = self.slot(&field.slot, before)?;
         self.path.pop();
-        canon::place(
+        canon::set_field(
             self.schema,
             of.loose,
             map,
@@ -216,7 +216,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
             ) if self.loose => self.pruned(),
             (shape, _) if self.loose && !matches!(shape, Shape::Object(_)) => self.any(),
             (Shape::Object(_) | Shape::List(_) | Shape::Strings | Shape::Map(_), start) => {
-                self.wrong(start)?;
+                self.type_error(start)?;
                 Ok(Value::Null)
             }
             (shape, start) => self.leaf(shape, start),
@@ -236,7 +236,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
     }
 
     /// An error to report when all is read: the next value is not of the type that its place has.
-    fn wrong(&mut self, start: Start) -> Result<(), Fail> {
+    fn type_error(&mut self, start: Start) -> Result<(), Fail> {
         if start != Start::Null {
             self.misplaced(start.word());
         }
@@ -259,7 +259,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         let mut more = self.scan.enter()?;
         while more {
             self.path.push(Step::Index(items.len()));
-            let value = self.held(item, before.next())?;
+            let value = self.element(item, before.next())?;
             self.path.pop();
             items.push(value);
             more = self.scan.more(false)?;
@@ -298,7 +298,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
                 self.path.duplicate(&key);
             }
             self.path.push(Step::Key(key));
-            let value = self.held(of, None)?;
+            let value = self.element(of, None)?;
             let key = self.path.pop().unwrap_or_default();
             map.insert(key.into_owned(), value);
             more = self.scan.more(true)?;
@@ -308,7 +308,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
     }
 
     /// Decodes a list item or map value, which cannot be absent.
-    fn held(&mut self, slot: &Slot, before: Option<Value>) -> Result<Value, Fail> {
+    fn element(&mut self, slot: &Slot, before: Option<Value>) -> Result<Value, Fail> {
         let null = self.scan.start()? == Start::Null;
         if null && before.is_some() && !own_decoder(&slot.shape) {
             self.scan.skip()?;
@@ -403,8 +403,8 @@ impl<'s, 'a> Decoder<'s, 'a> {
             Ok(value) => return Ok(value),
             Err(LeafError::Type(found)) => self.misplaced(&found),
             Err(LeafError::Late(text)) => self.save(text),
-            Err(LeafError::Inner(found, wanted)) => {
-                return Err(Fail::Value(self.path.mismatch(&found, wanted)));
+            Err(LeafError::Inner(found, expected)) => {
+                return Err(Fail::Value(self.path.mismatch(&found, expected)));
             }
             Err(LeafError::Now(text)) => return Err(Fail::Value(text)),
         }

@@ -16,12 +16,12 @@ pub fn kind(bytes: &[u8]) -> Result<(String, String), DecodeError> {
     let mut finder = Finder {
         scan: Scanner::new(bytes),
         found: Default::default(),
-        wrong: None,
+        type_error: None,
     };
     let wrap = |text: &str| format!("couldn't get version/kind; json parse error: {text}");
     match finder.run() {
         Err(SyntaxError(text)) => Err(DecodeError::Syntax(wrap(&text))),
-        Ok(()) => match finder.wrong {
+        Ok(()) => match finder.type_error {
             Some(text) => Err(DecodeError::Value(wrap(&text))),
             None => Ok(finder.found.into()),
         },
@@ -31,7 +31,7 @@ pub fn kind(bytes: &[u8]) -> Result<(String, String), DecodeError> {
 struct Finder<'a> {
     scan: Scanner<'a>,
     found: [String; 2],
-    wrong: Option<String>,
+    type_error: Option<String>,
 }
 
 impl Finder<'_> {
@@ -46,10 +46,10 @@ impl Finder<'_> {
             }
             Start::Null => self.scan.skip()?,
             other => {
-                let place = "value of type struct { APIVersion string \
+                let target = "value of type struct { APIVersion string \
                              \"json:\\\"apiVersion,omitempty\\\"\"; Kind string \
                              \"json:\\\"kind,omitempty\\\"\" }";
-                self.wrong(other, place);
+                self.type_error(other, target);
                 self.scan.skip()?;
             }
         }
@@ -58,7 +58,7 @@ impl Finder<'_> {
 
     fn field(&mut self) -> Result<(), SyntaxError> {
         let key = self.scan.key()?;
-        let (at, place) = if key.eq_ignore_ascii_case("apiVersion") {
+        let (at, target) = if key.eq_ignore_ascii_case("apiVersion") {
             (0, "struct field .apiVersion of type string")
         } else if key.eq_ignore_ascii_case("kind") {
             (1, "struct field .kind of type string")
@@ -72,15 +72,15 @@ impl Finder<'_> {
             }
             Start::Null => self.scan.skip(),
             other => {
-                self.wrong(other, place);
+                self.type_error(other, target);
                 self.scan.skip()
             }
         }
     }
 
-    fn wrong(&mut self, start: Start, place: &str) {
+    fn type_error(&mut self, start: Start, target: &str) {
         let found = start.word();
-        self.wrong
-            .get_or_insert_with(|| format!("json: cannot unmarshal {found} into Go {place}"));
+        self.type_error
+            .get_or_insert_with(|| format!("json: cannot unmarshal {found} into Go {target}"));
     }
 }

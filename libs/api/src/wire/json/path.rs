@@ -9,7 +9,7 @@ use crate::status::text::quote;
 use crate::wire::names::{self, Step};
 
 /// More problems than these are not reported (Kubernetes' bound).
-const MOST_PROBLEMS: usize = 100;
+const PROBLEMS_MAX: usize = 100;
 
 /// The current path, and the strict decoding errors so far.
 #[derive(Default)]
@@ -43,7 +43,7 @@ impl<'s, 'a> Path<'s, 'a> {
     }
 
     fn problem(&mut self, what: &str, key: &str) {
-        if self.quiet > 0 || self.problems.len() >= MOST_PROBLEMS {
+        if self.quiet > 0 || self.problems.len() >= PROBLEMS_MAX {
             return;
         }
         let mut path = String::new();
@@ -78,11 +78,11 @@ impl<'s, 'a> Path<'s, 'a> {
 
     /// Go's error for a type mismatch at the current path.
     pub(super) fn misplaced(&self, schema: &Schema, root: TypeId, found: &str) -> String {
-        self.mismatch(found, &names::place(schema, root, &self.steps))
+        self.mismatch(found, &names::type_at(schema, root, &self.steps))
     }
 
     /// Go's error for a type mismatch in a custom decoder.
-    pub(super) fn mismatch(&self, found: &str, wanted: &str) -> String {
-        names::mismatch(&self.steps, found, wanted)
+    pub(super) fn mismatch(&self, found: &str, expected: &str) -> String {
+        names::mismatch(&self.steps, found, expected)
     }
 }

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 /// Go's own bound on nesting.
-const MOST_NESTING: usize = 10_000;
+const MAX_NESTING: usize = 10_000;
 
 /// The text of a syntax error.
 #[derive(Debug)]
@@ -247,7 +247,7 @@ impl<'a> Scanner<'a> {
             match start {
                 Start::Object | Start::Array => {
                     let object = start == Start::Object;
-                    if open.len() >= MOST_NESTING {
+                    if open.len() >= MAX_NESTING {
                         return Err(self.too_deep());
                     }
                     if self.enter()? {

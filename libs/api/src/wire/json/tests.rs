@@ -14,7 +14,7 @@ fn error(text: &str) -> String {
 }
 
 #[test]
-fn syntax_errors_are_gos() {
+fn syntax_errors_match_go() {
     for (text, expected) in [
         ("{", "unexpected end of JSON input"),
         ("", "unexpected end of JSON input"),
@@ -77,7 +77,7 @@ fn syntax_errors_are_gos() {
 }
 
 #[test]
-fn errors_of_types_are_gos() {
+fn type_errors_match_go() {
     let field = "json: cannot unmarshal";
     for (text, expected) in [
         ("5", "number into Go value of type v1.Pod"),
@@ -135,20 +135,20 @@ fn errors_of_types_are_gos() {
 }
 
 #[test]
-fn a_later_syntax_error_is_told_before_a_bad_quantity() {
+fn a_later_syntax_error_is_reported_before_a_bad_quantity() {
     let bad = r#"{"spec":{"overhead":{"cpu":"x"}}"#;
     assert_eq!(error(bad), "unexpected end of JSON input");
     assert!(error(&format!("{bad}}}")).starts_with("quantities must match"));
 }
 
 #[test]
-fn an_error_of_a_values_own_decoder_is_told_before_one_of_types() {
+fn custom_decoder_errors_precede_type_errors() {
     let text = r#"{"kind":5,"spec":{"overhead":{"cpu":"x"}}}"#;
     assert!(error(text).starts_with("quantities must match"));
 }
 
 #[test]
-fn problems_are_told_in_upstreams_words_and_order() {
+fn problems_are_reported_with_kubernetes_messages_and_order() {
     let read = pod(
         r#"{"spec":{"nodeName":null,"foo":1,"containers":[{"name":"a","name":"b"},{"bar":{}}]},"x":1,
             "metadata":{"labels":{"a":"1","a":"2"}},"Kind":"Pod"}"#,
@@ -167,7 +167,7 @@ fn problems_are_told_in_upstreams_words_and_order() {
 }
 
 #[test]
-fn no_more_than_a_hundred_problems_are_told() {
+fn no_more_than_a_hundred_problems_are_reported() {
     let fields: Vec<String> = (0..300)
         .map(|at| format!("\"x{at}\":1,\"x{at}\":1"))
         .collect();
@@ -177,7 +177,7 @@ fn no_more_than_a_hundred_problems_are_told() {
 }
 
 #[test]
-fn a_tree_is_what_go_prints() {
+fn decoded_objects_match_the_json_of_go() {
     let read = pod(
         r#"{"metadata":{"name":"","labels":{},"annotations":null,"generation":0,
             "deletionGracePeriodSeconds":0},
@@ -206,7 +206,7 @@ fn a_tree_is_what_go_prints() {
 }
 
 #[test]
-fn a_field_that_is_there_twice_is_read_over_the_first() {
+fn a_duplicate_field_is_merged_into_the_first() {
     let read = pod(
         r#"{"spec":{"nodeName":"a","containers":[{"name":"x","image":"i"},{"name":"z"}]},
             "spec":{"nodeName":null,"containers":[{"name":"y"}],"hostname":"h"}}"#,
@@ -266,19 +266,19 @@ fn a_type_that_keeps_unknown_fields_keeps_them() {
         omit: true,
         patch: Patch::default(),
     };
-    let mut made = Type::new("keeps", vec![field]);
-    made.preserve = true;
+    let mut result = Type::new("keeps", vec![field]);
+    result.preserve = true;
     let mut schema = Schema::new();
-    let id = schema.add(made);
+    let id = schema.add(result);
     let text = br#"{"known":1,"other":{"a":1.0,"b":null,"c":1e3,"a":2},"other":null}"#;
     let read = read(&schema, id, text).unwrap();
     assert_eq!(read.value, json!({"known": 1, "other": null}));
-    let told = [r#"duplicate field "other.a""#, r#"duplicate field "other""#];
-    assert_eq!(read.problems, told);
+    let cases = [r#"duplicate field "other.a""#, r#"duplicate field "other""#];
+    assert_eq!(read.problems, cases);
 }
 
 #[test]
-fn numbers_of_no_type_are_whole_where_they_can_be() {
+fn untyped_numbers_are_integers_where_possible() {
     let read = read_any(br#"[1, -0, 1.0, 1e3, 1.5, 9223372036854775807, 9223372036854775808]"#);
     let expected = json!([
         1,
@@ -338,14 +338,14 @@ fn texts() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn no_bytes_are_too_odd(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let id = builtin().kind(&Gvk::new("", "v1", "Pod")).unwrap();
         let _ = read(builtin(), id, &bytes);
         let _ = kind(&bytes);
     }
 
     #[test]
-    fn what_is_read_is_canonical(text in texts()) {
+    fn decoded_objects_are_canonical(text in texts()) {
         let id = builtin().kind(&Gvk::new("", "v1", "Pod")).unwrap();
         if let Ok(first) = read(builtin(), id, text.as_bytes()) {
             let printed = serde_json::to_vec(&first.value).unwrap();
@@ -375,7 +375,7 @@ proptest! {
     }
 
     #[test]
-    fn syntax_is_serdes(text in texts(), at in 0_usize..64, byte in "[\\[\\]{},:\"0-9e.-]") {
+    fn accepted_syntax_matches_serde_json(text in texts(), at in 0_usize..64, byte in "[\\[\\]{},:\"0-9e.-]") {
         let mut text = text;
         let at = at.min(text.len());
         text.insert_str(at, &byte);

@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::input::{Input, Wire, error, wrong_wire};
 use crate::schema::{Field, Schema, Shape, TypeId};
-use crate::wire::{DecodeError, MOST_NESTING, bytes, canon};
+use crate::wire::{DecodeError, MAX_NESTING, bytes, canon};
 
 pub(super) struct Reader<'s> {
     pub(super) schema: &'s Schema,
@@ -30,7 +30,7 @@ impl Reader<'_> {
         bytes: &[u8],
         mut map: Map<String, Value>,
     ) -> Result<Value, DecodeError> {
-        if self.depth >= MOST_NESTING {
+        if self.depth >= MAX_NESTING {
             return Err(error("exceeded max depth".into()));
         }
         self.depth += 1;
@@ -125,7 +125,7 @@ impl Reader<'_> {
             }
             shape => self.element(name, shape, wire, input, before)?,
         };
-        canon::place(self.schema, false, map, field, value);
+        canon::set_field(self.schema, false, map, field, value);
         Ok(())
     }
 

@@ -16,7 +16,7 @@ use super::input::{Input, Wire, error, wrong_wire};
 use super::read::Reader;
 use super::write::{Writer, mismatch};
 use crate::schema::{Gvk, Shape, TypeId};
-use crate::wire::time::{self, Moment};
+use crate::wire::time::{self, UnixTime};
 use crate::wire::{DecodeError, EncodeError, bytes, envelope, json, leaf};
 
 impl Writer<'_, '_> {
@@ -51,7 +51,7 @@ impl Writer<'_, '_> {
             (Shape::Time | Shape::MicroTime, Value::Null) => {}
             (Shape::Time, Value::String(text)) => match time::parse(text) {
                 // Go drops fractions of a second, which would not survive JSON.
-                Ok(moment) => self.moment(Moment { nanos: 0, ..moment }),
+                Ok(moment) => self.moment(UnixTime { nanos: 0, ..moment }),
                 Err(_) => return Err(mismatch(field, value, "time")),
             },
             (Shape::MicroTime, Value::String(text)) => match time::parse_micro(text) {
@@ -92,7 +92,7 @@ impl Writer<'_, '_> {
         Ok(())
     }
 
-    fn moment(&mut self, moment: Moment) {
+    fn moment(&mut self, moment: UnixTime) {
         if !moment.is_zero() {
             self.out.integer(2, i64::from(moment.nanos));
             self.out.integer(1, moment.seconds);
@@ -282,7 +282,7 @@ fn moment(field: &str, input: Input<'_>, micro: bool) -> Result<Value, DecodeErr
     let second = 1_000_000_000;
     let seconds = seconds.saturating_add(nanos.div_euclid(second));
     let nanos = u32::try_from(nanos.rem_euclid(second)).unwrap_or(0);
-    Ok(leaf::print_moment(Moment { seconds, nanos }, micro))
+    Ok(leaf::print_moment(UnixTime { seconds, nanos }, micro))
 }
 
 fn int_or_string(field: &str, input: Input<'_>) -> Result<Value, DecodeError> {

@@ -46,7 +46,7 @@ fn unknown_numbers_are_skipped() {
 }
 
 #[test]
-fn bad_messages_are_refused() {
+fn bad_messages_are_rejected() {
     assert_eq!(error("ConfigMap", b"\x0a\x05a"), "unexpected EOF");
     assert_eq!(
         error("ConfigMap", b"\x0a\xff\xff\xff\xff\x07"),
@@ -69,7 +69,7 @@ fn bad_messages_are_refused() {
 }
 
 #[test]
-fn a_message_that_is_there_twice_is_merged() {
+fn a_repeated_message_is_merged() {
     let bytes = b"\x0a\x03\x0a\x01a\x0a\x03\x1a\x01n\x12\x06\x0a\x01k\x12\x01v";
     let value = read(builtin(), id("ConfigMap"), bytes).unwrap();
     let expected = json!({"metadata": {"name": "a", "namespace": "n"}, "data": {"k": "v"}});
@@ -114,16 +114,19 @@ fn nesting_is_bounded() {
 }
 
 #[test]
-fn a_tree_that_is_not_canonical_is_refused() {
-    let wrong = write(builtin(), id("ConfigMap"), &json!({"immutable": "yes"})).unwrap_err();
-    assert_eq!(wrong.to_string(), "immutable: cannot encode string as bool");
-    let wrong = write(builtin(), id("Secret"), &json!({"data": {"a": "*"}})).unwrap_err();
-    assert_eq!(wrong.to_string(), "data: cannot encode string as bytes");
+fn a_tree_that_is_not_canonical_is_rejected() {
+    let problem = write(builtin(), id("ConfigMap"), &json!({"immutable": "yes"})).unwrap_err();
+    assert_eq!(
+        problem.to_string(),
+        "immutable: cannot encode string as bool"
+    );
+    let problem = write(builtin(), id("Secret"), &json!({"data": {"a": "*"}})).unwrap_err();
+    assert_eq!(problem.to_string(), "data: cannot encode string as bytes");
     assert!(write(builtin(), id("Secret"), &json!([])).is_err());
 }
 
 #[test]
-fn an_object_within_may_be_in_an_envelope() {
+fn an_embedded_object_may_be_in_an_envelope() {
     let inner = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
     let enveloped = crate::wire::envelope::write(builtin(), id("ConfigMap"), &inner).unwrap();
     let mut buffer = Buffer::new();
@@ -135,7 +138,7 @@ fn an_object_within_may_be_in_an_envelope() {
 
 proptest! {
     #[test]
-    fn no_bytes_are_too_odd(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         for kind in ["Pod", "ConfigMap", "List"] {
             if let Ok(value) = read(builtin(), id(kind), &bytes) {
                 let _ = write(builtin(), id(kind), &value);
@@ -144,7 +147,7 @@ proptest! {
     }
 
     #[test]
-    fn damaged_messages_are_read_or_refused(at in 0_usize..400, byte in any::<u8>()) {
+    fn damaged_messages_are_read_or_rejected(at in 0_usize..400, byte in any::<u8>()) {
         let value = json!({"metadata": {"name": "a", "labels": {"a": "b"}}, "spec": {
             "containers": [{"name": "c", "resources": {"limits": {"cpu": "1"}}, "ports": [{"containerPort": 80}],
                 "livenessProbe": {"httpGet": {"port": "x"}}}],

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::buffer::Buffer;
 use super::input::Wire;
 use crate::schema::{Field, Schema, Shape, Type, TypeId};
-use crate::wire::{EncodeError, MOST_NESTING};
+use crate::wire::{EncodeError, MAX_NESTING};
 
 pub(super) struct Writer<'s, 'b> {
     pub(super) schema: &'s Schema,
@@ -76,7 +76,7 @@ impl Writer<'_, '_> {
         id: TypeId,
         map: Option<&Map<String, Value>>,
     ) -> Result<(), EncodeError> {
-        if self.depth >= MOST_NESTING {
+        if self.depth >= MAX_NESTING {
             return Err(EncodeError::Depth);
         }
         self.depth += 1;
@@ -156,11 +156,11 @@ impl Writer<'_, '_> {
         value: Option<&Value>,
     ) -> Result<(), EncodeError> {
         let value = value.unwrap_or(&Value::Null);
-        let wrong = |wanted| Err(mismatch(field, value, wanted));
+        let invalid = |wanted| Err(mismatch(field, value, wanted));
         match (shape, value) {
             (Shape::Bool, Value::Null) => self.out.integer(number, 0),
             (Shape::Bool, Value::Bool(value)) => self.out.integer(number, i64::from(*value)),
-            (Shape::Bool, _) => return wrong("bool"),
+            (Shape::Bool, _) => return invalid("bool"),
             (Shape::Int32 | Shape::Int64, value) => {
                 let value = match value {
                     Value::Null => Some(0),
@@ -168,7 +168,7 @@ impl Writer<'_, '_> {
                 };
                 match value {
                     Some(value) => self.out.integer(number, value),
-                    None => return wrong("integer"),
+                    None => return invalid("integer"),
                 }
             }
             (Shape::Double, value) => {
@@ -177,14 +177,14 @@ impl Writer<'_, '_> {
                     value => value.as_f64(),
                 };
                 let Some(value) = value else {
-                    return wrong("number");
+                    return invalid("number");
                 };
                 self.out.put(&value.to_bits().to_le_bytes());
                 self.out.tag(number, Wire::Fixed64);
             }
             (Shape::String, Value::Null) => self.out.bytes(number, b""),
             (Shape::String, Value::String(text)) => self.out.bytes(number, text.as_bytes()),
-            (Shape::String, _) => return wrong("string"),
+            (Shape::String, _) => return invalid("string"),
             (Shape::Bytes, value) => return self.base64(field, number, value),
             (shape, value) => {
                 // All else is a message.
@@ -192,7 +192,7 @@ impl Writer<'_, '_> {
                 match (shape, value) {
                     (Shape::Object(id), Value::Object(map)) => self.object(*id, Some(map))?,
                     (Shape::Object(id), Value::Null) => self.object(*id, None)?,
-                    (Shape::Object(_), _) => return wrong("object"),
+                    (Shape::Object(_), _) => return invalid("object"),
                     (shape, value) => self.special(field, shape, value)?,
                 }
                 self.out.close(number, end);

@@ -2,7 +2,7 @@
 
 use gocompat::quote::quote_time as quote;
 
-use super::{Moment, days};
+use super::{UnixTime, days};
 
 const SECONDS: &str = "2006-01-02T15:04:05Z07:00";
 const MICROS: &str = "2006-01-02T15:04:05.000000Z07:00";
@@ -14,7 +14,7 @@ struct Reader<'a> {
     rest: &'a [u8],
 }
 
-pub(super) fn parse(text: &str, micro: bool) -> Result<Moment, String> {
+pub(super) fn parse(text: &str, micro: bool) -> Result<UnixTime, String> {
     let layout = if micro { MICROS } else { SECONDS };
     let mut reader = Reader {
         text,
@@ -25,7 +25,7 @@ pub(super) fn parse(text: &str, micro: bool) -> Result<Moment, String> {
 }
 
 impl Reader<'_> {
-    fn all(&mut self, micro: bool) -> Result<Moment, String> {
+    fn all(&mut self, micro: bool) -> Result<UnixTime, String> {
         let year = self.year()?;
         self.literal("-")?;
         let month = self.number("01", true)?;
@@ -52,7 +52,7 @@ impl Reader<'_> {
         }
         let clock = hour * 3600 + minute * 60 + second;
         let seconds = days(year, month, day) * super::DAY + clock - offset;
-        Ok(Moment { seconds, nanos })
+        Ok(UnixTime { seconds, nanos })
     }
 
     fn year(&mut self) -> Result<i64, String> {
@@ -141,8 +141,8 @@ impl Reader<'_> {
         }
     }
 
-    fn within(&self, what: &str, fine: bool) -> Result<(), String> {
-        if fine {
+    fn within(&self, what: &str, is_valid: bool) -> Result<(), String> {
+        if is_valid {
             Ok(())
         } else {
             Err(self.message(&format!("{what} out of range")))

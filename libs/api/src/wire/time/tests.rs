@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn moments_are_read_and_printed_as_go_does() {
+fn timestamps_are_read_and_printed_as_go_does() {
     for (text, expected) in [
         ("2020-01-02T03:04:05Z", "2020-01-02T03:04:05Z"),
         ("2020-01-02T3:04:05Z", "2020-01-02T03:04:05Z"),
@@ -15,13 +15,13 @@ fn moments_are_read_and_printed_as_go_does() {
         ("9999-12-31T23:59:59-23:59", "10000-01-01T23:58:59Z"),
         ("0000-01-01T00:00:00+01:00", "-0001-12-31T23:00:00Z"),
     ] {
-        assert_eq!(parse(text).map(Moment::print).as_deref(), Ok(expected));
+        assert_eq!(parse(text).map(UnixTime::print).as_deref(), Ok(expected));
     }
     assert!(parse("0001-01-01T00:00:00Z").unwrap().is_zero());
 }
 
 #[test]
-fn moments_that_are_none_are_told_in_gos_words() {
+fn timestamp_errors_match_go() {
     for (text, expected) in [
         (
             "2020-02-30T03:04:05Z",
@@ -65,7 +65,7 @@ fn moments_that_are_none_are_told_in_gos_words() {
 }
 
 #[test]
-fn moments_to_the_microsecond_have_six_digits() {
+fn timestamps_to_the_microsecond_have_six_digits() {
     let text = "2020-01-02T03:04:05.123456Z";
     assert_eq!(parse_micro(text).unwrap().print_micro(), text);
     for (text, expected) in [

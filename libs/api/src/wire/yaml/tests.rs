@@ -45,7 +45,7 @@ fn scalars_are_those_of_yaml_1_1() {
 }
 
 #[test]
-fn keys_become_texts() {
+fn keys_become_strings() {
     let expected = json!({"1": "a", "true": "b", "1.5": "c", "0": "d"});
     assert_eq!(value("1: a\ny: b\n1.5: c\n0x0: d"), expected);
 }
@@ -99,7 +99,7 @@ fn of_several_documents_the_first_counts() {
 }
 
 #[test]
-fn keys_that_are_there_twice_are_a_problem() {
+fn duplicate_keys_are_reported() {
     let id = builtin().kind(&Gvk::new("", "v1", "ConfigMap")).unwrap();
     let text = "data:\n  a: '1'\n  a: '2'\nfoo: 1\nfoo: 2\n";
     let read = read(builtin(), id, text.as_bytes()).unwrap();
@@ -110,7 +110,7 @@ fn keys_that_are_there_twice_are_a_problem() {
 }
 
 #[test]
-fn errors_are_go_yamls() {
+fn errors_match_go_yaml() {
     for (text, expected) in [
         ("a: [\n", "line 1: did not find expected node content"),
         ("a: b: c", "mapping values are not allowed in this context"),
@@ -141,7 +141,7 @@ fn errors_are_go_yamls() {
 }
 
 #[test]
-fn bombs_are_refused() {
+fn bombs_are_rejected() {
     let mut text = String::from("a0: &a0 [x,x,x,x,x,x,x,x,x,x]\n");
     for at in 1..12 {
         let before = format!("*a{}", at - 1);
@@ -183,17 +183,17 @@ fn text_is_printed_as_go_yaml_does() {
 
 proptest! {
     #[test]
-    fn no_text_is_too_odd(text in "[ab10&*!|>'\"%@`{}\\[\\]:,?#. \\n\\t\\r\\\\é\u{feff}<~-]{0,60}") {
+    fn arbitrary_text_never_panics(text in "[ab10&*!|>'\"%@`{}\\[\\]:,?#. \\n\\t\\r\\\\é\u{feff}<~-]{0,60}") {
         let _ = read_any(text.as_bytes());
     }
 
     #[test]
-    fn no_bytes_are_too_odd(bytes in prop::collection::vec(any::<u8>(), 0..60)) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..60)) {
         let _ = read_any(&bytes);
     }
 
     #[test]
-    fn what_is_printed_is_read(key in "\\PC{0,12}", text in "(\\PC|[\\n\\r\\t \u{85}\u{2028}]){0,20}", number in any::<i64>()) {
+    fn printed_values_round_trip(key in "\\PC{0,12}", text in "(\\PC|[\\n\\r\\t \u{85}\u{2028}]){0,20}", number in any::<i64>()) {
         let value = json!({ key.clone(): [text.clone(), number, {"k": key}], "l": text });
         let printed = write(&value);
         prop_assert_eq!(read_any(printed.as_bytes()).unwrap().value, value, "{}", printed);
