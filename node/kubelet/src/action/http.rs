@@ -19,6 +19,28 @@ const AGENT: &str = "kube-probe/1.37";
 /// Redirects that are followed, on the same host only.
 const REDIRECTS: usize = 10;
 
+/// Why a request got no response. The text appears in Events.
+#[derive(Debug, thiserror::Error)]
+enum RequestError {
+    #[error(transparent)]
+    Url(#[from] http::uri::InvalidUri),
+    #[error(transparent)]
+    Header(#[from] http::Error),
+    #[error("dial tcp {address}: connect: {}", cause(.source))]
+    Dial {
+        address: String,
+        source: std::io::Error,
+    },
+    #[error(transparent)]
+    TlsSetup(#[from] tls::Error),
+    #[error(transparent)]
+    Handshake(#[from] tls::Rejected),
+    #[error(transparent)]
+    Http(#[from] hyper::Error),
+    #[error("stopped after {REDIRECTS} redirects")]
+    TooManyRedirects,
+}
+
 /// Sends the request. A status from 200 to 399 is a success.
 pub async fn get(action: &HTTPGetAction, host: &str, port: u16, limit: Duration) -> Outcome {
     probe(action, host, port, limit).await.0
@@ -83,8 +105,8 @@ fn outcome_of(status: StatusCode, body: String) -> Outcome {
     ))
 }
 
-async fn follow(action: &HTTPGetAction, url: &str) -> Result<(StatusCode, String), String> {
-    let mut uri: Uri = url.parse().map_err(|error| format!("{error}"))?;
+async fn follow(action: &HTTPGetAction, url: &str) -> Result<(StatusCode, String), RequestError> {
+    let mut uri: Uri = url.parse()?;
     for _ in 0..REDIRECTS {
         let response = fetch(action, &uri).await?;
         let location = response.headers().get(http::header::LOCATION);
@@ -102,7 +124,7 @@ async fn follow(action: &HTTPGetAction, url: &str) -> Result<(StatusCode, String
             }
         }
     }
-    Err("stopped after 10 redirects".to_owned())
+    Err(RequestError::TooManyRedirects)
 }
 
 /// Resolves a `Location` header against the request's URL.
@@ -113,32 +135,32 @@ fn relative(from: &Uri, location: &str) -> Option<Uri> {
     next.as_str().parse().ok()
 }
 
-async fn fetch(action: &HTTPGetAction, uri: &Uri) -> Result<http::Response<Incoming>, String> {
+async fn fetch(
+    action: &HTTPGetAction,
+    uri: &Uri,
+) -> Result<http::Response<Incoming>, RequestError> {
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
     let secure = uri.scheme_str() == Some("https");
     let port = uri.port_u16().unwrap_or(if secure { 443 } else { 80 });
-    let stream = TcpStream::connect((host, port)).await.map_err(|error| {
-        format!(
-            "dial tcp {}: connect: {}",
-            address(host, port),
-            cause(&error)
-        )
-    })?;
+    let stream = TcpStream::connect((host, port))
+        .await
+        .map_err(|source| RequestError::Dial {
+            address: address(host, port),
+            source,
+        })?;
     if !secure {
         return send(action, uri, stream).await;
     }
     // As in Kubernetes, probes do not verify the server's certificate.
-    let client = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody);
-    let client = client.map_err(|error| error.to_string())?;
-    let stream = client.connect_http1(host, stream).await;
-    send(action, uri, stream.map_err(|error| error.to_string())?).await
+    let client = tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody)?;
+    send(action, uri, client.connect_http1(host, stream).await?).await
 }
 
 async fn send(
     action: &HTTPGetAction,
     uri: &Uri,
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-) -> Result<http::Response<Incoming>, String> {
+) -> Result<http::Response<Incoming>, RequestError> {
     let path = uri.path_and_query().map_or("/", |path| path.as_str());
     let mut request = Request::get(path);
     let mut own_host = None;
@@ -172,9 +194,6 @@ async fn send(
     request = request
         .header("Connection", "close")
         .extension(dial::http::TitleCaseHeaders);
-    let request = request.body(Empty::<Bytes>::new());
-    let request = request.map_err(|error| error.to_string())?;
-    dial::http::send(stream, request)
-        .await
-        .map_err(|error| error.to_string())
+    let request = request.body(Empty::<Bytes>::new())?;
+    Ok(dial::http::send(stream, request).await?)
 }
