@@ -1,3 +1,5 @@
+use std::borrow::Cow;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -361,4 +363,56 @@ fn nesting_is_limited() {
     );
     let untracked = update(&request, &empty(&request), object(MAX_DEPTH));
     assert!(owners(&untracked).is_empty());
+}
+
+/// In `apps/v2`, `replicas` and `minReadySeconds` have each other's names.
+struct SwappedFields(TypeId);
+
+impl Versions for SwappedFields {
+    fn convert<'v>(
+        &self,
+        object: &'v Value,
+        _: &str,
+    ) -> Result<Option<(Cow<'v, Value>, TypeId)>, String> {
+        let mut object = object.clone();
+        if let Some(Value::Object(spec)) = object.get_mut("spec") {
+            let values = ["replicas", "minReadySeconds"].map(|name| spec.remove(name));
+            for (name, value) in ["minReadySeconds", "replicas"].into_iter().zip(values) {
+                spec.extend(value.map(|value| (name.to_owned(), value)));
+            }
+        }
+        Ok(Some((Cow::Owned(object), self.0)))
+    }
+}
+
+#[test]
+fn a_claim_in_another_version_prevents_pruning_and_conflicts() {
+    let spec = json!({"replicas": 1, "minReadySeconds": 2});
+    let mut live = stored(client("a", FIRST).apply(None, spec, false).unwrap());
+    let entries = live["metadata"]["managedFields"].as_array_mut().unwrap();
+    entries.push(json!({
+        "manager": "b", "operation": "Apply", "apiVersion": "apps/v2", "time": FIRST,
+        "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {"f:minReadySeconds": {}}},
+    }));
+    let run = |spec| {
+        client("a", SECOND).with(|request| {
+            let versions = &SwappedFields(request.id);
+            apply(
+                &Request {
+                    versions,
+                    ..*request
+                },
+                Some(&live),
+                &deployment(spec),
+                false,
+            )
+        })
+    };
+    let pruned = run(json!({"paused": true})).unwrap();
+    assert_eq!(pruned["spec"]["replicas"], 1);
+    assert_eq!(pruned["spec"].get("minReadySeconds"), None);
+    assert_eq!(
+        run(json!({"replicas": 3})).unwrap_err().to_string(),
+        "Apply failed with 1 conflict: conflict with \"b\": .spec.minReadySeconds"
+    );
 }
