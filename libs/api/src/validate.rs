@@ -10,9 +10,7 @@ mod amounts;
 mod api_service;
 mod autoscaler;
 mod bound;
-mod budget;
 mod certificate;
-mod claim;
 mod condition;
 mod config_map;
 mod cron_job;
@@ -41,9 +39,11 @@ mod namespace;
 mod network_policy;
 mod node;
 mod numbers;
+mod pdb;
 mod persistent_volume;
 pub mod pod;
 mod priority;
+mod pvc;
 mod quota;
 mod rbac;
 mod replication;
@@ -150,7 +150,7 @@ fn created(host: &dyn Host, of: Subject<'_>, object: &Value) -> Vec<Error> {
         ("", "Namespace") => namespace::check(object),
         ("", "Node") => run(&node::create),
         ("", "PersistentVolume") => persistent_volume::create(object),
-        ("", "PersistentVolumeClaim") => claim::create(object),
+        ("", "PersistentVolumeClaim") => pvc::create(object),
         ("", "Pod") => pod::create(object),
         ("", "PodTemplate") => replication::pod_template(object, &Value::Null),
         ("", "ReplicationController") => replication::controller(object, &Value::Null),
@@ -187,7 +187,7 @@ fn created(host: &dyn Host, of: Subject<'_>, object: &Value) -> Vec<Error> {
         ("networking.k8s.io", "IngressClass") => ingress::class(object),
         ("networking.k8s.io", "NetworkPolicy") => network_policy::check(object),
         ("node.k8s.io", "RuntimeClass") => runtime_class::check(object),
-        ("policy", "PodDisruptionBudget") => budget::check(object),
+        ("policy", "PodDisruptionBudget") => pdb::check(object),
         ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => rbac::role(object, of.namespaced),
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
             rbac::binding(object, of.namespaced)
@@ -216,7 +216,7 @@ fn subresource_updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Valu
     match (of.group, of.kind, of.part) {
         ("", "Namespace", "status") => namespace::status(new),
         ("", "Namespace", "finalize") => namespace::finalize(new),
-        ("", "PersistentVolumeClaim", "status") => claim::status(new),
+        ("", "PersistentVolumeClaim", "status") => pvc::status(new),
         ("", "Node", "status") => run(&node::status),
         ("", "Service", "status") => run(&service::load_balancer::status),
         ("", "ReplicationController", "status") | ("apps", _, "status") => {
@@ -225,7 +225,7 @@ fn subresource_updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Valu
         ("", "Pod", "status") => pod::update_status(new, old),
         ("", "Pod", "ephemeralcontainers") => pod::update_ephemeral(new, old),
         ("", "Pod", "resize") => pod::resize(new, old),
-        ("policy", "PodDisruptionBudget", "status") => budget::status(new),
+        ("policy", "PodDisruptionBudget", "status") => pdb::status(new),
         ("networking.k8s.io", "Ingress", "status") => ingress::status(new, old),
         ("", "ResourceQuota", "status") => quota::status(new),
         ("autoscaling", "HorizontalPodAutoscaler", "status") => autoscaler::status(new),
@@ -258,7 +258,7 @@ fn updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Er
         ("", "LimitRange") => limit_range::check(new),
         ("", "Node") => run(&node::update),
         ("", "PersistentVolume") => persistent_volume::update(new, old),
-        ("", "PersistentVolumeClaim") => claim::update(new, old),
+        ("", "PersistentVolumeClaim") => pvc::update(new, old),
         ("", "Pod") => pod::update(new, old),
         ("", "PodTemplate") => replication::pod_template(new, old),
         ("", "ReplicationController") => replication::controller(new, old),
@@ -280,7 +280,7 @@ fn updated(host: &dyn Host, of: Subject<'_>, new: &Value, old: &Value) -> Vec<Er
         ("networking.k8s.io", "IngressClass") => ingress::class_update(new, old),
         ("networking.k8s.io", "NetworkPolicy") => network_policy::update(new, old),
         ("node.k8s.io", "RuntimeClass") => runtime_class::check(new),
-        ("policy", "PodDisruptionBudget") => budget::update(new, old),
+        ("policy", "PodDisruptionBudget") => pdb::update(new, old),
         ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => rbac::role(new, of.namespaced),
         ("rbac.authorization.k8s.io", "RoleBinding" | "ClusterRoleBinding") => {
             rbac::binding_update(new, old, of.namespaced)

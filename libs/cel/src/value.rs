@@ -23,7 +23,7 @@ use crate::error::{Error, Result};
 use crate::formats::time::Timestamp;
 use crate::types;
 
-/// The most bytes that one function may allocate for its result.
+/// The maximum number of bytes that one function may allocate for its result.
 const MAX_RESULT_BYTES: usize = 64 << 20;
 
 /// A CEL value.

@@ -16,11 +16,11 @@ use tokio::time::Instant;
 
 /// The shortest time between two warnings about the same action and object.
 const INTERVAL: Duration = Duration::from_secs(60);
-/// The most warnings of one log in an interval, over all objects.
+/// The maximum number of warnings of one log in an interval, over all objects.
 const BURST: u32 = 20;
 /// How long an expected failure must persist before it is a warning.
 const GRACE: Duration = Duration::from_secs(5);
-/// The most failing objects that are tracked; the least recent is evicted.
+/// The maximum number of failing objects that are tracked; the least recent is evicted.
 const TRACKED: usize = 1024;
 
 /// The recent failures of one loop or component.

@@ -8,7 +8,7 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use crate::template::Template;
 
-/// The most bytes of a value that becomes part of a message or a regular expression.
+/// The maximum number of bytes of a value that becomes part of a message or a regular expression.
 pub(crate) const MAX_TEXT: usize = 4096;
 const MAX_REGEX_SIZE: usize = 256 << 10;
 

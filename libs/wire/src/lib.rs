@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use tokio::io::Interest;
 use tokio::net::UnixStream;
 
-/// The most descriptors that one message carries.
+/// The maximum number of descriptors that one message carries.
 pub const DESCRIPTORS_MAX: usize = 5;
 
 /// The default limit of a message; a container's whole description has some ten thousand bytes.

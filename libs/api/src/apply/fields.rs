@@ -103,16 +103,6 @@ impl FieldSet {
         self.children.get(element)
     }
 
-    /// The direct members, sorted.
-    pub(super) fn members(&self) -> impl Iterator<Item = &PathElement> {
-        self.members.iter()
-    }
-
-    /// The subtrees, sorted.
-    pub(super) fn children(&self) -> impl Iterator<Item = (&PathElement, &Self)> {
-        self.children.iter()
-    }
-
     /// The paths in either set.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {

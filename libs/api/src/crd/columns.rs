@@ -27,7 +27,7 @@ pub fn selectable(definition: &Value) -> Selectable {
 #[test]
 fn a_version_without_columns_shows_the_age() {
     let definition = super::schema::tests::cron_tab();
-    let version = super::version(&definition, "v1").expect("it is there");
+    let version = super::version(&definition, "v1").expect("the CRD has v1");
     let (printer, problems) = columns(version);
     assert!(problems.is_none());
     let names: Vec<_> = printer.columns().into_iter().map(|it| it.name).collect();

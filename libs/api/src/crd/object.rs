@@ -15,15 +15,15 @@ use crate::validate::{meta, name};
 pub fn validate_kind(definition: &Value, version: &str, object: &Value) -> Vec<Error> {
     let spec = &definition["spec"];
     let api_version = format!("{}/{version}", text(&spec["group"]));
-    let wanted = [
+    let expected = [
         ("kind", text(&spec["names"]["kind"])),
         ("apiVersion", &api_version),
     ];
     let mut errors = Vec::new();
-    for (key, wanted) in wanted {
+    for (key, expected) in expected {
         let found = text(&object[key]);
-        if found != wanted {
-            let detail = format!("must be {wanted}");
+        if found != expected {
+            let detail = format!("must be {expected}");
             errors.push(Error::invalid(&Path::new(key), found, detail));
         }
     }
@@ -39,7 +39,7 @@ pub fn validate_scale(version: &Value, object: &Value, status: bool) -> Vec<Erro
     };
     let scale = &version["subresources"]["scale"];
     let found = [
-        ("specReplicasPath", !status, paths.wanted(object)),
+        ("specReplicasPath", !status, paths.desired(object)),
         ("statusReplicasPath", true, paths.present(object)),
     ];
     for (key, requested, found) in found {

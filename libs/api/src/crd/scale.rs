@@ -65,7 +65,7 @@ impl ScalePaths {
         &self.spec
     }
 
-    pub(super) fn wanted(&self, object: &Value) -> Result<i64, ScaleError> {
+    pub(super) fn desired(&self, object: &Value) -> Result<i64, ScaleError> {
         Ok(number(object, &self.spec)?.unwrap_or(0))
     }
 
@@ -86,7 +86,7 @@ impl ScalePaths {
     ///
     /// A field on one of the paths has an unexpected type.
     pub fn read(&self, object: &Value) -> Result<(Value, bool), ScaleError> {
-        let wanted = number(object, &self.spec)?;
+        let desired = number(object, &self.spec)?;
         let current = number(object, &self.status)?;
         let selector = self.selector(object)?;
         let mut meta = Map::new();
@@ -108,14 +108,14 @@ impl ScalePaths {
             "spec": {},
             "status": {"replicas": truncate_to_i32(current.unwrap_or(0))},
         });
-        let replicas = truncate_to_i32(wanted.unwrap_or(0));
+        let replicas = truncate_to_i32(desired.unwrap_or(0));
         if replicas != 0 {
             scale["spec"]["replicas"] = replicas.into();
         }
         if let Some(selector) = selector.filter(|it| !it.is_empty()) {
             scale["status"]["selector"] = selector.into();
         }
-        Ok((scale, wanted.is_some()))
+        Ok((scale, desired.is_some()))
     }
 
     /// The `Scale` that a patch or update applies to: as [`Self::read`], but with a sentinel for absent replicas.

@@ -72,7 +72,7 @@ pub(super) fn add(parts: &mut Parts<'_>, resource: &Resource) -> (String, String
         add_standard_fields(&mut schema, metadata, descriptions);
         let gvk = json!([{"group": &*resource.group, "version": &*resource.version, "kind": kind}]);
         schema.insert("x-kubernetes-group-version-kind".into(), gvk);
-        parts.made.insert(name.clone(), schema.into());
+        parts.generated.insert(name.clone(), schema.into());
         parts
             .types
             .extend(builtin().named(&schemas::meta(metadata)));
@@ -111,10 +111,10 @@ fn add_standard_fields(
 
 /// A CRD's schema with its extensions spelled out: the fields of embedded resources, and the types of int-or-string.
 fn structural(given: &Value, descriptions: &dyn Descriptions, depth: usize) -> Map<String, Value> {
-    let mut made = Map::new();
+    let mut result = Map::new();
     let Some(fields) = given.as_object().filter(|_| depth > 0) else {
-        made.insert("x-kubernetes-preserve-unknown-fields".into(), true.into());
-        return made;
+        result.insert("x-kubernetes-preserve-unknown-fields".into(), true.into());
+        return result;
     };
     let nested = |schema: &Value| Value::Object(structural(schema, descriptions, depth - 1));
     for (key, value) in fields {
@@ -128,15 +128,16 @@ fn structural(given: &Value, descriptions: &dyn Descriptions, depth: usize) -> M
             ("allOf" | "anyOf" | "oneOf" | "not", it) if too_deep(it, depth) => continue,
             (_, it) => it.clone(),
         };
-        made.insert(key.clone(), value);
+        result.insert(key.clone(), value);
     }
-    if given["x-kubernetes-int-or-string"] == true && !made.contains_key("allOf") {
-        made.entry("anyOf")
+    if given["x-kubernetes-int-or-string"] == true && !result.contains_key("allOf") {
+        result
+            .entry("anyOf")
             .or_insert_with(|| json!([{"type": "integer"}, {"type": "string"}]));
     }
     if given["x-kubernetes-embedded-resource"] == true {
-        add_standard_fields(&mut made, "ObjectMeta", descriptions);
-        if let Value::Array(required) = made.entry("required").or_insert_with(|| json!([])) {
+        add_standard_fields(&mut result, "ObjectMeta", descriptions);
+        if let Value::Array(required) = result.entry("required").or_insert_with(|| json!([])) {
             for name in ["kind", "apiVersion"].map(Value::from) {
                 if !required.contains(&name) {
                     required.push(name);
@@ -144,7 +145,7 @@ fn structural(given: &Value, descriptions: &dyn Descriptions, depth: usize) -> M
             }
         }
     }
-    made
+    result
 }
 
 fn too_deep(value: &Value, depth: usize) -> bool {

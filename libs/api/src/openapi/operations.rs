@@ -362,7 +362,7 @@ impl Names {
     fn patch(&self, parts: &mut Parts<'_>, sub: &str, object: &str) -> Value {
         let name = schemas::meta("Patch");
         parts
-            .made
+            .generated
             .entry(name.clone())
             .or_insert_with(|| json!({"type": "object"}));
         let schema = json!({"schema": schemas::reference(&name)});

@@ -21,7 +21,7 @@ use crate::wire::nesting::STORED_NESTING;
 /// The maximum number of operations in a patch.
 pub const MAX_OPERATIONS: usize = 10_000;
 
-/// The most bytes of JSON that the `copy` operations of one patch may add together.
+/// The maximum number of bytes of JSON that the `copy` operations of one patch may add together.
 pub const MAX_COPIED: usize = 3 * 1024 * 1024;
 
 /// The document after all operations of the patch.

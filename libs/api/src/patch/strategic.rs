@@ -1,11 +1,11 @@
 //! Strategic merge patch: a merge patch in which the schema says which lists are merged, and by which key.
 //!
 //! ```text
-//! $patch: replace|delete                in an object: takes its place; in an item of a merged list:
-//!                                       the item goes, or the list is replaced
-//! $retainKeys: [name, …]                fields of the object that stay; the others go
+//! $patch: replace|delete                in an object: replaces it; in an item of a merged list:
+//!                                       the item is deleted, or the list is replaced
+//! $retainKeys: [name, …]                fields of the object that stay; the others are removed
 //! $setElementOrder/<list>: [item, …]    how the items of the list are to be ordered
-//! $deleteFromPrimitiveList/<list>: […]  values that leave the list
+//! $deleteFromPrimitiveList/<list>: […]  values to remove from the list
 //! ```
 //!
 //! [`crate::schema::Patch`] has each field's patch strategy. Kubernetes visits fields in random order; here they are

@@ -13,7 +13,7 @@ use crate::unstructured::{items, text};
 const COUNT: &str = "count/resourceclaims.resource.k8s.io";
 /// Follows the name of a DeviceClass.
 const DEVICES: &str = ".deviceclass.resource.k8s.io/devices";
-/// The most devices that a claim can be allocated, which is what the mode `All` is charged.
+/// The maximum number of devices that a claim can be allocated, which is what the mode `All` is charged.
 const MAX_DEVICES: i64 = 32;
 
 /// Whether ResourceClaims consume the quota resource `name`.

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use crate::status::field::Error;
 
-/// The most errors that are reported.
+/// The maximum number of errors that are reported.
 pub(super) const MAX_ERRORS: usize = 1000;
 /// No error is reported after those whose text is this long.
 const MAX_BYTES: usize = 1 << 20;

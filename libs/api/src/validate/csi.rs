@@ -246,7 +246,7 @@ pub(super) fn attachment_status(object: &Value) -> Vec<Error> {
     errors
 }
 
-/// A `CSIStorageCapacity`, in the place of another one (or of null): only the capacity may change.
+/// Validates a `CSIStorageCapacity`; `old` is null on create. Only the capacity may change.
 pub(super) fn capacity(object: &Value, old: &Value) -> Vec<Error> {
     let (topology, path) = (&object["nodeTopology"], Path::new("nodeTopology"));
     let had_invalid = has_invalid_label_value(&old["nodeTopology"]);

@@ -15,7 +15,7 @@ use crate::status::text::quote;
 
 /// The maximum total size of an object's annotations, in bytes.
 pub(super) const ANNOTATIONS: usize = 256 * 1024;
-/// The most errors that each show the whole list of owners.
+/// The maximum number of errors that each show the whole list of owners.
 const MAX_REPEATS: usize = 10;
 /// A longer manager is not shown once for each of its invalid characters.
 const MAX_SHOWN_MANAGER: usize = 1024;

@@ -7,7 +7,7 @@ use super::meta::immutable;
 use super::shown::shown;
 use super::tree::{is_set, items, map, text};
 use super::volume::{Check, ONE, block, disk, driver, path as paths, share};
-use super::{claim, diff, pod};
+use super::{diff, pod, pvc};
 use crate::status::field::{Error, Path};
 use crate::status::text::json;
 
@@ -122,7 +122,7 @@ fn of_spec(
     if items(&spec["accessModes"]).is_empty() {
         errors.push(Error::required(&at, ""));
     }
-    claim::access(&spec["accessModes"], &at, errors);
+    pvc::access(&spec["accessModes"], &at, errors);
     let (policy, known) = (
         text(&spec["persistentVolumeReclaimPolicy"]),
         ["Delete", "Recycle", "Retain"],
@@ -150,8 +150,8 @@ fn of_spec(
         errors.push(Error::forbidden(&policy_at, detail));
     }
     if name.is_some() {
-        claim::class(spec, "storageClassName", path, errors);
-        claim::mode(spec, path, errors);
+        pvc::class(spec, "storageClassName", path, errors);
+        pvc::mode(spec, path, errors);
     } else {
         if !text(&spec["storageClassName"]).is_empty() {
             errors.push(Error::forbidden(&path.child("storageClassName"), INLINE));
@@ -168,7 +168,7 @@ fn of_spec(
             let at = path.child("volumeAttributesClassName");
             errors.push(Error::required(&at, "an empty string is disallowed"));
         }
-        claim::class(spec, "volumeAttributesClassName", path, errors);
+        pvc::class(spec, "volumeAttributesClassName", path, errors);
         if !is_set(&spec["csi"]) {
             let detail = "has to be specified when using volumeAttributesClassName";
             errors.push(Error::required(&path.child("csi"), detail));
@@ -201,7 +201,7 @@ fn capacity(capacity: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
     }
     for (resource, value) in map(capacity) {
         let path = path.key(resource);
-        errors.extend(claim::basic(value, &path));
+        errors.extend(pvc::basic(value, &path));
         errors.extend(positive(value, &path));
     }
 }
@@ -213,7 +213,7 @@ fn affinity(spec: &Value, old: &Value, path: &Path<'_>, errors: &mut Vec<Error>)
     }
     let path = path.child("required");
     if is_set(&affinity["required"]) {
-        let had = pod::has_odd_value(&old["nodeAffinity"]["required"]);
+        let had = pod::has_invalid_label_value(&old["nodeAffinity"]["required"]);
         pod::node_selector(&affinity["required"], had, &path, errors);
     } else {
         errors.push(Error::required(

@@ -6,7 +6,7 @@ use super::meta::{invalid_each, labels, not_negative, selector as check_selector
 use super::numbers::{at_most_100_percent, count_or_percent, is_zero};
 use super::shown::shown;
 use super::tree::{is_set, items, map, text};
-use super::{claim, name, pod, template};
+use super::{name, pod, pvc, template};
 use crate::selector::LabelSelector;
 use crate::status::field::{Error, Path};
 
@@ -42,7 +42,7 @@ fn check(spec: &Value, old: &Value, with_template: bool) -> Vec<Error> {
         let path = SPEC.child("volumeClaimTemplates");
         for (at, template) in items(&spec["volumeClaimTemplates"]).iter().enumerate() {
             let path = path.index(at);
-            claim::check(
+            pvc::check(
                 &template["spec"],
                 &Value::Null,
                 &path.child("spec"),

@@ -8,7 +8,7 @@ use super::MAX_NESTING;
 pub const MANAGED_NESTING: usize = MAX_NESTING + 16;
 
 /// The limit for what is parsed, stored and patched. A default or an embedded object may add its own nesting to that
-/// of its place, and earlier releases stored the sum.
+/// of its parent, and earlier releases stored the sum.
 pub const STORED_NESTING: usize = MAX_NESTING + MANAGED_NESTING + 16;
 
 /// Whether a tree nests deeper than `limit`: a scalar is 0 deep, an empty list 1. Recurses at most `limit` times.

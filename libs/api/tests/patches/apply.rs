@@ -174,7 +174,7 @@ fn sequences_of_writes_and_applies() {
                 ..
             } = step;
             different.push(format!(
-                "{what} of {verb} {}/{} by {manager:?} {:?} reset {:?} force {}\n   live: {}\n  given: {given}\n   ours: {}\n wanted: {} {:?}",
+                "{what} of {verb} {}/{} by {manager:?} {:?} reset {:?} force {}\n   live: {}\n  given: {given}\n   ours: {}\n expected: {} {:?}",
                 step.kind, step.subresource, step.now, step.reset, step.force,
                 live.as_ref().unwrap_or(&Value::Null),
                 result.map_or_else(|error| error.to_string(), |object| object.to_string()),

@@ -37,7 +37,9 @@ fn differences(ours: &Value, expected: &Value, path: &str, found: &mut Vec<Strin
                 let path = format!("{path}.{key}");
                 match (left.get(key), right.get(key)) {
                     (Some(left), Some(right)) => differences(left, right, &path, found),
-                    (left, right) => found.push(format!("{path}: ours {left:?}, wanted {right:?}")),
+                    (left, right) => {
+                        found.push(format!("{path}: ours {left:?}, expected {right:?}"))
+                    }
                 }
             }
         }
@@ -47,7 +49,7 @@ fn differences(ours: &Value, expected: &Value, path: &str, found: &mut Vec<Strin
             }
         }
         (left, right) if left != right => {
-            found.push(format!("{path}: ours {left}, wanted {right}"));
+            found.push(format!("{path}: ours {left}, expected {right}"));
         }
         _ => {}
     }

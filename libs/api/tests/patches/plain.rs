@@ -31,7 +31,7 @@ fn compare(sort: &str, apply: impl Fn(&Case) -> Result<Value, PatchError>) {
         };
         if !same {
             differences.push(format!(
-                "{}\n  patch: {}\n   ours: {result:?}\n wanted: {} {:?}",
+                "{}\n  patch: {}\n   ours: {result:?}\n expected: {} {:?}",
                 case.document, case.patch, case.object, case.error
             ));
         }

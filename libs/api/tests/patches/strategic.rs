@@ -59,7 +59,7 @@ fn strategic_merge_patches() {
                 .map(|o| (&o.object, &o.error))
                 .collect();
             differences.push(format!(
-                "{} {}\n  patch: {}\n   ours: {result:?}\n wanted: {expected:?}",
+                "{} {}\n  patch: {}\n   ours: {result:?}\n expected: {expected:?}",
                 case.kind, case.original, case.patch
             ));
         }

@@ -354,6 +354,8 @@ fn nesting_is_limited() {
     let object = |levels: usize| json!({"apiVersion": "a/v1", "kind": "Any", "a": deep(levels)});
     let live = apply(&request, None, &object(MAX_DEPTH - 1), false).unwrap();
     assert_eq!(owners(&live).len(), 1);
+    let unchanged = apply(&request, Some(&live), &object(MAX_DEPTH - 1), false);
+    assert!(unchanged.unwrap() == live);
     let again = apply(&request, Some(&live), &object(3), false);
     assert!(again.is_ok(), "{again:?}");
     let error = apply(&request, None, &object(MAX_DEPTH), false).unwrap_err();

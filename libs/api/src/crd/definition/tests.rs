@@ -219,7 +219,7 @@ fn errors_match_those_recorded_from_kubernetes() {
         if found != expected {
             let changes = Value::from(changes.concat());
             problems.push(format!(
-                "{changes}\n  wanted {expected:#?}\n  found  {found:#?}"
+                "{changes}\n  expected {expected:#?}\n  found  {found:#?}"
             ));
         }
     }

@@ -13,7 +13,7 @@ use crate::status::text;
 #[derive(Default)]
 pub(super) struct Outcome {
     pub(super) errors: Vec<Error>,
-    /// How many checks were made: of schemas of which none fits, the one with the most is reported.
+    /// The number of checks run. If no alternative matches, the one with the highest count is reported.
     matches: u32,
 }
 

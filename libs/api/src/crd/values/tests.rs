@@ -204,7 +204,7 @@ fn errors_match_those_recorded_from_kubernetes() {
         found.sort();
         if found != expected {
             problems.push(format!(
-                "{of} {value}\n  wanted {expected:?}\n  found  {found:?}"
+                "{of} {value}\n  expected {expected:?}\n  found  {found:?}"
             ));
         }
     }

@@ -50,7 +50,7 @@ pub(super) fn drop_disabled(spec: &mut Value, old: &Value) {
     }
 }
 
-/// Whether any field in a tree has the name of a gated one. Looking costs less than visiting each place.
+/// Whether any field in a tree has the name of a gated one. This is cheaper than following each path.
 fn mentions_gated_name(value: &Value) -> bool {
     static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
         let field_paths = DISABLED_FIELDS.into_iter().flatten();

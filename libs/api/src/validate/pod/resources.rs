@@ -92,7 +92,7 @@ fn pages(pod: &Pod<'_>, resource: &str, value: &Value, path: &Path<'_>, errors: 
     }
 }
 
-/// The most claims that the error about an unknown one lists.
+/// The maximum number of claims that the error about an unknown one lists.
 const MAX_LISTED: usize = 100;
 
 /// Validates a container's references to the pod's resource claims.

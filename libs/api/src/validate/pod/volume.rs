@@ -11,7 +11,7 @@ use crate::status::text::quote;
 use crate::validate::meta::invalid_each;
 use crate::validate::tree::{int, is_set, items, text};
 use crate::validate::volume::{Check, ONE, block, disk, driver, path as paths, share};
-use crate::validate::{amounts, claim, name};
+use crate::validate::{amounts, name, pvc};
 
 /// The volume sources that are validated without context, in Kubernetes' order: the field, its name in the error about
 /// a second source, its name in other errors, and its check.
@@ -200,7 +200,7 @@ fn ephemeral(source: &Value, path: &Path<'_>, errors: &mut Vec<Error>) {
         path.child("volumeClaimTemplate"),
     );
     if is_set(template) {
-        claim::template(template, &path, errors);
+        pvc::template(template, &path, errors);
     } else {
         errors.push(Error::required(&path, ""));
     }

@@ -235,7 +235,7 @@ impl<'s, 'a> Decoder<'s, 'a> {
         Ok(Value::Object(Map::new()))
     }
 
-    /// An error to report when all is read: the next value is not of the type that its place has.
+    /// Records a type mismatch of the next value, which is reported after decoding.
     fn type_error(&mut self, start: Start) -> Result<(), Fail> {
         if start != Start::Null {
             self.misplaced(start.word());
