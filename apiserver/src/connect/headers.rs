@@ -4,8 +4,8 @@ use http::header::{CONNECTION, HeaderMap, HeaderName, TE, TRAILER, TRANSFER_ENCO
 
 /// Whether this is an upgrade request.
 pub(crate) fn is_upgrade(headers: &HeaderMap) -> bool {
-    let expected = headers.get_all(CONNECTION).iter();
-    expected
+    let values = headers.get_all(CONNECTION).iter();
+    values
         .filter_map(|value| value.to_str().ok())
         .any(|value| value.to_ascii_lowercase().contains("upgrade"))
 }

@@ -108,9 +108,9 @@ pub(super) fn run(query: &Query, part: &str) -> String {
         ("stdout", "output"),
         ("tty", "tty"),
     ];
-    for (name, cases) in streams {
+    for (name, parameter) in streams {
         if query.flag(name) {
-            encoded.append_pair(cases, "1");
+            encoded.append_pair(parameter, "1");
         }
     }
     encoded.finish()

@@ -5,7 +5,7 @@
 //! - [`net`]: the IP address and CIDR notations that Go and Kubernetes accept.
 //! - [`pflag`]: the command-line syntax of `spf13/pflag`, used by `etcdctl` and `etcdutl`.
 //! - [`quote`]: `%q` (`strconv.Quote`) and `strconv.Unquote`.
-//! - [`runtime`]: `GOARCH`.
+//! - [`runtime`]: the architecture names of `GOARCH`.
 //! - [`strconv`]: `ParseBool`, `ParseInt` and `ParseUint`.
 //!
 //! Error messages equal Go's, because clients and scripts match on them. The crate has no dependencies, so that both

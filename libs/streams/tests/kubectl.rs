@@ -131,7 +131,7 @@ async fn serve() -> String {
     tokio::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
             let serving = http1::Builder::new()
-                .serve_connection(TokioIo::new(socket), service_fn(response))
+                .serve_connection(TokioIo::new(socket), service_fn(handle))
                 .with_upgrades();
             tokio::spawn(serving);
         }

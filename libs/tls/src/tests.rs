@@ -228,7 +228,7 @@ async fn only_allowed_names_pass() {
             allowed: allowed.clone(),
             ..settings.clone()
         });
-        let (served, cases) = handshake(&server.unwrap(), &client).await;
+        let (served, client_error) = handshake(&server.unwrap(), &client).await;
         let expected = match passes {
             true => (None, None),
             false => (
@@ -236,7 +236,7 @@ async fn only_allowed_names_pass() {
                 Some("remote error: tls: bad certificate".to_owned()),
             ),
         };
-        assert_eq!((served, cases), expected, "{allowed:?}");
+        assert_eq!((served, client_error), expected, "{allowed:?}");
     }
 }
 

@@ -222,8 +222,8 @@ pub(super) fn update(new: &Value, old: &Value) -> Vec<Error> {
         let diff = diff::of("PersistentVolumeClaimSpec", &then, &now);
         errors.push(Error::forbidden(&SPEC, format!("{detail}\n{diff}")));
     }
-    let (expected, known) = (amount(&size(spec)), amount(&size(before)));
-    if expected < known && expected <= amount(&old["status"]["capacity"]["storage"]) {
+    let (requested, known) = (amount(&size(spec)), amount(&size(before)));
+    if requested < known && requested <= amount(&old["status"]["capacity"]["storage"]) {
         let at = SPEC.child("resources.requests.storage");
         errors.push(Error::forbidden(
             &at,

@@ -81,25 +81,25 @@ impl Inflater {
 
     /// Decodes the next header block.
     pub(super) fn read(&mut self, mut block: &[u8]) -> Result<Headers, Malformed> {
-        let mut built = Vec::with_capacity(1024);
+        let mut inflated = Vec::with_capacity(1024);
         loop {
             let (taken, given) = (self.0.total_in(), self.0.total_out());
             let result = self
                 .0
-                .decompress_vec(block, &mut built, FlushDecompress::Sync);
+                .decompress_vec(block, &mut inflated, FlushDecompress::Sync);
             let taken = usize::try_from(self.0.total_in() - taken).expect("it fits the block");
             block = &block[taken..];
             match result {
-                Ok(_) if built.len() > MAX => return Err(Malformed::TooLong),
-                Ok(_) if block.is_empty() && built.len() < built.capacity() => break,
+                Ok(_) if inflated.len() > MAX => return Err(Malformed::TooLong),
+                Ok(_) if block.is_empty() && inflated.len() < inflated.capacity() => break,
                 Ok(_)
                     if taken == 0
                         && self.0.total_out() == given
-                        && built.len() < built.capacity() =>
+                        && inflated.len() < inflated.capacity() =>
                 {
                     return Err(Malformed::Headers);
                 }
-                Ok(_) => built.reserve(1024),
+                Ok(_) => inflated.reserve(1024),
                 Err(error) if error.needs_dictionary().is_some() => {
                     let set = self.0.set_dictionary(&dictionary());
                     set.map_err(|_| Malformed::Headers)?;
@@ -107,7 +107,7 @@ impl Inflater {
                 Err(_) => return Err(Malformed::Headers),
             }
         }
-        Headers::read(built.into())
+        Headers::read(inflated.into())
     }
 }
 

@@ -16,11 +16,11 @@ use crate::apply::typed::Scope;
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PruneError {
     #[error("failed to convert merged object to last applied version: {0}")]
-    ToPreviousVersion(#[source] ConvertError),
+    ToPrevious(#[source] ConvertError),
     #[error(
         "failed add back owned items: failed to convert {object} object at version {version}: {source}"
     )]
-    ToClaimedVersion {
+    ToClaimed {
         object: &'static str,
         version: String,
         source: ConvertError,
@@ -28,9 +28,9 @@ pub(super) enum PruneError {
     #[error(
         "failed add back dangling items: failed to convert pruned object to last applied version: {0}"
     )]
-    FromClaimedVersion(#[source] ConvertError),
+    FromClaimed(#[source] ConvertError),
     #[error(transparent)]
-    FromPreviousVersion(ConvertError),
+    FromPrevious(ConvertError),
 }
 
 /// Deletes the fields of `previous`, the manager's last apply, that none of `managers` keeps in use.
@@ -42,12 +42,12 @@ pub(super) fn prune<'a, 'm>(
 ) -> Result<Versioned<'a>, PruneError> {
     let mut object = object
         .into_version(request, &previous.version)
-        .map_err(PruneError::ToPreviousVersion)?;
+        .map_err(PruneError::ToPrevious)?;
     let in_use = fields_in_use(request, &object, &previous.set, managers)?;
     object.typed.sweep(Scope::Fields(&previous.set), &[&in_use]);
     object
         .into_version(request, request.api_version)
-        .map_err(PruneError::FromPreviousVersion)
+        .map_err(PruneError::FromPrevious)
 }
 
 /// The fields of `object` that are in use. Everything outside of `candidates` counts as such.
@@ -65,7 +65,7 @@ fn fields_in_use<'m>(
     let local = claims.remove(object.version).unwrap_or_default();
     copy.typed.sweep(Scope::Subtrees(candidates), &local);
     for (version, sets) in claims {
-        let failed = |object, source| PruneError::ToClaimedVersion {
+        let failed = |object, source| PruneError::ToClaimed {
             object,
             version: version.into(),
             source,
@@ -81,5 +81,5 @@ fn fields_in_use<'m>(
         copy = next;
     }
     copy.fields_in(request, object.version)
-        .map_err(PruneError::FromClaimedVersion)
+        .map_err(PruneError::FromClaimed)
 }

@@ -138,11 +138,11 @@ fn types(node: &Node, name: &str, value: &Value, out: &mut Outcome) {
         Value::Array(_) => ("array", ""),
         Value::Object(_) => ("object", ""),
     };
-    let all_constraints = found == "number"
+    let is_whole = found == "number"
         && node.is_of("integer")
         && value.as_f64().is_some_and(|it| it.fract() == 0.0);
     let widened = found == "integer" && node.is_of("number");
-    let fits = node.is_of(found) || all_constraints || widened;
+    let fits = node.is_of(found) || is_whole || widened;
     let sequence = matches!(value, Value::String(_) | Value::Array(_));
     if let Some(format) = &node.format {
         if !sequence && !fits && **format != *own {

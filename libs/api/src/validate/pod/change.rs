@@ -165,15 +165,15 @@ fn nodes(rest: &mut Value, before: &Value, errors: &mut Vec<Error>) {
         ));
     }
     keep(rest, before, "nodeSelector");
-    let (expected, was) = (
+    let (requested, was) = (
         &rest["affinity"]["nodeAffinity"],
         &before["affinity"]["nodeAffinity"],
     );
-    if expected == was {
+    if requested == was {
         return;
     }
     terms(
-        &expected[REQUIRED]["nodeSelectorTerms"],
+        &requested[REQUIRED]["nodeSelectorTerms"],
         &was[REQUIRED]["nodeSelectorTerms"],
         errors,
     );

@@ -49,7 +49,7 @@ pub(super) fn in_range(number: i64, path: &Path<'_>, errors: &mut Vec<Error>) {
 
 /// Rejects duplicate host ports.
 pub(super) fn unique_host_ports(containers: &[Value], path: &Path<'_>, errors: &mut Vec<Error>) {
-    let mut unique_host_ports = HashSet::new();
+    let mut used = HashSet::new();
     for (at, container) in containers.iter().enumerate() {
         let path = path.index(at);
         let path = path.child("ports");
@@ -63,7 +63,7 @@ pub(super) fn unique_host_ports(containers: &[Value], path: &Path<'_>, errors: &
                 text(&port["protocol"]),
                 text(&port["hostIP"])
             );
-            if !unique_host_ports.insert(port.clone()) {
+            if !used.insert(port.clone()) {
                 errors.push(Error::duplicate(&path.index(at).child("hostPort"), port));
             }
         }

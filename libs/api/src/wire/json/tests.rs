@@ -273,8 +273,8 @@ fn a_type_that_keeps_unknown_fields_keeps_them() {
     let text = br#"{"known":1,"other":{"a":1.0,"b":null,"c":1e3,"a":2},"other":null}"#;
     let read = read(&schema, id, text).unwrap();
     assert_eq!(read.value, json!({"known": 1, "other": null}));
-    let cases = [r#"duplicate field "other.a""#, r#"duplicate field "other""#];
-    assert_eq!(read.problems, cases);
+    let problems = [r#"duplicate field "other.a""#, r#"duplicate field "other""#];
+    assert_eq!(read.problems, problems);
 }
 
 #[test]
