@@ -51,7 +51,7 @@ pub(super) struct ManagerEntry {
 /// The decoded `managedFields` of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ManagedFields {
-    /// The entries, keyed by [`Owner::id`].
+    /// The entries, keyed by [`ManagerKey::id`].
     pub(super) owners: BTreeMap<String, ManagerEntry>,
     /// Each manager's last write. May include managers that no longer have an entry.
     pub(super) times: BTreeMap<String, Option<String>>,
