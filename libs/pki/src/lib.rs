@@ -7,7 +7,7 @@
 //! sa.{key,pub} ──────────── signs the tokens of service accounts; no certificate
 //! ```
 //!
-//! - [`ensure`] creates missing certificates and renews expiring ones; valid ones are not touched.
+//! - [`ensure()`] creates missing certificates and renews expiring ones; valid ones are not touched.
 //! - etcd has its own CA: a certificate from the cluster CA must not grant access to the store.
 //! - A renewed CA keeps its key, so the certificates that it signed stay valid. A [`Successor`] has a new one.
 //! - Directories and files are readable by the owner only; each file is replaced atomically.

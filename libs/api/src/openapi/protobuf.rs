@@ -11,10 +11,10 @@ use super::gnostic::{
     SecurityRequirement, Strings,
 };
 
-/// How deep schemas are written; [`super::v2`] makes none that are deeper.
+/// How deep schemas are written; [`super::v2()`] makes none that are deeper.
 const DEPTH: usize = 128;
 
-/// The bytes of a document made by [`super::v2`].
+/// The bytes of a document made by [`super::v2()`].
 #[must_use]
 pub fn encode(document: &Value) -> Vec<u8> {
     let info = &document["info"];

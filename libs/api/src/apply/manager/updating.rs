@@ -16,7 +16,7 @@ use crate::patch::{MAX_DEPTH, is_deep};
 
 /// Sets the managed fields of `new` after a create, update or non-apply patch.
 ///
-/// `live` is the stored object, or [`super::empty`] for a create. Valid, non-empty managed fields in `new` replace
+/// `live` is the stored object, or [`super::empty()`] for a create. Valid, non-empty managed fields in `new` replace
 /// those of `live`, and `[]` or `[{}]` clears them; neither applies to a subresource. An object that was stored without
 /// managed fields is not tracked.
 ///
