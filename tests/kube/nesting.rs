@@ -2,7 +2,7 @@
 
 use api::schema::builtin;
 use api::wire::nesting::STORED_NESTING;
-use api::wire::{MOST_NESTING, envelope, json::parse, yaml};
+use api::wire::{MAX_NESTING, envelope, json::parse, yaml};
 use harness::eventually;
 use serde_json::{Value, json};
 
@@ -142,15 +142,15 @@ fn the_deepest_object_works_and_a_deeper_one_is_refused() {
         MERGE,
         "application/json-patch+json",
     ] {
-        let refused = write(how, note("n", MOST_NESTING + 1));
+        let refused = write(how, note("n", MAX_NESTING + 1));
         assert!(
             matches!(refused.code, 400 | 422),
             "{how}: {:.400}",
             refused.text()
         );
-        succeeds(&write(how, note("n", MOST_NESTING)));
+        succeeds(&write(how, note("n", MAX_NESTING)));
         let whole = read(&admin, &path, JSON);
-        assert!(whole["spec"] == nested(MOST_NESTING - 1), "{how}");
+        assert!(whole["spec"] == nested(MAX_NESTING - 1), "{how}");
         // With its managed fields, which are deeper than the limit.
         succeeds(&send(&admin, "PATCH", &path, MERGE, &whole));
         use_up(&admin, NOTES, "n", "spec", &[JSON, YAML]);
@@ -165,7 +165,7 @@ fn the_deepest_object_works_and_a_deeper_one_is_refused() {
             "POST",
             REVISIONS,
             PROTOBUF,
-            &revision(MOST_NESTING + 1)
+            &revision(MAX_NESTING + 1)
         )
         .code,
         400
@@ -175,7 +175,7 @@ fn the_deepest_object_works_and_a_deeper_one_is_refused() {
         "POST",
         REVISIONS,
         PROTOBUF,
-        &revision(MOST_NESTING),
+        &revision(MAX_NESTING),
     ));
     use_up(&admin, REVISIONS, "r", "data", &[JSON, YAML, PROTOBUF]);
 }
@@ -203,7 +203,7 @@ fn the_deepest_schemas_are_served() {
     let cluster = Cluster::start();
     let admin = cluster.admin();
     // The schema begins six levels down in a CRD, and that of `spec` two further.
-    let allowed_depth = MOST_NESTING - 8;
+    let allowed_depth = MAX_NESTING - 8;
     let leaf = || (json!({"type": "integer"}), json!(1));
     let lists = (0..allowed_depth).fold(leaf(), |(schema, value), _| {
         (

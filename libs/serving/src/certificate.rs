@@ -56,7 +56,7 @@ impl Acceptor {
             min: is_tls13.then_some(tls::Version::Tls13),
             ..tls::Settings::default()
         };
-        let tls = tls::Server::asking(&settings);
+        let tls = tls::Server::with_unverified_client_cert(&settings);
         Ok(Self {
             tls: tls.map_err(|error| format!("failed to load the serving certificate: {error}"))?,
             _memory: memory,

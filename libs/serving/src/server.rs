@@ -84,7 +84,7 @@ impl Port {
                 };
                 match tls.accept(socket).await {
                     Ok(stream) => {
-                        let chain = tls::Server::shown(&stream).into();
+                        let chain = tls::Server::peer_chain(&stream).into();
                         connection(stream, chain, handle).await;
                     }
                     Err(rejected) => tracing::debug!(%rejected, "TLS handshake error"),

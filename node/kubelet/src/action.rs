@@ -48,7 +48,7 @@ impl Outcome {
 }
 
 /// The limit on a command's captured output, in bytes.
-const LONGEST: usize = 10 << 10;
+const MAX_OUTPUT_BYTES: usize = 10 << 10;
 
 /// Runs a command in a container.
 pub async fn exec(cri: &Cri, id: &str, action: &ExecAction, timeout: Duration) -> Outcome {
@@ -68,7 +68,7 @@ pub(crate) async fn try_exec(
         Ok(response) => {
             let mut output = response.stdout.to_vec();
             output.extend_from_slice(&response.stderr);
-            output.truncate(LONGEST);
+            output.truncate(MAX_OUTPUT_BYTES);
             Outcome {
                 good: response.exit_code == 0,
                 text: String::from_utf8_lossy(&output).into_owned(),

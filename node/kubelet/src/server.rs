@@ -133,7 +133,7 @@ pub(crate) async fn serve_with(
 ) -> io::Result<()> {
     let authorities = &settings.client_authorities;
     let auth = auth::Auth::new(client, &settings.node, authorities, settings.anonymous)?;
-    let tls = tls::Server::asking(&settings.tls).map_err(io::Error::other)?;
+    let tls = tls::Server::with_unverified_client_cert(&settings.tls).map_err(io::Error::other)?;
     let server = Arc::new(Server {
         node: settings.node,
         pods,

@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::HTTPGetAction;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::{LONGEST, Outcome, address, cause};
+use super::{MAX_OUTPUT_BYTES, Outcome, address, cause};
 
 /// The `User-Agent` of probes, as in Kubernetes.
 const AGENT: &str = "kube-probe/1.37";
@@ -118,7 +118,9 @@ async fn follow(action: &HTTPGetAction, url: &str) -> Result<(StatusCode, String
             Some(next) if next.host() == uri.host() => uri = next,
             _ => {
                 let status = response.status();
-                let body = Limited::new(response.into_body(), LONGEST).collect().await;
+                let body = Limited::new(response.into_body(), MAX_OUTPUT_BYTES)
+                    .collect()
+                    .await;
                 let body = body.map(|body| body.to_bytes()).unwrap_or_default();
                 return Ok((status, String::from_utf8_lossy(&body).into_owned()));
             }

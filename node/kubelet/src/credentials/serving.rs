@@ -33,7 +33,10 @@ pub(crate) async fn rotate(
     let current = issued.subscribe();
     let errors = crate::certificate_metrics::server(move || Some(current.borrow().as_ref()?.1));
     let publish = |certificate: Certificate| -> Result<Certificate, Failure> {
-        issued.send_replace(Some((tls::Server::asking(&tls)?, certificate.not_after)));
+        issued.send_replace(Some((
+            tls::Server::with_unverified_client_cert(&tls)?,
+            certificate.not_after,
+        )));
         Ok(certificate)
     };
     let stored = Certificate::load(dir, Purpose::Server)

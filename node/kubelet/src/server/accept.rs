@@ -72,7 +72,7 @@ pub(super) async fn serve(
                     return;
                 }
             };
-            let client_chain = Arc::new(tls::Server::shown(&stream));
+            let client_chain = Arc::new(tls::Server::peer_chain(&stream));
             let first = tls::FirstRequest::default();
             let requests = first.clone();
             let service = service_fn(move |request: Request<Incoming>| {

@@ -82,7 +82,7 @@ pub(super) async fn summary(server: &Server, query: Option<&str>) -> Result<Resp
     let endpoint = server.config["containerRuntimeEndpoint"].as_str();
     let system =
         server
-            .figures
+            .stats
             .system
             .sample(&node, endpoint.unwrap_or_default(), server.cgroups.as_ref());
     summary::add_system_containers(&mut summary, &node, &system.await);

@@ -9,7 +9,7 @@ static ALLOCATOR: allocator::Jemalloc = allocator::Jemalloc;
 fn main() -> ExitCode {
     containment::install_hook();
     osutil::open_files::raise_limit();
-    allocator::give_back();
+    allocator::start_background_thread();
     let text = |text: OsString| text.to_string_lossy().into_owned();
     let arguments: Vec<String> = std::env::args_os().map(text).collect();
     let environment: Vec<(String, String)> = std::env::vars_os()

@@ -123,7 +123,7 @@ fn booted(stat: &str) -> Timestamp {
     Timestamp::from_second(seconds.unwrap_or(0)).unwrap_or_default()
 }
 
-/// Names and numbers, one pair a line.
+/// Parses lines of a name and a number.
 pub(super) fn pairs(text: &str) -> HashMap<&str, u64> {
     let pair = |line| {
         let mut parts = str::split_whitespace(line);
