@@ -7,9 +7,9 @@ use crate::user::User;
 pub struct Attributes<'a> {
     /// The authenticated user making the request.
     pub user: &'a User,
-    /// `get`, `list`, `watch`, `create`, …; for paths that name no resource the method in lower case.
+    /// `get`, `list`, `watch`, `create`, …; for non-resource requests, the HTTP method in lower case.
     pub verb: &'a str,
-    /// The namespace, empty for what lies in none and for all of them.
+    /// The namespace; empty for cluster-scoped resources and for all namespaces.
     pub namespace: &'a str,
     /// The API group, empty for the core group.
     pub group: &'a str,
@@ -21,11 +21,11 @@ pub struct Attributes<'a> {
     pub subresource: &'a str,
     /// The object's name, or empty.
     pub name: &'a str,
-    /// Whether the path names a resource.
+    /// Whether this is a resource request, as opposed to a non-resource URL.
     pub is_resource: bool,
     /// The whole path of the request.
     pub path: &'a str,
-    /// The requirements of the field selector, if one was given and could be read: those that could.
+    /// The valid requirements of the request's field selector.
     pub fields: &'a [FieldRequirement<'a>],
 }
 
@@ -53,7 +53,7 @@ impl<'a> FieldRequirement<'a> {
 }
 
 impl<'a> Attributes<'a> {
-    /// A request for a resource in every namespace and by no name; the rest is for struct updates.
+    /// Returns the attributes of a resource request without namespace or name.
     #[must_use]
     pub fn of_resource(user: &'a User, verb: &'a str, group: &'a str, resource: &'a str) -> Self {
         Self {
@@ -71,7 +71,7 @@ impl<'a> Attributes<'a> {
         }
     }
 
-    /// A request for a path that names no resource.
+    /// Returns the attributes of a non-resource request.
     #[must_use]
     pub fn of_path(user: &'a User, verb: &'a str, path: &'a str) -> Self {
         Self {

@@ -35,7 +35,7 @@ pub use crate::deprecated::in_aggregate::*;
 
 /// The storage key prefix of APIServices.
 const STORAGE_PREFIX: &str = "apiregistration.k8s.io/apiservices";
-/// How requests name them: group, version, resource.
+/// The resource of APIServices.
 const APISERVICES: Gvr<'_> = Gvr::new(GROUP, "v1", "apiservices");
 
 /// Returns whether a resource is `apiservices`.

@@ -41,8 +41,7 @@ pub use x509::{ClientRoots, user_of};
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_authn::*;
 
-/// The key of an extra as it stands in the name of a header: percent-encoded, or as it is where that
-/// cannot be read.
+/// Percent-decodes the key of a user extra from a header name. An invalid encoding is kept as it is.
 pub(crate) fn extra_key(encoded: &str) -> String {
     decoded(encoded).unwrap_or_else(|| encoded.to_owned())
 }

@@ -50,14 +50,14 @@ impl Decision {
     }
 }
 
-/// What a user may do in a namespace, as far as an authoriser can list it.
+/// A user's permissions in a namespace, as far as an authorizer can enumerate them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UserRules {
-    /// The rules; both those of resources and those of paths.
+    /// The resource and non-resource rules.
     pub rules: Vec<rbac::Rule>,
-    /// Whether there may be more.
+    /// Whether the user may have further permissions.
     pub is_incomplete: bool,
-    /// What went wrong; empty if nothing.
+    /// The evaluation error, or empty.
     pub error: String,
 }
 
@@ -66,7 +66,7 @@ pub trait Authorizer: Send + Sync {
     /// Decides whether a request is allowed.
     fn authorize(&self, attributes: &Attributes<'_>) -> Decision;
 
-    /// What the user may do in a namespace; nothing, if that cannot be listed.
+    /// Lists the user's permissions in a namespace; empty if the authorizer cannot enumerate them.
     fn rules(&self, user: &crate::authn::User, namespace: &str) -> UserRules {
         let _ = (user, namespace);
         UserRules::default()

@@ -19,7 +19,7 @@ use http::{HeaderMap, HeaderName};
 use crate::authz::{Attributes, forbidden_message};
 use crate::fault::Status;
 
-/// All values of a header, as one.
+/// Joins all values of a header.
 #[must_use]
 pub fn joined(headers: &HeaderMap, name: HeaderName) -> String {
     let values = headers
@@ -29,7 +29,7 @@ pub fn joined(headers: &HeaderMap, name: HeaderName) -> String {
     values.collect::<Vec<_>>().join(",")
 }
 
-/// A warning as its header has it (RFC 7234, 5.5): code, agent, text in quotes.
+/// Formats a `Warning` header (RFC 7234, 5.5): code, agent and quoted text.
 #[must_use]
 pub fn warning(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 8);

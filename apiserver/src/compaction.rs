@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use crate::storage::{Store, StoreError, is_store_full};
 
-/// Upstream's, so that its servers and ours can share a store.
+/// The same key as in Kubernetes, so that both servers can share a store.
 const KEY: &[u8] = b"compact_rev_key";
 
 /// Compacts once in each interval, until `stop` turns true.
@@ -36,7 +36,7 @@ pub async fn run(store: Store, interval: Duration, mut stop: watch::Receiver<boo
 struct Round {
     /// The revision of the key's last write; 0 before there is any.
     key: i64,
-    /// The store's revision then.
+    /// The store's revision at that time.
     revision: i64,
 }
 
@@ -61,7 +61,7 @@ async fn step(store: &Store, last: &Round) -> Result<Round, StoreError> {
             })
         }
         Err(current) => {
-            // Another server is at it.
+            // Another server compacts in this interval.
             let key = current.stored.map_or(0, |stored| stored.revision);
             let revision = store.revision(KEY).await?;
             Ok(Round { key, revision })

@@ -25,9 +25,9 @@ pub use version::Custom;
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_custom::*;
 
-/// The group of definitions.
+/// The API group of CRDs.
 pub const GROUP: &str = "apiextensions.k8s.io";
-/// Their name in paths.
+/// The resource name of CRDs.
 pub const PLURAL: &str = "customresourcedefinitions";
 /// The storage key prefix of CRDs.
 pub const STORAGE_PREFIX: &str = "apiextensions.k8s.io/customresourcedefinitions";

@@ -231,7 +231,7 @@ pub(crate) mod in_custom {
         crate::custom::validate_crd(new, old)
     }
 
-    /// Whether an endpoint is that of the definitions.
+    /// Whether this is the resource of CRDs.
     #[deprecated(note = "the verbs use the strategy of the kind")]
     #[must_use]
     pub fn is_crd(endpoint: &ServedResource) -> bool {

@@ -150,7 +150,7 @@ fn check_route(parts: &Parts, accept: &str, types: &[&str]) -> Result<()> {
     media::check_route(accept, types, &[])
 }
 
-/// An OpenAPI document; one that is asked for by its hash stays the same for ever.
+/// Serves an OpenAPI document. One requested by its hash is immutable.
 fn open_api(parts: &Parts, document: Option<Bytes>) -> Result<Response<Body>> {
     let document = document.ok_or_else(Status::no_such_resource)?;
     let mut response = reply::bytes(200, "application/json", document);

@@ -49,7 +49,7 @@ pub struct Route {
 pub enum To {
     /// An in-process component.
     Inner(Inner),
-    /// The service that the APIService names, if it is available.
+    /// The APIService's backend, and whether it is available.
     Service(Arc<Remote>, bool),
 }
 

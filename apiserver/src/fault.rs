@@ -5,10 +5,10 @@ pub use api::status::Status;
 use crate::cache::NotFresh;
 use crate::storage::StoreError;
 
-/// The outcome of what may be refused.
+/// A result whose error is an API `Status`.
 pub type Result<T> = std::result::Result<T, Status>;
 
-/// How long a client waits before it asks again for what is not there yet, in seconds.
+/// The `Retry-After` of a temporary failure, in seconds.
 const RETRY_AFTER: u32 = 1;
 
 impl From<StoreError> for Status {

@@ -72,7 +72,7 @@ impl FlowControl {
     }
 
     /// Puts these PriorityLevelConfigurations and FlowSchemas into effect, and the mandatory ones where they are
-    /// missing. A level that stays keeps its requests; one that goes finishes them.
+    /// missing. An existing level keeps its requests; a removed one is drained.
     pub(crate) fn configure(&self, levels: &[Value], schemas: &[Value]) {
         let mut by_name = BTreeMap::new();
         let (mandatory_levels, mandatory_schemas) = (bootstrap::levels(), bootstrap::schemas());

@@ -1,4 +1,4 @@
-//! What shows of Go in flags and messages: durations such as `1h30m`, and package names.
+//! Go formats in flags and messages: durations such as `1h30m`, and package names.
 
 pub use gocompat::duration::parse_non_negative as duration;
 

@@ -11,11 +11,11 @@ pub use crate::deprecated::in_health::*;
 pub struct Made {
     /// Whether the system namespaces exist.
     pub namespaces: AtomicBool,
-    /// The roles, where there are such.
+    /// Whether the bootstrap RBAC roles exist, or RBAC is off.
     pub roles: AtomicBool,
 }
 
-/// What a store member in this process says about itself.
+/// The health check of the store member in this process.
 #[derive(Default)]
 pub struct LocalStore(OnceLock<Box<dyn Fn() -> bool + Send + Sync>>);
 
@@ -58,7 +58,7 @@ impl Startup {
     }
 }
 
-/// Whether a path is one of health, and which.
+/// Splits a health check path into its endpoint and the name of the check.
 #[must_use]
 pub fn named(path: &str) -> Option<(&'static str, &str)> {
     ["healthz", "livez", "readyz"].into_iter().find_map(|name| {

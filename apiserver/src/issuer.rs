@@ -14,7 +14,7 @@ use crate::tokens::{PublicKey, discovery};
 /// The OIDC discovery documents that the server publishes.
 pub struct Published {
     issuer: String,
-    /// Where the keys are, if not here (`--service-account-jwks-uri`).
+    /// An external JWKS URL (`--service-account-jwks-uri`).
     elsewhere: Option<String>,
     keys: Vec<PublicKey>,
 }
@@ -42,7 +42,7 @@ impl Published {
         }))
     }
 
-    /// The answer to a request for one of the two.
+    /// Serves the OpenID configuration or the JWKS; `None` for other paths.
     #[must_use]
     pub fn answer(&self, parts: &Parts) -> Option<Response<Body>> {
         let (media, told) = match parts.uri.path() {
@@ -64,7 +64,7 @@ impl Published {
     }
 }
 
-/// What the client calls this server.
+/// Returns the host that the request is addressed to.
 fn host(parts: &Parts) -> String {
     let header = parts.headers.get(HOST).and_then(|host| host.to_str().ok());
     let authority = || parts.uri.authority().map(ToString::to_string);

@@ -40,7 +40,7 @@ pub struct Metrics {
     registry: Registry,
     /// The request metrics.
     pub requests: Requests,
-    /// Calls of the store.
+    /// The metrics of etcd requests.
     pub store: Arc<Timings>,
     pub(crate) webhooks: crate::webhook_endpoint::Metrics,
     pub(crate) aggregator: aggregator::Aggregator,
@@ -103,10 +103,10 @@ impl Metrics {
         &self.registry
     }
 
-    /// All as text. How many objects there are is counted now.
+    /// Renders all metrics in the Prometheus text format, with current object counts.
     ///
     /// # Errors
-    /// The encoder refuses one.
+    /// A metric cannot be encoded.
     pub fn gather(&self, served: &Served, cache: &Cache) -> prometheus::Result<String> {
         self.process.refresh();
         self.objects.reset();

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-/// A text of the metadata; empty if it is not there.
+/// Returns a string field of the metadata; empty if it is missing.
 #[must_use]
 pub fn text<'a>(object: &'a Value, field: &str) -> &'a str {
     object["metadata"][field].as_str().unwrap_or_default()
@@ -26,13 +26,13 @@ pub fn is_deleting(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
 }
 
-/// What has to happen before the object goes.
+/// Iterates over the object's finalizers.
 pub fn finalizers(object: &Value) -> impl Iterator<Item = &str> {
     let list = object["metadata"]["finalizers"].as_array();
     list.into_iter().flatten().filter_map(Value::as_str)
 }
 
-/// The metadata, made if there is none.
+/// Returns the metadata, creating it if necessary.
 ///
 /// # Panics
 /// If the value is not a JSON object. Request decoding guarantees that it is.
@@ -51,7 +51,7 @@ pub fn metadata(object: &mut Value) -> &mut Map<String, Value> {
         .expect("metadata was just set to an object")
 }
 
-/// Sets a field of the metadata, or takes it away where there is nothing to set.
+/// Sets a metadata field, or removes it if `value` is `None`.
 pub fn set(object: &mut Value, field: &str, value: Option<Value>) {
     let metadata = metadata(object);
     match value {

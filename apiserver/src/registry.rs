@@ -33,11 +33,11 @@ pub struct ServedResource {
     pub resource: Arc<Resource>,
     /// The resource's storage key prefix.
     pub folder: String,
-    /// What the JSON of its objects begins with: `{"kind":…,"apiVersion":…,`.
+    /// The JSON prefix of its objects: `{"kind":…,"apiVersion":…,`.
     pub head: Vec<u8>,
     /// The fields that field selectors can use.
     pub selectable: Arc<Selectable>,
-    /// How its objects are shown as rows of a table.
+    /// Converts its objects to Table rows.
     pub printer: Printer,
     /// The CRD-specific part, for a custom resource.
     pub custom: Option<Custom>,
@@ -88,7 +88,7 @@ impl ServedResource {
         }
     }
 
-    /// Whether the cached bytes of an object are what clients get.
+    /// Whether cached JSON can be served without conversion.
     #[must_use]
     pub fn shows_bytes(&self) -> bool {
         self.kept_as.is_none() && self.custom.as_ref().is_none_or(Custom::is_stored_form)
@@ -101,7 +101,7 @@ impl ServedResource {
         }
         if let Some(kept) = self.kept_as {
             set_kind(object, &Gvk::parse(kept, &self.kind));
-            // What is kept is canonical, so that nothing in it could be wrong.
+            // Stored objects are canonical, so the conversion cannot fail.
             let _ = versions::convert(object, &self.api_version());
         }
         set_kind(object, &self.gvk());
@@ -156,7 +156,7 @@ impl ServedResource {
         Gvk::new(&self.group, &self.version, &self.kind)
     }
 
-    /// The schema of its objects and their type in it; nothing where the kind has none.
+    /// Returns the schema of its objects and their type in it, if the kind has one.
     #[must_use]
     pub fn schema(&self) -> Option<(&Schema, TypeId)> {
         match (&self.custom, self.resource.type_id) {
@@ -188,7 +188,7 @@ impl ServedResource {
 pub struct Served {
     /// The resources as discovery lists them.
     pub registry: Registry,
-    /// The OpenAPI documents of these resources that have been asked for.
+    /// The lazily built OpenAPI documents of these resources.
     pub documents: Arc<Documents>,
     /// Cached documents that also cover aggregated APIs.
     pub merged: Documents,
@@ -306,7 +306,7 @@ impl Served {
     }
 }
 
-/// What the JSON of objects of a kind begins with.
+/// Returns the JSON prefix of objects of a kind.
 #[must_use]
 pub fn head(kind: &Gvk) -> Vec<u8> {
     let api_version = kind.api_version();

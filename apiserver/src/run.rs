@@ -35,7 +35,7 @@ use crate::{aggregate, compaction, custom, go, start};
 pub struct Ready {
     /// The address that the server listens on.
     pub address: SocketAddr,
-    /// The server itself, for those in its process.
+    /// The server, for in-process clients.
     pub server: Arc<Server>,
 }
 
@@ -53,7 +53,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
-            // Without a terminal there is nobody to tell.
+            // A failure to print cannot be reported.
             let _ = error.print();
             return ExitCode::from(u8::from(!is_help));
         }
@@ -107,7 +107,7 @@ pub fn log(v: u8) {
     telemetry::log::init(v);
 }
 
-/// Serves until a signal comes.
+/// Serves until a termination signal arrives.
 async fn serve_until_signal(options: Options) -> Result<(), Failure> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -236,7 +236,7 @@ pub async fn serve_on(
         let server = shown;
         making.await;
         server.shared().whole().await;
-        // Whoever wanted to know may have gone.
+        // The receiver may have been dropped.
         let _ = ready.send(Ready { address, server });
     });
     serve::serve(listener, Some(certificate), server, stop).await;

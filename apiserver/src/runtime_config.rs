@@ -71,7 +71,7 @@ fn canonical(key: &str) -> &str {
     }
 }
 
-/// Returns why a setting does not do what it asks for.
+/// Returns why a setting has no effect.
 fn ineffective(registry: &Registry, key: &str, value: bool) -> Option<&'static str> {
     /// The groups of Kubernetes that have no GA version.
     const UNSERVED_GROUPS: [&str; 3] = [

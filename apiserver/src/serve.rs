@@ -43,7 +43,7 @@ const BACKLOG: u32 = 65_535;
 const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(32);
 /// How long requests in flight may take after shutdown begins.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
-/// Streams of one connection (upstream's `--http2-max-streams-per-connection`, its default).
+/// The maximum streams per connection (Kubernetes' default for `--http2-max-streams-per-connection`).
 const STREAMS_MAX: u32 = 1000;
 /// The HTTP/2 flow-control windows of a stream and of a connection.
 const STREAM_WINDOW: u32 = 256 * 1024;
@@ -109,7 +109,7 @@ async fn connection<A: Handler>(
     answer: Arc<A>,
     stop: watch::Receiver<bool>,
 ) {
-    // Only a hint: without it small answers wait for acknowledgements.
+    // Best effort: Nagle's algorithm only delays small responses.
     let _ = socket.set_nodelay(true);
     let mut peer = Peer {
         certificates: Arc::default(),

@@ -124,7 +124,7 @@ impl Server {
         *self.stop.borrow()
     }
 
-    /// What all requests share.
+    /// Returns the state shared by all requests.
     #[must_use]
     pub fn shared(&self) -> &Shared {
         &self.shared
@@ -184,7 +184,7 @@ impl Server {
             Err(status) => status.code,
         };
         requests.answered(&asked, code, since);
-        // Whoever still sends would otherwise be hung up on before the answer is read.
+        // Otherwise a client that is still sending gets a reset before it reads the response.
         body::drain(&mut body).await;
         let mut response = line.contain(presentation.apply(outcome));
         if let Some(record) = record {
@@ -319,7 +319,7 @@ impl Server {
         }
         let endpoint = match served.find(&info.group, &info.version, &info.resource) {
             Some(endpoint) if route::fits_scope(&info, endpoint) => endpoint.clone(),
-            // It may be a custom one, which is not known yet.
+            // It may be a custom resource whose CRD is not loaded yet.
             None if !served.is_whole => return Err(Status::unavailable("apiserver is starting")),
             _ => return documents::not_found(&served, &info.group),
         };
@@ -327,7 +327,7 @@ impl Server {
         let part = endpoint.subresource(&info.subresource);
         if part.is_some() && connect::is_elsewhere(&info.resource, &info.subresource) {
             if info.verb == "get" && connect::is_stream(&info.resource, &info.subresource) {
-                // Browsers open streams by GET; whoever may only read must not run commands.
+                // Browsers open streams by GET, but read access must not allow running commands.
                 let creating = Info {
                     verb: "create",
                     ..info.clone()
@@ -394,7 +394,7 @@ impl Server {
             .part
             .as_ref()
             .map_or(ctx.endpoint.verbs, |part| part.verbs);
-        // Finalizers can be taken from objects of a definition that goes, though it does not say so.
+        // A terminating CRD no longer advertises these verbs, but finalizers must remain removable.
         let is_custom = ctx.endpoint.custom.is_some();
         let has =
             |verb| verbs.has(verb) || (is_custom && matches!(verb, Verb::Update | Verb::Patch));
@@ -422,7 +422,7 @@ impl Server {
             "" if is_create && &*ctx.endpoint.plural == "bindings" => {
                 return bind::bind(cache, ctx, &read.await?).await;
             }
-            // Written as the whole is; the rules tell them apart.
+            // These use the verbs of the main resource; the strategy distinguishes them.
             "" | "status" | "finalize" | "approval" | "ephemeralcontainers" | "resize" => {}
             "token" if is_create => {
                 return review::token(cache, ctx, &read.await?).await;
@@ -436,7 +436,7 @@ impl Server {
             "scale" => {
                 return scale::answer(cache, ctx, &read.await?).await;
             }
-            // Parts that others answer do not come here.
+            // Proxied subresources were handled earlier.
             _ => return Err(Status::no_such_resource()),
         }
         match ctx.info.verb {
@@ -474,7 +474,7 @@ impl Server {
         response::check_stream(ctx)?;
         let lasts = match options.timeout {
             Some(seconds) if seconds > 0 => Duration::from_secs(seconds),
-            // So that not all come again at once.
+            // Jitter, so that clients do not all reconnect at once.
             _ => self.watch_min.mul_f64(1.0 + rand::rng().random::<f64>()),
         };
         let frames = Frames::new(ctx.clone());
@@ -484,7 +484,7 @@ impl Server {
         let stream =
             watching::watch(&self.cache, ctx, &options, selector, frames, lasts, stop).await?;
         let stream = stream.map(move |piece| {
-            // It runs for as long as its pieces are made.
+            // Count the watch as running until the stream is dropped.
             let _ = &running;
             piece
         });

@@ -12,10 +12,10 @@ use ipnet::IpNet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cidr(IpNet);
 
-/// What `--service-cluster-ip-range` and `--service-node-port-range` say.
+/// The values of `--service-cluster-ip-range` and `--service-node-port-range`.
 #[derive(Clone, Debug)]
 pub struct Ranges {
-    /// The blocks of addresses, the one of the first family first.
+    /// The Service CIDRs, primary IP family first.
     pub cidrs: Vec<Cidr>,
     /// The node port range.
     pub ports: RangeInclusive<u16>,
@@ -57,7 +57,7 @@ impl Ranges {
         })
     }
 
-    /// The block of a family.
+    /// Returns the CIDR of an IP family.
     #[must_use]
     pub fn of_family(&self, family: &str) -> Option<Cidr> {
         self.cidrs
@@ -68,7 +68,7 @@ impl Ranges {
 }
 
 impl Cidr {
-    /// Reads `10.96.0.0/12`.
+    /// Parses a CIDR such as `10.96.0.0/12`.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let (address, length) = gocompat::net::parse_cidr(text)?;
@@ -84,8 +84,8 @@ impl Cidr {
         }
     }
 
-    /// How many addresses can be given: not that of the network, nor the last one of IPv4. Of large blocks only
-    /// the first part is used, as upstream does.
+    /// The number of allocatable addresses, excluding the network and IPv4 broadcast addresses. As in Kubernetes, only
+    /// the beginning of a large CIDR is used.
     #[must_use]
     pub fn size(&self) -> u128 {
         let host_bits = (self.0.max_prefix_len() - self.0.prefix_len()).min(64);
@@ -93,7 +93,7 @@ impl Cidr {
         (1_u128 << host_bits).saturating_sub(reserved)
     }
 
-    /// The address at a place, the first one at 0.
+    /// Returns the allocatable address at a zero-based offset.
     #[must_use]
     pub fn at(&self, place: u128) -> IpAddr {
         let number = number(self.0.addr()) + 1 + place;
@@ -103,7 +103,7 @@ impl Cidr {
         }
     }
 
-    /// Whether an address can be given from this block.
+    /// Whether an address can be allocated from this CIDR.
     #[must_use]
     pub fn holds(&self, ip: IpAddr) -> bool {
         let offset = number(ip).checked_sub(number(self.0.addr()));

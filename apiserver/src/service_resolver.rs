@@ -74,7 +74,7 @@ fn port(service: &Value, port: u16) -> Result<&Value, String> {
 /// Resolves a Service to its ClusterIP.
 ///
 /// # Errors
-/// It has none, or no such port.
+/// The Service has no address, or no such port.
 pub(crate) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String> {
     let spec = &service["spec"];
     let text = |key: &str| spec[key].as_str().unwrap_or_default();

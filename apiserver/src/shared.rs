@@ -47,7 +47,7 @@ pub struct Shared {
     /// The memory budget of list responses.
     pub(crate) lists: Budget,
     pub(crate) encodings: Arc<Encodings>,
-    /// What the calls of admission and conversion webhooks share.
+    /// The settings shared by admission and conversion webhook calls.
     pub(crate) webhooks: webhook_endpoint::Settings,
     pub(crate) runtime_config: RuntimeConfig,
     pub(crate) enforces_network_policy: bool,

@@ -124,7 +124,7 @@ async fn create(server: &Server, resource: Gvr<'_>, wanted: &Value) -> Result<()
     }
 }
 
-/// The priorities of what a cluster cannot be without (upstream's `scheduling.SystemPriorityClasses`).
+/// Returns the system PriorityClasses (Kubernetes' `scheduling.SystemPriorityClasses`).
 fn priorities() -> [Value; 2] {
     let class = |name: &str, value: i64, text: &str| json!({"metadata": {"name": name}, "value": value, "description": text});
     [
@@ -141,7 +141,7 @@ fn priorities() -> [Value; 2] {
     ]
 }
 
-/// Makes a role or binding, or adds what it lacks.
+/// Creates or reconciles a bootstrap role or binding.
 async fn role(server: &Server, wanted: &Value) -> Result<(), Status> {
     let plural = match wanted["kind"].as_str().unwrap_or_default() {
         "Role" => "roles",
@@ -165,7 +165,7 @@ async fn role(server: &Server, wanted: &Value) -> Result<(), Status> {
         None => Ok(()),
         Some(Change::Create(made)) => {
             match server.create_own(resource, made).await {
-                // Another server was faster.
+                // Another server may have created it first.
                 Err(status) if status.reason != api::status::Reason::AlreadyExists => Err(status),
                 _ => Ok(()),
             }

@@ -6,9 +6,9 @@ pub const ANONYMOUS: &str = "system:anonymous";
 pub const UNAUTHENTICATED: &str = "system:unauthenticated";
 /// The group of all authenticated users.
 pub const AUTHENTICATED: &str = "system:authenticated";
-/// What the names of service accounts begin with; namespace, colon and name follow.
+/// The prefix of service account user names, followed by `<namespace>:<name>`.
 pub const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
-/// The group of every service account; with a colon and a namespace that of those in the namespace.
+/// The group of all service accounts. With `:<namespace>`, the group of those in one namespace.
 pub const SERVICE_ACCOUNTS: &str = "system:serviceaccounts";
 /// The extra attribute that identifies the credential a user presented.
 pub const CREDENTIAL_ID: &str = "authentication.kubernetes.io/credential-id";
@@ -27,7 +27,7 @@ pub struct User {
 }
 
 impl User {
-    /// The user that a service account is.
+    /// Returns the user of a service account.
     #[must_use]
     pub fn of_service_account(namespace: &str, name: &str, uid: &str) -> Self {
         Self {
@@ -47,8 +47,7 @@ impl User {
         self.groups.iter().any(|one| one == group)
     }
 
-    /// The user as it stands in objects: `username`, `uid`, `groups`, `extra`; what is empty is left
-    /// out.
+    /// Serializes the user as a `UserInfo`, omitting empty fields.
     #[must_use]
     pub fn to_value(&self) -> serde_json::Value {
         let mut user = serde_json::Map::new();
@@ -77,7 +76,7 @@ impl User {
     }
 }
 
-/// Splits the name of a service account's user into namespace and name, if it is one that can exist.
+/// Splits a valid service account user name into namespace and name.
 #[must_use]
 pub fn service_account(name: &str) -> Option<(&str, &str)> {
     let (namespace, name) = name.strip_prefix(SERVICE_ACCOUNT_PREFIX)?.split_once(':')?;

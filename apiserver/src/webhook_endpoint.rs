@@ -29,7 +29,7 @@ const RESPONSE_BASE: usize = 4 * MIB;
 /// The largest response that is read as YAML if it is not JSON.
 const YAML_MAX: usize = 64 * 1024;
 
-/// What all webhook calls of a server share.
+/// The settings shared by all webhook calls of a server.
 #[derive(Debug)]
 pub(crate) struct Settings {
     /// Whether a Service is reached by an endpoint instead of its ClusterIP (`--enable-aggregator-routing`).
@@ -51,7 +51,7 @@ impl Settings {
     }
 }
 
-/// What a call needs of the server.
+/// The server state that a webhook call needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Caller<'a> {
     pub(crate) cache: &'a Cache,

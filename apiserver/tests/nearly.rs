@@ -1,5 +1,5 @@
-//! Whatever stands in a request line, in headers, or in the store and is only nearly right is read or refused,
-//! and never breaks the reader: each for a moment, or for `PINTLE_FUZZ_SECONDS`.
+//! Mutation fuzzing of the parsers for URLs, headers and stored values, which must never panic. Each test runs briefly,
+//! or for `PINTLE_FUZZ_SECONDS`.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
@@ -21,7 +21,7 @@ fn bytes(seeds: &[&str]) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn paths_are_read() {
+fn paths_do_not_panic() {
     let seeds = bytes(&[
         "/api/v1/namespaces/n/pods/p/status",
         "/apis/apps/v1/watch/namespaces/n/deployments/d",
@@ -37,7 +37,7 @@ fn paths_are_read() {
                 name: Some("x").filter(|_| bytes.len() % 3 == 0),
             };
             let info = Info::read(&method, &path, asked);
-            // What is judged as no resource is not served as one.
+            // A request that is authorized as a non-resource URL must not be routed to a resource.
             assert!(info.is_resource || info.resource.is_empty());
         }
         let _ = keys::split(&path);
@@ -46,7 +46,7 @@ fn paths_are_read() {
 }
 
 #[test]
-fn queries_are_read() {
+fn queries_do_not_panic() {
     let seeds = bytes(&[
         "labelSelector=a%3Db&fieldSelector=metadata.name%3Dx&limit=5&continue=eyJ2IjoiIn0",
         "watch=true&resourceVersion=12&resourceVersionMatch=NotOlderThan&sendInitialEvents=1&allowWatchBookmarks=true",
@@ -64,7 +64,7 @@ fn queries_are_read() {
 }
 
 #[test]
-fn headers_are_read() {
+fn headers_do_not_panic() {
     let seeds = bytes(&[
         "application/json;as=Table;v=v1;g=meta.k8s.io,application/vnd.kubernetes.protobuf;q=0.5,*/*",
         "Bearer a.b.c",
@@ -76,7 +76,7 @@ fn headers_are_read() {
         let text = String::from_utf8_lossy(bytes);
         let _ = accept(&text, true, true);
         let _ = bearer(&text);
-        // Whatever is told can stand in a header.
+        // Any warning is a valid header value.
         assert!(HeaderValue::from_str(&warning(&text)).is_ok());
         let Ok(value) = HeaderValue::from_bytes(bytes) else {
             return;
@@ -99,7 +99,7 @@ fn headers_are_read() {
 }
 
 #[test]
-fn what_lies_in_the_store_is_read_or_refused() {
+fn stored_values_do_not_panic() {
     let mut object = json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",

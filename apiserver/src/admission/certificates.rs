@@ -15,10 +15,10 @@ pub mod subject;
 
 /// The API group.
 pub(super) const GROUP: &str = "certificates.k8s.io";
-/// The resource of requests.
+/// The resource name of CSRs.
 pub(super) const REQUESTS: &str = "certificatesigningrequests";
 
-/// Whether the user may do that for a signer, or for all signers of its domain.
+/// Whether the user is authorized for `verb` on a signer, or on all signers of its domain.
 pub(super) fn may(request: &Request<'_>, verb: &str, signer: &str) -> bool {
     let allows = |name: &str| {
         (request.may)(&PermissionCheck {
@@ -43,10 +43,10 @@ pub struct Subject {
     pub organizations: Vec<String>,
 }
 
-/// Reads the subject of a request, which is the field `spec.request`: base64 of PEM.
+/// Parses the subject from a CSR's `spec.request`, which is base64-encoded PEM.
 ///
 /// # Errors
-/// It is none. The texts of malformed ASN.1 are not upstream's.
+/// The CSR is malformed. The messages for invalid ASN.1 differ from Kubernetes'.
 pub fn subject(request: &Value) -> Result<Subject, String> {
     use base64::Engine as _;
     let engine = base64::engine::general_purpose::STANDARD;

@@ -77,7 +77,7 @@ const fn dynamic_off(name: &'static str, make: MakeDynamic) -> PluginEntry {
     }
 }
 
-/// A plugin of upstream that is not there, or whose feature is off by default.
+/// A Kubernetes plugin that is not implemented, or whose feature gate is off by default.
 const fn absent(name: &'static str, is_default: bool) -> PluginEntry {
     PluginEntry {
         name,
@@ -87,7 +87,7 @@ const fn absent(name: &'static str, is_default: bool) -> PluginEntry {
     }
 }
 
-/// All of them, in the order they run (`AllOrderedPlugins` of kubernetes' `pkg/kubeapiserver/options`).
+/// All plugins in execution order (Kubernetes' `AllOrderedPlugins`).
 static KNOWN: [PluginEntry; 39] = [
     off(optional::always_admit::NAME, || {
         Box::new(optional::always_admit::AlwaysAdmit)
@@ -322,7 +322,7 @@ impl Chain {
         names
     }
 
-    /// Whether quotas count: [`super::quota::charge`] is to be called before the object is stored.
+    /// Whether the ResourceQuota plugin is enabled, so that [`super::quota::charge`] must run before a write.
     #[must_use]
     pub fn counts(&self) -> bool {
         self.names().any(|name| name == super::quota::NAME)

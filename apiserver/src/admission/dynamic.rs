@@ -29,7 +29,7 @@ use crate::registry::ServedResource;
 /// The API group of the objects that configure dynamic admission.
 const GROUP: &str = "admissionregistration.k8s.io";
 
-/// What is known of a request before its object is.
+/// The attributes of a request that are known before its body is decoded.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scope<'a> {
     pub(crate) operation: Operation,
@@ -46,7 +46,7 @@ pub(crate) trait DynamicPlugin: fmt::Debug + Send + Sync {
         Ok(())
     }
 
-    /// Whether the plugin has any configuration. It is asked on every write, so it must be cheap.
+    /// Whether the plugin has any configuration. Called on every write, so it must be cheap.
     fn is_configured(&self, cache: &Cache) -> bool;
 
     /// Whether the plugin may act on such a request; see [`Matcher::may_match`]. An update or a deletion that one

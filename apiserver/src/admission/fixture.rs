@@ -1,4 +1,4 @@
-//! What the tests of plugins share: a request, and a cluster that is a list.
+//! Test fixtures for admission plugins: a request builder and an in-memory cluster.
 
 use serde_json::{Value, json};
 
@@ -34,7 +34,7 @@ impl Lookup for Cluster {
     }
 }
 
-/// A request to be told to plugins; by default it creates a pod `x` in the namespace `n`.
+/// An admission request; by default it creates the pod `x` in the namespace `n`.
 pub(super) struct TestRequest {
     pub(super) operation: Operation,
     pub(super) group: &'static str,
@@ -130,7 +130,7 @@ impl TestRequest {
         }
     }
 
-    /// What becomes of an object.
+    /// Runs the mutating phase and returns the mutated object.
     pub(super) fn admit(
         &self,
         plugin: &dyn Plugin,
@@ -164,7 +164,7 @@ impl TestRequest {
     }
 }
 
-/// The code and the message of a refusal.
+/// Returns the status code and message of a rejection.
 pub(super) fn refusal<T: std::fmt::Debug>(outcome: Result<T>) -> (u16, String) {
     let Status { code, message, .. } = outcome.unwrap_err();
     (code, message)

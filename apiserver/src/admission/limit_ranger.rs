@@ -17,7 +17,7 @@ use crate::fault::Result;
 pub const NAME: &str = "LimitRanger";
 
 const ANNOTATION: &str = "kubernetes.io/limit-ranger";
-/// The most whole units whose thousandths an `i64` holds (`resource.MaxMilliValue`).
+/// The largest quantity whose milli-value fits an `i64` (`resource.MaxMilliValue`).
 const MAX_MILLI: i64 = i64::MAX / 1000;
 
 /// The `LimitRanger` admission plugin. Kubernetes also reads from etcd, at most every 30 s, when its cache has no
@@ -69,7 +69,7 @@ impl Plugin for LimitRanger {
     }
 }
 
-/// Pods when they are made or resized, claims when they are made or changed; nothing that is going.
+/// Applies to pod creates and resizes, and to PVC creates and updates, unless the object is terminating.
 fn is_concerned(request: &Request<'_>) -> bool {
     let is_update = request.operation == Operation::Update;
     let concerned = match (request.group, request.kind, request.subresource) {
@@ -81,7 +81,7 @@ fn is_concerned(request: &Request<'_>) -> bool {
     concerned && !crate::object::is_deleting(request.previous())
 }
 
-/// Gives containers what a limit range says where they say nothing themselves, and notes it down.
+/// Sets a LimitRange's default requests and limits on containers, and records them in an annotation.
 fn fill(pod: &mut Value, range: &Value) {
     let mut defaults: [(&str, &str, BTreeMap<&String, &Value>); 2] = [
         ("requests", "request", BTreeMap::new()),
@@ -202,14 +202,14 @@ fn check(
     }
 }
 
-/// What a thing asks for, and what it is called in messages.
+/// The requests and limits of a container, pod or PVC, with its name for messages.
 struct Demand<'a> {
     of: &'a str,
     requests: &'a ResourceList,
     limits: &'a ResourceList,
 }
 
-/// A request, a limit and a bound as numbers of the same unit: thousandths if all of them fit.
+/// Converts quantities to one scale: milli-units, unless one would overflow.
 fn numbers<const N: usize>(amounts: [Option<&Quantity>; N]) -> [i64; N] {
     let whole = amounts.map(|amount| amount.map_or(0, Quantity::value));
     if whole.iter().all(|value| *value <= MAX_MILLI) {

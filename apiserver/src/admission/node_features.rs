@@ -68,7 +68,7 @@ impl Plugin for NodeDeclaredFeatureValidator {
     }
 }
 
-/// What a node has to be able to for an update, sorted.
+/// Returns the sorted node features that an update requires.
 fn needed(old: &Value, new: &Value) -> Vec<&'static str> {
     let all = [
         (

@@ -28,12 +28,12 @@ const LEASE_NAMESPACE: &str = "kube-node-lease";
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NodeRestriction;
 
-/// A request of a node, with what is needed to judge it.
+/// A request made by a node, with the context needed to admit it.
 #[derive(Clone, Copy)]
 struct Case<'a> {
     node: &'a str,
     request: &'a Request<'a>,
-    /// `null` if the request brings none.
+    /// `null` if the request has no object.
     object: &'a Value,
     lookup: &'a dyn Lookup,
 }
@@ -48,12 +48,12 @@ impl Case<'_> {
         self.refuse(format!("unexpected operation {operation}"))
     }
 
-    /// The name of the node in quotes, as most messages have it.
+    /// Returns the quoted node name, for messages.
     fn quoted(&self) -> String {
         quote(self.node)
     }
 
-    /// The pod of that name; the text is that of upstream's caches.
+    /// Looks up a pod. The error message matches that of Kubernetes' listers.
     fn pod(&self, name: &str) -> Result<Value> {
         let found = self.lookup.get("", "pods", self.request.namespace, name);
         found.ok_or_else(|| Status::not_found("", "pod", name))
@@ -145,7 +145,7 @@ fn claim_status(case: &Case<'_>) -> Result<()> {
     ))
 }
 
-/// The outermost fields that differ. Upstream prints both objects side by side.
+/// Lists the outermost fields that differ. Kubernetes prints a full diff instead.
 fn difference(old: &Value, new: &Value) -> String {
     let mut names = Vec::new();
     for part in ["metadata", "spec", "status"] {
@@ -158,7 +158,7 @@ fn difference(old: &Value, new: &Value) -> String {
     names.join(", ")
 }
 
-/// The name of the object: of CREATE that in it, otherwise that of the path.
+/// Returns the object's name: from the body on CREATE, otherwise from the URL.
 fn name<'a>(case: &Case<'a>) -> &'a str {
     match case.request.operation {
         Operation::Create => object::name(case.object),

@@ -13,7 +13,7 @@ pub trait Lookup {
     /// Returns an object. The namespace is empty for cluster-scoped resources.
     fn get(&self, group: &str, resource: &str, namespace: &str, name: &str) -> Option<Value>;
 
-    /// All objects of a namespace, in the order of their names; those of all namespaces if it is empty.
+    /// Lists the objects of a namespace by name. An empty namespace means all namespaces.
     fn list(&self, group: &str, resource: &str, namespace: &str) -> Vec<Value>;
 
     /// As [`Lookup::get`], for an object that most requests read. It may be decoded once for all of them.

@@ -68,7 +68,7 @@ impl Plugin for PodResizeValidator {
     }
 }
 
-/// What a pod asks for beyond all that its node has.
+/// Describes the pod's requests that exceed the node's allocatable resources.
 fn lacking(pod: &Value, node: &Value) -> Vec<String> {
     let requested = pod_resources::total(&JsonPod::new(pod), Field::Requests, Options::default());
     let allocatable = resource_list::from_json(&node["status"]["allocatable"]);

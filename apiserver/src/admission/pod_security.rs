@@ -25,7 +25,7 @@ pub const NAME: &str = "PodSecurity";
 
 const PREFIX: &str = "pod-security.kubernetes.io/";
 
-/// Parts of pods that change nothing of what they may.
+/// Pod subresources that cannot change security settings.
 const IGNORED: [&str; 8] = [
     "exec",
     "attach",
@@ -93,7 +93,7 @@ impl Plugin for Configured {
     }
 }
 
-/// The template of a kind that makes pods.
+/// Returns the pod template of a workload.
 fn template<'a>(request: &Request<'_>, object: &'a Value) -> Option<&'a Value> {
     let template = match (request.group, request.resource) {
         ("", "podtemplates") => &object["template"],
@@ -218,7 +218,7 @@ fn warn(request: &Request<'_>, rules: Rules, pod: Pod<'_>) {
     }
 }
 
-/// Whether an update changes what is run.
+/// Whether a pod update changes containers or images, and so must be evaluated again.
 fn is_significant(new: &Value, old: &Value) -> bool {
     let images = |pod: &Value, field: &str| -> Vec<String> {
         let all = unstructured::items(&pod["spec"][field]);

@@ -77,7 +77,7 @@ impl Plugin for Priority {
     }
 }
 
-/// The class of pods that name none: the lowest of those marked so.
+/// Returns the `globalDefault` PriorityClass; of several, the one with the lowest value.
 fn default_class(lookup: &dyn Lookup) -> Option<Arc<Value>> {
     let mut classes = lookup.list_shared(GROUP, CLASSES, "");
     classes.retain(|class| class["globalDefault"] == true);
@@ -85,7 +85,7 @@ fn default_class(lookup: &dyn Lookup) -> Option<Arc<Value>> {
     classes.into_iter().min_by_key(value)
 }
 
-/// Sets the priority of a new pod, and whether it may displace others.
+/// Sets the priority and preemption policy of a new pod.
 fn fill(request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<()> {
     let named = unstructured::text(&pod["spec"]["priorityClassName"]).to_owned();
     let class = if named.is_empty() {

@@ -21,7 +21,7 @@ pub use crate::deprecated::in_admission_quota::*;
 /// The plugin's name.
 pub const NAME: &str = "ResourceQuota";
 
-/// How often upstream tries to charge a quota that others change at the same time.
+/// The number of attempts that Kubernetes makes when a quota's status update conflicts.
 pub const TRIES: usize = 4;
 
 /// The `ResourceQuota` admission plugin. It validates nothing in the chain, because a charge is a write: see

@@ -25,7 +25,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// As messages and webhooks write it.
+    /// Returns the name used in messages and AdmissionReviews.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -63,7 +63,7 @@ pub struct PermissionCheck<'a> {
 /// The warnings and audit annotations that plugins add to a request.
 #[derive(Debug, Default)]
 pub struct Notes {
-    /// What the client is warned of, in order.
+    /// Warnings for the client, in order.
     pub warnings: Mutex<Vec<String>>,
     /// Annotations of the audit event, by `plugin/key`.
     pub audit: Mutex<BTreeMap<String, String>>,
@@ -82,9 +82,9 @@ pub struct Request<'a> {
     pub resource: &'a str,
     /// The subresource, such as `status`, or empty.
     pub subresource: &'a str,
-    /// The kind of the object that the request brings; for `pods/eviction` it is `Eviction`.
+    /// The kind of the request body; for `pods/eviction` it is `Eviction`.
     pub kind: &'a str,
-    /// The namespace of the path; of a namespace itself, its name. Empty if there is none.
+    /// The namespace in the URL, or empty. For a Namespace, its name.
     pub namespace: &'a str,
     /// The name in the path, or in the object on CREATE. Empty until `generateName` has been applied.
     pub name: &'a str,
@@ -92,7 +92,7 @@ pub struct Request<'a> {
     pub user: &'a User,
     /// Whether this is a dry run.
     pub is_dry: bool,
-    /// The options of the operation, a tree of `CreateOptions` for example, where they are known.
+    /// The options of the operation, such as `CreateOptions`, if known.
     pub options: Option<&'a Value>,
     /// The stored object, for UPDATE and DELETE.
     pub old: Option<&'a Value>,
@@ -128,7 +128,7 @@ impl<'a> Request<'a> {
         self.is_of(group, resource) && self.subresource.is_empty()
     }
 
-    /// The object that is there; `null` if there is none.
+    /// Returns the old object, or `null`.
     #[must_use]
     pub fn previous(&self) -> &'a Value {
         self.old.unwrap_or(&unstructured::NULL)

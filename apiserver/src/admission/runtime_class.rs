@@ -73,7 +73,7 @@ impl Plugin for RuntimeClass {
     }
 }
 
-/// The class of a pod, if it names one.
+/// Returns the pod's RuntimeClass, if it names one.
 fn class_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<Option<Value>> {
     let Some(name) = pod["spec"]["runtimeClassName"].as_str() else {
         return Ok(None);
@@ -88,7 +88,7 @@ fn class_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result<O
     }
 }
 
-/// Schedules a pod only where the class can run it.
+/// Merges the RuntimeClass's node selector and tolerations into the pod.
 fn schedule(request: &Request<'_>, object: &mut Value, scheduling: &Value) -> Result<()> {
     for (key, wanted) in unstructured::entries(&scheduling["nodeSelector"]) {
         let own = &object["spec"]["nodeSelector"][key];
@@ -114,7 +114,7 @@ fn schedule(request: &Request<'_>, object: &mut Value, scheduling: &Value) -> Re
     Ok(())
 }
 
-/// Tolerations without those that another one covers; of equal ones the first stays.
+/// Removes tolerations that another one covers. Of duplicates, the first is kept.
 pub(super) fn merge(all: &[Value]) -> Vec<Value> {
     let mut merged: Vec<Value> = Vec::new();
     for (at, one) in all.iter().enumerate() {

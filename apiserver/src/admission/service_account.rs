@@ -32,7 +32,7 @@ const FILE_MODE: i64 = 0o644;
 /// etcd up to ten times, every 100 to 200 ms; here any such retry is up to the lookup.
 #[derive(Clone, Copy, Debug)]
 pub struct ServiceAccount {
-    /// Makes the name of the token's volume, of how it begins.
+    /// Generates the name of the token volume from a prefix.
     pub name: fn(&str) -> String,
 }
 
@@ -116,7 +116,7 @@ impl Plugin for ServiceAccount {
             return Ok(());
         }
         match limit(pod, &account, is_debugging) {
-            // Upstream does not say here that it is forbidden, which makes it a failure of the server.
+            // Kubernetes does not wrap this error in Forbidden, so it is a 500.
             Some(why) if is_debugging => Err(Status::failure(Reason::Unknown, why)),
             Some(why) => Err(request.forbidden(object, why)),
             None => Ok(()),
@@ -139,7 +139,7 @@ fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result
 }
 
 impl ServiceAccount {
-    /// Mounts the token in each container that has nothing there yet.
+    /// Mounts the token in each container that has no mount at that path.
     fn mount(&self, spec: &mut Value) {
         let found = unstructured::items(&spec["volumes"])
             .map(|volume| unstructured::text(&volume["name"]))
@@ -167,7 +167,7 @@ impl ServiceAccount {
     }
 }
 
-/// A token, the certificates to know the server by, and the namespace.
+/// Returns the projected volume with the token, the CA bundle and the namespace.
 fn token_volume() -> Value {
     json!({
         "defaultMode": FILE_MODE,
@@ -185,7 +185,7 @@ fn token_volume() -> Value {
     })
 }
 
-/// What a pod may not refer to that only shows what runs on a node without the server.
+/// Returns an error message if a mirror pod references a service account, a token or a Secret.
 fn mirror_fault(pod: &Value) -> Option<&'static str> {
     let spec = &pod["spec"];
     if !unstructured::text(&spec["serviceAccountName"]).is_empty() {
@@ -201,7 +201,7 @@ fn mirror_fault(pod: &Value) -> Option<&'static str> {
     has_token.then_some("a mirror pod may not use ServiceAccountToken volume projections")
 }
 
-/// The first secret that a pod refers to and its account does not, for accounts that want that.
+/// Enforces mountable secrets: reports the first Secret that the pod references and its service account does not list.
 fn limit(pod: &Value, account: &Value, is_debugging: bool) -> Option<String> {
     let spec = &pod["spec"];
     let named = |field: &str| -> HashSet<&str> {

@@ -55,7 +55,7 @@ impl Plugin for DefaultStorageClass {
     }
 }
 
-/// The object that was made last; of several the first by name.
+/// Returns the most recently created object. Ties are broken by name.
 pub(super) fn newest(objects: &[Value]) -> Option<&Value> {
     objects.iter().min_by(|a, b| {
         let made = |of: &Value| -> Option<jiff::Timestamp> {

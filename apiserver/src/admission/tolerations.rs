@@ -18,10 +18,9 @@ const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 /// The `DefaultTolerationSeconds` admission plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DefaultTolerationSeconds {
-    /// How long on nodes that are not ready, in seconds (`--default-not-ready-toleration-seconds`).
+    /// `--default-not-ready-toleration-seconds`.
     pub not_ready: i64,
-    /// How long on nodes that cannot be reached, in seconds
-    /// (`--default-unreachable-toleration-seconds`).
+    /// `--default-unreachable-toleration-seconds`.
     pub unreachable: i64,
 }
 

@@ -2,26 +2,26 @@
 
 use serde_json::{Map, Value};
 
-/// What stands where nothing is.
+/// The value of a missing field.
 pub static NULL: Value = Value::Null;
 
-/// A text; empty if it is none.
+/// Returns a string value; empty for any other type.
 #[must_use]
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// The items of a list; none if it is no list.
+/// Iterates over a list; empty for any other type.
 pub fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-/// The entries of a map, by key; none if it is no map.
+/// Iterates over a map in key order; empty for any other type.
 pub fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
-/// The map at a key, made if there is none. What is no map becomes one.
+/// Returns the map at a key. A missing value, or one of another type, is replaced by an empty map.
 pub fn map<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
     let found = field(within, key);
     if !found.is_object() {
@@ -32,7 +32,7 @@ pub fn map<'a>(within: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
         .expect("the value was just set to an object")
 }
 
-/// The list at a key, made if there is none. What is no list becomes one.
+/// Returns the list at a key. A missing value, or one of another type, is replaced by an empty list.
 pub fn list<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
     let found = field(within, key);
     if !found.is_array() {
@@ -43,7 +43,7 @@ pub fn list<'a>(within: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
         .expect("the value was just set to an array")
 }
 
-/// The value at a key, `null` if there has been none. What is no map becomes one.
+/// Returns the value at a key, inserting `null` if it is missing. `within` is replaced if it is not a map.
 pub fn field<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
     if !within.is_object() {
         *within = Value::Object(Map::new());
@@ -53,7 +53,7 @@ pub fn field<'a>(within: &'a mut Value, key: &str) -> &'a mut Value {
     map.entry(key).or_insert(Value::Null)
 }
 
-/// Sets a value, or takes it away where there is nothing to set.
+/// Sets a field, or removes it if `value` is `None`.
 pub fn set(within: &mut Value, key: &str, value: Option<Value>) {
     match value {
         Some(value) => *field(within, key) = value,
@@ -65,7 +65,7 @@ pub fn set(within: &mut Value, key: &str, value: Option<Value>) {
     }
 }
 
-/// The items of a list that may be changed; none if it is no list.
+/// Iterates mutably over the list at a key; empty for any other type.
 pub fn items_mut<'a>(within: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mut Value> {
     let found = within.get_mut(key).and_then(Value::as_array_mut);
     found.into_iter().flatten()
@@ -83,7 +83,7 @@ pub fn label<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
     object["metadata"]["labels"].get(key)?.as_str()
 }
 
-/// Adds a finalizer to an object that has it not yet.
+/// Adds a finalizer, unless the object already has it.
 pub fn add_finalizer(object: &mut Value, finalizer: &str) {
     let metadata = field(object, "metadata");
     let list = list(metadata, "finalizers");
@@ -92,7 +92,7 @@ pub fn add_finalizer(object: &mut Value, finalizer: &str) {
     }
 }
 
-/// Truth as Go's `strconv.ParseBool` reads it; what is none is false.
+/// Parses a boolean like Go's `strconv.ParseBool`. Invalid input is false.
 #[must_use]
 pub fn parse_bool(text: &str) -> bool {
     gocompat::strconv::parse_bool(text.as_bytes()).unwrap_or(false)

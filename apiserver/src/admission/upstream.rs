@@ -24,7 +24,7 @@ fn cases(kind: &str) -> Vec<Value> {
 }
 
 #[test]
-fn pods_break_the_same_rules() {
+fn pod_security_matches_kubernetes() {
     for case in cases("security") {
         for (name, level) in [
             ("baseline", Level::Baseline),
@@ -44,7 +44,7 @@ fn pods_break_the_same_rules() {
 }
 
 #[test]
-fn limits_do_and_refuse_the_same() {
+fn limit_ranger_matches_kubernetes() {
     for case in cases("limit") {
         let range = json!({
             "metadata": {"name": "r", "namespace": "n"},
@@ -65,7 +65,7 @@ fn limits_do_and_refuse_the_same() {
 }
 
 #[test]
-fn quotas_charge_and_refuse_the_same() {
+fn resource_quota_matches_kubernetes() {
     let now = "2026-01-01T00:00:00Z".parse().unwrap();
     for case in cases("quota") {
         let used = Evaluator::Pods.usage(&case["pod"], now);

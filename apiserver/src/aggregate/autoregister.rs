@@ -13,9 +13,9 @@ const LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 /// When an auto-registered APIService is reconciled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SyncPolicy {
-    /// When a server starts: those of built-in groups.
+    /// Synced once at startup: built-in groups.
     OnStart,
-    /// Always: those of custom resources.
+    /// Synced continuously: groups of CRDs.
     Always,
 }
 
@@ -100,9 +100,9 @@ pub(super) fn wanted(registry: &Registry) -> Vec<Desired> {
 pub(super) enum Step {
     /// Create this object.
     Create(Value),
-    /// Give the object of this name this `spec`.
+    /// Set the `spec` of the named APIService.
     Replace(String, Value),
-    /// Delete the object of this name.
+    /// Delete the named APIService.
     Delete(String),
 }
 

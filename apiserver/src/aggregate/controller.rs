@@ -32,15 +32,15 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Watched {
     registration: Registration,
     remote: Arc<Remote>,
-    /// Ends when this goes.
+    /// The probe task, which is aborted on drop.
     _looking: JoinSet<()>,
 }
 
-/// Runs for as long as it is polled.
+/// Runs the controller until the future is dropped.
 pub(super) async fn follow(server: &Arc<Server>) {
     let (cache, shared) = (&server.cache, server.shared());
     cache.filled().await;
-    // Before, those of custom resources would count as left over.
+    // Until CRDs are loaded, their APIServices would be deleted as orphans.
     shared.whole().await;
     let mut served = shared.subscribe();
     let mut inner = shared.aggregation.inner.subscribe();
@@ -116,7 +116,7 @@ pub(super) fn is_leftover(object: &Value, inner: &[Inner]) -> bool {
 /// Returns whether a write succeeded, and logs it if not.
 fn is_taken(written: Result<()>, failures: &FailureLog) -> bool {
     let failed = written.err().filter(|error| {
-        // Somebody else was faster.
+        // A concurrent writer has made the same change.
         !matches!(error.reason, Reason::AlreadyExists | Reason::NotFound)
     });
     if let Some(error) = &failed {
@@ -187,7 +187,7 @@ fn sync_probes(
     }
 }
 
-/// A route for each group version that others answer for, by their APIServices.
+/// Builds a route for each aggregated group version.
 pub(super) fn routes(
     objects: &[Value],
     watched: &HashMap<String, Watched>,

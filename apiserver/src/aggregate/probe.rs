@@ -35,7 +35,7 @@ const PARALLEL_RETRIES: usize = 4;
 /// The discovery and OpenAPI information of one server.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Found {
-    /// What it lists (`APIResource`); nothing if it does not answer.
+    /// The `APIResource`s from its discovery document; `None` if discovery failed.
     pub(super) resources: Option<Vec<Value>>,
     /// The entry for the group version in its index of OpenAPI documents.
     pub(super) open_api: Option<Value>,
@@ -55,7 +55,7 @@ pub(super) async fn run(
     let cache = &server.cache;
     let mut pause = INITIAL_BACKOFF;
     loop {
-        // Before the look, so that nothing is missed.
+        // Subscribe before probing, so that no change is missed.
         let mut changes = [SERVICES, SLICES].map(|folder| {
             let snapshot = cache.snapshot(folder);
             cache.bucket(folder).follow_on(&snapshot)
@@ -65,7 +65,7 @@ pub(super) async fn run(
             Ok(found) => (Availability::passed(), found),
             Err(verdict) => (verdict, Found::default()),
         };
-        // Known before anybody reads that the server is available.
+        // Publish the discovery data before the status reports the server as available.
         findings.send_if_modified(|all| {
             let is_new = all.get(&name) != Some(&found);
             if is_new {
@@ -127,7 +127,7 @@ async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, Str
     let failed = |why: String| format!("failing or missing response from {url}: {why}");
     match tokio::time::timeout(PROBE_TIMEOUT, remote.get(&place, &format!("/{path}"))).await {
         Ok(Ok((200..=299, list))) => Ok(list),
-        // It is there, and says where else to ask.
+        // A redirect counts as available.
         Ok(Ok((300..=399, _))) => Ok(Bytes::new()),
         Ok(Ok((code, _))) => Err(failed(format!("bad status from {url}: {code}"))),
         Ok(Err(why)) => Err(failed(format!("Get {url:?}: {why}"))),

@@ -42,7 +42,7 @@ fn built_in_groups_have_upstreams_priorities() {
 }
 
 #[test]
-fn own_apiservices_are_kept_and_others_left_alone() {
+fn syncs_only_auto_managed_apiservices() {
     let of = |name: &str, kept| {
         let (version, group) = name.split_once('.').unwrap();
         Desired::new(group, version, (100, 15), kept)
@@ -62,7 +62,7 @@ fn own_apiservices_are_kept_and_others_left_alone() {
         created(steps(&wanted, &[], true)),
         ["v1.start", "v1.always"]
     );
-    // What somebody deletes of the built-in ones comes back with the next start.
+    // A deleted built-in APIService is recreated only at the next start.
     assert_eq!(created(steps(&wanted, &[], false)), ["v1.always"]);
     let found = [
         registered("v1.start", Some("onstart"), 7),
@@ -107,7 +107,7 @@ fn slice(ready: bool, port: &str) -> Value {
 }
 
 #[test]
-fn services_lead_somewhere() {
+fn resolves_services_to_addresses() {
     assert_eq!(reference().authorities, b"abc");
     assert_eq!(reference().host(), "s.n.svc");
     let place = |host: &str, port| Ok((host.to_owned(), port));
@@ -135,7 +135,7 @@ fn services_lead_somewhere() {
 }
 
 #[test]
-fn what_speaks_against_asking_a_server() {
+fn reports_why_a_service_cannot_be_probed() {
     let reference = reference();
     let told = |service: Option<&Value>, slices: &[Value]| {
         let verdict = precheck(&reference, service, slices).unwrap_err();
@@ -182,7 +182,7 @@ fn what_speaks_against_asking_a_server() {
 }
 
 #[test]
-fn a_condition_keeps_the_time_it_turned() {
+fn condition_keeps_its_last_transition_time() {
     let mut object = json!({"spec": {}});
     let (gone, passed) = (
         Availability::not("ServiceNotFound", "a".to_owned()),
@@ -202,7 +202,7 @@ fn a_condition_keeps_the_time_it_turned() {
 }
 
 #[test]
-fn several_servers_publish_whom_they_trust() {
+fn merges_the_ca_bundles_of_several_servers() {
     let folder = tempfile::tempdir().unwrap();
     let names = pki::Names {
         node: "n".to_owned(),
@@ -243,13 +243,13 @@ fn several_servers_publish_whom_they_trust() {
     let both = trust.combined(&before, now);
     assert_eq!(both["requestheader-allowed-names"], "[\"back\",\"front\"]");
     assert_eq!(both["client-ca-file"].matches("BEGIN").count(), 2);
-    // What has ended is told of no more.
+    // Expired certificates are no longer published.
     let in_20_years = now + 20 * 365 * 24 * 3600;
     assert_eq!(trust.combined(&both, in_20_years)["client-ca-file"], "");
 }
 
 #[test]
-fn paths_lead_to_those_who_answer() {
+fn routes_paths_to_their_backends() {
     let answer: ReadHandler = Arc::new(|_| Box::pin(std::future::ready(Ok(Value::Null))));
     let api = Extension {
         group: "a.example".to_owned(),

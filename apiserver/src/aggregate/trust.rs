@@ -29,7 +29,7 @@ const CONFIG_MAPS: Gvr<'_> = Gvr::new("", "v1", "configmaps");
 /// How long a certificate stays published after it expires, in seconds.
 const GRACE: i64 = 5 * 60;
 
-/// What is published: texts by their keys.
+/// The ConfigMap's `data`.
 type Data = BTreeMap<String, String>;
 
 /// The CA bundles and header names that this server contributes.
@@ -37,12 +37,12 @@ type Data = BTreeMap<String, String>;
 pub struct Trust {
     /// CA bundles in PEM, by ConfigMap key.
     authorities: BTreeMap<&'static str, String>,
-    /// Names of headers and of proxies.
+    /// The request header names and the allowed client names.
     lists: BTreeMap<&'static str, Vec<String>>,
 }
 
 impl Trust {
-    /// By the flags, and the front proxies that they ask for.
+    /// Reads the CA bundles and front proxy settings that the flags configure.
     ///
     /// # Errors
     /// A file cannot be read.
@@ -110,7 +110,7 @@ fn certificates(texts: [&str; 2], now: i64) -> String {
     made
 }
 
-/// The certificates of a PEM text, from their first line to their last.
+/// Splits a PEM bundle into its certificate blocks.
 fn blocks(text: &str) -> impl Iterator<Item = &str> {
     const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
     const END: &str = "-----END CERTIFICATE-----";
@@ -153,7 +153,7 @@ async fn publish(server: &Server, trust: &Trust, found: Option<&Value>) -> Resul
             "data": trust.combined(&Data::new(), now),
         });
         return match server.create_own(CONFIG_MAPS, object).await {
-            // Another server was faster; its event leads here again.
+            // Another server created it first; the watch event triggers another sync.
             Err(status) if status.reason != Reason::AlreadyExists => Err(status),
             _ => Ok(()),
         };

@@ -27,7 +27,7 @@ pub(super) enum Stage {
     Panic,
 }
 
-/// What the policy decides for one request.
+/// The policy's decision for one request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
     pub(super) level: Level,

@@ -5,12 +5,12 @@ use super::{ANONYMOUS, UNAUTHENTICATED, User};
 /// Admits requests without credentials (`--anonymous-auth`).
 #[derive(Clone, Debug, Default)]
 pub struct Anonymous {
-    /// The paths that are open to them; none is all.
+    /// The paths that allow anonymous requests; empty means all.
     pub paths: Vec<String>,
 }
 
 impl Anonymous {
-    /// The user, if the path is open.
+    /// Returns the anonymous user, if the path allows it.
     #[must_use]
     pub fn user(&self, path: &str) -> Option<User> {
         let is_open = self.paths.is_empty() || self.paths.iter().any(|open| open == path);

@@ -16,7 +16,7 @@ use super::{
     UNAUTHENTICATED, User,
 };
 
-/// What precedes a bearer token that is offered as a WebSocket subprotocol.
+/// The prefix of a bearer token that is sent as a WebSocket subprotocol.
 const SUBPROTOCOL_PREFIX: &str = "base64url.bearer.authorization.k8s.io.";
 
 /// The credentials that a request presents.
@@ -24,7 +24,7 @@ const SUBPROTOCOL_PREFIX: &str = "base64url.bearer.authorization.k8s.io.";
 pub struct Credentials<'a> {
     /// The request's headers.
     pub headers: &'a HeaderMap,
-    /// The certificates of the connection's other end, its own first; verified here, not before.
+    /// The client's certificate chain, leaf first. The TLS handshake has not verified it.
     pub chain: &'a [CertificateDer<'a>],
     /// The request's path.
     pub path: &'a str,
@@ -37,8 +37,7 @@ pub struct Credentials<'a> {
 pub struct Authenticated {
     /// The authenticated user.
     pub user: User,
-    /// The audiences that were asked for and that the credentials are meant for; none if they are
-    /// meant for everybody.
+    /// The requested audiences that the credentials are valid for; empty if they are audience-agnostic.
     pub audiences: Vec<String>,
 }
 
@@ -53,9 +52,9 @@ pub struct Authenticators {
     pub token_file: Option<TokenFile>,
     /// Tokens of service accounts.
     pub service_accounts: Option<Arc<tokens::Verifier>>,
-    /// Those who show nothing.
+    /// Authenticates requests without credentials.
     pub anonymous: Option<Anonymous>,
-    /// What this server calls itself (`--api-audiences`).
+    /// The server's own audiences (`--api-audiences`).
     pub audiences: Vec<String>,
 }
 
@@ -67,7 +66,7 @@ impl Authenticators {
     /// [`AuthnError::Rejected`]: no authenticator accepts the credentials.
     pub fn authenticate(&self, request: &Credentials<'_>) -> Result<Option<User>, AuthnError> {
         let authorization = request.headers.get(header::AUTHORIZATION);
-        // Bytes that are no text are shown, too: nobody accepts them.
+        // A header that is not UTF-8 still counts as credentials, and is rejected.
         let authorization = authorization.map(|value| String::from_utf8_lossy(value.as_bytes()));
         let found = self.decide(request, authorization.as_deref(), &self.audiences)?;
         Ok(found.map(|found| found.user))
@@ -103,7 +102,7 @@ impl Authenticators {
         if let Some(proxy) = &self.front_proxy {
             proxy.clear(headers);
         }
-        // The headers of convention are taken out in any case.
+        // The standard headers are removed even if others are configured.
         for name in ["x-remote-user", "x-remote-uid", "x-remote-group"] {
             headers.remove(name);
         }
@@ -224,7 +223,7 @@ impl Authenticators {
         }
     }
 
-    /// Credentials that know of no audiences are meant for this server.
+    /// Treats audience-agnostic credentials as valid for the server's own audiences.
     pub(crate) fn agnostic(&self, user: User, asked: &[String]) -> Option<Authenticated> {
         let audiences = common(&self.audiences, asked);
         let fits = asked.is_empty() || !audiences.is_empty();
@@ -269,9 +268,8 @@ pub fn bearer(authorization: &str) -> Option<&str> {
     (scheme.eq_ignore_ascii_case("bearer") && !token.is_empty()).then_some(token)
 }
 
-/// The token among the protocols that a browser offers for a web socket, since it cannot set other
-/// headers: `base64url.bearer.authorization.k8s.io.<token>`. Another protocol has to be offered with
-/// it, and only that may be answered.
+/// Extracts the token from the WebSocket subprotocol `base64url.bearer.authorization.k8s.io.<token>`, which browsers
+/// use because they cannot set headers. The client must also offer another subprotocol, for the server to select.
 ///
 /// # Errors
 /// There are several tokens, one cannot be decoded, or it is the only subprotocol. The messages match Kubernetes.

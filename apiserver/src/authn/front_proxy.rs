@@ -14,20 +14,20 @@ use super::{AuthnError, User, extra_key};
 pub struct FrontProxy {
     /// The CA bundle that signs front proxies' client certificates.
     pub roots: ClientRoots,
-    /// The common names that count; none is all.
+    /// The allowed common names of the proxy's certificate; empty means any.
     pub allowed: Vec<String>,
-    /// The headers that may hold the name, the first that does counts; `X-Remote-User` by convention.
+    /// The headers for the user name, usually `X-Remote-User`. The first one with a value is used.
     pub names: Vec<String>,
     /// The headers that may hold the UID; `X-Remote-Uid`.
     pub uids: Vec<String>,
     /// The headers that hold groups; `X-Remote-Group`.
     pub groups: Vec<String>,
-    /// What the names of headers begin with that hold extras; `X-Remote-Extra-`.
+    /// The header prefixes for user extras; `X-Remote-Extra-`.
     pub extras: Vec<String>,
 }
 
 impl FrontProxy {
-    /// With the headers of convention and any common name.
+    /// Uses the standard headers and allows any common name.
     #[must_use]
     pub fn new(roots: ClientRoots) -> Self {
         let one = |name: &str| vec![name.to_owned()];
@@ -134,7 +134,7 @@ pub(crate) fn strip_identity(headers: &mut HeaderMap) {
 /// already present.
 ///
 /// # Errors
-/// A name that no header can hold.
+/// A value is not valid in an HTTP header.
 pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
     strip_identity(headers);
     let mut add = |name: &str, value: &str| {
@@ -160,7 +160,7 @@ pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), 
     Ok(())
 }
 
-/// A key as the name of a header can hold it: what it cannot is percent-encoded.
+/// Percent-encodes a key for use in a header name.
 fn encoded(key: &str) -> String {
     let mut made = String::with_capacity(key.len());
     for byte in key.bytes() {
@@ -174,7 +174,7 @@ fn encoded(key: &str) -> String {
     made
 }
 
-/// The rest of a header's name behind a prefix, without regard to case.
+/// Strips a prefix from a header name, ignoring case.
 fn behind<'a>(name: &'a HeaderName, prefix: &str) -> Option<&'a str> {
     let (begin, rest) = name.as_str().split_at_checked(prefix.len())?;
     begin.eq_ignore_ascii_case(prefix).then_some(rest)

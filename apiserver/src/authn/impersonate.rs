@@ -22,9 +22,9 @@ const EXTRA: &str = "impersonate-extra-";
 /// The identity that a request impersonates once all checks pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Impersonation {
-    /// What has to be allowed, in this order; the first that is not is the 403.
+    /// The authorization checks, in order. The first denial is returned as the 403.
     pub checks: Vec<Check>,
-    /// Whom the request is made as.
+    /// The impersonated user.
     pub user: User,
 }
 
@@ -40,7 +40,7 @@ pub struct Check {
 }
 
 impl Check {
-    /// What is asked of authorisation for a user.
+    /// Returns the authorization attributes of this check for the requesting user.
     #[must_use]
     pub fn attributes<'a>(&'a self, user: &'a User) -> Attributes<'a> {
         Attributes {
@@ -56,7 +56,7 @@ impl Check {
 /// Parses the impersonation headers, if there are any.
 ///
 /// # Errors
-/// The text of a 400: groups, UID or extras without a user.
+/// The message of a 400: groups, a UID or extras are impersonated without a user.
 pub fn impersonation(headers: &HeaderMap) -> Result<Option<Impersonation>, String> {
     let texts = |name: &str| -> Vec<String> {
         let values = headers.get_all(name).iter();
@@ -131,7 +131,7 @@ pub fn impersonation(headers: &HeaderMap) -> Result<Option<Impersonation>, Strin
     Ok(Some(Impersonation { checks, user }))
 }
 
-/// Takes what impersonates out of a request's headers.
+/// Removes the impersonation headers.
 pub fn clear(headers: &mut HeaderMap) {
     for name in [USER, GROUP, UID] {
         headers.remove(name);
@@ -144,7 +144,7 @@ pub fn clear(headers: &mut HeaderMap) {
     }
 }
 
-/// Adds the group of those who are known, or who are not.
+/// Adds the group `system:authenticated` or `system:unauthenticated`.
 fn placed(mut user: User) -> User {
     let (group, is_placed) = match user.name == ANONYMOUS {
         true => (UNAUTHENTICATED, user.is_in(UNAUTHENTICATED)),

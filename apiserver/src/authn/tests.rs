@@ -74,7 +74,7 @@ fn certificates_name_users_and_groups() {
 }
 
 #[test]
-fn certificates_that_do_not_count_say_why() {
+fn invalid_certificates_are_rejected_with_a_cause() {
     let pki = made();
     let roots = ClientRoots::parse(&pki.ca.cert_pem).unwrap();
     let why = |pair: &Pair, now: SystemTime| roots.verify(&der(pair), now).unwrap_err().to_string();
@@ -114,7 +114,7 @@ fn certificates_that_do_not_count_say_why() {
 }
 
 #[test]
-fn what_was_verified_once_still_ends() {
+fn cached_verification_expires() {
     let pki = made();
     let roots = ClientRoots::parse(&pki.ca.cert_pem).unwrap();
     let chain = der(&pki.admin);
@@ -130,13 +130,13 @@ fn what_was_verified_once_still_ends() {
     let admin = super::x509::user_of(&chain[0]);
     assert_eq!(roots.authenticate(&chain, later(1)), admin);
     assert!(roots.authenticate(&chain, later(400)).is_err());
-    // Others' authorities do not profit.
+    // The cached verification does not apply to another CA.
     let others = ClientRoots::parse(&pki.front_proxy_ca.cert_pem).unwrap();
     assert!(others.verify(&chain, now()).is_err());
 }
 
 #[test]
-fn proxies_are_believed_by_their_certificate() {
+fn front_proxy_is_trusted_by_its_certificate() {
     let pki = made();
     let mut proxy = FrontProxy::new(ClientRoots::parse(&pki.front_proxy_ca.cert_pem).unwrap());
     proxy.allowed = vec!["front-proxy-client".into()];
@@ -158,7 +158,7 @@ fn proxies_are_believed_by_their_certificate() {
     assert_eq!((jane.name.as_str(), jane.uid.as_str()), ("jane", "7"));
     assert_eq!(jane.groups, ["a", "b", "system:authenticated"]);
     assert_eq!(jane.extra["scopes/x"], ["s"]);
-    // Without the certificate the headers say nothing.
+    // Without the proxy's certificate the headers are ignored.
     let nobody = ask(&authenticators, &[], &sent).unwrap().unwrap();
     assert_eq!(nobody.name, "system:anonymous");
     assert!(ask(&authenticators, &der(&pki.admin), &sent).is_err());
@@ -179,7 +179,7 @@ fn proxies_are_believed_by_their_certificate() {
 }
 
 #[test]
-fn what_is_told_behind_this_server_is_believed_there() {
+fn identity_headers_round_trip() {
     let pki = made();
     let proxy = FrontProxy::new(ClientRoots::parse(&pki.front_proxy_ca.cert_pem).unwrap());
     let user = User {
@@ -203,7 +203,7 @@ fn what_is_told_behind_this_server_is_believed_there() {
 }
 
 #[test]
-fn a_later_certificate_authority_outvotes_the_proxy() {
+fn client_ca_is_tried_after_the_front_proxy() {
     let pki = made();
     let authenticators = Authenticators {
         front_proxy: Some(FrontProxy::new(
@@ -241,7 +241,7 @@ fn tokens_from_a_file() {
     );
     assert_eq!(by("Bearer t\"3").unwrap().unwrap().name, "x y");
     assert_eq!(by("Bearer nonsense"), rejected("invalid bearer token"));
-    // What is no bearer token is nothing at all.
+    // Anything but a well-formed bearer token counts as no credentials.
     for other in ["Basic t1", "Bearer", "Bearer  t1", "t1"] {
         let anonymous = by(other).unwrap().unwrap();
         assert_eq!(anonymous.name, "system:anonymous", "{other}");
@@ -255,7 +255,7 @@ fn tokens_from_a_file() {
 }
 
 #[test]
-fn anonymous_requests_need_leave() {
+fn anonymous_requests_must_be_enabled() {
     let mut authenticators = with_file();
     authenticators.anonymous = Some(Anonymous {
         paths: vec!["/healthz".into()],
@@ -271,7 +271,7 @@ fn anonymous_requests_need_leave() {
 }
 
 #[test]
-fn tokens_for_other_audiences_are_not_known() {
+fn rejects_tokens_for_other_audiences() {
     let authenticators = with_file();
     let ask = |audiences: &[&str]| {
         let audiences: Vec<String> = audiences.iter().map(ToString::to_string).collect();
@@ -286,7 +286,7 @@ fn tokens_for_other_audiences_are_not_known() {
 }
 
 #[test]
-fn web_sockets_offer_their_token() {
+fn reads_token_from_websocket_subprotocol() {
     let authenticators = with_file();
     let prefix = "base64url.bearer.authorization.k8s.io.";
     let offer = |protocols: String| {
@@ -331,7 +331,7 @@ fn a_token_in_a_subprotocol_does_not_reach_backends() {
 }
 
 #[test]
-fn impersonation_asks_for_each_part() {
+fn impersonation_authorizes_each_attribute() {
     let asks = impersonation(&headers(&[
         ("Impersonate-User", "jane"),
         ("Impersonate-Group", "dev"),
@@ -372,7 +372,7 @@ fn impersonation_asks_for_each_part() {
 }
 
 #[test]
-fn impersonation_knows_service_accounts_and_the_anonymous() {
+fn impersonates_service_accounts_and_anonymous() {
     let ask = |pairs: &[(&str, &str)]| impersonation(&headers(pairs)).unwrap().unwrap();
     let account = "system:serviceaccount:dev:bot";
     let bot = ask(&[("Impersonate-User", account)]);
@@ -390,7 +390,7 @@ fn impersonation_knows_service_accounts_and_the_anonymous() {
     assert_eq!(bot.user.groups, groups);
     let grouped = ask(&[("Impersonate-User", account), ("Impersonate-Group", "g")]);
     assert_eq!(grouped.user.groups, ["g", "system:authenticated"]);
-    // A name that no service account can have is that of a user.
+    // An invalid service account name is treated as a plain user name.
     for name in [
         "system:serviceaccount:dev",
         "system:serviceaccount:Dev:bot",
@@ -427,7 +427,7 @@ fn impersonation_needs_a_user() {
 }
 
 #[test]
-fn keys_of_extras_are_decoded_where_they_can_be() {
+fn extra_keys_are_percent_decoded_if_valid() {
     assert_eq!(extra_key("a%2Fb"), "a/b");
     for broken in ["a%2", "a%zz", "%", "%ff"] {
         assert_eq!(extra_key(broken), broken);
@@ -436,7 +436,7 @@ fn keys_of_extras_are_decoded_where_they_can_be() {
 
 proptest! {
     #[test]
-    fn nothing_that_is_sent_panics(
+    fn arbitrary_credentials_do_not_panic(
         authorization in "\\PC{0,40}",
         certificate in prop::collection::vec(any::<u8>(), 0..200),
         csv in "\\PC{0,80}",

@@ -4,9 +4,8 @@ use std::collections::HashMap;
 
 use super::{AuthnError, User};
 
-/// Users by token. The file is CSV: token, user name, UID, and optionally groups, separated by commas
-/// within quotes. Lines with an empty token are passed over; of two with the same token the last
-/// counts.
+/// The static token file: CSV with token, user name, UID, and optionally a quoted, comma-separated list of groups.
+/// Lines with an empty token are skipped; of duplicate tokens the last wins.
 #[derive(Clone, Default)]
 pub struct TokenFile {
     users: HashMap<String, User>,
@@ -16,7 +15,7 @@ impl TokenFile {
     /// Reads a file's text; `path` is for messages only.
     ///
     /// # Errors
-    /// A line has fewer than three columns, or is no CSV.
+    /// A line has fewer than three columns, or is invalid CSV.
     pub fn parse(path: &str, text: &str) -> Result<Self, AuthnError> {
         let reader = csv::ReaderBuilder::new()
             .has_headers(false)

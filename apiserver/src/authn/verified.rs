@@ -14,7 +14,7 @@ use super::User;
 /// The capacity of the cache. When it is full it is cleared, and chains are verified again on use.
 const MAX_ENTRIES: usize = 1024;
 
-/// A chain, by the digest of all that it holds.
+/// The digest of a whole certificate chain.
 type Fingerprint = [u8; 32];
 
 /// A cache of verified certificate chains. An entry is valid from the time of verification until the chain's first
@@ -31,7 +31,7 @@ struct Entry {
 }
 
 impl Verified {
-    /// Whether a chain is known to hold at a moment.
+    /// Whether the chain has a cached verification that is still valid at `now`.
     pub(super) fn holds(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> bool {
         let known = self.0.read();
         let entry = known.get(&print(chain));
@@ -48,7 +48,7 @@ impl Verified {
             .then(|| entry.user.clone().zip(Some(*entry.valid.end())))?
     }
 
-    /// Remembers that a chain held at a moment.
+    /// Caches that the chain was verified at `now`.
     pub(super) fn remember(&self, chain: &[CertificateDer<'_>], now: UnixTime, user: Option<User>) {
         let Some(to) = end(chain) else {
             return;
@@ -71,7 +71,7 @@ fn print(chain: &[CertificateDer<'_>]) -> Fingerprint {
     digest.finalize().into()
 }
 
-/// When the first of the certificates ends; nothing if one cannot be read.
+/// Returns the earliest expiry in a chain; `None` if a certificate is malformed.
 pub(super) fn end(chain: &[CertificateDer<'_>]) -> Option<u64> {
     let ends = chain.iter().map(|certificate| {
         let (_, parsed) = X509Certificate::from_der(certificate).ok()?;

@@ -27,7 +27,7 @@ impl ClientRoots {
     /// Parses a CA bundle in PEM.
     ///
     /// # Errors
-    /// There is none, or one cannot be read.
+    /// The bundle is empty or has a malformed certificate.
     pub fn parse(pem: &str) -> Result<Self, AuthnError> {
         let config = |why: String| AuthnError::Config(why);
         let (mut anchors, mut certificates) = (Vec::new(), Vec::new());
@@ -51,7 +51,7 @@ impl ClientRoots {
     /// Verifies that a chain, leaf first, leads to one of the CAs and is valid for client authentication at `now`.
     ///
     /// # Errors
-    /// [`AuthnError::Rejected`] says which certificate, by upstream's identifiers, and why.
+    /// [`AuthnError::Rejected`], with the certificate's identifiers and the cause.
     pub fn verify(&self, chain: &[CertificateDer<'_>], now: SystemTime) -> Result<(), AuthnError> {
         let Some((leaf, between)) = chain.split_first() else {
             return Err(AuthnError::Rejected(
@@ -109,13 +109,13 @@ impl ClientRoots {
 /// Returns `None` if there is no common name.
 ///
 /// # Errors
-/// [`AuthnError::Rejected`]: it cannot be read, or has more than one UID, or an empty one.
+/// [`AuthnError::Rejected`]: the certificate is malformed, or has several UIDs or an empty one.
 pub fn user_of(certificate: &CertificateDer<'_>) -> Result<Option<User>, AuthnError> {
     let reject = |why: &str| AuthnError::Rejected(why.into());
     let (_, parsed) = X509Certificate::from_der(certificate)
         .map_err(|why| AuthnError::Rejected(why.to_string()))?;
     let subject = parsed.subject();
-    // Of several common names the last counts, as in Go.
+    // Of several common names the last wins, as in Go.
     let name = subject.iter_common_name().last().and_then(text);
     let Some(name) = name.filter(|name| !name.is_empty()) else {
         return Ok(None);
@@ -169,7 +169,7 @@ fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     attribute.as_str().ok().map(str::to_owned)
 }
 
-/// Serial number and key identifiers, as upstream logs them.
+/// Serial number and key identifiers, as Kubernetes logs them.
 fn identifier(certificate: &CertificateDer<'_>) -> String {
     use x509_parser::extensions::ParsedExtension;
     let Ok((_, parsed)) = X509Certificate::from_der(certificate) else {

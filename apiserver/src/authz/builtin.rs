@@ -5,7 +5,7 @@ use crate::authn::User;
 use super::rbac::Rule;
 use super::{Attributes, Authorizer, Decision, UserRules};
 
-/// Those in this group may do everything.
+/// The superuser group.
 pub const MASTERS: &str = "system:masters";
 
 /// Allows everything (`--authorization-mode=AlwaysAllow`).
@@ -25,7 +25,7 @@ impl Authorizer for AlwaysAllow {
     }
 }
 
-/// Allows nothing (`--authorization-mode=AlwaysDeny`); others may still, as upstream has it.
+/// Allows nothing (`--authorization-mode=AlwaysDeny`). As in Kubernetes, a later authorizer may still allow.
 #[derive(Debug, Clone, Copy)]
 pub struct AlwaysDeny;
 
@@ -35,7 +35,7 @@ impl Authorizer for AlwaysDeny {
     }
 }
 
-/// Allows those in certain groups everything.
+/// Allows all requests by members of privileged groups.
 #[derive(Debug, Clone)]
 pub struct Superusers {
     groups: Vec<String>,

@@ -6,7 +6,7 @@ mod tests;
 use super::Attributes;
 use super::quote::quoted;
 
-/// The whole message of a 403: which resource, and why it is forbidden. An empty reason is left out.
+/// Formats the message of a 403 for a denied request. An empty reason is omitted.
 #[must_use]
 pub fn forbidden_message(attributes: &Attributes<'_>, reason: &str) -> String {
     let refused = sanitized(&refused(attributes));
@@ -17,8 +17,8 @@ pub fn forbidden_message(attributes: &Attributes<'_>, reason: &str) -> String {
     forbidden(attributes.group, attributes.resource, attributes.name, &why)
 }
 
-/// The message of a 403 on an object, or on a resource if the name is empty, for a reason of any kind
-/// (upstream's `errors.NewForbidden`).
+/// Formats the message of a 403 for an object, or for a resource if `name` is empty (Kubernetes'
+/// `errors.NewForbidden`).
 #[must_use]
 pub fn forbidden(group: &str, resource: &str, name: &str, why: &str) -> String {
     let resource = match group {

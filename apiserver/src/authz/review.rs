@@ -20,13 +20,13 @@ pub(crate) use selectors::validate as validate_selectors;
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_authz_review::*;
 
-/// A review cannot be answered.
+/// An invalid review.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReviewError {
     /// The request is malformed (HTTP 400).
     #[error("{0}")]
     BadRequest(String),
-    /// A 422 on the review, with all that is wrong.
+    /// A 422, with all field errors.
     #[error("{}", shown(.0))]
     Invalid(Vec<FieldError>),
     /// An internal error (HTTP 500).
@@ -34,14 +34,14 @@ pub enum ReviewError {
     Internal(String),
 }
 
-/// A field with a value that may not be (upstream's `field.Invalid`).
+/// An invalid field value (Kubernetes' `field.Invalid`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FieldError {
     /// The path of the invalid field.
     pub field: &'static str,
-    /// The value that was found there.
+    /// The invalid value.
     pub value: Value,
-    /// What is wrong with it.
+    /// The detail of the error.
     pub why: &'static str,
 }
 
@@ -59,7 +59,7 @@ fn shown(wrong: &[FieldError]) -> String {
     super::joined(wrong.iter().map(FieldError::to_string))
 }
 
-/// Answers a SubjectAccessReview: may the user that is named do what is named?
+/// Evaluates a SubjectAccessReview.
 ///
 /// # Errors
 /// [`ReviewError::Invalid`] if the review fails validation.
@@ -67,7 +67,7 @@ pub fn subject_access(authorizer: &dyn Authorizer, review: &Value) -> Result<Val
     Ok(AccessReview::new(review, Subject::Named)?.evaluate(authorizer))
 }
 
-/// Answers a LocalSubjectAccessReview in a namespace.
+/// Evaluates a LocalSubjectAccessReview in a namespace.
 ///
 /// # Errors
 /// [`ReviewError::Invalid`], or [`ReviewError::BadRequest`] if the namespaces differ.
@@ -79,7 +79,7 @@ pub fn local_subject_access(
     Ok(AccessReview::new(review, Subject::NamedIn(namespace))?.evaluate(authorizer))
 }
 
-/// Answers a SelfSubjectAccessReview: may the user who asks do what is named?
+/// Evaluates a SelfSubjectAccessReview for the requesting user.
 ///
 /// # Errors
 /// [`ReviewError::Invalid`] if the review fails validation.
@@ -91,7 +91,7 @@ pub fn self_subject_access(
     Ok(AccessReview::new(review, Subject::Requester(user))?.evaluate(authorizer))
 }
 
-/// Answers a SelfSubjectRulesReview: what may the user who asks do in a namespace?
+/// Evaluates a SelfSubjectRulesReview for the requesting user.
 ///
 /// # Errors
 /// [`ReviewError::BadRequest`] if the spec has no namespace.
@@ -126,7 +126,7 @@ pub fn self_subject_rules(
     if !found.error.is_empty() {
         status["evaluationError"] = found.error.into();
     }
-    // As upstream: what was asked is not repeated.
+    // As in Kubernetes, the response does not echo the spec.
     Ok(json!({
         "apiVersion": "authorization.k8s.io/v1",
         "kind": "SelfSubjectRulesReview",
@@ -136,7 +136,7 @@ pub fn self_subject_rules(
     }))
 }
 
-/// Answers a SelfSubjectReview: who asks?
+/// Evaluates a SelfSubjectReview, which returns the requesting user.
 #[must_use]
 pub fn self_subject(user: &User, now: SystemTime) -> Value {
     let now = jiff::Timestamp::try_from(now).unwrap_or_default();
@@ -148,7 +148,7 @@ pub fn self_subject(user: &User, now: SystemTime) -> Value {
     })
 }
 
-/// Answers a TokenReview: whose token is it?
+/// Evaluates a TokenReview.
 ///
 /// # Errors
 /// [`ReviewError::BadRequest`] if the spec has no token. [`ReviewError::Internal`] if the token's audiences do not

@@ -10,8 +10,7 @@ use crate::authn::User;
 use super::builtin::Superusers;
 use super::{Attributes, Authorizer, Decision, UserRules, joined};
 
-/// Asks one authoriser after the other until one has an opinion. The reasons of those that have none
-/// are kept under their names.
+/// Calls authorizers in order until one allows or denies. The reasons of the others are collected by name.
 #[derive(Clone, Default)]
 pub struct Union {
     chain: Vec<(String, Arc<dyn Authorizer>)>,
@@ -24,7 +23,7 @@ impl Union {
         Self::default()
     }
 
-    /// The superusers of `system:masters`, who come before all others.
+    /// Creates a union that first allows `system:masters`.
     #[must_use]
     pub fn with_superusers() -> Self {
         Self::new().with(
@@ -33,8 +32,7 @@ impl Union {
         )
     }
 
-    /// Another one to ask, after those that are there. Upstream's names for what
-    /// `--authorization-mode` lists are the modes in lower case: `node`, `rbac`.
+    /// Appends an authorizer. Kubernetes names those of `--authorization-mode` in lower case: `node`, `rbac`.
     #[must_use]
     pub fn with(mut self, name: &str, authorizer: Arc<dyn Authorizer>) -> Self {
         self.chain.push((name.to_owned(), authorizer));

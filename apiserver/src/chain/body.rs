@@ -19,7 +19,7 @@ pub const BYTES_MAX: usize = 3 * 1024 * 1024;
 const DRAINED_MAX: usize = 256 * 1024;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The whole of a request's body.
+/// Reads a request body to its end.
 ///
 /// # Errors
 /// The body is too large, exceeds the shared budget, or cannot be read.
@@ -75,7 +75,7 @@ where
             left = left.saturating_sub(length.max(1));
         }
     };
-    // Whoever is slower is hung up on.
+    // A slower client is disconnected.
     let _ = tokio::time::timeout(DRAIN_TIMEOUT, rest).await;
 }
 

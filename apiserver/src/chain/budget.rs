@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::fault::{Result, Status};
 
-/// Bytes of large bodies at once: thirty-two of the largest. What is made of them is several times as much.
+/// The budget for large bodies in flight: 32 of the maximum size. Decoded, they take several times as much.
 const ALL: usize = 32 * super::body::BYTES_MAX;
 /// Bodies up to this many bytes are not counted, so that clients with large bodies cannot block other writes.
 const FREE: usize = 64 * 1024;
-/// When a client may try again, in seconds.
+/// The `Retry-After` of a rejection, in seconds.
 const RETRY: u32 = 1;
 
 /// A shared memory budget in bytes. Cheap to clone.
@@ -28,7 +28,7 @@ pub struct Held {
 }
 
 impl Budget {
-    /// For a body of which nothing has come yet.
+    /// Returns an empty reservation for a new body.
     #[must_use]
     pub fn held(&self) -> Held {
         Held {
@@ -62,7 +62,7 @@ impl Held {
         })
     }
 
-    /// `fits` is asked with what all others hold.
+    /// `fits` is called with the bytes reserved by all other requests.
     fn grow_if(&mut self, bytes: usize, fits: impl Fn(usize) -> bool) -> Result<()> {
         if bytes <= FREE || bytes <= self.own {
             return Ok(());

@@ -9,7 +9,7 @@ use http::request::Parts;
 use super::info::Info;
 use crate::serve::Body;
 
-/// The delivery that a request asks for.
+/// The delivery that the client requested.
 pub(crate) enum Delivery {
     Plain,
     Gzip,

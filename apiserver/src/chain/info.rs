@@ -12,24 +12,24 @@ pub struct Info {
     pub is_resource: bool,
     /// The full URL path.
     pub path: String,
-    /// `get`, `list`, `watch`, `create`, `update`, `patch`, `delete`, `deletecollection`, `proxy`; for
-    /// paths that name no resource the method in lower case.
+    /// `get`, `list`, `watch`, `create`, `update`, `patch`, `delete`, `deletecollection`, `proxy`; for non-resource
+    /// requests, the HTTP method in lower case.
     pub verb: &'static str,
     /// The group, empty for the core group.
     pub group: String,
     /// The API version.
     pub version: String,
-    /// The namespace, empty for all and for what lies in none.
+    /// The namespace; empty for cluster-scoped resources and for all namespaces.
     pub namespace: String,
     /// The plural resource.
     pub resource: String,
-    /// The part of the resource, or empty.
+    /// The subresource, or empty.
     pub subresource: String,
     /// The object's name, or empty.
     pub name: String,
-    /// What follows the subresource in the path, for proxies.
+    /// The path after the subresource, for proxies.
     pub rest: String,
-    /// Whether selectors of the query count when it is decided who may.
+    /// Whether the query's selectors are passed to authorization.
     pub takes_selectors: bool,
 }
 
@@ -38,12 +38,12 @@ pub struct Info {
 pub struct ListQuery<'a> {
     /// Whether the query has `watch=true`.
     pub is_watch: bool,
-    /// The name that a field selector asks for (`metadata.name=x`), if it does.
+    /// The name that the field selector requires (`metadata.name=x`), if any.
     pub name: Option<&'a str>,
 }
 
 impl Info {
-    /// Reads a path. `asked` is of the query.
+    /// Parses a request's method, path and list options.
     #[must_use]
     pub fn read(method: &Method, path: &str, asked: ListQuery<'_>) -> Self {
         let plain = Self {
@@ -78,7 +78,7 @@ impl Info {
         };
         if let Some(verb) = special {
             if parts.len() < 2 {
-                // No resource follows: upstream calls this a malformed request.
+                // No resource follows: Kubernetes calls this a malformed request.
                 return Self {
                     is_resource: false,
                     verb: lower(method),
@@ -112,7 +112,7 @@ impl Info {
                 _ => {}
             }
         } else if info.verb == "get" && asked.is_watch && info.subresource.is_empty() {
-            // Upstream answers GET of one object with ?watch=1 as a get.
+            // Kubernetes treats a GET of one object with ?watch=1 as a get.
             info.verb = "get";
         }
         info.takes_selectors =
@@ -120,7 +120,7 @@ impl Info {
         info
     }
 
-    /// The resource and its part, as messages show them: `pods/log`.
+    /// Formats the resource with its subresource: `pods/log`.
     #[must_use]
     pub fn whole_resource(&self) -> String {
         if self.subresource.is_empty() {

@@ -16,7 +16,7 @@ const SUPERUSERS: &str = "system:masters";
 /// The limits on read-only and mutating requests in flight.
 #[derive(Debug)]
 pub struct Limits {
-    /// Requests that only read; nothing if any number may.
+    /// The limit on read-only requests; `None` if unlimited.
     reading: Option<Semaphore>,
     /// Permits for mutating requests.
     writing: Option<Semaphore>,

@@ -30,7 +30,7 @@ impl Encoding {
         }
     }
 
-    /// That of a media type without its parameters.
+    /// Returns the encoding of a media type without parameters.
     #[must_use]
     pub fn of(media_type: &str) -> Option<Self> {
         match media_type {
@@ -42,7 +42,7 @@ impl Encoding {
     }
 }
 
-/// What an answer is turned into (`as=` in `Accept`).
+/// The conversion of a response (`as=` in `Accept`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     /// The object itself, not converted to a Table or metadata.
@@ -56,9 +56,9 @@ pub enum Form {
 /// The negotiated encoding and form of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Accepted {
-    /// How it is encoded.
+    /// The encoding of the response.
     pub encoding: Encoding,
-    /// What it is turned into.
+    /// The conversion of the response.
     pub form: Form,
 }
 

@@ -12,7 +12,7 @@ pub struct Query {
 }
 
 impl Query {
-    /// Reads the part behind `?`.
+    /// Parses a query string.
     #[must_use]
     pub fn read(text: &str) -> Self {
         let pairs = form_urlencoded::parse(text.as_bytes());
@@ -47,7 +47,7 @@ impl Query {
         found.next().map(|(_, value)| value.as_str())
     }
 
-    /// The first value of a parameter; empty if it is not there.
+    /// The first value of a parameter; empty if it is missing.
     #[must_use]
     pub fn text(&self, name: &str) -> &str {
         self.get(name).unwrap_or_default()
@@ -59,7 +59,7 @@ impl Query {
         found.map(|(_, value)| value.as_str())
     }
 
-    /// A switch: as upstream reads them, anything but `false` and `0` is on, the empty value too.
+    /// Parses a boolean parameter. As in Kubernetes, any value but `false` and `0` is true, even an empty one.
     #[must_use]
     pub fn flag(&self, name: &str) -> bool {
         match self.get(name) {

@@ -26,7 +26,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A CRD with its desired status.
 struct Judged {
     definition: Arc<Value>,
-    /// The status is not the one that is stored.
+    /// Whether the status differs from the stored one.
     is_changed: bool,
 }
 
@@ -44,7 +44,7 @@ struct State {
     made: HashMap<String, Made>,
     /// The CRDs whose status was up to date at this revision.
     settled: HashMap<String, i64>,
-    /// UIDs of those whose objects are being deleted.
+    /// The UIDs of the CRDs whose objects are being deleted.
     ending: HashSet<String>,
 }
 
@@ -67,7 +67,7 @@ async fn follow(server: &Arc<Server>) {
         let mut cursor = cache.bucket(STORAGE_PREFIX).follow_on(&snapshot);
         let entries: Vec<&Arc<Entry>> = snapshot.from("", "").collect();
         let judged = judge(&mut state, &entries);
-        // Served before anybody can read that it is.
+        // Serve the resources before their status reports them as established.
         serve(server, &mut state, &judged);
         let mut is_done = true;
         for one in judged.iter().filter(|one| one.is_changed) {
@@ -114,7 +114,7 @@ fn judge(state: &mut State, entries: &[&Arc<Entry>]) -> Vec<Judged> {
     let names: HashSet<&str> = all.iter().map(|(_, it)| object::name(it)).collect();
     let is_fewer = state.settled.keys().any(|name| !names.contains(&**name));
     if is_fewer {
-        // Names have become free.
+        // Names were released, which may resolve conflicts.
         state.settled.clear();
     }
     let mut changed = vec![false; all.len()];
@@ -193,7 +193,7 @@ impl Made {
     }
 }
 
-/// The conditions that matter to what is served.
+/// Returns the conditions that determine whether a CRD is served.
 fn conditions(definition: &Value) -> Vec<(Value, Value)> {
     let all = definition["status"]["conditions"].as_array();
     let all = all.into_iter().flatten();

@@ -101,12 +101,12 @@ pub async fn run_with(
     tracing::warn!(%ip, error, "failed to remove this server from the kubernetes Service");
 }
 
-/// An address of this machine that others reach, if it listens at one.
+/// Returns the address to advertise for a bind address.
 fn reachable(ip: IpAddr) -> IpAddr {
     if !ip.is_unspecified() && !ip.is_loopback() {
         return ip;
     }
-    // Nothing is sent: the system only says from where it would be.
+    // Connecting a UDP socket sends nothing; it only selects the source address.
     let routed = UdpSocket::bind("0.0.0.0:0").and_then(|socket| {
         socket.connect("192.0.2.1:9")?;
         socket.local_addr()

@@ -77,7 +77,7 @@ async fn run(server: &Server, leaks: &mut Leaks) -> Result<()> {
         .cloned()
         .collect();
     for service in services {
-        // What an unreadable Service holds is unknown, and must not be released as leaked.
+        // The allocations of an undecodable Service are unknown, and must not be released as leaked.
         let tree = service.tree().map_err(crate::fault::Status::internal)?;
         let ips: Vec<String> = held(&tree["spec"]).map(str::to_owned).collect();
         for ip in ips {

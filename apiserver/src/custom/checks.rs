@@ -87,7 +87,7 @@ fn validate_schema(
     if !is_status {
         errors.extend(crd::validate_embedded(&checks.open_api, new));
     }
-    // What was there twice before may stay (upstream's ratcheting).
+    // Validation ratcheting: duplicates are allowed if the old object had some.
     let twice = crd::duplicates(&custom.schema, custom.id, new);
     if !twice.is_empty()
         && old.is_none_or(|old| crd::duplicates(&custom.schema, custom.id, old).is_empty())

@@ -83,7 +83,7 @@ impl Converter {
         Ok(())
     }
 
-    /// Converts one cache entry to the served version. It always asks the webhook, as Kubernetes does for a GET.
+    /// Converts one cache entry to the served version. It always calls the webhook, as Kubernetes does for a GET.
     pub(crate) async fn entry(
         &self,
         caller: Caller<'_>,

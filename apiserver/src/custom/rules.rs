@@ -32,7 +32,7 @@ struct Rule {
     /// The error is the detail of a field error.
     program: Result<Program, String>,
     message_expression: Option<(Box<str>, Result<Program, String>)>,
-    /// What errors call the rule: its message, or else its source.
+    /// The rule's name in errors: its message, or else its source.
     label: Box<str>,
     has_message: bool,
     reason: Kind,

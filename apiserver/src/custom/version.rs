@@ -15,7 +15,7 @@ use crate::webhook_endpoint::Caller;
 pub struct Custom {
     /// The schema that its objects are decoded by.
     pub schema: Schema,
-    /// Their type in the schema.
+    /// The root type in the schema.
     pub id: TypeId,
     /// The validator of its OpenAPI schema.
     pub validator: Validator,
@@ -23,13 +23,13 @@ pub struct Custom {
     pub definition: Arc<Value>,
     /// This version's entry in the CRD.
     pub declared: Value,
-    /// The kind of a list of them.
+    /// The CRD's `listKind`.
     pub list_kind: String,
     /// The paths of the `scale` subresource, if it has one.
     pub scale: Option<ScalePaths>,
     /// The pruning and defaulting rules of the CRD's versions.
     pub shapes: Arc<Shapes>,
-    /// Objects of this version look as those that are stored, but for `apiVersion`.
+    /// Whether this version differs from the storage version only in `apiVersion`.
     is_stored_form: bool,
     /// The CRD's conversion webhook, if it has one.
     converter: Option<Converter>,
@@ -38,7 +38,7 @@ pub struct Custom {
     checks: OnceLock<Checks>,
 }
 
-/// What validates objects, compiled by the first write.
+/// The validators, compiled by the first write.
 #[derive(Debug)]
 pub(super) struct Checks {
     pub(super) open_api: Value,
@@ -95,7 +95,7 @@ impl Custom {
         })
     }
 
-    /// Whether the cached bytes of an object are what a client of this version gets.
+    /// Whether cached JSON can be served in this version without conversion.
     #[must_use]
     pub fn is_stored_form(&self) -> bool {
         self.is_stored_form
@@ -137,7 +137,7 @@ impl Custom {
     /// Converts a cached object to this version, leaving `apiVersion` unchanged.
     pub fn convert(&self, object: &mut Value) {
         if !self.is_stored_form {
-            // What cannot be read by this version's schema is shown as it is.
+            // An object that does not match this version's schema is returned unchanged.
             if let Ok(made) = crate::cache::custom_shapes::pruned(&self.schema, self.id, object) {
                 *object = made;
             }

@@ -88,13 +88,13 @@ pub(crate) fn precheck(
     Ok(())
 }
 
-/// The condition of an APIService.
+/// Returns the `Available` condition of an APIService.
 fn condition(object: &Value) -> Option<&Value> {
     let conditions = object["status"]["conditions"].as_array()?;
     conditions.iter().find(|it| it["type"] == "Available")
 }
 
-/// Whether an APIService says that it is available.
+/// Whether an APIService's `Available` condition is true.
 pub(crate) fn is_available(object: &Value) -> bool {
     condition(object).is_some_and(|it| it["status"] == "True")
 }

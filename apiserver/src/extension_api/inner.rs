@@ -27,15 +27,15 @@ pub struct ReadRequest {
     pub resource: String,
     /// The namespace; empty for all.
     pub namespace: String,
-    /// The object's name; a list is asked for if it is empty.
+    /// The object's name; empty for a list.
     pub name: String,
-    /// `labelSelector`, as it came.
+    /// The unparsed `labelSelector`.
     pub labels: String,
-    /// `fieldSelector`, as it came.
+    /// The unparsed `fieldSelector`.
     pub fields: String,
 }
 
-/// Finds an object, or a list.
+/// Handles a get or a list.
 pub type ReadHandler = Arc<dyn Fn(ReadRequest) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
 /// A read-only group version that is served in process.
@@ -84,7 +84,7 @@ impl Inner {
         }
         let resource = resources.iter().find(|it| it["name"] == *info.resource);
         let resource = resource.ok_or_else(Status::no_such_resource)?;
-        // A list of what has a certain name is one still.
+        // A list with a `metadata.name` selector is still a list.
         let name = match info.verb {
             "get" => &*info.name,
             _ => "",
@@ -120,7 +120,7 @@ impl Inner {
     }
 }
 
-/// The metadata of an object, or of those of a list.
+/// Converts an object or a list to `PartialObjectMetadata`.
 fn partial(found: &Value, version: &str) -> Value {
     let Some(items) = found["items"].as_array() else {
         return reply::partial(found, version);

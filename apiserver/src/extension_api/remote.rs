@@ -19,14 +19,14 @@ use crate::connect::pass::{self, Way};
 use crate::connect::{dial, forward, headers};
 use crate::serve::Body;
 
-/// The most that is read of its documents, in bytes.
+/// The maximum size of a discovery or OpenAPI document, in bytes.
 const DOCUMENT_MAX: usize = 8 * 1024 * 1024;
 
 /// A client for one extension API server.
 #[derive(Debug)]
 pub struct Remote {
     pub(crate) reference: Reference,
-    /// Why there is none: what the APIService or the flags name cannot be used.
+    /// An error if the TLS settings of the APIService or the flags are invalid.
     client: Result<tls::Client, String>,
     by_endpoint: bool,
 }
@@ -34,9 +34,9 @@ pub struct Remote {
 /// Why a proxied request got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ProxyError {
-    /// The connection cannot be set up: what the APIService says of it is wrong.
+    /// The APIService's connection settings are invalid.
     Setup(String),
-    /// The service leads nowhere.
+    /// The Service cannot be resolved to an address.
     NoPlace(String),
     /// The connection could not be established, or was closed.
     Broken(String),

@@ -5,7 +5,7 @@ use std::time::Instant;
 /// The share of the smoothed demand that is kept per period, as in Kubernetes: a half-life of five minutes.
 const SMOOTHING: f64 = 0.977;
 
-/// What a level is entitled to, and what it wanted in the last period.
+/// A priority level's seat limits, and its demand in the last period.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Claim {
     pub(super) is_exempt: bool,

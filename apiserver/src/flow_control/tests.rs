@@ -206,7 +206,7 @@ fn measured_demand_raises_a_limit() {
     let mut requests: Vec<_> = (0..200).map(|_| Box::pin(schema.admit(arrival))).collect();
     let mut executing = Vec::new();
     requests.retain_mut(|it| it.now_or_never().map(|it| executing.push(it)).is_none());
-    // What kube-apiserver gives an idle workload-low.
+    // kube-apiserver's limit for an idle workload-low.
     assert_eq!(executing.len(), 56);
     flow_control.adjust_borrowing();
     requests.retain_mut(|it| it.now_or_never().map(|it| executing.push(it)).is_none());

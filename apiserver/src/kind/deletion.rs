@@ -28,9 +28,9 @@ pub struct Options {
     pub propagation: Option<Propagation>,
     /// `orphanDependents`, the deprecated form of `propagation`.
     pub orphans: Option<bool>,
-    /// The object has to have this UID.
+    /// The UID precondition.
     pub uid: Option<String>,
-    /// The object has to have this resource version.
+    /// The resource version precondition.
     pub revision: Option<String>,
     /// Whether this is a dry run.
     pub is_dry: bool,

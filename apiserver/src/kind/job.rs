@@ -34,8 +34,8 @@ const NAMES: [&str; 2] = ["job-name", "batch.kubernetes.io/job-name"];
 /// The labels that hold a Job's UID on its pods. The Job selects by the second.
 const UIDS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
 
-/// Makes the selector of a new job, and the labels of its pods that it selects, unless the client wants to
-/// do so (`manualSelector`). What the client has set already stays, for the checks to refuse it.
+/// Generates a new Job's selector and template labels, unless it has `manualSelector`. Values that the client set are
+/// kept, so that validation can reject them.
 pub fn select(job: &mut Value) {
     let spec = &job["spec"];
     if !spec.is_object() || spec["manualSelector"] == true {
@@ -57,7 +57,7 @@ pub fn select(job: &mut Value) {
     add(&mut job["spec"]["selector"]["matchLabels"], UIDS[1], &uid);
 }
 
-/// Sets what is not there yet.
+/// Inserts a key unless it exists.
 fn add(map: &mut Value, key: &str, value: &Value) {
     if map.is_null() {
         *map = json!({});

@@ -1,4 +1,4 @@
-//! The strategy of roles and role bindings: nobody grants a permission that they do not hold.
+//! The strategy of roles and role bindings, which prevents privilege escalation.
 
 use api::status::Reason;
 use serde_json::Value;

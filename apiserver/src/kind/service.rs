@@ -44,7 +44,7 @@ pub(super) const SERVICE: Strategy = Strategy {
     ..Strategy::DEFAULT
 };
 
-/// Whether an endpoint is that of services.
+/// Whether this is the resource of Services.
 #[must_use]
 pub fn is_service(endpoint: &ServedResource) -> bool {
     (&*endpoint.group, &*endpoint.plural) == ("", "services")
@@ -91,7 +91,7 @@ fn held_ports(spec: &Value) -> Vec<u16> {
         .filter_map(|number| u16::try_from(number.as_u64()?).ok())
         .filter(|number| *number != 0)
         .collect();
-    // One number may serve several protocols.
+    // One port may be used for several protocols.
     numbers.sort_unstable();
     numbers.dedup();
     numbers

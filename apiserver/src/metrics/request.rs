@@ -62,7 +62,7 @@ pub struct RequestLabels {
 }
 
 impl RequestLabels {
-    /// Of a request for a resource that is served.
+    /// Returns the labels of a request for a served resource.
     #[must_use]
     pub fn resource(info: &Info, is_apply: bool, is_dry: bool) -> Self {
         let is_connect = crate::connect::is_elsewhere(&info.resource, &info.subresource);

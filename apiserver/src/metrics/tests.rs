@@ -1,4 +1,4 @@
-//! Names and labels.
+//! Tests of metric names and labels.
 
 use std::time::Instant;
 
@@ -46,7 +46,7 @@ fn requests_have_upstreams_labels() {
 }
 
 #[test]
-fn what_runs_is_counted_until_it_ends() {
+fn counts_requests_in_flight() {
     let metrics = Metrics::new().unwrap();
     let gauge = |count: u8| {
         format!("apiserver_current_inflight_requests{{request_kind=\"mutating\"}} {count}")
@@ -58,7 +58,7 @@ fn what_runs_is_counted_until_it_ends() {
 }
 
 #[test]
-fn calls_of_the_store_are_told_apart_by_resource() {
+fn etcd_requests_are_labelled_by_resource() {
     let metrics = Metrics::new().unwrap();
     let now = Instant::now();
     metrics.store.ended(
@@ -105,7 +105,7 @@ async fn the_sli_leaves_out_waits_and_counts_parallel_ones_once() {
 }
 
 #[test]
-fn an_outage_of_an_api_service_counts_once_and_its_gauge_goes_with_it() {
+fn api_service_outage_counts_once_and_deletion_removes_its_gauge() {
     let metrics = Metrics::new().unwrap();
     for reason in [Some("Down"), None, Some("Down"), Some("Down")] {
         metrics.aggregator.update([("v1.a", reason)].into_iter());

@@ -18,7 +18,7 @@ pub struct Documents {
     made: Mutex<HashMap<String, Bytes>>,
 }
 
-/// What the documents are made from.
+/// Calls a function with the inputs of the OpenAPI documents.
 fn with<T>(
     served: &Served,
     descriptions: &dyn Descriptions,
@@ -49,7 +49,7 @@ impl Documents {
         Some(document)
     }
 
-    /// That of a group version, in version 3.
+    /// Returns the OpenAPI v3 document of a group version.
     pub fn v3(&self, served: &Served, group: &str, version: &str) -> Option<Bytes> {
         self.get(&openapi::path(group, version), || {
             let make = |source: Source<'_>| openapi::group_version(source, group, version);
@@ -61,7 +61,7 @@ impl Documents {
         })
     }
 
-    /// Which documents of version 3 there are, and where; those of others, too.
+    /// Returns the OpenAPI v3 index, including aggregated APIs.
     pub fn index(&self, served: &Served) -> Option<Bytes> {
         let own = self.get("index", || Some(index(served).to_string().into_bytes()))?;
         served.merged.get("index", || {
@@ -76,7 +76,7 @@ impl Documents {
         })
     }
 
-    /// All in one, in version 2, as JSON.
+    /// Returns the OpenAPI v2 document as JSON.
     pub fn v2(&self, served: &Served) -> Option<Bytes> {
         self.get("v2", || {
             Some(

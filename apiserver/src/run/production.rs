@@ -15,7 +15,7 @@ use crate::runtime_config::RuntimeConfig;
 use crate::server::{Filters, Gvr, Server};
 use crate::storage::Encryption;
 
-/// What the flags configure, for the server's parts to take.
+/// The components that the flags configure.
 pub(super) struct Production {
     pub(super) encryption: Option<Arc<Encryption>>,
     pub(super) runtime_config: RuntimeConfig,

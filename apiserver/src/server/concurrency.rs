@@ -24,7 +24,7 @@ const LIST_SEATS_MAX: usize = 10;
 /// A request waits for a quarter of its timeout, and no longer than this.
 const PATIENCE_MAX: Duration = Duration::from_secs(60);
 
-/// What a request holds until its response begins.
+/// The concurrency permit that a request holds until its response begins.
 #[derive(Default)]
 pub(super) struct Place<'a> {
     _permit: Option<SemaphorePermit<'a>>,

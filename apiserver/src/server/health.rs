@@ -25,17 +25,17 @@ const TEXT: &str = "text/plain; charset=utf-8";
 enum Check {
     /// Passes whenever the process responds.
     Alive,
-    /// So does the store.
+    /// The store responds.
     Store,
     /// And no other server is better able to write.
     StoreReady,
-    /// The objects of the store have been read.
+    /// The watch cache has synced.
     Filled,
     /// Custom resources are served.
     Whole,
-    /// The namespaces are there.
+    /// The system namespaces exist.
     Namespaces,
-    /// The roles are there.
+    /// The bootstrap RBAC roles exist.
     Roles,
     /// The bootstrap FlowSchemas and priority levels have been written.
     FlowControl,
@@ -43,11 +43,11 @@ enum Check {
     Done(Step),
     /// The KMS plugins are healthy. It exists only with encryption at rest, and not for liveness.
     Kms,
-    /// It is not about to end.
+    /// The server is not shutting down.
     Stays,
 }
 
-/// A check's name, what it checks, and whether it is one of readiness alone.
+/// Each check with its name, and whether it applies only to readiness.
 #[rustfmt::skip]
 const CHECKS: &[(&str, Check, bool)] = &[
     ("ping", Check::Alive, false),
@@ -137,7 +137,7 @@ pub async fn answer(
         match result {
             Ok(()) => lines.push_str(&format!("[+]{known} ok\n")),
             Err(why) => {
-                // Anybody may ask, so that why is for the log alone.
+                // The endpoint is unauthenticated, so the cause is only logged.
                 tracing::info!(check = known, why, "{name} check failed");
                 is_failed = true;
                 lines.push_str(&format!("[-]{known} failed: reason withheld\n"));

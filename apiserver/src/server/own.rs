@@ -14,7 +14,7 @@ use crate::shared::Shared;
 use crate::verb::deletion::Options;
 use crate::verb::{create, decode, delete, store, update};
 
-/// A resource in one of its versions, as upstream's `GroupVersionResource`.
+/// A resource in one of its versions, as Kubernetes' `GroupVersionResource`.
 #[derive(Clone, Copy, Debug)]
 pub struct Gvr<'a> {
     /// Empty for the core group.
@@ -26,7 +26,7 @@ pub struct Gvr<'a> {
 }
 
 impl<'a> Gvr<'a> {
-    /// A resource by its three names.
+    /// Creates a group, version and resource triple.
     #[must_use]
     pub const fn new(group: &'a str, version: &'a str, plural: &'a str) -> Self {
         Self {
@@ -78,7 +78,7 @@ impl Server {
         })
     }
 
-    /// The canonical form of an object that was made here.
+    /// Returns the canonical form of an object that the server has built.
     fn canonical(ctx: &RequestContext, mut object: Value) -> Result<Value> {
         let (schema, id) = ctx.schema()?;
         api::defaults::apply(id, &mut object);

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn blocks() {
+fn parses_cidrs() {
     let cidr = Cidr::read("10.96.0.7/12").unwrap();
     assert_eq!(cidr.to_string(), "10.96.0.0/12");
     assert_eq!(cidr.at(0).to_string(), "10.96.0.1");

@@ -24,21 +24,21 @@ const CBOR: &[u8] = b"\xd9\xd9\xf7";
 #[error("{0}")]
 pub struct EncodeError(String);
 
-/// An object of a built-in kind as protobuf in its envelope.
+/// Encodes an object of a built-in kind as protobuf, in the `k8s\0` envelope.
 ///
 /// # Errors
-/// Its kind is none of the built-in ones, or it is not canonical.
+/// The kind is not built in, or the object is not canonical.
 pub fn seal(object: &Value) -> Result<Vec<u8>, EncodeError> {
     let id = protobuf_type(object)?;
     envelope::write(builtin(), id, object).map_err(|error| EncodeError(error.to_string()))
 }
 
-/// The built-in type that an object says it is of.
+/// Returns the built-in type for an object's `apiVersion` and `kind`.
 pub(crate) fn protobuf_type(object: &Value) -> Result<TypeId, EncodeError> {
     let text = |key: &str| object[key].as_str().unwrap_or_default();
     let kind = Gvk::parse(text("apiVersion"), text("kind"));
     let id = match &*kind.group {
-        // Metadata alone is of no group's kinds; its versions are the same.
+        // These kinds are not registered in any group, and are the same in all versions.
         "meta.k8s.io" => builtin().named(&format!(
             "io.k8s.apimachinery.pkg.apis.meta.v1.{}",
             kind.kind
@@ -48,7 +48,7 @@ pub(crate) fn protobuf_type(object: &Value) -> Result<TypeId, EncodeError> {
     id.ok_or_else(|| EncodeError(format!("{} has no protobuf form", kind.kind)))
 }
 
-/// Whether the built-in kinds of a group are kept as protobuf.
+/// Whether the built-in kinds of a group are stored as protobuf.
 #[must_use]
 pub fn is_protobuf(group: &str) -> bool {
     !matches!(group, "apiextensions.k8s.io" | "apiregistration.k8s.io")

@@ -7,13 +7,13 @@ use std::sync::LazyLock;
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_storage_keys::*;
 
-/// What all keys begin with unless `--etcd-prefix` says otherwise.
+/// The default of `--etcd-prefix`.
 pub const PREFIX: &str = "/registry";
 
 /// Returns the part of a key that identifies a resource, without leading or trailing slash.
 ///
-/// The odd ones out have their names from Kubernetes' first days (upstream's
-/// `SpecialDefaultResourcePrefixes`); events are the same objects in both of their groups.
+/// A few resources have legacy prefixes (Kubernetes' `SpecialDefaultResourcePrefixes`). Events share one prefix in both
+/// of their groups.
 #[must_use]
 pub fn resource_prefix(group: &str, resource: &str) -> String {
     match (group, resource) {
@@ -28,8 +28,8 @@ pub fn resource_prefix(group: &str, resource: &str) -> String {
     }
 }
 
-/// Whether a group is one of Kubernetes' own: without a dot, or under `k8s.io` and known to upstream.
-/// Custom resources may lie under `k8s.io`, too (the Gateway API does).
+/// Whether a group is built in: it has no dot, or is a known group under `k8s.io`. CRDs can use `k8s.io` too, as the
+/// Gateway API does.
 fn is_builtin(group: &str) -> bool {
     static GROUPS: LazyLock<HashSet<&'static str>> = LazyLock::new(|| {
         let kinds = api::schema::builtin().types().flat_map(|(_, of)| &of.kinds);
@@ -51,8 +51,7 @@ pub fn split(key: &str) -> Option<(&str, &str)> {
     Some((&key[..at], &key[at + 1..]))
 }
 
-/// The first key that does not begin with `prefix`, the end of a range over all that do; the end of all
-/// keys if there is none.
+/// Returns the etcd `range_end` that selects all keys with this prefix.
 #[must_use]
 pub fn after_prefix(prefix: &[u8]) -> Vec<u8> {
     let mut end = prefix.to_vec();

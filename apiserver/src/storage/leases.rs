@@ -8,10 +8,10 @@ use super::{Store, StoreError};
 
 /// How long a lease is reused for new objects. Its TTL is extended by as much.
 const REUSED_FOR: Duration = Duration::from_secs(60);
-/// The most objects of one lease.
+/// The maximum number of objects attached to one lease.
 const OBJECTS_MAX: usize = 1000;
 
-/// The lease that is given out now.
+/// The lease that new objects are attached to.
 #[derive(Debug, Default)]
 pub struct Leases(Mutex<Option<Current>>);
 
@@ -24,7 +24,7 @@ struct Current {
 }
 
 impl Leases {
-    /// A lease by which an object lasts for at least so many seconds.
+    /// Returns a lease with at least `seconds` to live.
     ///
     /// # Errors
     /// The store cannot be written.

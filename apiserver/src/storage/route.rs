@@ -28,7 +28,7 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(10);
 const STREAM_WINDOW: u32 = 4 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 16 * 1024 * 1024;
 
-/// A route to the first of these servers that can be reached; when its connection is lost, to the next.
+/// Returns a transport to the first reachable server, which fails over to the next when its connection is lost.
 ///
 /// # Errors
 /// A URL is invalid.

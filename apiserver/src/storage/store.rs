@@ -105,9 +105,9 @@ impl From<tonic::Status> for StoreError {
 pub struct Stored {
     /// The full key, including the prefix.
     pub key: Bytes,
-    /// The object as it was encoded.
+    /// The encoded object.
     pub value: Bytes,
-    /// The revision of its last write.
+    /// The key's `mod_revision`.
     pub revision: i64,
     /// The lease attached to the key; 0 for none.
     pub lease: i64,
@@ -120,14 +120,14 @@ pub struct Page {
     pub items: Vec<Stored>,
     /// The revision that the range was read at.
     pub revision: i64,
-    /// How many keys the range holds, of which `items` may be the first.
+    /// The number of keys in the whole range.
     pub total: i64,
 }
 
 /// The key's current state, returned when a conditional write fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Current {
-    /// The key's value, if it is there.
+    /// The key's value, if it exists.
     pub stored: Option<Stored>,
 }
 
@@ -191,7 +191,7 @@ impl Store {
         outcome
     }
 
-    /// The value of a key now (linearizable), and the store's revision.
+    /// Reads a key linearizably. Also returns the store's revision.
     ///
     /// # Errors
     /// The store cannot be read.
@@ -204,7 +204,7 @@ impl Store {
         Ok((page.items.pop(), page.revision))
     }
 
-    /// At most `limit` (0 for all) keys from `start` to before `end`, as of `revision` (0 for now).
+    /// Reads at most `limit` keys (0 for all) in `start..end`, at `revision` (0 for the latest).
     ///
     /// # Errors
     /// The revision is compacted or in the future, or the store cannot be read.
@@ -244,7 +244,7 @@ impl Store {
         self.timed(Operation::List, start, page).await
     }
 
-    /// The store's revision now (linearizable).
+    /// Reads the store's current revision linearizably.
     ///
     /// # Errors
     /// The store cannot be read.
@@ -280,7 +280,7 @@ impl Store {
         self.timed(Operation::Create, key, written).await
     }
 
-    /// Writes a key whose last write was at `revision`.
+    /// Writes a key if its `mod_revision` is `revision`.
     ///
     /// # Errors
     /// The store cannot be written.
@@ -295,7 +295,7 @@ impl Store {
         self.timed(Operation::Update, key, written).await
     }
 
-    /// Deletes a key whose last write was at `revision`.
+    /// Deletes a key if its `mod_revision` is `revision`.
     ///
     /// # Errors
     /// The store cannot be written.
@@ -304,7 +304,7 @@ impl Store {
         self.timed(Operation::Delete, key, written).await
     }
 
-    /// Puts or deletes if the last write of the key was at `revision`.
+    /// Puts or deletes a key if its `mod_revision` is `revision`.
     async fn write(
         &self,
         key: &[u8],
@@ -426,7 +426,7 @@ impl Store {
     /// Returns the database size in bytes, for the metrics.
     ///
     /// # Errors
-    /// It cannot be reached.
+    /// The store is unreachable.
     pub async fn size(&self) -> Result<i64, StoreError> {
         let status = self.maintenance.clone().status(StatusRequest {}).await?;
         Ok(status.into_inner().db_size)

@@ -59,7 +59,7 @@ impl ProgressRequester {
 }
 
 impl Store {
-    /// The changes from `revision` on of all keys from `start` to before `end`.
+    /// Watches the keys in `start..end`, from `revision`.
     ///
     /// # Errors
     /// The store cannot be reached.
@@ -131,7 +131,7 @@ impl Watching {
                     encryption.decrypt(&put.key, &mut put.value).await;
                 }
             }
-            // What tells of changes may have been put together while later ones were made already.
+            // The header's revision may be ahead of the events delivered so far.
             let last = changes.last().map(Change::revision);
             return Ok(WatchBatch {
                 revision: last.unwrap_or(revision),

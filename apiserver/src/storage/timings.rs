@@ -6,7 +6,7 @@ use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 
 use super::keys;
 
-/// What is asked of the store.
+/// The type of an etcd request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(
     missing_docs,
@@ -76,7 +76,7 @@ impl Timings {
     }
 }
 
-/// The group and the resource of a key. The prefix is one step, as it is with upstream.
+/// Returns the group and resource of a key. The storage prefix must be one path segment, like the default.
 fn resource(key: &[u8]) -> (&str, &str) {
     let key = std::str::from_utf8(key).unwrap_or_default();
     let rest = key.trim_start_matches('/');

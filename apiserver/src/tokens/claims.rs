@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 use crate::user::SERVICE_ACCOUNT_PREFIX;
 
-/// An object that a token names.
+/// An object reference in a token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Named {
     /// The object's name.
@@ -13,7 +13,7 @@ pub struct Named {
     pub uid: String,
 }
 
-/// What a token is bound to besides the service account.
+/// The object that a token is bound to, besides its service account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Bound {
     /// The token is not bound to an object.
@@ -32,25 +32,25 @@ pub enum Bound {
 pub struct Claims {
     /// The issuer (`iss`).
     pub issuer: String,
-    /// For whom it is.
+    /// The audiences (`aud`).
     pub audiences: Vec<String>,
-    /// Until when it counts.
+    /// The expiration time (`exp`).
     pub expiry: Option<i64>,
-    /// When it was issued.
+    /// The time of issue (`iat`).
     pub issued: Option<i64>,
-    /// From when it counts.
+    /// The start of validity (`nbf`).
     pub not_before: Option<i64>,
-    /// Its own identifier, unique.
+    /// The unique token ID (`jti`).
     pub id: String,
-    /// The namespace of the service account and what it is bound to.
+    /// The namespace of the service account and the bound object.
     pub namespace: String,
     /// The service account that the token authenticates.
     pub account: Named,
-    /// What it is bound to.
+    /// The bound object.
     pub bound: Bound,
-    /// From when its use is worth a warning: it is longer valid than was asked for.
+    /// The requested expiration of an extended token. Later use causes a warning.
     pub warn_after: Option<i64>,
-    /// Whether it is bound to webhooks, which is not known here.
+    /// Whether it is bound to a webhook configuration, which is not supported.
     pub(super) is_of_webhook: bool,
 }
 
@@ -62,7 +62,7 @@ impl Claims {
         format!("{SERVICE_ACCOUNT_PREFIX}{namespace}:{name}")
     }
 
-    /// The claims as they are signed; what is empty is left out.
+    /// Serializes the claims for signing, omitting empty ones.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut own = Map::new();
@@ -112,7 +112,7 @@ impl Claims {
     /// Parses the claims from a token's JSON payload.
     ///
     /// # Errors
-    /// A claim has a value of the wrong kind.
+    /// A claim has the wrong type.
     pub fn of(claims: &Value) -> Result<Self, String> {
         let own = &claims["kubernetes.io"];
         let pod = named_in(own, "pod")?;
@@ -172,11 +172,11 @@ fn text(value: &Value, key: &str) -> Result<String, String> {
     }
 }
 
-/// A number of seconds; fractions are cut off.
+/// Parses a time claim, truncated to seconds.
 fn time(value: &Value, key: &str) -> Result<Option<i64>, String> {
     match &value[key] {
         Value::Null => Ok(None),
-        // A cast of what is too big yields the biggest there is.
+        // The cast saturates.
         Value::Number(seconds) => Ok(seconds
             .as_i64()
             .or(seconds.as_f64().map(|seconds| seconds as i64))),

@@ -4,11 +4,11 @@ use serde_json::{Value, json};
 
 use super::PublicKey;
 
-/// Where the configuration is found.
+/// The path of the OpenID configuration.
 pub const CONFIGURATION: &str = "/.well-known/openid-configuration";
-/// Where the keys are found, on this server.
+/// The path of the JWKS.
 pub const KEYS: &str = "/openid/v1/jwks";
-/// How long both may be kept, in seconds.
+/// The `max-age` of both documents, in seconds.
 pub const MAX_AGE: u32 = 3600;
 
 /// The keys, as a JSON web key set.

@@ -4,12 +4,12 @@ use std::time::SystemTime;
 
 use serde_json::Value;
 
-/// An object that a token may be bound to, as far as tokens need it.
+/// The fields of a bound object that tokens depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Referent {
     /// The object's UID.
     pub uid: String,
-    /// When it was or will be deleted, if it is to be.
+    /// Its `deletionTimestamp`.
     pub deletion: Option<SystemTime>,
     /// The service account that a pod runs as.
     pub service_account: String,

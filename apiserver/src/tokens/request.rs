@@ -26,17 +26,17 @@ const GROUP: &str = "authentication.k8s.io";
 /// Issues and signs service account tokens.
 #[derive(Clone)]
 pub struct Issuer {
-    /// What this server is called (the first `--service-account-issuer`).
+    /// The `iss` claim (the first `--service-account-issuer`).
     pub name: String,
-    /// The key that signs.
+    /// The signing key.
     pub key: Arc<SigningKey>,
-    /// The audiences of tokens for which none are asked.
+    /// The default audiences.
     pub audiences: Vec<String>,
-    /// The longest life of a token, in seconds (`--service-account-max-token-expiration`); 0 is any.
+    /// The maximum token lifetime in seconds (`--service-account-max-token-expiration`); 0 is unlimited.
     pub max_seconds: i64,
-    /// Whether the tokens of pods count for a year (`--service-account-extend-token-expiration`).
+    /// Whether pod tokens are extended to a year (`--service-account-extend-token-expiration`).
     pub extends: bool,
-    /// Finds what tokens are bound to.
+    /// Looks up bound objects.
     pub lookup: Arc<dyn Lookup>,
 }
 
@@ -45,7 +45,7 @@ pub struct Issuer {
 pub struct Issued {
     /// The TokenRequest with its status.
     pub object: Value,
-    /// What the client is to be warned of.
+    /// Warnings for the client.
     pub warnings: Vec<String>,
     /// `JTI=<id>`: for the audit annotation `authentication.kubernetes.io/issued-credential-id`.
     pub credential: String,
@@ -54,7 +54,7 @@ pub struct Issued {
 /// Why a token is not issued.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// A 422 on the TokenRequest: the field, the bad value as JSON, and what is wrong with it.
+    /// A 422 on the TokenRequest: the field, its invalid value as JSON, and the detail.
     #[error("{field}: Invalid value: {value}: {why}")]
     Invalid {
         /// The path of the invalid field.
@@ -75,7 +75,7 @@ pub enum RequestError {
         /// The object's name.
         name: String,
     },
-    /// A 409 on a kind (upstream has the kind where the resource belongs) and name.
+    /// A 409. As in Kubernetes, the message names the kind instead of the resource.
     #[error("Operation cannot be fulfilled on {kind} {}: {why}", quoted(.name))]
     Conflict {
         /// The kind, with its group.
@@ -95,7 +95,7 @@ impl Issuer {
     /// UUID.
     ///
     /// # Errors
-    /// [`RequestError`] says why no token was issued.
+    /// The request is invalid, or an object that it names is missing or has another UID.
     pub fn issue(
         &self,
         namespace: &str,
@@ -240,7 +240,7 @@ impl Issuer {
         Ok(match kind {
             "Pod" => {
                 let node = (!found.node.is_empty()).then(|| Named {
-                    // A node that is not there is named all the same.
+                    // A node that does not exist is still named, without a UID.
                     uid: self.lookup.node(&found.node).unwrap_or_default().uid,
                     name: found.node,
                 });
@@ -317,7 +317,7 @@ fn not_found(resource: &'static str, name: &str) -> RequestError {
     }
 }
 
-/// A member that is an object, made if it is not.
+/// Returns the map at a key, creating it if necessary.
 fn object_at<'a>(object: &'a mut Value, key: &str) -> &'a mut Map<String, Value> {
     let member = &mut object[key];
     if !member.is_object() {
@@ -328,7 +328,7 @@ fn object_at<'a>(object: &'a mut Value, key: &str) -> &'a mut Map<String, Value>
         .expect("the value was just set to an object")
 }
 
-/// A time in so many seconds, as it stands in objects.
+/// Formats `now` plus `seconds` as an API timestamp.
 fn shown(now: SystemTime, seconds: i64) -> Value {
     let seconds = Duration::from_secs(u64::try_from(seconds).unwrap_or_default());
     let at = now.checked_add(seconds).unwrap_or(now);

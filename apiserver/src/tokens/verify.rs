@@ -19,13 +19,13 @@ const INVALIDATED: &str = "service account token has been invalidated";
 /// Verifies the tokens of service accounts.
 #[derive(Clone)]
 pub struct Verifier {
-    /// The issuers whose tokens count (`--service-account-issuer`; only the first issues).
+    /// The accepted issuers (`--service-account-issuer`). New tokens use the first.
     pub issuers: Vec<String>,
-    /// The keys that may have signed.
+    /// The verification keys.
     pub keys: Vec<PublicKey>,
-    /// What this server calls itself: the audiences of who asks for none.
+    /// The server's own audiences, used when a request specifies none.
     pub audiences: Vec<String>,
-    /// Finds what tokens are bound to.
+    /// Looks up bound objects.
     pub lookup: Arc<dyn Lookup>,
 }
 
@@ -91,7 +91,7 @@ impl Verifier {
         Ok(fitting)
     }
 
-    /// The user, if all that the token is bound to is still there.
+    /// Returns the user, if the service account and the bound object still exist.
     fn user(&self, claims: &Claims, now: SystemTime) -> Result<User, String> {
         let (namespace, account) = (&claims.namespace, &claims.account);
         let found = self.lookup.service_account(namespace, &account.name);
@@ -202,7 +202,7 @@ fn is_there(
     }
 }
 
-/// Whether an object was deleted more than a moment ago.
+/// Whether an object's `deletionTimestamp` has passed, allowing for clock skew.
 fn is_gone(found: &Referent, now: SystemTime) -> bool {
     let before = now.checked_sub(CLOCK_SKEW);
     let deleted = found.deletion.zip(before);

@@ -254,7 +254,7 @@ impl<'a> Admission<'a> {
             *object = admitted;
             return Ok(());
         }
-        // What the cache has may be old.
+        // The cache may be stale.
         self.cache.catch_up().await?;
         self.part(object)
     }
@@ -302,7 +302,7 @@ impl<'a> Admission<'a> {
     /// Charges the quotas of the namespace for an object that is about to be stored.
     ///
     /// # Errors
-    /// It exceeds one; the store cannot be written.
+    /// A quota is exceeded, or the store cannot be written.
     pub async fn charge(&self, object: &Value, old: Option<&Value>) -> Result<()> {
         if !self.ctx.shared.admission.counts() {
             return Ok(());
@@ -365,7 +365,7 @@ impl<'a> Admission<'a> {
         });
         let written = written.await?;
         if !is_same {
-            // What the cache has is older: it is to be as new as what was found before it is asked again.
+            // The cached quota is stale. Wait for the stored version before retrying.
             let revision = crate::object::text(&written.object, "resourceVersion")
                 .parse()
                 .unwrap_or(0);

@@ -42,7 +42,7 @@ enum Labels {
     OfTemplate,
 }
 
-/// Creates the object of a body.
+/// Creates the object in a request body.
 ///
 /// # Errors
 /// The body is invalid, or the object is rejected or already exists.

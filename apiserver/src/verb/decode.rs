@@ -52,7 +52,7 @@ impl<'a> Expected<'a> {
     }
 }
 
-/// The encoding that a body is in.
+/// Returns the encoding of the request body.
 ///
 /// # Errors
 /// The media type is unsupported.
@@ -82,7 +82,7 @@ pub fn encoding(ctx: &RequestContext) -> Result<Encoding> {
     }
 }
 
-/// The object of a body: canonical, with `apiVersion` and `kind`.
+/// Decodes and defaults a request body. The result is canonical, with `apiVersion` and `kind`.
 ///
 /// # Errors
 /// The body is not an object, or is of another kind than `expected`. Unknown fields are an error or a warning, as
@@ -154,7 +154,7 @@ pub(super) fn metadata_as_sent(ctx: &RequestContext, bytes: &[u8]) -> Value {
 /// Fills in default values.
 ///
 /// # Errors
-/// None that a tree that has just been read could give.
+/// A value has the wrong type, which cannot happen for a freshly decoded object.
 pub fn default(ctx: &RequestContext, expected: &Expected<'_>, value: &mut Value) -> Result<()> {
     default_for(&ctx.endpoint, expected, value)
 }
@@ -238,7 +238,7 @@ fn protobuf(schema: &Schema, id: TypeId, bytes: &[u8]) -> std::result::Result<Re
     })
 }
 
-/// Options in a body, which may say to be of any group's version.
+/// Decodes options from a request body, with any `apiVersion`.
 ///
 /// # Errors
 /// The body is not a valid options object.

@@ -153,7 +153,8 @@ async fn remove_if(
     if !then_delete {
         return Ok(written);
     }
-    // The grace period is zero: watchers have seen the mark, and the object goes. A dry run has not stored the mark.
+    // The grace period is zero: watchers have seen the deletionTimestamp, so delete the object. A dry run has not
+    // stored the timestamp.
     if !ctx.query.is_dry_run() {
         let mut options = options.clone();
         options.uid = Some(object::text(&written.object, "uid").to_owned());

@@ -153,7 +153,7 @@ fn grace(
         let (end, period) = match shorter {
             Some(end) if end >= now => (end, asked),
             _ if asked == 0 => (now, 0),
-            // It was to be gentle, but its time is up already.
+            // The deletion is graceful, but its deadline has already passed.
             _ => (now, 1),
         };
         set_marks(marked, end, period);
@@ -183,7 +183,7 @@ fn bump(object: &mut Value) {
     }
 }
 
-/// Marks an object that only its finalizers hold.
+/// Sets the `deletionTimestamp` of an object that waits only for finalizers.
 fn mark(object: &mut Value, now: Timestamp) {
     if !object::is_deleting(object) {
         bump(object);
@@ -193,7 +193,7 @@ fn mark(object: &mut Value, now: Timestamp) {
     set_marks(object, end, 0);
 }
 
-/// The finalizers that the object has from now on.
+/// Returns the object's finalizers after applying the propagation policy.
 fn finalizers(current: &Value, options: &Options, delete_strategy: DeleteStrategy) -> Vec<String> {
     let is_policy = |name: &&str| [ORPHAN, FOREGROUND].contains(name);
     let earlier = object::finalizers(current).find(is_policy);
@@ -206,7 +206,7 @@ fn finalizers(current: &Value, options: &Options, delete_strategy: DeleteStrateg
         (Some(true), _) => Propagation::Orphan,
         (Some(false), _) => Propagation::Background,
         (None, Some(asked)) => asked,
-        // What was asked for earlier.
+        // Keep the policy of an earlier request.
         (None, None) if earlier == Some(ORPHAN) => Propagation::Orphan,
         (None, None) if earlier == Some(FOREGROUND) => Propagation::Foreground,
         (None, None) => Propagation::Background,

@@ -17,7 +17,7 @@ use crate::{kind, object};
 
 /// Converts between the two differently shaped versions of a kind.
 struct VersionConverter<'a> {
-    /// The version that objects are of here.
+    /// The request's API version.
     own: &'a str,
     kind: &'a str,
 }
@@ -28,7 +28,7 @@ impl Versions for VersionConverter<'_> {
         object: &'v Value,
         api_version: &str,
     ) -> std::result::Result<Option<(Cow<'v, Value>, TypeId)>, String> {
-        // What is converted says itself what it is, but for what somebody applies.
+        // Only an apply configuration can lack an `apiVersion`.
         let from = object["apiVersion"].as_str().unwrap_or(self.own);
         let Some(id) = versions::type_of(api_version, self.kind) else {
             return Ok(None);

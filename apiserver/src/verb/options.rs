@@ -10,9 +10,9 @@ use crate::fault::{Result, Status};
 /// The `resourceVersion` semantics of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version {
-    /// As fresh as the store is now (no version given).
+    /// The most recent revision (`resourceVersion` is unset).
     Latest,
-    /// Whatever there is (`0`).
+    /// Any revision (`0`).
     Any,
     /// At least this revision.
     NotOlder(i64),
@@ -23,7 +23,7 @@ pub enum Version {
 /// `ListOptions`, for lists and watches.
 #[derive(Clone, Debug)]
 pub struct ListOptions {
-    /// How fresh; of a watch, from where.
+    /// The required resource version; for a watch, its start.
     pub version: Version,
     /// The maximum number of items in one response; 0 for no limit.
     pub limit: usize,
@@ -33,11 +33,11 @@ pub struct ListOptions {
     pub labels: String,
     /// The `fieldSelector` parameter.
     pub fields: String,
-    /// A watch wants bookmarks.
+    /// `allowWatchBookmarks`.
     pub bookmarks: bool,
     /// `sendInitialEvents`: the watch starts with the existing objects, followed by a bookmark.
     pub initial: Option<bool>,
-    /// How long a watch lasts, in seconds.
+    /// `timeoutSeconds`.
     pub timeout: Option<u64>,
 }
 
@@ -112,7 +112,7 @@ impl ListOptions {
     }
 }
 
-/// How fresh one object has to be.
+/// Parses the `resourceVersion` of a get.
 ///
 /// # Errors
 /// The resource version is invalid. As in Kubernetes' watch cache, that is a 500 without a reason.

@@ -139,7 +139,7 @@ fn refuse(ctx: &RequestContext, error: ReviewError) -> Status {
     }
 }
 
-/// A token for the service account that the path names.
+/// Handles a TokenRequest for the service account in the URL.
 ///
 /// # Errors
 /// The request is rejected, or there is no signing key.
@@ -169,7 +169,7 @@ pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
     };
     let issued = match issue() {
         Err(RequestError::NotFound { .. }) => {
-            // What the cache has may be old.
+            // The cache may be stale.
             cache.catch_up().await?;
             issue()
         }

@@ -24,7 +24,7 @@ use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::{custom, kind, object, response};
 
-/// Reads, replaces or patches a scale.
+/// Handles get, update and patch of the `scale` subresource.
 ///
 /// # Errors
 /// The `Scale` is invalid or rejected, or the object does not exist.

@@ -56,7 +56,7 @@ impl Change {
 /// The result of a write.
 #[derive(Debug)]
 pub struct Written {
-    /// The object with the resource version of the write; of a deletion, its last form.
+    /// The object with the resource version of the write; after a deletion, its last state.
     pub object: Value,
     /// Whether the object was deleted.
     pub is_deleted: bool,
@@ -69,7 +69,7 @@ fn key(cache: &Cache, ctx: &RequestContext, rest: &str) -> String {
     format!("{}{}/{rest}", cache.prefix(), ctx.endpoint.folder)
 }
 
-/// Writes an object that is not there yet.
+/// Stores a new object.
 ///
 /// # Errors
 /// The object already exists, or the store cannot be written.
@@ -199,7 +199,7 @@ pub async fn update(
 /// Like [`update`], for a client's write: the namespace's ResourceQuotas are charged for what it adds.
 ///
 /// # Errors
-/// It exceeds a quota, too.
+/// As [`update`], or a quota is exceeded.
 pub async fn update_charged(
     cache: &Cache,
     ctx: &RequestContext,
@@ -289,7 +289,7 @@ impl<'a> Attempts<'a> {
         self.found.is_none() && failure.code == 404
     }
 
-    /// Carries out the decision of this attempt. `None` means that there is another attempt.
+    /// Executes the decision of this attempt. `None` means that the caller must retry.
     ///
     /// # Errors
     /// The decision is a failure, a quota is exceeded, there are too many conflicts, or the store cannot be written.
@@ -371,7 +371,7 @@ impl<'a> Attempts<'a> {
             return Err(fault);
         }
         if fault.code == 403 {
-            // Other objects that were looked at may be stale, too.
+            // Other objects that admission read may be stale, too.
             self.cache.catch_up().await?;
         }
         self.read().await.map(|()| None)

@@ -15,7 +15,7 @@ use crate::cache::Cache;
 use crate::kind::pod;
 use crate::request_context::RequestContext;
 
-/// What the path of a row starts from.
+/// The root that a row's path is relative to.
 #[derive(Clone, Copy)]
 enum Scope {
     /// An object of this group and kind.

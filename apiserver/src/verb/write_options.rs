@@ -83,7 +83,7 @@ pub(super) fn delete(ctx: &RequestContext, body: &Bytes) -> Result<(Options, boo
     Ok((options, is_unsafe))
 }
 
-/// Validates decoded `DeleteOptions`. If they ask for a dry run, the whole request becomes one.
+/// Validates decoded `DeleteOptions`. If they specify a dry run, the whole request becomes one.
 ///
 /// Kubernetes ignores the query of a DELETE that has a body, and so deletes despite `?dryRun=All`. Here `dryRun`
 /// counts in either place.

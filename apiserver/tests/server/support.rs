@@ -1,4 +1,4 @@
-//! What the tests share: the API server under test, a client for it, and HTTPS mocks for it to call.
+//! Test support: the API server under test, a client for it, and HTTPS mocks for it to call.
 
 #![allow(
     dead_code,

@@ -50,7 +50,7 @@ impl Plugin for ClusterTrustBundleAttest {
     }
 }
 
-/// An object without what the garbage collector changes.
+/// Copies an object without the fields that the garbage collector changes.
 fn strip(object: &Value) -> Value {
     let mut object = object.clone();
     if let Some(metadata) = object.get_mut("metadata") {

@@ -6,7 +6,7 @@ use super::*;
 use crate::admission::fixture::{Cluster, refusal, told};
 use crate::admission::request::Operation;
 
-/// A certificate signing request as the API has it.
+/// Returns a CSR, encoded as in `spec.request`.
 pub(in crate::admission) fn signing_request(common_name: &str, organization: &str) -> Value {
     let mut params = CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();
@@ -20,7 +20,7 @@ pub(in crate::admission) fn signing_request(common_name: &str, organization: &st
 }
 
 #[test]
-fn subjects_are_read() {
+fn parses_csr_subjects() {
     let read = subject(&signing_request("system:node:a", "system:nodes")).unwrap();
     assert_eq!(read.common_name, "system:node:a");
     assert_eq!(read.organizations, ["system:nodes"]);
@@ -31,7 +31,7 @@ fn subjects_are_read() {
 }
 
 #[test]
-fn nobody_becomes_a_master() {
+fn rejects_csr_for_system_masters() {
     let judge = |signer: &str, request: Value| {
         let object = json!({"spec": {"signerName": signer, "request": request}});
         let told = told(
@@ -66,7 +66,7 @@ fn csr(certificate: &str) -> Value {
 }
 
 #[test]
-fn who_approves_has_to_be_allowed_to_for_the_signer_or_its_domain() {
+fn approval_requires_permission_for_signer_or_domain() {
     let judge = |may: fn(&PermissionCheck<'_>) -> bool| {
         let told = told(
             Operation::Update,
@@ -92,7 +92,7 @@ fn who_approves_has_to_be_allowed_to_for_the_signer_or_its_domain() {
 }
 
 #[test]
-fn who_signs_has_to_be_allowed_to_unless_nothing_is_signed() {
+fn signing_requires_permission_unless_certificate_is_unchanged() {
     let judge = |new: &str, may: fn(&PermissionCheck<'_>) -> bool| {
         let told = told(
             Operation::Update,
@@ -113,7 +113,7 @@ fn who_signs_has_to_be_allowed_to_unless_nothing_is_signed() {
 }
 
 #[test]
-fn who_vouches_has_to_be_allowed_to() {
+fn attestation_requires_permission() {
     let bundle = |text: &str| {
         json!({
             "metadata": {"name": "x", "finalizers": [text]},

@@ -11,7 +11,7 @@ fn names(list: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn the_order_is_that_of_upstream_whatever_that_of_the_flag() {
+fn plugin_order_is_independent_of_flag_order() {
     let enabled = names(&["NodeRestriction", "AlwaysAdmit"]);
     let chain = Chain::new(&enabled, &names(&["Priority"])).unwrap();
     let order: Vec<_> = chain.names().collect();
@@ -55,7 +55,7 @@ fn twenty_five_are_on_by_default_and_node_restriction_is_not() {
 }
 
 #[test]
-fn unknown_names_are_told_as_upstream_does() {
+fn unknown_plugins_get_kubernetes_errors() {
     let error = |enabled: &[&str], disabled: &[&str]| {
         let made = Chain::new(&names(enabled), &names(disabled));
         made.unwrap_err().to_string()
@@ -75,7 +75,7 @@ fn unknown_names_are_told_as_upstream_does() {
 }
 
 #[test]
-fn a_pod_gets_all_that_a_cluster_gives_it() {
+fn default_chain_applies_all_pod_mutations() {
     let chain = Chain::new(&[], &[]).unwrap();
     let cluster = Cluster::default()
         .with("", "namespaces", namespace("n", json!({})))
@@ -101,7 +101,7 @@ fn a_pod_gets_all_that_a_cluster_gives_it() {
 }
 
 #[test]
-fn what_is_judged_goes_by_the_name_that_was_made() {
+fn validation_uses_the_generated_name() {
     let chain = Chain::new(&[], &[]).unwrap();
     let labels = json!({"pod-security.kubernetes.io/enforce": "baseline"});
     let cluster = Cluster::default()
@@ -125,7 +125,7 @@ fn what_is_judged_goes_by_the_name_that_was_made() {
 }
 
 #[test]
-fn the_times_of_tolerations_can_be_set() {
+fn toleration_seconds_are_configurable() {
     let times = tolerations::DefaultTolerationSeconds {
         not_ready: 5,
         unreachable: 7,
@@ -143,7 +143,7 @@ fn the_times_of_tolerations_can_be_set() {
 }
 
 #[test]
-fn what_is_deleted_is_judged_by_both_halves() {
+fn delete_runs_both_phases() {
     let chain = Chain::new(&names(&["NodeRestriction", "NamespaceExists"]), &[]).unwrap();
     let none = Cluster::default();
     let text = |told: &crate::admission::fixture::TestRequest| {
@@ -160,7 +160,7 @@ fn what_is_deleted_is_judged_by_both_halves() {
     assert_eq!(text(&pod), "pod \"x\" not found");
 }
 
-/// Texts and keys that plugins look for, and some that they do not.
+/// Generates keys and values, most of which plugins act on.
 fn word() -> impl Strategy<Value = String> {
     let known = [
         "",
@@ -216,7 +216,7 @@ fn word() -> impl Strategy<Value = String> {
     prop::sample::select(known.to_vec()).prop_map(ToOwned::to_owned)
 }
 
-/// Any tree, as likely as not of the shape of an object.
+/// Generates arbitrary JSON, often shaped like an API object.
 fn tree() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         Just(Value::Null),
@@ -272,7 +272,7 @@ fn resource() -> impl Strategy<Value = (&'static str, &'static str, &'static str
 
 proptest! {
     #[test]
-    fn no_tree_whatsoever_stops_the_server(
+    fn arbitrary_objects_do_not_panic(
         object in tree(),
         old in tree(),
         other in tree(),

@@ -39,7 +39,7 @@ impl cel::Authorizer for Authorizer<'_> {
                 ..User::default()
             });
         let user = account.as_ref().unwrap_or(self.0.user);
-        // A malformed selector is left out, which asks for more access.
+        // A malformed selector is ignored, so the check requires broader access.
         let requirements = api::selector::requirements(&check.field_selector).unwrap_or_default();
         let fields = FieldRequirement::list_of(&requirements);
         let labels = self.0.auth.label_requirements(&check.label_selector);

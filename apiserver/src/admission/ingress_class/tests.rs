@@ -21,7 +21,7 @@ fn chosen(ingress: Value) -> Value {
 }
 
 #[test]
-fn only_what_names_no_class_gets_the_default_one() {
+fn sets_default_class_only_if_unset() {
     assert_eq!(chosen(json!({"spec": {}})), "c");
     assert_eq!(chosen(json!({"spec": {"ingressClassName": "z"}})), "z");
     let old = json!({"metadata": {"annotations": {"kubernetes.io/ingress.class": "z"}}});

@@ -13,7 +13,7 @@ fn going() -> Cluster {
 }
 
 #[test]
-fn nothing_is_made_in_a_namespace_that_goes() {
+fn rejects_create_in_terminating_namespace() {
     let outcome = creates_pod().admit(&PLUGIN, json!({}), &going());
     let status = outcome.unwrap_err();
     assert_eq!(status.code, 403);
@@ -30,14 +30,14 @@ fn nothing_is_made_in_a_namespace_that_goes() {
 }
 
 #[test]
-fn nothing_is_made_where_there_is_no_namespace() {
+fn rejects_create_in_missing_namespace() {
     let outcome = creates_pod().admit(&PLUGIN, json!({}), &Cluster::default());
     let expected = (404, "namespaces \"n\" not found".to_owned());
     assert_eq!(refusal(outcome), expected);
 }
 
 #[test]
-fn what_is_there_may_change_and_go() {
+fn allows_update_and_delete_of_existing_objects() {
     for operation in [Operation::Update, Operation::Delete] {
         let told = told(operation, "", "pods", "Pod");
         assert!(told.admit(&PLUGIN, json!({}), &going()).is_ok());
@@ -45,7 +45,7 @@ fn what_is_there_may_change_and_go() {
 }
 
 #[test]
-fn reviews_and_what_lies_in_no_namespace_do_not_matter() {
+fn ignores_reviews_and_cluster_scoped_resources() {
     let none = Cluster::default();
     let review = told(
         Operation::Create,
@@ -61,7 +61,7 @@ fn reviews_and_what_lies_in_no_namespace_do_not_matter() {
 }
 
 #[test]
-fn three_namespaces_stay() {
+fn system_namespaces_cannot_be_deleted() {
     for name in ["default", "kube-system", "kube-public"] {
         let told = told(Operation::Delete, "", "namespaces", "Namespace").named(name);
         let (code, text) = refusal(told.admit(&PLUGIN, json!(null), &Cluster::default()));

@@ -28,7 +28,7 @@ fn why(limit: Value, pod: &Value) -> String {
 }
 
 #[test]
-fn containers_get_defaults_and_the_pod_a_note_of_them() {
+fn sets_container_defaults_and_annotates_the_pod() {
     let limit = json!({
         "type": "Container",
         "defaultRequest": {"cpu": "100m", "memory": "1Gi"},
@@ -58,7 +58,7 @@ fn containers_get_defaults_and_the_pod_a_note_of_them() {
 }
 
 #[test]
-fn nothing_is_noted_where_nothing_is_set() {
+fn adds_no_annotation_without_defaults() {
     let bare = json!({"metadata": {"name": "x"}, "spec": {"containers": [{"name": "c"}]}});
     let limit = json!({"type": "Container", "max": {"cpu": "1"}});
     let made = creates_pod().admit(&LimitRanger, bare.clone(), &cluster(json!([limit])));
@@ -66,7 +66,7 @@ fn nothing_is_noted_where_nothing_is_set() {
 }
 
 #[test]
-fn too_little_is_refused() {
+fn rejects_values_below_min() {
     let limit = json!({"type": "Container", "min": {"cpu": "100m"}});
     assert_eq!(
         why(limit.clone(), &pod(json!({}), json!({}))),
@@ -88,7 +88,7 @@ fn too_little_is_refused() {
 }
 
 #[test]
-fn too_much_is_refused() {
+fn rejects_values_above_max() {
     let limit = json!({"type": "Container", "max": {"memory": "1Gi"}});
     assert_eq!(
         why(limit.clone(), &pod(json!({"memory": "1Gi"}), json!({}))),
@@ -108,7 +108,7 @@ fn too_much_is_refused() {
 }
 
 #[test]
-fn too_wide_a_range_is_refused() {
+fn rejects_excessive_limit_to_request_ratio() {
     let limit = json!({"type": "Container", "maxLimitRequestRatio": {"cpu": "1500m"}});
     let start = "cpu max limit to request ratio per Container is 1500m";
     let told = |requests, limits| why(limit.clone(), &pod(requests, limits));
@@ -148,7 +148,7 @@ fn a_pod_is_the_sum_of_its_containers() {
 }
 
 #[test]
-fn several_faults_are_told_at_once() {
+fn reports_all_violations() {
     let limit = json!({"type": "Container", "min": {"cpu": "1"}, "max": {"memory": "1Gi"}});
     assert_eq!(
         why(limit, &pod(json!({}), json!({}))),
@@ -158,7 +158,7 @@ fn several_faults_are_told_at_once() {
 }
 
 #[test]
-fn claims_are_bounded_by_what_they_request() {
+fn limits_pvc_storage_requests() {
     let limit = json!([{
         "type": "PersistentVolumeClaim", "min": {"storage": "1Gi"}, "max": {"storage": "2Gi"},
     }]);
@@ -185,7 +185,7 @@ fn claims_are_bounded_by_what_they_request() {
 }
 
 #[test]
-fn running_pods_are_judged_when_they_are_resized_only() {
+fn checks_existing_pods_only_on_resize() {
     let limits = json!([{"type": "Container", "max": {"cpu": "1"}}]);
     let big = pod(json!({}), json!({"cpu": "2"}));
     let update = || told(Operation::Update, "", "pods", "Pod");

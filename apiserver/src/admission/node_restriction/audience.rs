@@ -7,7 +7,7 @@ use crate::admission::unstructured;
 use crate::fault::Status;
 use crate::object;
 
-/// Volumes that once were built in, and the drivers that now stand behind them (csi-translation-lib).
+/// In-tree volume plugins, and the CSI drivers that they were migrated to (csi-translation-lib).
 const DRIVERS: [(&str, &str); 7] = [
     ("gcePersistentDisk", "pd.csi.storage.gke.io"),
     ("awsElasticBlockStore", "ebs.csi.aws.com"),
@@ -21,7 +21,7 @@ const DRIVERS: [(&str, &str); 7] = [
 /// Whether a volume of a pod needs a token for that audience.
 ///
 /// # Errors
-/// None does, and some could not be looked up.
+/// No volume does, and a lookup failed.
 pub(super) fn is_referred(case: &Case<'_>, pod: &Value, audience: &str) -> Result<bool, String> {
     let mut faults = Vec::new();
     for volume in unstructured::items(&pod["spec"]["volumes"]) {
@@ -86,7 +86,7 @@ fn driver_of(case: &Case<'_>, pod: &Value, volume: &Value) -> Result<Option<Stri
     Ok(driver(&volume["spec"]))
 }
 
-/// The driver of a volume source.
+/// Returns the CSI driver of a volume source.
 fn driver(source: &Value) -> Option<String> {
     if let Some(driver) = source["csi"]["driver"].as_str() {
         return Some(driver.to_owned()).filter(|driver| !driver.is_empty());

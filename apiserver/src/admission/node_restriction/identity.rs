@@ -18,7 +18,7 @@ const SIGNERS: [&str; 2] = [
     "kubernetes.io/kube-apiserver-client-kubelet",
 ];
 
-/// A request for a certificate that is signed by one of the node's own signers names the node.
+/// Checks that a CSR for a kubelet signer has the node's own name as its subject.
 pub(super) fn signing(case: &Case<'_>) -> Result<()> {
     let spec = &case.object["spec"];
     let signer = unstructured::text(&spec["signerName"]);
@@ -33,7 +33,7 @@ pub(super) fn signing(case: &Case<'_>) -> Result<()> {
     }
 }
 
-/// A failure that upstream does not say to be a refusal; 500, so that the node tries again.
+/// Fails with 500 instead of 403, as Kubernetes does, so that the kubelet retries.
 fn fail<T>(why: String) -> Result<T> {
     Err(Status::failure(Reason::Unknown, why))
 }

@@ -10,7 +10,7 @@ use crate::admission::request::Operation;
 use crate::admission::unstructured;
 use crate::fault::Result;
 
-/// Labels of Kubernetes that a node may give itself.
+/// The Kubernetes labels that a kubelet may set on its Node.
 const OWN_LABELS: [&str; 11] = [
     "kubernetes.io/hostname",
     "topology.kubernetes.io/zone",
@@ -24,7 +24,7 @@ const OWN_LABELS: [&str; 11] = [
     "beta.kubernetes.io/os",
     "beta.kubernetes.io/arch",
 ];
-/// Domains of labels that a node may give itself.
+/// The label namespaces that a kubelet may use on its Node.
 const OWN_DOMAINS: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 
 pub(super) fn any(case: &Case<'_>) -> Result<()> {
@@ -85,7 +85,7 @@ fn update(case: &Case<'_>) -> Result<()> {
     case.refuse(format!("is not allowed to modify labels: {labels}"))
 }
 
-/// The labels that differ and that a node may not change, parted by commas.
+/// Returns the changed labels that a kubelet may not modify, separated by commas.
 fn forbidden(new: &Value, old: &Value) -> String {
     let all = unstructured::entries(new).chain(unstructured::entries(old));
     let changed = all.filter(|(key, _)| new.get(key) != old.get(key));

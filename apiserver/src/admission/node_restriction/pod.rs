@@ -71,7 +71,7 @@ fn create(case: &Case<'_>) -> Result<()> {
     }
 }
 
-/// The one owner of a pod is its node, as its controller, and does not wait for it to go.
+/// Checks a mirror pod's owner reference: it must name the node as controller, without `blockOwnerDeletion`.
 fn owned(case: &Case<'_>, owner: &Value) -> Result<()> {
     let node = case.quoted();
     let is_itself =
@@ -93,7 +93,7 @@ fn owned(case: &Case<'_>, owner: &Value) -> Result<()> {
     }
     let found = case.lookup.get("", "nodes", "", case.node);
     let found = found.ok_or_else(|| Status::not_found("", "node", case.node))?;
-    // Upstream expects what the pod says, and gets what the node is.
+    // As in Kubernetes, "expected" is the UID in the reference and "got" is the Node's.
     let (expected, got) = (
         unstructured::text(&owner["uid"]),
         object::text(&found, "uid"),

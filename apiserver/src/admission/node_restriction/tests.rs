@@ -66,7 +66,7 @@ fn only_nodes_are_restricted() {
 }
 
 #[test]
-fn a_node_makes_mirror_pods_of_its_own() {
+fn a_node_creates_only_its_own_mirror_pods() {
     assert!(judge(creates_pod(), mirror()).is_ok());
     let with = |change: &dyn Fn(&mut Value)| {
         let mut pod = mirror();
@@ -145,7 +145,7 @@ fn a_node_deletes_and_evicts_its_own_pods() {
 }
 
 #[test]
-fn a_node_tells_how_its_own_pods_are() {
+fn a_node_updates_the_status_of_its_own_pods() {
     let update = |old| {
         told(Operation::Update, "", "pods", "Pod")
             .part("status")
@@ -218,7 +218,7 @@ fn a_node_changes_itself_only_and_not_its_taints() {
 }
 
 #[test]
-fn a_node_says_how_large_a_volume_has_become_and_nothing_else() {
+fn a_node_updates_only_resize_fields_of_pvc_status() {
     let kind = "PersistentVolumeClaim";
     let claim = |capacity: &str, label: &str| json!({"metadata": {"labels": {"l": label}}, "status": {"capacity": capacity}});
     let update = || {

@@ -65,7 +65,7 @@ fn for_audience(case: &Case<'_>, pod: &Value) -> Result<()> {
     ))
 }
 
-/// A permission in the namespace and the group of the request.
+/// Builds a permission check in the namespace and API group of the request.
 pub(super) fn ask<'a>(
     case: &Case<'a>,
     verb: &'a str,

@@ -15,7 +15,7 @@ fn new_nodes_are_not_ready() {
 }
 
 #[test]
-fn a_taint_of_another_effect_is_another_one() {
+fn taints_are_distinguished_by_effect() {
     let told = told(Operation::Create, "", "nodes", "Node");
     let other = json!({"key": "node.kubernetes.io/not-ready", "effect": "NoExecute"});
     let node = json!({"spec": {"taints": [other]}});
@@ -24,7 +24,7 @@ fn a_taint_of_another_effect_is_another_one() {
 }
 
 #[test]
-fn nodes_that_are_there_are_left_alone() {
+fn existing_nodes_are_not_tainted() {
     let told = told(Operation::Update, "", "nodes", "Node");
     let made = told.admit(&TaintNodesByCondition, json!({}), &Cluster::default());
     assert_eq!(made.unwrap(), json!({}));

@@ -67,7 +67,7 @@ impl Plugin for AlwaysPullImages {
     }
 }
 
-/// New pods, and those that get an image that they have not had.
+/// Applies to new pods, and to updates that add an image.
 fn is_concerned(request: &Request<'_>, pod: &Value) -> bool {
     fn images(pod: &Value) -> impl Iterator<Item = &str> {
         let all = CONTAINERS.iter();

@@ -38,7 +38,7 @@ struct Limit {
     cache_size: usize,
 }
 
-/// What has a bucket of its own.
+/// The key by which token buckets are kept.
 #[derive(Clone, Copy, Debug, Deserialize)]
 enum Scope {
     Server,

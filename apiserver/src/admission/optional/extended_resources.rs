@@ -60,7 +60,7 @@ impl Plugin for ExtendedResourceToleration {
     }
 }
 
-/// Whether a resource is none of Kubernetes' own.
+/// Whether this is the name of an extended resource.
 fn is_extended(name: &str) -> bool {
     name.contains('/') && !name.contains("kubernetes.io/") && !name.starts_with("requests.")
 }

@@ -38,7 +38,7 @@ fn images_are_always_pulled() {
 }
 
 #[test]
-fn services_take_no_new_addresses() {
+fn rejects_new_external_ips() {
     let service = |ips: &[&str]| json!({"spec": {"externalIPs": ips}});
     let none = Cluster::default();
     let create = told(Operation::Create, "", "services", "Service");
@@ -55,7 +55,7 @@ fn services_take_no_new_addresses() {
 }
 
 #[test]
-fn pods_tolerate_the_taints_of_what_they_want() {
+fn adds_tolerations_for_extended_resources() {
     let pod = json!({"spec": {
         "containers": [{"resources": {"requests": {"e.com/gpu": "1", "cpu": "1"}}}],
         "tolerations": [
@@ -73,7 +73,7 @@ fn pods_tolerate_the_taints_of_what_they_want() {
 }
 
 #[test]
-fn pods_keep_others_away_from_their_node_only() {
+fn limits_required_anti_affinity_to_hostname() {
     let pod = |key: &str| {
         let terms = json!([{"topologyKey": key}]);
         json!({"metadata": {"name": "x"}, "spec": {"affinity": {"podAntiAffinity": {
@@ -95,7 +95,7 @@ fn pods_keep_others_away_from_their_node_only() {
 }
 
 #[test]
-fn namespaces_are_there_or_nothing_is_done() {
+fn rejects_requests_in_missing_namespaces() {
     let there = Cluster::default().with("", "namespaces", namespace("n", json!({})));
     assert!(
         creates_pod()
@@ -108,7 +108,7 @@ fn namespaces_are_there_or_nothing_is_done() {
 }
 
 #[test]
-fn nothing_changes_any_more() {
+fn always_deny_rejects_writes() {
     let outcome = creates_pod().admit(&AlwaysDeny, json!({}), &Cluster::default());
     assert_eq!(
         refusal(outcome).1,

@@ -23,7 +23,7 @@ fn outcome(cpu: &str, system: &str, generation: i64) -> Result<()> {
 }
 
 #[test]
-fn more_than_a_node_has_is_refused() {
+fn rejects_resize_beyond_node_allocatable() {
     let status = outcome("3", "linux", 2).unwrap_err();
     assert_eq!(
         status.message,
@@ -34,7 +34,7 @@ fn more_than_a_node_has_is_refused() {
 }
 
 #[test]
-fn only_linux_resizes_and_only_changes_count() {
+fn requires_linux_and_ignores_unchanged_pods() {
     assert_eq!(
         refusal(outcome("1", "windows", 2)).1,
         "pods \"x\" is forbidden: pod resize is only supported on linux nodes, node \"a\" is \"windows\""

@@ -23,7 +23,7 @@ const CAPABILITIES: [&str; 13] = [
     "SYS_CHROOT",
 ];
 
-/// In the order in which versions added them.
+/// The safe sysctls, in the order in which Kubernetes versions added them.
 const SYSCTLS: [&str; 14] = [
     "kernel.shm_rmid_forced",
     "net.ipv4.ip_local_port_range",
@@ -45,7 +45,7 @@ fn context<'a>(of: &'a Value, field: &str) -> &'a Value {
     &of["securityContext"][field]
 }
 
-/// The containers whose values of a kind are not all allowed, and those values.
+/// Returns the containers that have forbidden values, and those values.
 fn forbidden<'a>(
     pod: Pod<'a>,
     values: impl Fn(&'a Value) -> Vec<String>,
@@ -321,7 +321,7 @@ pub(super) fn seccomp_annotations(pod: Pod<'_>) -> Found {
     )
 }
 
-/// The profile of a pod or container: `None` if it has none, otherwise whether it may have it.
+/// Checks the seccomp profile of a pod or container; `None` if it has none.
 pub(super) fn seccomp_profile(of: &Value) -> Option<Result<(), String>> {
     let profile = context(of, "seccompProfile");
     if !profile.is_object() {

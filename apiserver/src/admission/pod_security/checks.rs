@@ -8,10 +8,10 @@ use super::policy::{Level, Rules};
 use super::{baseline, restricted};
 use crate::admission::unstructured;
 
-/// The newest minor version with rules of its own.
+/// The newest minor version that changed the checks.
 const NEWEST: u64 = 37;
 
-/// A rule that a pod breaks.
+/// A failed Pod Security check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// The short name of the violated check.
@@ -20,7 +20,7 @@ pub struct Violation {
     pub detail: String,
 }
 
-/// A pod, or the template of one.
+/// A pod or pod template.
 #[derive(Clone, Copy, Debug)]
 pub struct Pod<'a> {
     /// The pod's `metadata`.
@@ -30,7 +30,7 @@ pub struct Pod<'a> {
 }
 
 impl<'a> Pod<'a> {
-    /// A pod, or a tree with its `metadata` and `spec`.
+    /// Wraps any object with a pod's `metadata` and `spec`.
     #[must_use]
     pub fn of(object: &'a Value) -> Self {
         Self {
@@ -48,7 +48,7 @@ impl<'a> Pod<'a> {
             .flat_map(|field| unstructured::items(&spec[field]))
     }
 
-    /// The names of the containers that are so.
+    /// Returns the names of the containers that match a predicate.
     pub(super) fn named(self, is: impl Fn(&Value) -> bool) -> Vec<&'a str> {
         let found = self.containers().filter(|container| is(container));
         found.map(|it| unstructured::text(&it["name"])).collect()
@@ -58,7 +58,7 @@ impl<'a> Pod<'a> {
         self.spec["os"]["name"] == "windows"
     }
 
-    /// Whether the pod's users are not those of the node.
+    /// Whether the pod runs in a user namespace (`hostUsers: false`).
     pub(super) fn has_own_users(self) -> bool {
         self.spec["hostUsers"] == false
     }
@@ -83,13 +83,13 @@ pub(super) const fn plural(count: usize, one: &'static str, many: &'static str) 
     if count == 1 { one } else { many }
 }
 
-/// `container "a"`, `containers "a", "b"`.
+/// Formats container names: `container "a"`, `containers "a", "b"`.
 pub(super) fn called(containers: &[&str]) -> String {
     let word = plural(containers.len(), "container", "containers");
     format!("{word} {}", join(containers))
 }
 
-/// `pod and container "a"`: what sets something that it should not; empty if nothing does.
+/// Formats where a forbidden value is set, such as `pod and container "a"`; empty if nowhere.
 pub(super) fn setters(by_pod: bool, containers: &[&str]) -> String {
     match (by_pod, containers) {
         (false, []) => String::new(),
@@ -100,10 +100,10 @@ pub(super) fn setters(by_pod: bool, containers: &[&str]) -> String {
 }
 
 struct Check {
-    /// The minor versions whose rule it is, the last one of them not.
+    /// The half-open range of minor versions in which the check applies.
     since: u64,
     until: u64,
-    /// From which version on another rule stands for it at the level `restricted`.
+    /// The minor version from which a stricter check replaces this one at the level `restricted`.
     overridden: u64,
     run: fn(Pod<'_>) -> Found,
 }
@@ -176,7 +176,7 @@ fn unless_own_users(pod: Pod<'_>, run: fn(Pod<'_>) -> Found) -> Found {
     if pod.has_own_users() { None } else { run(pod) }
 }
 
-/// The rules that a pod breaks.
+/// Returns the checks that a pod fails.
 #[must_use]
 pub fn violations(rules: Rules, pod: Pod<'_>) -> Vec<Violation> {
     if rules.level == Level::Privileged {
@@ -191,7 +191,7 @@ pub fn violations(rules: Rules, pod: Pod<'_>) -> Vec<Violation> {
     valid.filter_map(|check| (check.run)(pod)).collect()
 }
 
-/// All of them in one line, with what breaks them.
+/// Formats violations on one line, with their details.
 #[must_use]
 pub fn details(violations: &[Violation]) -> String {
     let told = violations.iter().map(|it| match it.detail.as_str() {
@@ -201,7 +201,7 @@ pub fn details(violations: &[Violation]) -> String {
     told.collect::<Vec<_>>().join(", ")
 }
 
-/// All of them in one line.
+/// Formats violations on one line, without details.
 pub(super) fn reasons(violations: &[Violation]) -> String {
     let told: Vec<&str> = violations.iter().map(|it| it.reason).collect();
     told.join(", ")

@@ -16,7 +16,7 @@ use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
-/// How many pods are looked at, at most. Upstream stops after a second as well.
+/// The maximum number of existing pods to evaluate. Kubernetes also stops after one second.
 const MAX_PODS_CHECKED: usize = 3000;
 
 pub(super) fn validate(

@@ -6,14 +6,14 @@ use std::fmt;
 use api::status::field::{Error, Path};
 use serde_json::Value;
 
-/// How much pods may, from everything to little.
+/// A Pod Security Standards level, from least to most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// No restrictions.
     Privileged,
-    /// What gives no known privileges.
+    /// Prevents known privilege escalations.
     Baseline,
-    /// What good practice asks for.
+    /// Enforces pod hardening best practices.
     Restricted,
 }
 
@@ -32,7 +32,7 @@ impl Level {
     }
 }
 
-/// The minor version of Kubernetes whose rules hold; the newest ones with none.
+/// The Kubernetes minor version whose checks apply; `None` is `latest`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version(pub Option<u64>);
 
@@ -52,7 +52,7 @@ impl Version {
     }
 }
 
-/// A level by the rules of a version; printed as `baseline:v1.30`.
+/// A level and a version, displayed as `baseline:v1.30`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
     /// The Pod Security level.
@@ -62,7 +62,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// Everything may be done.
+    /// No restrictions.
     pub const PRIVILEGED: Self = Self {
         level: Level::Privileged,
         version: Version::LATEST,
@@ -78,14 +78,14 @@ impl fmt::Display for Rules {
     }
 }
 
-/// What a namespace refuses, notes down, and warns of.
+/// A namespace's levels for the modes `enforce`, `audit` and `warn`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Policy {
-    /// What pods have to keep to.
+    /// Violations are rejected.
     pub enforce: Rules,
-    /// What is written into the audit log otherwise.
+    /// Violations are recorded in an audit annotation.
     pub audit: Rules,
-    /// What the client is warned of otherwise.
+    /// Violations are returned as warnings.
     pub warn: Rules,
 }
 
@@ -99,8 +99,8 @@ impl Policy {
         warn: Rules::PRIVILEGED,
     };
 
-    /// That of the labels of a namespace, and what is wrong with them. A malformed level refuses all that
-    /// is not restricted, but neither notes down nor warns.
+    /// Parses a namespace's labels into a policy and validation errors. An invalid level means `restricted` for
+    /// `enforce`, and `privileged` for `audit` and `warn`.
     #[must_use]
     pub fn of(labels: &Value) -> (Self, Vec<Error>) {
         Self::PRIVILEGED.with_labels(labels)
@@ -153,14 +153,14 @@ impl Policy {
         (policy, faults)
     }
 
-    /// Whether it lets everything be.
+    /// Whether all modes are at the level `privileged`.
     #[must_use]
     pub fn is_privileged(&self) -> bool {
         let all = [self.enforce, self.audit, self.warn];
         all.iter().all(|rules| rules.level == Level::Privileged)
     }
 
-    /// Whether pods that kept to the old rules may break the new ones.
+    /// Whether pods that satisfied the old policy may violate this one.
     #[must_use]
     pub fn is_stricter(&self, old: &Self) -> bool {
         let (new, old) = (self.enforce, old.enforce);

@@ -8,7 +8,7 @@ use super::baseline;
 use super::checks::{Found, Pod, called, found, join, join_set, plural, setters};
 use crate::admission::unstructured;
 
-/// Volumes that say nothing of the node.
+/// The volume types that the level `restricted` allows.
 const VOLUMES: [&str; 9] = [
     "configMap",
     "csi",
@@ -20,7 +20,7 @@ const VOLUMES: [&str; 9] = [
     "projected",
     "secret",
 ];
-/// Other kinds of volumes.
+/// The other known volume types.
 const OTHER_VOLUMES: [&str; 21] = [
     "hostPath",
     "gcePersistentDisk",

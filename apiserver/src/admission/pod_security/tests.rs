@@ -20,7 +20,7 @@ fn cluster(labels: Value) -> Cluster {
 }
 
 #[test]
-fn a_restricted_namespace_tells_all_that_a_plain_pod_lacks() {
+fn restricted_reports_all_violations_of_a_default_pod() {
     let pod = json!({"spec": {"containers": [{"name": "c", "image": "i"}]}});
     let labels = json!({"pod-security.kubernetes.io/enforce": "restricted"});
     let told = creates_pod();
@@ -43,7 +43,7 @@ fn a_restricted_namespace_tells_all_that_a_plain_pod_lacks() {
 }
 
 #[test]
-fn a_careful_pod_breaks_nothing() {
+fn hardened_pod_has_no_violations() {
     let spec = json!({
         "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
         "containers": [{"name": "c", "securityContext": {
@@ -55,7 +55,7 @@ fn a_careful_pod_breaks_nothing() {
 }
 
 #[test]
-fn the_rules_of_the_baseline() {
+fn baseline_checks() {
     let context = |of: Value| json!({"containers": [{"name": "a", "securityContext": of}]});
     for (spec, text) in [
         (
@@ -117,7 +117,7 @@ fn the_rules_of_the_baseline() {
 }
 
 #[test]
-fn the_rules_of_the_restricted_level() {
+fn restricted_checks() {
     let careful = |mut spec: Value| {
         let context = json!({"runAsNonRoot": true, "seccompProfile": {"type": "Localhost"}});
         if spec["securityContext"].is_null() {
@@ -170,7 +170,7 @@ fn older_versions_have_fewer_rules() {
 }
 
 #[test]
-fn labels_say_what_is_enforced_noted_and_warned_of() {
+fn labels_set_enforce_audit_and_warn_levels() {
     let of = |labels: Value| Policy::of(&labels);
     let (policy, faults) = of(json!({
         "pod-security.kubernetes.io/enforce": "baseline",
@@ -199,7 +199,7 @@ fn labels_say_what_is_enforced_noted_and_warned_of() {
 }
 
 #[test]
-fn templates_warn_and_are_not_refused() {
+fn templates_only_get_warnings() {
     let labels = json!({
         "pod-security.kubernetes.io/enforce": "baseline",
         "pod-security.kubernetes.io/audit": "restricted",
@@ -221,7 +221,7 @@ fn templates_warn_and_are_not_refused() {
 }
 
 #[test]
-fn updates_that_run_nothing_else_are_let_be() {
+fn skips_updates_that_keep_the_containers() {
     let labels = json!({"pod-security.kubernetes.io/enforce": "restricted"});
     let pod = |image: &str| json!({"spec": {"containers": [{"name": "c", "image": image}]}});
     let judge = |new: &Value| {
@@ -286,7 +286,7 @@ fn a_namespace_that_becomes_stricter_warns_of_its_pods() {
 }
 
 #[test]
-fn malformed_labels_are_refused_unless_they_are_there_already() {
+fn rejects_invalid_labels_unless_unchanged() {
     let bad = namespace("n", json!({"pod-security.kubernetes.io/audit": "x"}));
     let none = Cluster::default();
     let create = told(Operation::Create, "", "namespaces", "Namespace").named("n");

@@ -17,7 +17,7 @@ fn cluster() -> Cluster {
 }
 
 #[test]
-fn bindings_and_placed_pods_bear_zone_and_region() {
+fn bindings_and_scheduled_pods_get_zone_and_region_labels() {
     let expected = json!({
         "topology.kubernetes.io/zone": "z",
         "topology.kubernetes.io/region": "r",
@@ -32,7 +32,7 @@ fn bindings_and_placed_pods_bear_zone_and_region() {
 }
 
 #[test]
-fn others_are_left_alone() {
+fn other_requests_are_not_mutated() {
     for pod in [json!({"spec": {}}), json!({"spec": {"nodeName": "gone"}})] {
         let made = creates_pod().admit(&PodTopologyLabels, pod.clone(), &cluster());
         assert_eq!(made.unwrap(), pod);

@@ -56,7 +56,7 @@ struct Failure {
     reason: Reason,
 }
 
-/// What all invocations for a request add up to.
+/// The combined result of all policy invocations for a request.
 #[derive(Default)]
 struct Report {
     /// The first one.

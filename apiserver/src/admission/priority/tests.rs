@@ -53,7 +53,7 @@ fn of_several_defaults_the_lowest_is_taken() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused() {
+fn rejects_pods_that_contradict_their_class() {
     let classes = [class("c", 5, false, "Never")];
     let text = |spec| refusal(filled(spec, &classes)).1;
     assert_eq!(
@@ -74,7 +74,7 @@ fn what_does_not_fit_is_refused() {
 }
 
 #[test]
-fn an_update_keeps_what_it_does_not_say() {
+fn update_preserves_omitted_fields() {
     let old = json!({"spec": {"priority": 3, "preemptionPolicy": "Never"}});
     let told = told(Operation::Update, "", "pods", "Pod").over(old.clone());
     let made = told.admit(&Priority, json!({"spec": {}}), &cluster(&[]));
@@ -82,7 +82,7 @@ fn an_update_keeps_what_it_does_not_say() {
 }
 
 #[test]
-fn one_class_is_the_default() {
+fn allows_only_one_global_default() {
     let there = class("a", 5, true, "Never");
     let judge = |operation, name| {
         let told = told(operation, GROUP, CLASSES, "PriorityClass").named(name);

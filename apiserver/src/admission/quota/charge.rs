@@ -12,30 +12,28 @@ use crate::admission::unstructured;
 use crate::fault::{Result, Status};
 use crate::object;
 
-/// The new status of a quota, to be written over the one that was judged.
+/// A status update for a ResourceQuota, conditional on its resource version.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Charge {
     /// The quota's namespace.
     pub namespace: String,
     /// The quota's name.
     pub name: String,
-    /// The resource version of the quota that was judged. If it is another one by now, the charge has to
-    /// be asked for again.
+    /// The resource version that was evaluated. If the quota has changed since, the charge must be computed again.
     pub resource_version: String,
-    /// The quota's status, as a whole.
+    /// The complete new status.
     pub status: Value,
 }
 
-/// What a write costs of the quotas of its namespace, and whether they allow for it. Nothing that is not to
-/// be written (`is_dry`) is charged, but it is judged all the same.
+/// Checks a write against the ResourceQuotas of its namespace, and returns their status updates. A dry run is checked
+/// but not charged.
 ///
-/// `quotas` are the `ResourceQuota`s of the namespace: at first all that the server knows of, and when a
-/// charge could not be written only those whose writes failed, in their newest form, for the others are
-/// charged already. `object` is the object as it will be stored; UPDATE costs what it is more than
-/// `request.old`, which has to be there.
+/// `quotas` are all quotas of the namespace; on a retry, the current versions of only those whose update failed, since
+/// the others are already charged. `object` is the object to be stored. An UPDATE is charged for its increase over
+/// `request.old`, which must be set.
 ///
 /// # Errors
-/// 403: it exceeds a quota, does not say what a quota counts, or a quota's usage is not known yet.
+/// 403: the object exceeds a quota or omits a resource that one tracks, or a quota has no usage in its status yet.
 pub fn charge(
     request: &Request<'_>,
     object: &Value,
@@ -97,7 +95,7 @@ impl Case<'_> {
             && self.evaluator.is_in_scope(quota, object)
     }
 
-    /// Whether a quota counts the object, which then says what is counted, in a quota that is known.
+    /// Whether a quota tracks the object. Fails if the object omits a required resource, or the usage is unknown.
     fn is_concerned(&self, quota: &Value) -> Result<bool> {
         if !self.takes(quota, self.object) {
             return Ok(false);
@@ -129,8 +127,7 @@ impl Case<'_> {
         Err(self.forbidden(format!("quota usage is negative for resource(s): {names}")))
     }
 
-    /// What the write adds to a quota: all of it, or what is more than before if the quota counted the
-    /// object before.
+    /// Returns the usage to add: the increase if the quota matched the old object, otherwise the full usage.
     fn added(&self, quota: &Value, used: &ResourceList) -> Result<ResourceList> {
         let mut added = used.clone();
         if self.request.operation == Operation::Update {

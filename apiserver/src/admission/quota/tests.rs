@@ -38,7 +38,7 @@ fn why(told: &TestRequest, object: &Value, quota: &Value) -> String {
 }
 
 #[test]
-fn a_charge_is_the_new_status_of_the_quota_that_was_judged() {
+fn charge_updates_the_status_of_the_evaluated_quota() {
     let quota = quota(
         json!({"pods": "3", "requests.cpu": "1"}),
         json!({"pods": "1", "requests.cpu": "200m"}),
@@ -58,7 +58,7 @@ fn a_charge_is_the_new_status_of_the_quota_that_was_judged() {
 }
 
 #[test]
-fn too_much_is_refused_with_what_is_asked_used_and_there() {
+fn exceeded_quota_reports_requested_used_and_limited() {
     let full = quota(json!({"pods": "2"}), json!({"pods": "2"}));
     assert_eq!(
         why(&creates_pod(), &bare(), &full),
@@ -77,7 +77,7 @@ fn too_much_is_refused_with_what_is_asked_used_and_there() {
 }
 
 #[test]
-fn what_is_counted_has_to_be_said() {
+fn tracked_resources_must_be_specified() {
     let quota = quota(
         json!({"limits.cpu": "2", "requests.memory": "1Gi"}),
         json!({"limits.cpu": "0", "requests.memory": "0"}),
@@ -93,7 +93,7 @@ fn what_is_counted_has_to_be_said() {
 }
 
 #[test]
-fn a_quota_that_is_not_counted_yet_refuses() {
+fn rejects_while_usage_is_unknown() {
     let quota = quota(
         json!({"pods": "2", "count/pods": "3"}),
         json!({"pods": "1"}),
@@ -105,7 +105,7 @@ fn a_quota_that_is_not_counted_yet_refuses() {
 }
 
 #[test]
-fn nothing_is_charged_for_what_is_not_stored_or_not_counted() {
+fn dry_runs_and_untracked_objects_are_not_charged() {
     let some = quota(json!({"pods": "2"}), json!({"pods": "1"}));
     let mut dry = creates_pod();
     dry.is_dry = true;
@@ -138,7 +138,7 @@ fn objects_of_any_kind_are_counted_by_their_resource() {
 }
 
 #[test]
-fn an_update_costs_what_is_more_than_before() {
+fn update_is_charged_for_the_increase() {
     let service = |kind: &str, ports: usize| {
         let ports = vec![json!({"port": 1}); ports];
         json!({
@@ -176,7 +176,7 @@ fn an_update_costs_what_is_more_than_before() {
 }
 
 #[test]
-fn claims_are_counted_by_class_and_in_whole_bytes() {
+fn pvcs_are_counted_by_storage_class_in_whole_bytes() {
     let names = [
         "requests.storage",
         "gold.storageclass.storage.k8s.io/requests.storage",
@@ -223,7 +223,7 @@ fn counts(quota: &Value, pod: &Value) -> bool {
 }
 
 #[test]
-fn scopes_choose_the_pods_that_count() {
+fn scopes_select_pods() {
     let scope = |name: &str| scoped(json!([name]), json!([]));
     let asking = pod(json!({"cpu": "1"}), json!({}));
     assert!(counts(&scope("BestEffort"), &bare()));
@@ -247,7 +247,7 @@ fn scopes_choose_the_pods_that_count() {
 }
 
 #[test]
-fn scopes_choose_by_priority_class() {
+fn scopes_select_by_priority_class() {
     let scope = |operator: &str, values: Value| {
         let term = json!({"scopeName": "PriorityClass", "operator": operator, "values": values});
         scoped(json!([]), json!([term]))
@@ -269,7 +269,7 @@ fn scopes_choose_by_priority_class() {
 }
 
 #[test]
-fn a_pod_that_begins_to_end_by_itself_changes_its_quota() {
+fn setting_a_deadline_moves_a_pod_to_the_terminating_scope() {
     let mut old = bare();
     old["metadata"]["resourceVersion"] = "1".into();
     let mut new = old.clone();

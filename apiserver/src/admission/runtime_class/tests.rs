@@ -25,7 +25,7 @@ fn filled(spec: Value) -> Result<Value> {
 }
 
 #[test]
-fn a_pod_costs_and_is_scheduled_as_its_class_says() {
+fn applies_overhead_and_scheduling_of_the_class() {
     let own = json!([
         {"key": "a", "operator": "Equal", "value": "1", "effect": "NoSchedule"},
         {"key": "c", "operator": "Exists"},
@@ -43,7 +43,7 @@ fn a_pod_costs_and_is_scheduled_as_its_class_says() {
 }
 
 #[test]
-fn what_contradicts_the_class_is_refused() {
+fn rejects_pods_that_conflict_with_the_class() {
     let text = |spec| refusal(filled(spec)).1;
     assert_eq!(
         text(json!({"runtimeClassName": "gone"})),
@@ -64,7 +64,7 @@ fn what_contradicts_the_class_is_refused() {
 }
 
 #[test]
-fn overhead_comes_of_a_class_only() {
+fn overhead_requires_a_runtime_class() {
     let judge = |spec: Value| {
         let pod = json!({"spec": spec});
         creates_pod().validate(&RuntimeClass, &pod, &cluster())

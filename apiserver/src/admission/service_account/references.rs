@@ -7,7 +7,7 @@ use crate::admission::unstructured;
 
 const CONTAINERS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
 
-/// Volumes that refer to a secret by `secretRef`, by the name of their kind.
+/// Volume types that reference a Secret by `secretRef`.
 const BY_SECRET_REF: [&str; 7] = [
     "cephfs",
     "cinder",
@@ -18,7 +18,7 @@ const BY_SECRET_REF: [&str; 7] = [
     "storageos",
 ];
 
-/// Volumes for which a node needs nothing of the server.
+/// Volume types that reference no API object.
 const SELF_CONTAINED: [&str; 22] = [
     "awsElasticBlockStore",
     "azureDisk",
@@ -44,7 +44,7 @@ const SELF_CONTAINED: [&str; 22] = [
     "vsphereVolume",
 ];
 
-/// Other volumes, and how messages call what they refer to.
+/// Other volume types, with the name of the referenced resource for messages.
 const REFERRING: [(&str, &str); 7] = [
     ("configMap", "configmaps (via configmap volumes)"),
     ("secret", "secrets (via secret volumes)"),
@@ -58,7 +58,7 @@ const REFERRING: [(&str, &str); 7] = [
     ("azureFile", "secrets (via azureFile volumes)"),
 ];
 
-/// Sources of projected volumes, and how messages call what they refer to.
+/// Projected volume sources, with the name of the referenced resource for messages.
 const PROJECTED: [(&str, &str); 5] = [
     ("configMap", "configmaps (via projected volumes)"),
     ("secret", "secrets (via projected volumes)"),
@@ -78,7 +78,7 @@ fn sources(volume: &Value) -> impl Iterator<Item = &Value> {
     unstructured::items(&volume["projected"]["sources"])
 }
 
-/// Whether the environment of a container comes from such an object.
+/// Whether any container has this kind of source in `envFrom` or `env`.
 fn in_environment(spec: &Value, from: &str, key: &str) -> bool {
     let mut containers = CONTAINERS
         .iter()
@@ -90,7 +90,7 @@ fn in_environment(spec: &Value, from: &str, key: &str) -> bool {
     })
 }
 
-/// Whether a pod's spec names a secret.
+/// Whether a pod spec references a Secret.
 #[must_use]
 pub fn has_secrets(spec: &Value) -> bool {
     let by_volume = |volume: &Value| {
@@ -107,7 +107,7 @@ pub fn has_secrets(spec: &Value) -> bool {
         || unstructured::items(&spec["volumes"]).any(by_volume)
 }
 
-/// Whether a pod's spec names a config map.
+/// Whether a pod spec references a ConfigMap.
 #[must_use]
 pub fn has_config_maps(spec: &Value) -> bool {
     let by_volume = |volume: &Value| {
@@ -118,11 +118,10 @@ pub fn has_config_maps(spec: &Value) -> bool {
         || unstructured::items(&spec["volumes"]).any(by_volume)
 }
 
-/// The first kind of object that a pod's spec refers to, as messages call it; `None` if a node can run it
-/// without the server.
+/// Returns the first API resource that a pod spec references, as named in messages.
 ///
 /// # Errors
-/// A volume of no known kind.
+/// A volume has an unknown type.
 pub fn to_api(spec: &Value) -> Result<Option<&'static str>, String> {
     if is_named(spec, "serviceAccountName") {
         return Ok(Some("serviceaccounts"));

@@ -59,7 +59,7 @@ fn the_token_is_mounted_as_upstream_mounts_it() {
 }
 
 #[test]
-fn a_volume_that_is_there_is_taken() {
+fn reuses_an_existing_token_volume() {
     let volume = json!({"name": "kube-api-access-own"});
     let spec = json!({"containers": [{"name": "c"}], "volumes": [volume]});
     let made = made(spec, json!({}));
@@ -69,7 +69,7 @@ fn a_volume_that_is_there_is_taken() {
 }
 
 #[test]
-fn the_pod_or_else_its_account_may_do_without() {
+fn pod_or_service_account_can_disable_automount() {
     let spec =
         |own: Value| json!({"containers": [{"name": "c"}], "automountServiceAccountToken": own});
     let account = json!({"automountServiceAccountToken": false});
@@ -79,7 +79,7 @@ fn the_pod_or_else_its_account_may_do_without() {
 }
 
 #[test]
-fn secrets_to_pull_images_are_the_accounts_unless_the_pod_has_its_own() {
+fn image_pull_secrets_default_to_the_service_account() {
     let account = json!({"imagePullSecrets": [{"name": "a"}, {"name": "b"}]});
     let given = made(json!({}), account.clone());
     assert_eq!(given["imagePullSecrets"], account["imagePullSecrets"]);
@@ -92,7 +92,7 @@ fn secrets_to_pull_images_are_the_accounts_unless_the_pod_has_its_own() {
 }
 
 #[test]
-fn the_account_has_to_be_there() {
+fn service_account_must_exist() {
     let pod = json!({"spec": {"serviceAccountName": "gone"}});
     let outcome = creates_pod().admit(&plugin(), pod, &cluster(json!({})));
     assert_eq!(
@@ -112,7 +112,7 @@ fn the_account_has_to_be_there() {
 }
 
 #[test]
-fn mirror_pods_refer_to_nothing() {
+fn mirror_pods_cannot_reference_credentials() {
     let mirror = |spec: Value| {
         let marks = json!({"kubernetes.io/config.mirror": "1"});
         let pod = json!({"metadata": {"annotations": marks}, "spec": spec});
@@ -149,7 +149,7 @@ fn strict() -> Value {
 }
 
 #[test]
-fn accounts_may_bound_the_secrets_of_their_pods() {
+fn enforces_mountable_secrets() {
     let env = |secret: &str| json!({"name": "E", "valueFrom": {"secretKeyRef": {"name": secret}}});
     let from = |secret: &str| json!({"secretRef": {"name": secret}});
     let end = "is not allowed because service account default does not reference that";
@@ -183,7 +183,7 @@ fn accounts_may_bound_the_secrets_of_their_pods() {
 }
 
 #[test]
-fn containers_for_debugging_are_bounded_too() {
+fn enforces_mountable_secrets_for_ephemeral_containers() {
     let told = told(Operation::Update, "", "pods", "Pod").part("ephemeralcontainers");
     let pod = |secret: &str| {
         let container = json!({"name": "e", "envFrom": [{"secretRef": {"name": secret}}]});

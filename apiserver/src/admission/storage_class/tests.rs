@@ -34,12 +34,12 @@ fn chosen(claim: Value, cluster: &Cluster) -> Value {
 }
 
 #[test]
-fn the_newest_default_is_taken_and_the_first_by_name_of_several() {
+fn uses_the_newest_default_class_then_the_first_by_name() {
     assert_eq!(chosen(json!({"spec": {}}), &cluster()), "b");
 }
 
 #[test]
-fn what_names_a_class_keeps_it() {
+fn keeps_an_explicit_class() {
     let named = json!({"spec": {"storageClassName": ""}});
     assert_eq!(chosen(named, &cluster()), "");
     let old = json!({"metadata": {"annotations": {OLD_CLASS: "z"}}, "spec": {}});

@@ -20,7 +20,7 @@ fn ours(key: &str) -> Value {
 }
 
 #[test]
-fn five_minutes_each_unless_the_pod_says_otherwise() {
+fn adds_five_minute_tolerations_unless_present() {
     assert_eq!(
         after(json!([])),
         json!([ours("not-ready"), ours("unreachable")])
@@ -32,7 +32,7 @@ fn five_minutes_each_unless_the_pod_says_otherwise() {
 }
 
 #[test]
-fn another_effect_says_nothing_of_this_one() {
+fn ignores_tolerations_of_other_effects() {
     let own = json!({"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"});
     let expected = json!([own, ours("not-ready"), ours("unreachable")]);
     assert_eq!(after(json!([own])), expected);

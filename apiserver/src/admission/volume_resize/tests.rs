@@ -22,7 +22,7 @@ fn outcome(old: Value, new: &Value) -> Result<()> {
 }
 
 #[test]
-fn bound_claims_grow_where_their_class_lets_them() {
+fn bound_pvcs_expand_if_their_class_allows_it() {
     let (old, new) = (
         claim("1Gi", "Bound", "grows"),
         claim("2Gi", "Bound", "grows"),
@@ -36,7 +36,7 @@ fn bound_claims_grow_where_their_class_lets_them() {
 }
 
 #[test]
-fn others_do_not() {
+fn other_pvcs_cannot_expand() {
     let new = claim("2Gi", "Bound", "grows");
     assert_eq!(
         refusal(outcome(claim("1Gi", "Pending", "grows"), &new)).1,

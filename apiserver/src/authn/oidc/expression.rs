@@ -4,7 +4,7 @@ use api::status::field::{Error, Path};
 use cel::{Activation, Env, PER_CALL_LIMIT, Program, Type};
 use serde_json::Value;
 
-/// What an expression is for, which decides its variable and its type.
+/// The purpose of an expression, which determines its variable and result type.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
     Mapping,

@@ -11,7 +11,7 @@ fn user(name: &str) -> User {
 }
 
 #[test]
-fn messages_are_those_of_upstream() {
+fn messages_match_kubernetes() {
     let jane = user("jane");
     let list = Attributes {
         namespace: "default",

@@ -1,7 +1,7 @@
 use super::{quoted, quoted_list};
 
 #[test]
-fn strings_look_as_in_go() {
+fn quotes_strings_like_go() {
     assert_eq!(quoted("a\"b\\c\n\t"), r#""a\"b\\c\n\t""#);
     assert_eq!(quoted("\u{1}\u{7f}\u{85}"), r#""\x01\x7f\u0085""#);
     assert_eq!(quoted("ü世e\u{301}"), "\"ü世e\u{301}\"");

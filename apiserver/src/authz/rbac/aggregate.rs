@@ -6,18 +6,17 @@ use serde_json::Value;
 
 use super::Rule;
 
-/// A cluster role whose rules have to change.
+/// An update to the rules of an aggregated ClusterRole.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Aggregated {
     /// The cluster role's name.
     pub name: String,
-    /// The rules it is to have.
+    /// Its desired rules.
     pub rules: Vec<Rule>,
 }
 
-/// What has to change for cluster roles with an `aggregationRule` to have the rules of those that
-/// they select. One pass: roles that are made of others which are made of others need more, as
-/// upstream does.
+/// Computes the updates that give each ClusterRole with an `aggregationRule` the rules of the roles that it selects. As
+/// in Kubernetes, nested aggregation takes one pass per level.
 #[must_use]
 pub fn aggregate(roles: &[Value]) -> Vec<Aggregated> {
     let mut sorted: Vec<(&str, &Value)> = roles.iter().map(|role| (name(role), role)).collect();
@@ -48,8 +47,7 @@ pub fn aggregate(roles: &[Value]) -> Vec<Aggregated> {
     changes
 }
 
-/// Whether a label selector selects what has these metadata. One that cannot be read selects
-/// nothing.
+/// Whether a label selector matches an object's metadata. An invalid selector matches nothing.
 fn selects(selector: &Value, metadata: &Value) -> bool {
     let label = |key: &str| metadata["labels"].get(key).and_then(Value::as_str);
     let labels = selector.get("matchLabels").and_then(Value::as_object);

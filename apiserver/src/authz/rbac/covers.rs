@@ -5,11 +5,9 @@ use std::collections::{HashMap, HashSet};
 use super::Rule;
 use super::rule::has_url;
 
-/// What of `wanted` is not allowed by `held`, in pieces of one verb on one resource or path each.
-/// Nothing if all is allowed.
+/// Returns the permissions in `wanted` that `held` does not cover, as subrules of one verb on one resource or URL.
 ///
-/// Pieces are compared with one rule each: what only several rules allow together is covered piece by
-/// piece.
+/// Each subrule is checked by itself, so several held rules can cover one rule together.
 #[must_use]
 pub fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
     let wanted = wanted.iter().filter(|rule| !is_covered_whole(held, rule));
@@ -19,8 +17,8 @@ pub fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
         .collect()
 }
 
-/// How many pieces there are to compare, which lists of moderate length make astronomical. What one
-/// rule covers as a whole does not count.
+/// Counts the subrules to compare, which is the product of a rule's list lengths. Rules that a single held rule covers
+/// are not counted.
 #[must_use]
 pub fn effort(held: &[Rule], wanted: &[Rule]) -> usize {
     let wanted = wanted.iter().filter(|rule| !is_covered_whole(held, rule));
@@ -36,14 +34,14 @@ pub fn effort(held: &[Rule], wanted: &[Rule]) -> usize {
     sizes.fold(0, usize::saturating_add)
 }
 
-/// Whether one rule allows all of another; that saves comparing its pieces. Names do not belong to
-/// paths, so of rules with both the pieces have to be seen.
+/// Whether a single held rule covers all of `rule`, which avoids splitting it. Resource names do not apply to URLs, so
+/// a rule with both must be split.
 fn is_covered_whole(held: &[Rule], rule: &Rule) -> bool {
     let is_mixed = !rule.urls.is_empty() && !rule.names.is_empty();
     !is_mixed && held.iter().any(|held| covers(held, rule))
 }
 
-/// A rule in pieces of one verb on one resource or path each.
+/// Splits a rule into subrules of one verb on one resource or URL.
 fn pieces(rule: &Rule) -> Vec<Rule> {
     let mut pieces = Vec::new();
     let names: Vec<Vec<String>> = match rule.names.as_slice() {
@@ -107,7 +105,7 @@ fn has_resource(held: &Rule, resource: &str) -> bool {
     held.any(|one| one.strip_prefix("*/") == Some(part))
 }
 
-/// Rules on one resource of one group put together where only their verbs differ; the others stay.
+/// Merges rules for the same resource that differ only in their verbs.
 #[must_use]
 pub fn compacted(rules: &[Rule]) -> Vec<Rule> {
     let mut compact: Vec<Rule> = Vec::new();

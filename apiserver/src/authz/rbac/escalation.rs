@@ -12,8 +12,8 @@ use crate::authz::{Attributes, Authorizer};
 use super::covers::{compacted, effort, uncovered};
 use super::{GROUP, RoleRef, Rule, Rules};
 
-/// How many combinations of verb, group, resource and name are compared. Upstream knows no bound, and
-/// spends memory in proportion to what a client multiplies.
+/// The maximum number of combinations of verb, group, resource and name to compare. Kubernetes has no limit, so a
+/// client controls its memory use.
 const MAX_COMBINATIONS: usize = 100_000;
 
 /// Why a role or binding may not be written.
@@ -22,15 +22,15 @@ pub enum Refused {
     /// A 403 on the role or binding for this reason.
     #[error("{0}")]
     Forbidden(String),
-    /// The role that is to be given is not there: a 404, or an unknown kind.
+    /// The referenced role does not exist (404), or its kind is unknown.
     #[error("{0}")]
     NoRole(String),
 }
 
-/// Refuses what goes beyond what a user may do in a namespace (upstream's `ConfirmNoEscalation`).
+/// Rejects rules that exceed the user's permissions in a namespace (Kubernetes' `ConfirmNoEscalation`).
 ///
 /// # Errors
-/// The text of upstream, with what is missing; or that the rules multiply to too many.
+/// Kubernetes' message with the missing permissions; or the rules have too many combinations.
 pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> Result<(), String> {
     let (held, errors) = rules.of_user(user, namespace);
     let pieces = effort(&held, wanted);
@@ -58,21 +58,20 @@ pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> 
     Err(text)
 }
 
-/// Who writes a role or binding, and what decides whether they may. An update that
-/// [`is_for_collection`] needs no check.
+/// The escalation check for a user's write of a role or binding. An update that [`is_for_collection`] needs none.
 #[derive(Clone, Copy)]
 pub struct Writer<'a> {
     /// The cluster's current roles and bindings.
     pub rules: &'a Rules,
-    /// Decides on the verbs `escalate` and `bind`.
+    /// Authorizes the verbs `escalate` and `bind`.
     pub authorizer: &'a dyn Authorizer,
     /// The user making the write.
     pub user: &'a User,
 }
 
 impl Writer<'_> {
-    /// Checks the writing of a role in a namespace, or of a cluster role if that is empty. `name` is
-    /// that of the request's path, empty for a new object; `old` is what is replaced.
+    /// Checks a write of a Role, or of a ClusterRole if the namespace is empty. `name` is from the URL, and so is empty
+    /// on create; `old` is the stored role.
     ///
     /// # Errors
     /// [`Refused::Forbidden`] if the role would escalate the user's privileges.
@@ -102,10 +101,10 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Checks the writing of a binding; its namespace is empty for one of the cluster.
+    /// Checks a write of a RoleBinding, or of a ClusterRoleBinding if the namespace is empty.
     ///
     /// # Errors
-    /// [`Refused`] says why the binding may not be written.
+    /// The binding would escalate privileges, or its role does not exist.
     pub fn binding(&self, namespace: &str, binding: &Value) -> Result<(), Refused> {
         let role = RoleRef::of(binding);
         let resource = match role.kind.as_str() {
@@ -137,8 +136,8 @@ impl Writer<'_> {
     }
 }
 
-/// Whether an update changes only what garbage collection needs: owners and finalizers (and who
-/// manages which field). It needs no check then.
+/// Whether an update changes only `ownerReferences`, `finalizers` and `managedFields`, as the garbage collector does.
+/// It needs no escalation check.
 #[must_use]
 pub fn is_for_collection(new: &Value, old: &Value) -> bool {
     let mut new = new.clone();
@@ -154,7 +153,7 @@ pub fn is_for_collection(new: &Value, old: &Value) -> bool {
     new == *old
 }
 
-/// Whether a cluster role is made of others.
+/// Whether a ClusterRole is aggregated.
 fn aggregates(role: &Value) -> bool {
     let selectors = role["aggregationRule"]["clusterRoleSelectors"].as_array();
     selectors.is_some_and(|selectors| !selectors.is_empty())

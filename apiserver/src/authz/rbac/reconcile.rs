@@ -6,23 +6,22 @@ use serde_json::{Map, Value};
 use super::covers::uncovered;
 use super::{RoleRef, Rule};
 
-/// The annotation by which users keep an object from being changed: `"false"`.
+/// The annotation that disables reconciliation when it is `"false"`.
 const AUTO_UPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
 
-/// What has to be done.
+/// The write that reconciles a role or binding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// The object is to be made.
+    /// Create this object.
     Create(Value),
-    /// The object is to be replaced by this.
+    /// Update to this object.
     Update(Value),
-    /// The object is to be deleted, then made: the role that a binding gives cannot be changed.
+    /// Delete the binding and create this one, because `roleRef` is immutable.
     Recreate(Value),
 }
 
-/// What has to be done for a role or binding to allow at least what is wanted; nothing, if it does
-/// already or has the annotation `autoupdate` on `"false"`. Annotations and labels that are wanted
-/// are added, those that are there stay as they are.
+/// Returns the write that makes a role or binding grant at least the desired permissions; `None` if it already does, or
+/// has `autoupdate: "false"`. Missing annotations and labels are added; existing ones are kept.
 #[must_use]
 pub fn reconcile(existing: Option<&Value>, wanted: &Value) -> Option<Change> {
     let Some(existing) = existing else {
@@ -131,7 +130,7 @@ fn extend(object: &mut Value, key: &str, more: Vec<Value>) {
     }
 }
 
-/// An object's member that is an object itself, made if there is none.
+/// Returns the map at a key, creating it if necessary.
 fn member<'a>(object: &'a mut Value, key: &str) -> &'a mut Value {
     if !object.is_object() {
         *object = Map::new().into();

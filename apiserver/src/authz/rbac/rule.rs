@@ -5,18 +5,18 @@ use serde_json::{Map, Value};
 use crate::authz::Attributes;
 use crate::authz::quote::quoted_list;
 
-/// What a rule allows: verbs on resources or on paths (`rbac/v1` PolicyRule).
+/// An RBAC PolicyRule: verbs on resources or non-resource URLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Rule {
-    /// The verbs; `*` is each.
+    /// The verbs; `*` matches all.
     pub verbs: Vec<String>,
-    /// The API groups; `*` is each.
+    /// The API groups; `*` matches all.
     pub groups: Vec<String>,
     /// The resources: `pods`, `pods/log`, `*/scale`, `*`.
     pub resources: Vec<String>,
-    /// The names of objects; none is each.
+    /// The resource names; empty matches all.
     pub names: Vec<String>,
-    /// The paths; `*` at the end is all that begin so.
+    /// The non-resource URLs; a trailing `*` matches any suffix.
     pub urls: Vec<String>,
 }
 
@@ -40,7 +40,7 @@ impl Rule {
         ]
     }
 
-    /// A rule as it stands in an object. What is no list of strings counts as none.
+    /// Parses a PolicyRule. A field that is not a list of strings is treated as empty.
     #[must_use]
     pub fn of(rule: &Value) -> Self {
         let list = |key: &str| -> Vec<String> {
@@ -64,7 +64,7 @@ impl Rule {
         rules.into_iter().flatten().map(Self::of).collect()
     }
 
-    /// The rule as it stands in an object; lists that are empty are left out, except verbs.
+    /// Serializes the rule. Empty lists are omitted, except `verbs`.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut rule = Map::new();
@@ -115,7 +115,7 @@ impl Rule {
         })
     }
 
-    /// The rule in one line, as it stands in the text about escalation.
+    /// Formats the rule on one line, for escalation errors.
     #[must_use]
     pub fn compact(&self) -> String {
         let parts = [
@@ -133,12 +133,12 @@ impl Rule {
     }
 }
 
-/// Whether a list has a text, or the star that is each.
+/// Whether a list contains the value or the wildcard.
 fn has(list: &[String], text: &str) -> bool {
     list.iter().any(|one| one == "*" || one == text)
 }
 
-/// Whether a rule's path is a path, or begins it.
+/// Whether a rule's URL pattern matches a path.
 pub(super) fn has_url(rule: &str, path: &str) -> bool {
     rule == path || rule.ends_with('*') && path.starts_with(rule.trim_end_matches('*'))
 }

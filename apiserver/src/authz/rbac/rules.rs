@@ -11,7 +11,7 @@ use crate::authz::{Attributes, Authorizer, Decision, UserRules, joined};
 
 use super::{GROUP, Rule};
 
-/// The role that a binding gives.
+/// A binding's `roleRef`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RoleRef {
     /// The API group.
@@ -23,7 +23,7 @@ pub struct RoleRef {
 }
 
 impl RoleRef {
-    /// The role that a binding gives, as it stands in the object.
+    /// Parses a binding's `roleRef`.
     #[must_use]
     pub fn of(binding: &Value) -> Self {
         let role = &binding["roleRef"];
@@ -35,7 +35,7 @@ impl RoleRef {
     }
 }
 
-/// Namespace and name; the namespace is empty for what is of the whole cluster.
+/// Namespace and name; the namespace is empty for cluster-scoped objects.
 type Key = (String, String);
 
 #[derive(Debug)]
@@ -44,7 +44,7 @@ struct Binding {
     subjects: Vec<Subject>,
 }
 
-/// To whom a role is given, and how that is said.
+/// A subject of a binding, with its description for messages.
 #[derive(Debug)]
 struct Subject {
     who: SubjectKey,
@@ -71,9 +71,9 @@ impl SubjectKey {
 struct Scope {
     /// The bindings, by name.
     bindings: BTreeMap<String, Arc<Binding>>,
-    /// The bindings of a user's name, in the order of their names.
+    /// Sorted binding names by user name.
     users: HashMap<String, BTreeSet<String>>,
-    /// The bindings of a group, in the order of their names.
+    /// Sorted binding names by group.
     groups: HashMap<String, BTreeSet<String>>,
 }
 
@@ -110,7 +110,7 @@ impl Scope {
         }
     }
 
-    /// The bindings of a user: those of the name, then those of each group. One may come twice.
+    /// Iterates over the bindings for a user's name, then for each group. There may be duplicates.
     fn of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = (&'a str, &'a Binding)> {
         let of_groups = user
             .groups
@@ -126,8 +126,8 @@ impl Scope {
 
 /// The roles and bindings of a cluster.
 ///
-/// A request costs in proportion to the bindings of its user and groups, not to all there are.
-/// Bindings of the cluster are asked before those of the namespace.
+/// The cost of a request depends only on the bindings of its user and groups. ClusterRoleBindings are checked before
+/// RoleBindings.
 #[derive(Debug, Default)]
 pub struct Rules {
     roles: HashMap<Key, Arc<[Rule]>>,
@@ -141,9 +141,8 @@ impl Rules {
         Self::default()
     }
 
-    /// Takes an object in, in place of what it was before. The kind is `Role`, `ClusterRole`,
-    /// `RoleBinding` or `ClusterRoleBinding`; others are ignored. The namespace is ignored for those
-    /// of the cluster, and what needs one but has none is passed over.
+    /// Inserts or replaces a `Role`, `ClusterRole`, `RoleBinding` or `ClusterRoleBinding`. Other kinds are ignored, as
+    /// are namespaced objects without a namespace, and the namespace of cluster-scoped ones.
     pub fn put(&mut self, kind: &str, namespace: &str, name: &str, object: &Value) {
         let is_of_namespace = kind == "Role" || kind == "RoleBinding";
         if is_of_namespace && namespace.is_empty() {
@@ -196,7 +195,7 @@ impl Rules {
         }
     }
 
-    /// The rules of the role that a binding in this namespace gives.
+    /// Resolves the `roleRef` of a binding in this namespace to its rules.
     ///
     /// # Errors
     /// The role does not exist. The message matches Kubernetes.
@@ -206,7 +205,7 @@ impl Rules {
             "ClusterRole" => ("", "clusterrole"),
             kind => return Err(format!("unsupported role reference kind: {}", quoted(kind))),
         };
-        // A role without a namespace is none; cluster roles stand in its place.
+        // The empty namespace holds the ClusterRoles, which a reference to a Role must not match.
         let is_role = role.kind == "ClusterRole" || !namespace.is_empty();
         let found = self.roles.get(&(namespace.to_owned(), role.name.clone()));
         found.filter(|_| is_role).map(AsRef::as_ref).ok_or_else(|| {
@@ -215,7 +214,7 @@ impl Rules {
         })
     }
 
-    /// The rules of a user for a namespace, those of the cluster first; and what could not be found.
+    /// Returns a user's rules in a namespace, cluster-wide ones first, and errors for missing roles.
     #[must_use]
     pub fn of_user(&self, user: &User, namespace: &str) -> (Vec<Rule>, Vec<String>) {
         let (mut rules, mut errors) = (Vec::new(), Vec::new());
@@ -276,7 +275,7 @@ impl Authorizer for Rules {
     }
 }
 
-/// By which binding it was allowed, and to whom that is given: the first of its subjects that fits.
+/// Formats the reason for allowing a request: the binding and its first matching subject.
 fn allowed(namespace: &str, name: &str, binding: &Binding, user: &User) -> String {
     let subject = binding.subjects.iter().find(|one| one.who.is(user));
     let subject = subject.map_or("", |one| one.shown.as_str());
@@ -299,7 +298,7 @@ fn subject_of(subject: &Value, of_binding: &str) -> Option<Subject> {
                 own if own.is_empty() => of_binding.to_owned(),
                 own => own,
             };
-            // Without a namespace it is nobody.
+            // A service account without a namespace matches no user.
             if namespace.is_empty() {
                 return None;
             }

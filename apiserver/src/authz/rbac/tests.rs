@@ -45,7 +45,7 @@ fn asked<'a>(
 }
 
 #[test]
-fn a_rule_allows_what_it_names() {
+fn rule_matches_resource_requests() {
     let jane = user("jane", &[]);
     let allows = |rule: &Value, resource: &str, part: &str, name: &str| {
         Rule::of(rule).allows(&Attributes {
@@ -62,7 +62,7 @@ fn a_rule_allows_what_it_names() {
     assert!(allows(&of(&["*"]), "pods", "log", ""));
     assert!(allows(&of(&["*/scale"]), "deployments", "scale", ""));
     assert!(!allows(&of(&["*/scale"]), "scale", "", ""));
-    // A star counts alone or before the slash only.
+    // A wildcard is valid only alone or before the slash.
     assert!(!allows(&of(&["pods/*"]), "pods", "log", ""));
     assert!(!allows(&of(&["*/"]), "pods", "", ""));
     assert!(!allows(
@@ -81,7 +81,7 @@ fn a_rule_allows_what_it_names() {
 }
 
 #[test]
-fn a_rule_allows_paths() {
+fn rule_matches_non_resource_urls() {
     let jane = user("jane", &[]);
     let allows = |url: &str, path: &str| {
         let rule = json!({"nonResourceURLs": [url], "verbs": ["get"]});
@@ -94,7 +94,7 @@ fn a_rule_allows_paths() {
     assert!(!allows("/healthz/*", "/healthz"));
     assert!(allows("/api**", "/apis"));
     assert!(!allows("/a*/b", "/ax/b"));
-    // Rules of resources say nothing on paths, and the other way round.
+    // Resource rules do not match non-resource URLs, and vice versa.
     let all = Rule::of(&rule(&["*"], &["*"], &["*"]));
     assert!(!all.allows(&Attributes::of_path(&jane, "get", "/")));
     let urls = Rule::of(&json!({"nonResourceURLs": ["*"], "verbs": ["*"]}));
@@ -136,7 +136,7 @@ fn bindings_give_roles_to_users_groups_and_service_accounts() {
     let by_name =
         allow("ClusterRoleBinding \"readers\" of ClusterRole \"reader\" to User \"jane\"");
     assert_eq!(decide(&user("jane", &[]), "list", ""), by_name);
-    // The first subject that fits is named, whatever led to the binding.
+    // The reason names the first matching subject, whichever index found the binding.
     let by_group =
         allow("ClusterRoleBinding \"readers\" of ClusterRole \"reader\" to Group \"ops\"");
     assert_eq!(decide(&user("jane", &["ops"]), "list", "dev"), by_group);
@@ -157,7 +157,7 @@ fn bindings_give_roles_to_users_groups_and_service_accounts() {
 }
 
 #[test]
-fn a_service_account_of_the_cluster_needs_a_namespace() {
+fn service_account_in_cluster_role_binding_needs_a_namespace() {
     let mut rules = cluster();
     let subjects = [("ServiceAccount", "", "bot"), ("Nonsense", "", "x")];
     rules.put(
@@ -175,12 +175,12 @@ fn a_service_account_of_the_cluster_needs_a_namespace() {
 }
 
 #[test]
-fn a_binding_of_the_cluster_gives_no_roles_of_namespaces() {
+fn cluster_role_binding_cannot_reference_a_role() {
     let mut rules = cluster();
     let subjects = [("User", "", "jane")];
     let wrong = binding("Role", "reader", &subjects);
     rules.put("ClusterRoleBinding", "", "a", &wrong);
-    // Nor is what lacks a namespace of the cluster.
+    // A namespaced object without a namespace does not become cluster-wide.
     rules.put(
         "RoleBinding",
         "",
@@ -195,7 +195,7 @@ fn a_binding_of_the_cluster_gives_no_roles_of_namespaces() {
 }
 
 #[test]
-fn a_role_that_is_not_there_is_named() {
+fn reports_a_missing_role() {
     let mut rules = cluster();
     let jane = user("jane", &["ops"]);
     let subjects = [("User", "", "jane"), ("Group", "", "ops")];
@@ -222,7 +222,7 @@ fn a_role_that_is_not_there_is_named() {
     );
     let both = "RBAC: [clusterrole.rbac.authorization.k8s.io \"gone\" not found, role.rbac.authorization.k8s.io \"gone\" not found, unsupported role reference kind: \"Other\"]";
     assert_eq!(decide(&rules), Decision::NoOpinion(both.into()));
-    // What another binding allows is allowed all the same.
+    // A missing role does not affect other bindings.
     rules.put(
         "RoleBinding",
         "dev",
@@ -233,7 +233,7 @@ fn a_role_that_is_not_there_is_named() {
 }
 
 #[test]
-fn what_is_changed_or_removed_counts_no_more() {
+fn updates_and_deletions_revoke_access() {
     let mut rules = cluster();
     let (jane, joe) = (user("jane", &[]), user("joe", &[]));
     let may = |rules: &Rules, user: &User| {

@@ -18,7 +18,7 @@ pub(super) struct Selectors {
     /// Field, whether it must be equal, and value.
     pub(super) fields: Vec<(String, bool, String)>,
     pub(super) labels: Vec<Requirement>,
-    /// What was left out, for `status.evaluationError`.
+    /// The errors of ignored selectors, for `status.evaluationError`.
     pub(super) errors: Vec<String>,
 }
 

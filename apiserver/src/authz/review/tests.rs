@@ -35,7 +35,7 @@ fn jane() -> User {
 const WHY: &str = "RBAC: allowed by ClusterRoleBinding \"readers\" of ClusterRole \"reader\" to";
 
 #[test]
-fn access_of_others_is_reviewed() {
+fn evaluates_subject_access_reviews() {
     let review = |spec: Value| {
         subject_access(
             &rules(),
@@ -62,7 +62,7 @@ fn access_of_others_is_reviewed() {
 }
 
 #[test]
-fn reviews_are_checked() {
+fn validates_reviews() {
     let why = |review: Value| subject_access(&rules(), &review).unwrap_err().to_string();
     assert_eq!(
         why(json!({"spec": {"user": "jane"}})),
@@ -89,7 +89,7 @@ fn reviews_are_checked() {
 }
 
 #[test]
-fn access_in_a_namespace_is_reviewed() {
+fn evaluates_local_subject_access_reviews() {
     let review = |own: &str, asked: &str| {
         let spec = json!({"user": "jane", "resourceAttributes": {"verb": "get", "resource": "pods", "namespace": asked}});
         local_subject_access(
@@ -118,7 +118,7 @@ fn access_in_a_namespace_is_reviewed() {
 }
 
 #[test]
-fn own_access_is_reviewed() {
+fn evaluates_self_subject_access_reviews() {
     let review = json!({"spec": {"resourceAttributes": {"verb": "get", "resource": "pods"}}});
     let answered = self_subject_access(&rules(), &jane(), &review).unwrap();
     assert_eq!(answered["status"]["allowed"], true);
@@ -126,7 +126,7 @@ fn own_access_is_reviewed() {
     assert_eq!(answered["status"], json!({"allowed": false}));
 }
 
-/// Denies, and shows what it was asked.
+/// Denies every request, with its attributes as the reason.
 struct Denies;
 
 impl Authorizer for Denies {
@@ -136,7 +136,7 @@ impl Authorizer for Denies {
 }
 
 #[test]
-fn selectors_are_read_as_far_as_they_can_be() {
+fn ignores_invalid_selector_requirements() {
     let review = |selector: Value| {
         let attributes = json!({"verb": "list", "resource": "pods", "fieldSelector": selector});
         let review = json!({"spec": {"resourceAttributes": attributes}});
@@ -172,7 +172,7 @@ fn selectors_are_read_as_far_as_they_can_be() {
 }
 
 #[test]
-fn own_rules_are_reviewed() {
+fn evaluates_self_subject_rules_reviews() {
     let review = json!({"spec": {"namespace": "dev"}});
     let answered = self_subject_rules(&rules(), &jane(), &review).unwrap();
     assert_eq!(
@@ -190,7 +190,7 @@ fn own_rules_are_reviewed() {
 }
 
 #[test]
-fn users_see_who_they_are() {
+fn evaluates_self_subject_reviews() {
     let mut user = jane();
     user.groups = vec!["ops".into()];
     user.extra.insert("k".into(), vec!["v".into()]);

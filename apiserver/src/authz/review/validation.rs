@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{FieldError, texts};
 
-/// What is wrong with the spec of a review; of one that names a user or not.
+/// Validates the spec of an access review. `has_user` is false for a self review.
 pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
     let spec = &review["spec"];
     let mut wrong = Vec::new();
@@ -52,7 +52,7 @@ pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
     wrong
 }
 
-/// What is wrong with a LocalSubjectAccessReview in particular.
+/// Runs the additional validation of a LocalSubjectAccessReview.
 pub(super) fn validate_local(review: &Value) -> Vec<FieldError> {
     let (spec, mut wrong) = (&review["spec"], Vec::new());
     let requested = spec["resourceAttributes"]["namespace"]

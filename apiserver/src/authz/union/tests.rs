@@ -21,7 +21,7 @@ fn decided(union: &Union, groups: &[&str]) -> Decision {
 }
 
 #[test]
-fn the_first_opinion_counts() {
+fn first_decision_wins() {
     let union = Union::with_superusers().with("a", Arc::new(AlwaysDeny));
     assert_eq!(
         decided(&union, &[]),
@@ -38,7 +38,7 @@ fn the_first_opinion_counts() {
 }
 
 #[test]
-fn rules_add_up() {
+fn combines_rules_of_all_authorizers() {
     let union = Union::new()
         .with("a", Arc::new(AlwaysDeny))
         .with("b", Arc::new(AlwaysAllow));

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn large_bodies_wait_for_one_another_and_small_ones_for_nobody() {
+fn budget_limits_only_large_bodies() {
     let budget = Budget::default();
     let largest = crate::chain::body::BYTES_MAX;
     let mut all: Vec<Held> = (0..32).map(|_| budget.held()).collect();

@@ -132,7 +132,7 @@ async fn send(connection: OnUpgrade, mut source: Body, framing: Framing) -> Resu
     loop {
         let frame = tokio::select! {
             frame = source.frame() => frame,
-            // Reading is what answers pings, and a close frame.
+            // Pings and close frames are only handled while the socket is read.
             received = socket.next() => match received.transpose()? {
                 Some(_) => continue,
                 None => return Ok(()),

@@ -5,7 +5,7 @@ fn read(method: Method, path: &str) -> Info {
 }
 
 #[test]
-fn paths_of_resources() {
+fn parses_resource_paths() {
     // path, method, verb, group, namespace, resource, subresource, name
     for (method, path, verb, group, namespace, resource, subresource, name) in [
         (
@@ -154,7 +154,7 @@ fn paths_of_resources() {
 }
 
 #[test]
-fn paths_of_nothing() {
+fn parses_non_resource_paths() {
     for path in [
         "/",
         "/api",

@@ -1,4 +1,4 @@
-//! Places.
+//! Tests of the limits on requests in flight.
 
 use clap::Parser as _;
 use http::Method;
@@ -13,7 +13,7 @@ fn limits(flags: &[&str]) -> Limits {
 }
 
 #[test]
-fn places_are_given_back() {
+fn permits_are_released_on_drop() {
     let limits = limits(&[
         "--max-requests-inflight=1",
         "--max-mutating-requests-inflight=1",
@@ -32,7 +32,7 @@ fn places_are_given_back() {
 }
 
 #[test]
-fn no_number_is_no_limit() {
+fn zero_means_unlimited() {
     let limits = limits(&["--max-requests-inflight=0"]);
     assert!(
         limits

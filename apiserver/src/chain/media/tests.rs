@@ -8,7 +8,7 @@ fn plain(encoding: Encoding) -> Option<Accepted> {
 }
 
 #[test]
-fn what_kubectl_sends() {
+fn negotiates_kubectl_accept_headers() {
     let header = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json";
     let accepted = accept(header, true, true).unwrap();
     assert_eq!(
@@ -30,7 +30,7 @@ fn quality_decides_then_order() {
 }
 
 #[test]
-fn anything_is_json_and_unknown_is_nothing() {
+fn wildcard_is_json_and_unknown_types_are_unacceptable() {
     assert_eq!(accept("", true, true), plain(Encoding::Json));
     assert_eq!(
         accept("text/html,*/*;q=0.8", true, true),
@@ -40,7 +40,7 @@ fn anything_is_json_and_unknown_is_nothing() {
 }
 
 #[test]
-fn metadata_alone() {
+fn negotiates_partial_object_metadata() {
     let header =
         "application/vnd.kubernetes.protobuf;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
     let accepted = accept(header, true, true).unwrap();

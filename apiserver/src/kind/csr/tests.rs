@@ -4,7 +4,7 @@ use super::{identify, keep};
 use crate::authn::User;
 
 #[test]
-fn who_asks_is_said_by_the_server() {
+fn server_sets_the_requester() {
     let mut request = json!({"spec": {
         "request": "x", "username": "root", "uid": "0", "groups": ["system:masters"], "extra": {"a": ["b"]},
     }});

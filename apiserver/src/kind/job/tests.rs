@@ -3,7 +3,7 @@ use serde_json::json;
 use super::select;
 
 #[test]
-fn jobs_select_their_pods() {
+fn generates_selector_and_labels() {
     let mut job = json!({"metadata": {"name": "a", "uid": "1"}, "spec": {"template": {
             "metadata": {"labels": {"job-name": "b"}}, "spec": {}}}});
     select(&mut job);
@@ -17,7 +17,7 @@ fn jobs_select_their_pods() {
 }
 
 #[test]
-fn jobs_that_select_by_themselves_stay() {
+fn keeps_a_manual_selector() {
     let mut job = json!({"spec": {"manualSelector": true}});
     let before = job.clone();
     select(&mut job);

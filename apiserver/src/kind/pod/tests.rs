@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_gated_pod_says_so() {
+fn gated_pod_gets_the_scheduling_gated_condition() {
     let pod = json!({"spec": {"containers": [{}], "schedulingGates": [{"name": "a"}]}});
     let status = first_status(&pod, "now");
     assert_eq!(status["conditions"][0]["reason"], "SchedulingGated");

@@ -12,7 +12,7 @@ use crate::fault::{Result, Status};
 use crate::kind::strategy::Loopback;
 use crate::request_context::RequestContext;
 
-/// How often another address is tried before the range is looked through.
+/// The number of random addresses to try before scanning the range.
 const TRIES: usize = 32;
 
 /// The context of the server's own write of an IPAddress.
@@ -109,7 +109,7 @@ async fn take_any(io: Loopback<'_>, cidr: Cidr, of: (&str, &str)) -> Result<Opti
             return Ok(Some(ip));
         }
     }
-    // Nearly all are taken. A range as large as that cannot be.
+    // The range is nearly full, so it is small enough to scan.
     for place in (band..size).chain(0..band) {
         let ip = cidr.at(place);
         if taken.get(&ip.to_string()).is_none() && take(io, ip, of).await? {
@@ -127,7 +127,7 @@ pub(crate) async fn give_back(io: Loopback<'_>, ip: &str) {
     };
     match gone {
         Err(status) if status.code != 404 => {
-            // Repair finds it.
+            // The repair controller releases it later.
             tracing::warn!(ip, error = %status, "failed to release ClusterIP");
         }
         _ => {}

@@ -19,10 +19,10 @@ use crate::request_context::RequestContext;
 use crate::storage::{Current, Store, Stored, encoding};
 
 const KEY: &str = "ranges/servicenodeports";
-/// How often the bitmap may change under a write.
+/// The maximum number of attempts when a bitmap update conflicts.
 const TRIES: usize = 64;
 
-/// Which ports of a range are taken. As Go's `big.Int` writes itself: the last byte holds the first eight.
+/// The allocated ports of a range, encoded like Go's `big.Int`: the last byte holds the first eight.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Bitmap(Vec<u8>);
 
@@ -113,7 +113,7 @@ fn one(
         PortRequest::This(port) => port,
         PortRequest::Any => {
             let size = usize::from(range.end() - range.start()) + 1;
-            // Those at the begin are for those who ask for one by themselves (KEP-3668).
+            // The lower band is preferably left for explicitly requested ports (KEP-3668).
             let band = if size < 16 {
                 0
             } else {
@@ -145,7 +145,7 @@ pub(crate) async fn give_back(cache: &Cache, ctx: &RequestContext, ports: &[u16]
         true
     });
     if let Err(error) = done.await {
-        // Repair finds them.
+        // The repair controller releases them later.
         tracing::warn!(?ports, %error, "failed to release node ports");
     }
 }
@@ -179,7 +179,7 @@ pub(crate) async fn change(
     ))
 }
 
-/// What the services that are there have.
+/// Returns the node ports that existing Services use.
 pub(crate) fn of_services(cache: &Cache, range: &RangeInclusive<u16>) -> Bitmap {
     let mut bitmap = Bitmap::default();
     let snapshot = cache.snapshot("services/specs");
@@ -193,7 +193,7 @@ pub(crate) fn of_services(cache: &Cache, range: &RangeInclusive<u16>) -> Bitmap 
     bitmap
 }
 
-/// The bitmap of a stored `RangeAllocation`; nothing if it is of another range.
+/// Decodes a stored `RangeAllocation`; `None` if it is for another range.
 fn read(stored: &Stored, range: &str) -> Option<Bitmap> {
     let object = encoding::decode(&stored.value).ok()?;
     let data = object["data"].as_str().unwrap_or_default();

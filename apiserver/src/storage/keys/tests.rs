@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn folders_are_upstreams() {
+fn resource_prefixes_match_kubernetes() {
     for (group, resource, expected) in [
         ("", "pods", "pods"),
         ("", "nodes", "minions"),

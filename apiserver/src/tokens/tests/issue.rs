@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_token_says_what_upstream_says() {
+fn claims_match_kubernetes() {
     let issued = issued(bound("Pod", "web")).unwrap();
     assert_eq!(issued.credential, "JTI=id-1");
     let object = &issued.object;
@@ -43,14 +43,14 @@ fn a_token_says_what_upstream_says() {
 
 /// Computed with `openssl pkey -pubin -outform DER | openssl sha256`.
 #[test]
-fn keys_have_the_names_of_upstream() {
+fn key_ids_match_kubernetes() {
     let id = |pem: &str| PublicKey::parse(pem).unwrap()[0].id().to_owned();
     assert_eq!(id(EC_PUBLIC), include_str!("ec.kid").trim());
     assert_eq!(id(RSA_PUBLIC), include_str!("rsa.kid").trim());
 }
 
 #[test]
-fn tokens_for_pods_count_for_a_year_if_extended() {
+fn extended_pod_tokens_last_a_year() {
     let mut spec = bound("Pod", "web");
     spec["expirationSeconds"] = 3607.into();
     let extended = issued(spec.clone()).unwrap();
@@ -68,7 +68,7 @@ fn tokens_for_pods_count_for_a_year_if_extended() {
 }
 
 #[test]
-fn requests_are_checked() {
+fn validates_token_requests() {
     let why = |spec: Value| issued(spec).unwrap_err().to_string();
     assert_eq!(
         why(json!({"expirationSeconds": 599})),
@@ -126,7 +126,7 @@ fn requests_are_checked() {
 }
 
 #[test]
-fn nonsense_is_no_request() {
+fn rejects_malformed_requests() {
     for nonsense in [
         json!(7),
         json!([1]),
@@ -141,7 +141,7 @@ fn nonsense_is_no_request() {
 }
 
 #[test]
-fn lives_are_cut_to_the_longest() {
+fn caps_expiration_at_the_maximum() {
     let issuer = Issuer {
         max_seconds: 1000,
         ..issuer(EC)
@@ -155,7 +155,7 @@ fn lives_are_cut_to_the_longest() {
 }
 
 #[test]
-fn others_can_find_the_keys() {
+fn publishes_discovery_and_jwks() {
     let keys = verifier(found()).keys;
     let configuration = discovery::configuration("https://i", "https://h/openid/v1/jwks", &keys);
     assert_eq!(

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn a_token_is_its_service_account() {
+fn token_authenticates_as_its_service_account() {
     let user = verified(&token(bound("Pod", "web")), found(), after(10)).unwrap();
     assert_eq!(user.name, "system:serviceaccount:dev:bot");
     assert_eq!(user.uid, "s");
@@ -46,7 +46,7 @@ fn keys_of_every_kind_sign_and_verify() {
             "{algorithm}"
         );
     }
-    // The halves of a pair are known by the same name.
+    // A private key and its public key have the same key ID.
     for (private, public) in [(EC, EC_PUBLIC), (RSA, RSA_PUBLIC)] {
         let private = SigningKey::parse(private).unwrap();
         assert_eq!(*private.public(), PublicKey::parse(public).unwrap()[0]);
@@ -82,7 +82,7 @@ fn signatures_are_checked() {
 }
 
 #[test]
-fn what_is_no_token_of_ours_is_left_to_others() {
+fn foreign_tokens_are_left_to_other_authenticators() {
     let good = token(json!({}));
     for other in [
         "",
@@ -136,7 +136,7 @@ fn audiences_are_checked() {
 }
 
 #[test]
-fn tokens_end_with_what_they_are_bound_to() {
+fn deleting_the_bound_object_invalidates_the_token() {
     let late = SystemTime::UNIX_EPOCH;
     let gone = |uid: Referent| Referent {
         deletion: Some(late),
@@ -181,7 +181,7 @@ fn tokens_end_with_what_they_are_bound_to() {
         why(json!({}), other),
         "service account UID (t) does not match claim (s)"
     );
-    // What is being deleted counts until then, and a moment longer.
+    // A token stays valid until shortly after the object's deletionTimestamp.
     let going = Referent {
         deletion: Some(now() - Duration::from_secs(60)),
         ..pod()
@@ -199,7 +199,7 @@ fn tokens_end_with_what_they_are_bound_to() {
 }
 
 #[test]
-fn token_reviews_are_answered() {
+fn evaluates_token_reviews() {
     let authenticators = Authenticators {
         service_accounts: Some(Arc::new(verifier(found()))),
         audiences: vec!["api".into()],
@@ -232,9 +232,9 @@ fn token_reviews_are_answered() {
     assert!(review("", json!(null)).is_err());
 }
 
-/// A token that was changed counts for nobody else, whatever was changed.
+/// A modified token never authenticates as another user.
 #[test]
-fn nearly_tokens_are_nobody_elses() {
+fn mutated_tokens_never_authenticate_as_another_user() {
     let good = token(bound("Pod", "web"));
     let owner = verified(&good, found(), after(10)).unwrap();
     let seeds = [

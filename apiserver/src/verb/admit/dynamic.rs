@@ -15,7 +15,7 @@ use crate::verb::decode::{self, Expected};
 use crate::verb::deletion::{Options, Propagation};
 
 impl Admission<'_> {
-    /// Runs the policies and webhooks of the mutating phase, and all plugins again if they ask for it.
+    /// Runs the policies and webhooks of the mutating phase, and reinvokes all plugins if required.
     pub(super) async fn mutate_dynamic(
         &self,
         name: &str,

@@ -1,7 +1,7 @@
 //! Field management across the versions of a CRD with a conversion webhook.
 //!
-//! Each manager's fields refer to the version that it wrote, so field management converts objects as it goes. It is a
-//! pure, synchronous function: it is run until it no longer asks for a conversion that has not been made.
+//! Each manager's fields refer to the version that it wrote, so field management needs conversions. It is a pure,
+//! synchronous function, and is rerun until all conversions that it needs are available.
 
 use std::borrow::Cow;
 

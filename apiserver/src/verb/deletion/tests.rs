@@ -20,7 +20,7 @@ fn object() -> Value {
 }
 
 #[test]
-fn without_finalizers_it_goes_at_once() {
+fn deletes_immediately_without_finalizers() {
     assert_eq!(
         step(&object(), &Options::default(), PLAIN, now()),
         Step::Delete
@@ -28,7 +28,7 @@ fn without_finalizers_it_goes_at_once() {
 }
 
 #[test]
-fn finalizers_hold_it() {
+fn finalizers_delay_deletion() {
     let mut held = object();
     held["metadata"]["finalizers"] = json!(["example.com/x"]);
     let Step::Mark {
@@ -43,7 +43,7 @@ fn finalizers_hold_it() {
     assert_eq!(metadata["deletionTimestamp"], "2026-01-02T03:04:05Z");
     assert_eq!(metadata["deletionGracePeriodSeconds"], 0);
     assert_eq!(metadata["generation"], 3);
-    // Asked again, nothing changes but what does not matter.
+    // Repeating the deletion changes nothing significant.
     let Step::Mark { object: again, .. } = step(&object, &Options::default(), PLAIN, now()) else {
         panic!("it is held still");
     };
@@ -64,7 +64,7 @@ fn propagation_is_a_finalizer() {
             panic!("it is held");
         };
         assert_eq!(object["metadata"]["finalizers"], json!([expected]));
-        // Background takes it away again.
+        // Background propagation removes the finalizer.
         let options = Options {
             propagation: Some(Propagation::Background),
             ..Options::default()
@@ -83,7 +83,7 @@ fn propagation_is_a_finalizer() {
 }
 
 #[test]
-fn a_pod_gets_its_grace_and_may_have_it_shortened() {
+fn pod_grace_period_can_be_shortened() {
     let Step::Mark {
         object,
         then_delete,

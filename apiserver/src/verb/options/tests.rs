@@ -9,7 +9,7 @@ fn watch(query: &str) -> Result<ListOptions> {
 }
 
 #[test]
-fn versions_of_lists() {
+fn parses_list_resource_versions() {
     for (query, expected) in [
         ("", Version::Latest),
         ("resourceVersion=", Version::Latest),
@@ -34,7 +34,7 @@ fn versions_of_lists() {
 }
 
 #[test]
-fn contradictions_are_told() {
+fn rejects_conflicting_options() {
     let of = |result: Result<ListOptions>| result.unwrap_err().message;
     assert_eq!(
         of(list("resourceVersionMatch=Exact")),

@@ -69,7 +69,7 @@ fn fields_of_pods_and_templates_are_named() {
 }
 
 #[test]
-fn values_that_ask_for_nothing_get_no_warning() {
+fn no_op_values_get_no_warning() {
     let pod = json!({
         "metadata": {"annotations": {"example.test/bandwidth": "1M"}},
         "spec": {

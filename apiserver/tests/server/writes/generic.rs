@@ -1,4 +1,4 @@
-//! What create, update and patch do for every kind.
+//! Tests of the create, update and patch behaviour that all kinds share.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! What single kinds add to the generic verbs.
+//! Tests of kind-specific strategies.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;

@@ -46,7 +46,7 @@ fn a_node_gets_tokens_for_its_own_pods() {
 }
 
 #[test]
-fn the_volumes_of_a_pod_say_for_whom_its_tokens_are() {
+fn token_audiences_must_be_referenced_by_pod_volumes() {
     let create = node_of(
         told(Operation::Create, "", "serviceaccounts", "TokenRequest")
             .part("token")
@@ -88,7 +88,7 @@ fn the_volumes_of_a_pod_say_for_whom_its_tokens_are() {
 }
 
 #[test]
-fn a_node_asks_for_certificates_in_its_own_name() {
+fn a_node_creates_csrs_only_for_itself() {
     let kind = "CertificateSigningRequest";
     let create = || {
         told(
@@ -110,7 +110,7 @@ fn a_node_asks_for_certificates_in_its_own_name() {
 }
 
 #[test]
-fn a_node_asks_for_certificates_of_the_pods_that_it_runs() {
+fn a_node_requests_certificates_only_for_its_own_pods() {
     let kind = "PodCertificateRequest";
     let create = || {
         told(

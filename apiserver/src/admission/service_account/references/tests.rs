@@ -11,7 +11,7 @@ fn volume(kind: &str, of: Value) -> Value {
 }
 
 #[test]
-fn what_a_node_cannot_know_is_named() {
+fn reports_references_to_api_objects() {
     let cases = [
         (json!({"serviceAccountName": "a"}), "serviceaccounts"),
         (
@@ -63,7 +63,7 @@ fn what_a_node_cannot_know_is_named() {
 }
 
 #[test]
-fn what_it_knows_by_itself_is_not() {
+fn ignores_node_local_volumes() {
     assert_eq!(of(json!({})), Ok(None));
     assert_eq!(of(volume("hostPath", json!({}))), Ok(None));
     let projected = volume("projected", json!({"sources": [{"downwardAPI": {}}]}));
@@ -83,7 +83,7 @@ fn unknown_kinds_are_an_error() {
 }
 
 #[test]
-fn environments_count_in_all_containers() {
+fn checks_env_of_all_containers() {
     for field in CONTAINERS {
         let env = json!([{"valueFrom": {"configMapKeyRef": {"name": "c"}}}]);
         assert!(has_config_maps(&json!({field: [{"env": env}]})));

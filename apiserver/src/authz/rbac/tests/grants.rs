@@ -10,7 +10,7 @@ fn rules_cover_rules() {
         &[rule(&["*"], &["*"], &["*"])],
         std::slice::from_ref(&pods)
     ));
-    // Several rules cover one together, piece by piece.
+    // Several rules can cover one together.
     let halves = [
         rule(&[""], &["pods"], &["get"]),
         rule(&[""], &["pods"], &["list"]),
@@ -68,7 +68,7 @@ fn compaction_joins_the_verbs_of_one_resource() {
 }
 
 #[test]
-fn nobody_gives_what_they_do_not_have() {
+fn users_cannot_grant_permissions_they_lack() {
     let mut rules = cluster();
     let jane = user("jane", &["a", "b"]);
     rules.put(
@@ -124,7 +124,7 @@ fn writers_of_roles_and_bindings_are_checked() {
     let refused = writer(&rules, &|writer| writer.binding("", &readers));
     assert!(matches!(refused, Err(Refused::Forbidden(_))));
 
-    // Those who are masters, or may `bind` and `escalate`, are not held up.
+    // Superusers, and users with `bind` and `escalate`, skip the check.
     let of_rbac = rule(
         &["rbac.authorization.k8s.io"],
         &["*"],
@@ -151,7 +151,7 @@ fn writers_of_roles_and_bindings_are_checked() {
 }
 
 #[test]
-fn roles_made_of_others_are_for_those_who_may_do_all() {
+fn aggregation_rules_require_all_permissions() {
     let rules = cluster();
     let jane = user("jane", &[]);
     let writer = Writer {
@@ -170,7 +170,7 @@ fn roles_made_of_others_are_for_those_who_may_do_all() {
 }
 
 #[test]
-fn garbage_collection_is_told_from_changes() {
+fn detects_updates_of_only_gc_fields() {
     use crate::authz::rbac::escalation::is_for_collection;
     let old = json!({"metadata": {"name": "a", "finalizers": ["x"]}, "rules": [1]});
     let collected = json!({"metadata": {"name": "a", "ownerReferences": [{}], "managedFields": [{}]}, "rules": [1]});
@@ -185,7 +185,7 @@ fn garbage_collection_is_told_from_changes() {
 }
 
 #[test]
-fn rules_that_multiply_beyond_measure_are_refused() {
+fn rejects_rules_with_too_many_combinations() {
     let many: Vec<String> = (0..3000).map(|number| format!("x{number}")).collect();
     let big = json!({"apiGroups": many, "resources": many, "verbs": many, "resourceNames": many});
     let big = [Rule::of(&big)];
@@ -195,7 +195,7 @@ fn rules_that_multiply_beyond_measure_are_refused() {
         why.starts_with("too many rules to compare: 81000000000000 "),
         "{why}"
     );
-    // Who may do all gives anything.
+    // A user with all permissions can grant any.
     let mut rules = cluster();
     rules.put(
         "ClusterRole",
@@ -210,7 +210,7 @@ fn rules_that_multiply_beyond_measure_are_refused() {
         &binding("ClusterRole", "all", &[("User", "", "jane")]),
     );
     confirm(&rules, &jane, "dev", &big).unwrap();
-    // Rules of names and paths at once are seen piece by piece.
+    // A rule with both resource names and URLs is split.
     let mixed = json!({"nonResourceURLs": ["/a"], "resourceNames": ["n"], "verbs": ["get"]});
     let named = json!({"nonResourceURLs": ["*"], "resourceNames": ["n"], "verbs": ["*"]});
     assert_eq!(uncovered(&[Rule::of(&named)], &[Rule::of(&mixed)]).len(), 1);

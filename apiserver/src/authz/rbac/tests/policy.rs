@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn the_bootstrap_policy_is_whole() {
+fn the_bootstrap_policy_is_complete() {
     let objects = bootstrap::objects();
     let count = |kind: &str| {
         objects
@@ -72,7 +72,7 @@ fn the_bootstrap_policy_is_whole() {
     assert!(bootstrap::node_rules().len() > 10);
 }
 
-/// A cluster as it is after its start: all objects, and roles made of others filled.
+/// Returns the bootstrap policy, with its aggregated roles resolved.
 fn started() -> Rules {
     let mut objects = bootstrap::objects();
     loop {
@@ -148,7 +148,7 @@ fn the_bootstrap_policy_works() {
 }
 
 #[test]
-fn reconciliation_adds_and_never_takes_away() {
+fn reconciliation_only_adds_permissions() {
     let wanted = json!({
         "kind": "ClusterRole",
         "metadata": {"name": "a", "annotations": {"auto": "true"}, "labels": {"l": "1"}},
@@ -159,7 +159,7 @@ fn reconciliation_adds_and_never_takes_away() {
         Some(Change::Create(wanted.clone()))
     );
     assert_eq!(reconcile(Some(&wanted), &wanted), None);
-    // What allows more is left alone, even if it says so otherwise.
+    // A role that already covers the desired rules is not changed.
     let mut more = wanted.clone();
     more["rules"] = json!([rule(&["*"], &["*"], &["*"])]);
     assert_eq!(reconcile(Some(&more), &wanted), None);
@@ -187,7 +187,7 @@ fn reconciliation_adds_and_never_takes_away() {
 }
 
 #[test]
-fn reconciliation_of_roles_made_of_others() {
+fn reconciliation_of_aggregated_roles() {
     let selector = |name: &str| json!({"matchLabels": {name: "true"}});
     let made_of = |names: &[&str]| {
         let selectors: Vec<Value> = names.iter().map(|name| selector(name)).collect();

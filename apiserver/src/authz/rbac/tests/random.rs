@@ -1,4 +1,4 @@
-//! Random clusters: the index finds what looking at every binding finds.
+//! Property tests that compare the RBAC index with a scan of all bindings.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -42,7 +42,7 @@ fn binding() -> impl Strategy<Value = (usize, usize, Value)> {
     )
 }
 
-/// Whether a subject of a binding in a namespace is a user, by looking at names.
+/// Whether a subject of a binding in this namespace matches a user.
 fn is(subject: &Value, namespace: &str, user: &User) -> bool {
     let text = |key: &str| subject[key].as_str().unwrap();
     match text("kind") {
@@ -112,9 +112,9 @@ proptest! {
         prop_assert_eq!(rules.of_user(&user, namespace).0, expected);
     }
 
-    /// What is covered allows no request that the covering rules do not allow.
+    /// A covered rule allows no request that the covering rules do not allow.
     #[test]
-    fn what_is_covered_allows_no_more(
+    fn covered_rules_allow_no_further_requests(
         held in prop::collection::vec(rule(), 0..3),
         wanted in rule(),
         (verb, resource, name) in (0..2usize, 0..5usize, 0..3usize),
@@ -134,7 +134,7 @@ proptest! {
 }
 
 #[test]
-fn nothing_is_covered_by_nothing() {
+fn empty_rules_cover_nothing() {
     let all = Rule::all();
     assert_eq!(uncovered(&[], &all).len(), 2);
     assert!(uncovered(&all, &all).is_empty());

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn bits_lie_as_in_go() {
+fn bit_order_matches_go() {
     let mut bitmap = Bitmap::default();
     bitmap.set(0, true);
     bitmap.set(9, true);
@@ -13,7 +13,7 @@ fn bits_lie_as_in_go() {
 }
 
 #[test]
-fn ports_are_given_once() {
+fn ports_are_allocated_once() {
     let (mut bitmap, range) = (Bitmap::default(), 30000..=30019);
     let mut seen = std::collections::HashSet::new();
     assert_eq!(
