@@ -99,3 +99,10 @@ pub fn generate_name(prefix: &str) -> String {
     name.extend((0..SUFFIX).map(|_| char::from(ALPHABET[rand::random_range(..ALPHABET.len())])));
     name
 }
+
+/// Generates a version 4 UUID from the thread's CSPRNG. `Uuid::new_v4` would make a system call.
+pub(crate) fn generate_uid() -> String {
+    uuid::Builder::from_random_bytes(rand::random())
+        .into_uuid()
+        .to_string()
+}

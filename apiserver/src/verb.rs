@@ -21,6 +21,7 @@ pub mod managed_fields;
 pub mod options;
 mod owner_references;
 pub mod patch;
+mod replacement;
 pub mod review;
 pub mod scale;
 pub mod store;

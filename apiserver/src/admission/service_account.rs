@@ -161,7 +161,8 @@ impl ServiceAccount {
             }
         }
         if is_used && !has_volume {
-            let volume = json!({"name": name, "projected": token_volume()});
+            // `json!` would copy the subtree.
+            let volume = Value::from_iter([("name", name.into()), ("projected", token_volume())]);
             unstructured::list(spec, "volumes").push(volume);
         }
     }

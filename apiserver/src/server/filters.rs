@@ -45,7 +45,7 @@ impl Server {
     ) -> (HeaderValue, Option<Arc<Record>>) {
         let given = parts.headers.get(AUDIT_ID).filter(|id| !id.is_empty());
         let id = given.cloned().unwrap_or_else(|| {
-            let id = HeaderValue::from_str(&uuid::Uuid::new_v4().to_string());
+            let id = HeaderValue::from_str(&crate::object::generate_uid());
             id.expect("a UUID is a valid header value")
         });
         let Some(auditor) = &self.filters.auditor else {

@@ -94,29 +94,34 @@ impl<'a> Admission<'a> {
         self.is_dynamic
     }
 
-    /// Runs the whole mutating phase, before the kind's strategy.
+    /// Runs the whole mutating phase of an update, before the kind's strategy.
     ///
     /// # Errors
     /// An admission plugin rejects the request.
-    pub(crate) async fn mutate(&self, object: &mut Value, old: Option<&Value>) -> Result<()> {
+    pub(crate) async fn mutate(&self, object: &mut Value, old: &Value) -> Result<()> {
         let name = crate::object::name(object).to_owned();
-        if old.is_some() {
-            self.admit_as(&name, object, old)?;
-        } else {
-            // No built-in plugin reads these, and they are half of the copy.
-            let managed = crate::object::metadata(object).remove("managedFields");
-            let mut admitted = object.clone();
-            if self.admit_as(&name, &mut admitted, None).is_ok() {
-                *object = admitted;
-            } else {
-                // The cache may be stale: the namespace may have been created just now.
-                self.cache.catch_up().await?;
-                self.admit_as(&name, object, None)?;
-            }
-            crate::object::set(object, "managedFields", managed);
+        self.admit_as(&name, object, Some(old))?;
+        if self.is_dynamic {
+            Box::pin(self.mutate_dynamic(&name, object, Some(old))).await?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Admission::mutate`], for a create. `original` returns the unmutated object again, for a retry.
+    pub(super) async fn mutate_new(
+        &self,
+        object: &mut Value,
+        original: impl FnOnce() -> Result<Value>,
+    ) -> Result<()> {
+        let name = crate::object::name(object).to_owned();
+        if self.admit_as(&name, object, None).is_err() {
+            // The cache may be stale: the namespace may have been created just now.
+            self.cache.catch_up().await?;
+            *object = original()?;
+            self.admit_as(&name, object, None)?;
         }
         if self.is_dynamic {
-            Box::pin(self.mutate_dynamic(&name, object, old)).await?;
+            Box::pin(self.mutate_dynamic(&name, object, None)).await?;
         }
         Ok(())
     }

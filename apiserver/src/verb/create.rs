@@ -47,14 +47,17 @@ enum Labels {
 /// # Errors
 /// The body is invalid, or the object is rejected or already exists.
 pub async fn create(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let object = decode::object(ctx, body, &Expected::of(ctx)?)?;
+    let decode_body = || decode::object(ctx, body, &Expected::of(ctx)?);
+    let object = decode_body()?;
     let is_job = (&*ctx.endpoint.group, &*ctx.endpoint.plural) == ("batch", "jobs");
     let labels = match is_job && has_template_labels(&object) && !decode::has_labels(ctx, body)? {
         true => Labels::OfTemplate,
         false => Labels::Own,
     };
-    let made = admit_and_store(cache, ctx, with_managed_fields(ctx, object)?, labels).await?;
-    response::written(cache, ctx, 201, &made)
+    let object = with_managed_fields(ctx, object)?;
+    let original = || with_managed_fields(ctx, decode_body()?);
+    let created = admit_and_store(cache, ctx, object, &original, labels).await?;
+    response::written(cache, ctx, 201, &created)
 }
 
 /// Writes a new object.
@@ -79,49 +82,60 @@ fn with_managed_fields(ctx: &RequestContext, mut object: Value) -> Result<Value>
 pub async fn create_with_managed_fields(
     cache: &Cache,
     ctx: &RequestContext,
-    object: Value,
+    mut object: Value,
 ) -> Result<Value> {
-    admit_and_store(cache, ctx, object, Labels::Own).await
+    match_namespace(ctx, &mut object)?;
+    let original = || Ok(object.clone());
+    admit_and_store(cache, ctx, object.clone(), &original, Labels::Own).await
 }
 
+/// `original` returns `object` again. Retries are rare, so decoding again for them costs less than keeping a copy.
 async fn admit_and_store(
     cache: &Cache,
     ctx: &RequestContext,
     mut object: Value,
+    original: &(dyn Fn() -> Result<Value> + Sync),
     labels: Labels,
 ) -> Result<Value> {
-    match_namespace(ctx, &mut object)?;
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;
-    admission.mutate(&mut object, None).await?;
-    owner_references::deduplicate_admitted(ctx, &mut object);
-    match_namespace(ctx, &mut object)?;
-    clear_system_fields(&mut object);
-    object::set(
-        &mut object,
-        "creationTimestamp",
-        Some(object::time(ctx.now).into()),
-    );
-    object::set(
-        &mut object,
-        "uid",
-        Some(uuid::Uuid::new_v4().to_string().into()),
-    );
-    let prefix = object::text(&object, "generateName");
-    if prefix.is_empty() || !object::name(&object).is_empty() {
-        return create_named(cache, ctx, &admission, object, labels).await;
-    }
+    admission.mutate_new(&mut object, original).await?;
+    let is_generated =
+        object::name(&object).is_empty() && !object::text(&object, "generateName").is_empty();
+    // A name conflict must not call the mutating webhooks again.
+    let mutated = (is_generated && admission.is_dynamic()).then(|| object.clone());
     let mut tries = 1;
     loop {
-        let mut candidate = object.clone();
-        let name = (kind::of(&ctx.endpoint).generate_name)(prefix);
-        object::set(&mut candidate, "name", Some(name.into()));
-        match create_named(cache, ctx, &admission, candidate, labels).await {
-            Err(status) if status.reason == Reason::AlreadyExists && tries < NAME_TRIES => {
+        owner_references::deduplicate_admitted(ctx, &mut object);
+        match_namespace(ctx, &mut object)?;
+        set_system_fields(ctx, &mut object);
+        if is_generated {
+            let name =
+                (kind::of(&ctx.endpoint).generate_name)(object::text(&object, "generateName"));
+            object::set(&mut object, "name", Some(name.into()));
+        }
+        match create_named(cache, ctx, &admission, object, labels).await {
+            Err(status)
+                if is_generated && status.reason == Reason::AlreadyExists && tries < NAME_TRIES =>
+            {
                 tries += 1
             }
             outcome => return outcome,
         }
+        object = mutated.clone().map_or_else(original, Ok)?;
+        if mutated.is_none() {
+            admission.admit(&mut object, None)?;
+        }
     }
+}
+
+fn set_system_fields(ctx: &RequestContext, object: &mut Value) {
+    clear_system_fields(object);
+    object::set(
+        object,
+        "creationTimestamp",
+        Some(object::time(ctx.now).into()),
+    );
+    object::set(object, "uid", Some(object::generate_uid().into()));
 }
 
 /// Gives an object the namespace of the path, which for a cluster-scoped resource is none.

@@ -81,7 +81,7 @@ pub(super) async fn admit(
     let owners = with_paths(ctx, |paths| api::apply::scale_of(managers(stored), paths))?;
     object::set(&mut live, "managedFields", owners);
     let mut scale = edit.update(cache, ctx, None, &live)?;
-    admission.mutate(&mut scale, Some(&live)).await?;
+    admission.mutate(&mut scale, &live).await?;
     let mut new = stored.clone();
     match &ctx.endpoint.custom {
         Some(custom) => custom::set_scale(custom, &mut new, &scale)?,

@@ -14,8 +14,9 @@ use serde_json::Value;
 
 use super::admit::Admission;
 use super::apply::Configuration;
-use super::decode::{self, Expected};
+use super::decode::Expected;
 use super::patch::Document;
+use super::replacement::Replacement;
 use super::store::{Attempts, Change, Found, Written};
 use super::{
     allocation, baseline, convert, create, managed_fields, owner_references, scale, strategy,
@@ -36,7 +37,7 @@ const TRIES: usize = 8;
 
 /// What a request does to an object.
 pub(super) enum Edit<'a> {
-    Replace(Value),
+    Replace(Replacement<'a>),
     Patch(Document<'a>),
     Apply(Configuration),
 }
@@ -46,14 +47,7 @@ pub(super) enum Edit<'a> {
 /// # Errors
 /// The body is invalid, the update is rejected or conflicts, or the object does not exist.
 pub async fn update(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
-    let mut object = decode::object(ctx, body, &Expected::of(ctx)?)?;
-    if object["metadata"]["managedFields"].is_null() && ctx.part.is_none() {
-        managed_fields::keep_reset(ctx, &decode::metadata_as_sent(ctx, body), &mut object);
-    }
-    create::match_namespace(ctx, &mut object)?;
-    strategy::match_name(ctx, &mut object)?;
-    owner_references::deduplicate(ctx, &mut object);
-    respond(cache, ctx, &Edit::Replace(object)).await
+    respond(cache, ctx, &Edit::Replace(Replacement::decode(ctx, body)?)).await
 }
 
 /// Returns the change that an update by the server itself makes, which only the built-in admission plugins see.
@@ -127,9 +121,10 @@ impl Edit<'_> {
     ) -> Result<Value> {
         let expected = Expected::of(ctx)?;
         let mut new = match self {
-            Self::Replace(object) => {
-                strategy::check_precondition(cache, ctx, "uid", object, live)?;
-                object.clone()
+            Self::Replace(replacement) => {
+                let object = replacement.object(ctx)?;
+                strategy::check_precondition(cache, ctx, "uid", &object, live)?;
+                object
             }
             Self::Patch(patch) => patch.apply_for_update(ctx, live, &expected)?,
             Self::Apply(configuration) => {
@@ -148,9 +143,10 @@ impl Edit<'_> {
     fn create(&self, cache: &Cache, ctx: &RequestContext) -> Result<Value> {
         let mut new = match self {
             _ if ctx.part.is_some() => return Err(ctx.not_found()),
-            Self::Replace(object) if kind::of(&ctx.endpoint).create_on_update => {
-                strategy::check_precondition(cache, ctx, "uid", object, &Value::Null)?;
-                managed_fields::written(ctx, None, object.clone())?
+            Self::Replace(replacement) if kind::of(&ctx.endpoint).create_on_update => {
+                let object = replacement.object(ctx)?;
+                strategy::check_precondition(cache, ctx, "uid", &object, &Value::Null)?;
+                managed_fields::written(ctx, None, object)?
             }
             Self::Apply(configuration) => {
                 configuration.apply(ctx, None, None, &Expected::of(ctx)?)?
@@ -215,7 +211,7 @@ async fn admit(
         |converted: Option<&dyn Versions>| edit.update(cache, ctx, converted, &found.object);
     let mut new = convert::across_versions(cache, ctx, edited).await?;
     let mut old = baseline::of(ctx, found, &new)?;
-    admission.mutate(&mut new, Some(&old.object)).await?;
+    admission.mutate(&mut new, &old.object).await?;
     if admission.is_dynamic() {
         old = baseline::of(ctx, found, &new)?;
     }
