@@ -25,6 +25,7 @@ const STATUS_AND_METADATA: &[&str] = &[
 
 pub(super) const POD: Strategy = Strategy {
     generation: SPEC,
+    has_independent_spec: true,
     disabled: &[
         &["/status/nodeAllocatableResourceClaimStatuses"],
         &["/status/volumeHealth"],

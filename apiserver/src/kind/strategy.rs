@@ -46,6 +46,10 @@ pub(crate) struct Strategy {
     pub(crate) pod_template: Option<&'static str>,
     /// The fields of each disabled feature. They are dropped unless the stored object uses the feature.
     pub(crate) disabled: &'static [&'static [&'static str]],
+    /// Whether objects can have defaulted fields or quantities. If not, an update needs no normalized baseline.
+    pub(crate) has_defaults: bool,
+    /// Whether the spec is defaulted independently of status and metadata, so that a status patch can skip it.
+    pub(crate) has_independent_spec: bool,
     /// Completes an object that was just decoded and defaulted.
     pub(crate) decoded: fn(&mut Value),
     /// Makes a name from `generateName`.
@@ -147,6 +151,8 @@ impl Strategy {
         reset_fields: None,
         pod_template: None,
         disabled: &[],
+        has_defaults: true,
+        has_independent_spec: false,
         decoded: |_| {},
         generate_name: object::generate_name,
         authorize: |_, _, _| Ok(()),

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::decode::{self, Expected};
 use super::store::Found;
 use crate::fault::Result;
+use crate::kind;
 use crate::request_context::RequestContext;
 
 /// The stored object in a form that differs from `new` only where the update changes its meaning. Immutability
@@ -18,12 +19,18 @@ pub(super) fn of<'a>(
     stored: &'a Found,
     new: &Value,
 ) -> Result<Cow<'a, Found>> {
+    if ctx.info.subresource == "status"
+        || ctx.endpoint.custom.is_some()
+        || !kind::of(&ctx.endpoint).has_defaults
+    {
+        return Ok(Cow::Borrowed(stored));
+    }
     // Most updates change only status or metadata, and need no copy.
     let mut fields = new.as_object().into_iter().flatten();
     let is_changed = fields.any(|(name, value)| {
         !matches!(name.as_str(), "metadata" | "status") && *value != stored.object[name]
     });
-    if !is_changed || ctx.info.subresource == "status" || ctx.endpoint.custom.is_some() {
+    if !is_changed {
         return Ok(Cow::Borrowed(stored));
     }
     let expected = Expected {

@@ -67,17 +67,19 @@ pub fn match_name(ctx: &RequestContext, object: &mut Value) -> Result<()> {
 /// Returns whether nothing holds a terminating object any more.
 #[must_use]
 pub fn is_released(object: &Value) -> bool {
-    let grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
     let is_held = || {
         let api_version = object["apiVersion"].as_str().unwrap_or_default();
         let group = api_version.split_once('/').map_or("", |(group, _)| group);
         let strategy = kind::builtin(group, object["kind"].as_str().unwrap_or_default());
         strategy.is_some_and(|it| (it.deletion.is_held)(object))
     };
-    object::is_deleting(object)
-        && object::finalizers(object).next().is_none()
-        && grace.unwrap_or(0) == 0
-        && !is_held()
+    is_past_grace_period(object) && object::finalizers(object).next().is_none() && !is_held()
+}
+
+/// Whether an object is terminating with a grace period of zero. An update cannot change that.
+fn is_past_grace_period(object: &Value) -> bool {
+    let grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
+    object::is_deleting(object) && grace.unwrap_or(0) == 0
 }
 
 pub(super) fn before_create(
@@ -122,7 +124,7 @@ pub(super) fn before_update(
     old: &Value,
 ) -> Result<()> {
     let strategy = kind::of(&ctx.endpoint);
-    let sent = object::is_deleting(old).then(|| new.clone());
+    let sent = is_past_grace_period(old).then(|| new.clone());
     baseline::drop_empty_lists(ctx, new, old)?;
     let stored = |field: &str| old["metadata"].get(field).filter(|it| !it.is_null());
     object::set(new, "generation", stored("generation").cloned());
@@ -143,7 +145,15 @@ pub(super) fn before_update(
             object::set(new, field, stored(field).cloned());
         }
     }
+    // A spec that was restored from the stored object is already canonical.
+    let subresource = strategy.subresource(&ctx.info.subresource);
+    let skips_spec = strategy.has_independent_spec
+        && subresource.is_some_and(|it| it.preserved.contains(&"/spec"));
+    let spec = new.get_mut("spec").filter(|_| skips_spec).map(Value::take);
     normalize(ctx, new)?;
+    if let Some(spec) = spec {
+        new["spec"] = spec;
+    }
     in_storage_version(ctx, new, old, |new, old| {
         strategy.count_generation(ctx, new, old)
     })?;

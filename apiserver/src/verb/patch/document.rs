@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::PatchType;
 use super::go_errors::{self, json_type};
 use crate::fault::{Result, Status};
+use crate::kind;
 use crate::request_context::{FieldValidation, RequestContext};
 use crate::verb::decode::{self, Expected};
 
@@ -99,10 +100,20 @@ impl<'a> Document<'a> {
                 .ok()
                 .filter(|new| decode::patched_kind_error(new, &expected.kind).is_none())?,
         };
+        // The stored spec is already canonical and defaulted, and is most of a pod.
+        let skips_spec = ctx.info.subresource == "status"
+            && kind::of(&ctx.endpoint).has_independent_spec
+            && map(patch).all(|(name, _)| {
+                matches!(name.as_str(), "apiVersion" | "kind" | "metadata" | "status")
+            });
+        let spec = new.get_mut("spec").filter(|_| skips_spec).map(Value::take);
         if !normalize_strictly(schema, id, &mut new).ok()? {
             return None;
         }
         decode::default(ctx, expected, &mut new).ok()?;
+        if let Some(spec) = spec {
+            new["spec"] = spec;
+        }
         decode::name(&mut new, &expected.kind);
         Some(new)
     }
