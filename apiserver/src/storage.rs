@@ -6,6 +6,7 @@
 //! etcd ─ watch ─▶ cache/reflector ─▶ decode ─▶ cache (JSON bytes) ─▶ verb
 //! ```
 
+mod batching;
 pub(crate) mod claim_templates;
 pub mod encoding;
 mod encryption;

@@ -21,6 +21,7 @@ use proto::etcdserverpb::{
 use tonic::Code;
 use tower::util::BoxCloneSyncService;
 
+use super::batching::Batcher;
 use super::route::LocalTxn;
 use super::timings::{Operation, Timings};
 
@@ -44,6 +45,7 @@ const LOCAL_BYTES_MAX: usize = 256 * 1024;
 pub struct Store {
     kv: KvClient<Route>,
     local_txn: Option<LocalTxn>,
+    pub(crate) batcher: Arc<Batcher>,
     lease: LeaseClient<Route>,
     maintenance: MaintenanceClient<Route>,
     pub(super) watch: WatchClient<Route>,
@@ -141,6 +143,7 @@ impl Store {
         Self {
             kv: KvClient::new(route.clone()).max_decoding_message_size(ANSWER_BYTES_MAX),
             local_txn: None,
+            batcher: Arc::default(),
             lease: LeaseClient::new(route.clone()),
             maintenance: MaintenanceClient::new(route.clone()),
             watch: WatchClient::new(route).max_decoding_message_size(ANSWER_BYTES_MAX),

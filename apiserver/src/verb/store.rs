@@ -117,6 +117,9 @@ async fn put(
     let store = ctx.store(cache);
     loop {
         let value = encode(cache, ctx, key, object).await?;
+        if let Some(sender) = background_sender(ctx) {
+            store.batcher.wait(sender).await;
+        }
         let outcome = match replaces {
             Some(revision) => {
                 store
@@ -137,6 +140,15 @@ async fn put(
         if !is_retried {
             return Ok(outcome?);
         }
+    }
+}
+
+/// Identifies the sender of a write that may wait to share a commit. Leader election never waits.
+fn background_sender(ctx: &RequestContext) -> Option<&str> {
+    match (&*ctx.endpoint.folder, &*ctx.info.namespace) {
+        ("events", _) => Some(&ctx.user.name),
+        ("leases", "kube-node-lease") => Some(&ctx.info.name),
+        _ => None,
     }
 }
 
