@@ -29,6 +29,7 @@ use self::policy::Policy;
 pub(crate) use self::record::{Record, Source};
 use crate::annotations;
 use crate::authn::User;
+use crate::config_file::ConfigError;
 use crate::fault::{Result, Status};
 use crate::flags::audit::AuditFlags;
 
@@ -55,7 +56,8 @@ impl Auditor {
         registry: &Registry,
     ) -> std::result::Result<Option<Self>, Box<dyn std::error::Error + Send + Sync>> {
         let policy = flags.policy_file().map(Policy::load).transpose();
-        let policy = policy.map_err(|error| format!("loading audit policy file: {error}"))?;
+        let policy =
+            policy.map_err(|error| ConfigError::context("loading audit policy file", error))?;
         let Some(policy) = policy.filter(|_| flags.has_backend()) else {
             return Ok(None);
         };

@@ -16,6 +16,55 @@ pub(crate) const APISERVER_VERSIONS: [&str; 3] = [
     "apiserver.config.k8s.io/v1alpha1",
 ];
 
+/// A configuration cannot be loaded. As in Kubernetes, each message ends with that of its cause.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConfigError {
+    #[error("open {}: {}", .path.display(), dial::os_error(.source))]
+    Open {
+        path: PathBuf,
+        source: std::io::Error,
+    },
+    #[error(transparent)]
+    Yaml(#[from] api::wire::DecodeError),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Tls(#[from] tls::Error),
+    /// A validation error.
+    #[error("{0}")]
+    Invalid(String),
+    /// A failure, with the file, field or step in which it occurred.
+    #[error("{context}: {source}")]
+    Context {
+        context: String,
+        source: Box<dyn std::error::Error + Send + Sync>,
+    },
+}
+
+impl ConfigError {
+    pub(crate) fn context(
+        context: impl std::fmt::Display,
+        source: impl std::error::Error + Send + Sync + 'static,
+    ) -> Self {
+        Self::Context {
+            context: context.to_string(),
+            source: Box::new(source),
+        }
+    }
+}
+
+impl From<String> for ConfigError {
+    fn from(message: String) -> Self {
+        Self::Invalid(message)
+    }
+}
+
+impl From<&str> for ConfigError {
+    fn from(message: &str) -> Self {
+        Self::Invalid(message.to_owned())
+    }
+}
+
 /// A file and its content when it was last read.
 #[derive(Clone, Debug)]
 pub(crate) struct ConfigFile {
@@ -24,15 +73,16 @@ pub(crate) struct ConfigFile {
 }
 
 impl ConfigFile {
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+    pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
         Ok(Self {
             path: path.to_owned(),
-            content: std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?,
+            content: std::fs::read(path)
+                .map_err(|error| ConfigError::context(path.display(), error))?,
         })
     }
 
     /// Calls `apply` with each new content, forever. Whatever it rejects leaves the previous configuration in effect.
-    pub(crate) async fn watch(mut self, apply: impl Fn(&[u8]) -> Result<(), String>) {
+    pub(crate) async fn watch(mut self, apply: impl Fn(&[u8]) -> Result<(), ConfigError>) {
         let failures = failures::FailureLog::default();
         let path = self.path.display().to_string();
         loop {
@@ -55,14 +105,11 @@ impl ConfigFile {
 }
 
 /// Parses YAML or JSON. Duplicate keys are errors.
-pub(crate) fn parse(content: &[u8]) -> Result<Value, String> {
-    let read = api::wire::yaml::read_any(content).map_err(|error| error.to_string())?;
+pub(crate) fn parse(content: &[u8]) -> Result<Value, ConfigError> {
+    let read = api::wire::yaml::read_any(content)?;
     match read.problems.is_empty() {
         true => Ok(read.value),
-        false => Err(format!(
-            "strict decoding error: {}",
-            read.problems.join(", ")
-        )),
+        false => Err(format!("strict decoding error: {}", read.problems.join(", ")).into()),
     }
 }
 
@@ -71,7 +118,7 @@ pub(crate) fn decode<T: DeserializeOwned>(
     mut document: Value,
     kind: &str,
     versions: &[&str],
-) -> Result<T, String> {
+) -> Result<T, ConfigError> {
     let [version, found] = ["apiVersion", "kind"].map(|key| {
         let value = document
             .as_object_mut()
@@ -82,10 +129,12 @@ pub(crate) fn decode<T: DeserializeOwned>(
         let expected = versions.first().copied().unwrap_or_default();
         return Err(format!(
             "expected kind {kind} of {expected}, found kind {found} of apiVersion {version}"
-        ));
+        )
+        .into());
     }
     remove_nulls(&mut document);
-    serde_json::from_value(document).map_err(|error| format!("strict decoding error: {error}"))
+    serde_json::from_value(document)
+        .map_err(|error| ConfigError::context("strict decoding error", error))
 }
 
 /// Removes the fields that are null, which Go decodes as if they were absent.

@@ -4,9 +4,11 @@
 //! messages are client-go's.
 
 mod connector;
+mod error;
 mod kubeconfig;
 mod proxy;
 
+use crate::config_file::ConfigError;
 use std::fmt;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -26,6 +28,7 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use serde::Deserialize;
 
 use connector::Connector;
+pub(crate) use error::{CallError, ResponseError, TransportError};
 pub(crate) use kubeconfig::Kubeconfig;
 
 /// The default limit of a response's size.
@@ -74,33 +77,12 @@ pub(crate) struct Client {
     response_limit: usize,
 }
 
-/// Why a call failed.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum CallError {
-    /// There was no complete response.
-    #[error("{0}")]
-    Transport(String),
-    /// The response had an error status.
-    #[error("{}", .0.message)]
-    Status(Box<Status>),
-}
-
 /// A successful response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) code: u16,
     pub(crate) content_type: String,
     pub(crate) body: Bytes,
-}
-
-impl CallError {
-    /// Whether a retry with backoff may succeed.
-    pub(crate) fn is_transient(&self) -> bool {
-        match self {
-            Self::Transport(why) => why.ends_with("EOF") || why.contains("connection reset"),
-            Self::Status(status) => status.code == 429 || status.code >= 500,
-        }
-    }
 }
 
 impl fmt::Debug for Client {
@@ -112,12 +94,12 @@ impl fmt::Debug for Client {
 
 impl Client {
     /// Creates a client. It connects on its first call.
-    pub(crate) fn new(url: &str, config: &ClientConfig) -> Result<Self, String> {
+    pub(crate) fn new(url: &str, config: &ClientConfig) -> Result<Self, ConfigError> {
         let uri: Uri = url
             .parse()
-            .map_err(|error| format!("invalid URL {}: {error}", quote(url)))?;
+            .map_err(|error| ConfigError::context(format!("invalid URL {}", quote(url)), error))?;
         let (Some("http" | "https"), Some(_)) = (uri.scheme_str(), uri.host()) else {
-            return Err(format!("invalid URL {}: not HTTP or HTTPS", quote(url)));
+            return Err(format!("invalid URL {}: not HTTP or HTTPS", quote(url)).into());
         };
         let http = legacy::Client::builder(TokioExecutor::new())
             .timer(TokioTimer::new())
@@ -145,7 +127,7 @@ impl Client {
     }
 
     /// Creates a client for the server and the user of a kubeconfig's current context.
-    pub(crate) fn from_kubeconfig(path: &Path) -> Result<Self, String> {
+    pub(crate) fn from_kubeconfig(path: &Path) -> Result<Self, ConfigError> {
         let (url, config) = Kubeconfig::read(path)?.current()?;
         Self::new(&url, &config)
     }
@@ -184,15 +166,19 @@ impl Client {
         timeout: Duration,
         response_limit: usize,
     ) -> Result<Reply, CallError> {
-        let (method, shown) = match json {
+        let (method, operation) = match json {
             Some(_) => (Method::POST, "Post"),
             None => (Method::GET, "Get"),
         };
         let exchange = self.exchange(&method, json.unwrap_or_default(), address, response_limit);
         let reply = tokio::time::timeout(timeout, exchange)
             .await
-            .unwrap_or_else(|_| Err("context deadline exceeded".to_owned()))
-            .map_err(|why| CallError::Transport(format!("{shown} {}: {why}", quote(&self.url))))?;
+            .unwrap_or(Err(TransportError::Timeout))
+            .map_err(|source| CallError::Transport {
+                operation,
+                url: self.url.clone(),
+                source,
+            })?;
         if (200..=206).contains(&reply.code) {
             return Ok(reply);
         }
@@ -205,7 +191,7 @@ impl Client {
         body: Bytes,
         address: Option<&str>,
         limit: usize,
-    ) -> Result<Reply, String> {
+    ) -> Result<Reply, TransportError> {
         let mut request = Request::builder()
             .method(method)
             .header(ACCEPT, "application/json, */*")
@@ -225,20 +211,21 @@ impl Client {
             }
             _ => request.uri(&self.uri),
         };
-        let request = request.body(Full::new(body));
-        let request = request.map_err(|error| error.to_string())?;
+        let request = request.body(Full::new(body))?;
         let response = self.http.request(request).await;
-        let (parts, body) = response.map_err(|error| cause(&error))?.into_parts();
-        let too_large = || format!("the response is larger than {limit} bytes");
+        let (parts, body) = response
+            .map_err(|error| TransportError::Connection(error.into()))?
+            .into_parts();
+
         if body.size_hint().lower() > limit as u64 {
-            return Err(too_large());
+            return Err(TransportError::TooLarge(limit));
         }
         let body = Limited::new(body, limit)
             .collect()
             .await
             .map_err(|error| match error.is::<LengthLimitError>() {
-                true => too_large(),
-                false => cause(&*error),
+                true => TransportError::TooLarge(limit),
+                false => TransportError::Connection(error),
             })?;
         let content_type = parts.headers.get(CONTENT_TYPE);
         let content_type = content_type.and_then(|value| value.to_str().ok());
@@ -249,13 +236,15 @@ impl Client {
         })
     }
 
-    async fn authorization(&self) -> Result<Option<String>, String> {
+    async fn authorization(&self) -> Result<Option<String>, TransportError> {
         let Some(path) = &self.token_file else {
             return Ok(self.authorization.clone());
         };
         let token = tokio::fs::read_to_string(path).await;
-        let token = token
-            .map_err(|error| format!("failed to read token file {}: {error}", path.display()))?;
+        let token = token.map_err(|source| TransportError::TokenFile {
+            path: path.clone(),
+            source,
+        })?;
         Ok(Some(format!("Bearer {}", token.trim())))
     }
 }
@@ -335,26 +324,4 @@ fn error_status(method: &Method, reply: &Reply) -> Status {
     let text = String::from_utf8_lossy(&reply.body[..reply.body.len().min(QUOTED_MAX)]);
     let text = if is_text { text.trim() } else { "unknown" };
     Status::generic(reply.code, method.as_str(), "", "", "", text, 0)
-}
-
-/// Describes the root cause of a transport error as Go does.
-fn cause(mut error: &(dyn std::error::Error + 'static)) -> String {
-    loop {
-        if let Some(io) = error.downcast_ref::<std::io::Error>() {
-            return match io.kind() {
-                std::io::ErrorKind::UnexpectedEof => "unexpected EOF".to_owned(),
-                _ => tls::go_error_text(io).unwrap_or_else(|| dial::os_error(io)),
-            };
-        }
-        if error
-            .downcast_ref()
-            .is_some_and(hyper::Error::is_incomplete_message)
-        {
-            return "EOF".to_owned();
-        }
-        match error.source() {
-            Some(source) => error = source,
-            None => return error.to_string(),
-        }
-    }
 }

@@ -7,7 +7,6 @@ mod metrics;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use api::status::text::quote;
 use api::validate::tree::text;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -19,8 +18,11 @@ use serde_json::Value;
 
 pub(crate) use self::metrics::{AdmissionOutcome, Metrics};
 use crate::cache::Cache;
+use crate::config_file::ConfigError;
 use crate::service_resolver;
-use crate::webhook::{CallError, Client, ClientConfig, Kubeconfig, Reply, is_loopback};
+use crate::webhook::{
+    CallError, Client, ClientConfig, Kubeconfig, Reply, ResponseError, TransportError, is_loopback,
+};
 
 const MIB: usize = 1024 * 1024;
 /// A response may have this many bytes, which is the largest object as a patch in base64, and twice those of its
@@ -64,7 +66,7 @@ pub(crate) struct Endpoint {
     config: Value,
     timeout: Duration,
     /// Built on the first call: it may have to load the system's CAs.
-    client: OnceLock<Result<Client, String>>,
+    client: OnceLock<Result<Client, ConfigError>>,
 }
 
 /// An `AdmissionReview` or a `ConversionReview` that a webhook returned.
@@ -86,9 +88,9 @@ impl Endpoint {
     }
 
     /// Returns the client. `credentials` must be the same in every call.
-    pub(crate) fn client(&self, credentials: Option<&Kubeconfig>) -> Result<&Client, String> {
+    pub(crate) fn client(&self, credentials: Option<&Kubeconfig>) -> Result<&Client, &ConfigError> {
         let client = self.client.get_or_init(|| self.build(credentials));
-        client.as_ref().map_err(Clone::clone)
+        client.as_ref()
     }
 
     /// Posts a review, and decodes the one that comes back.
@@ -98,12 +100,14 @@ impl Endpoint {
         caller: Caller<'_>,
         request: Bytes,
     ) -> Result<Review<T>, CallError> {
-        let address = self
-            .resolve(caller)
-            .map_err(|why| CallError::Transport(format!("Post {}: {why}", quote(client.url()))))?;
+        let address = self.resolve(caller).map_err(|why| CallError::Transport {
+            operation: "Post",
+            url: client.url().to_owned(),
+            source: TransportError::Unresolved(why),
+        })?;
         let limit = (RESPONSE_BASE + 2 * request.len()).next_multiple_of(MIB);
         let reply = client.call(Some(request), address.as_deref(), self.timeout, limit);
-        decode(&reply.await?).map_err(CallError::Transport)
+        decode(&reply.await?).map_err(CallError::Response)
     }
 
     /// Returns the namespace, name and port of the Service, if there is one.
@@ -127,7 +131,7 @@ impl Endpoint {
         }))
     }
 
-    fn build(&self, credentials: Option<&Kubeconfig>) -> Result<Client, String> {
+    fn build(&self, credentials: Option<&Kubeconfig>) -> Result<Client, ConfigError> {
         let url = match self.service() {
             Some((namespace, name, port)) => {
                 let path = text(&self.config["service"]["path"]);
@@ -137,12 +141,12 @@ impl Endpoint {
         };
         let uri: Uri = url
             .parse()
-            .map_err(|error| format!("Unparsable URL: {error}"))?;
+            .map_err(|error| ConfigError::context("Unparsable URL", error))?;
         let host = uri.host().unwrap_or_default();
         let target = format!("{host}:{}", uri.port_u16().unwrap_or(443));
         let ca = BASE64_STANDARD.decode(text(&self.config["caBundle"]));
         let config = ClientConfig {
-            ca: ca.map_err(|error| format!("invalid caBundle: {error}"))?,
+            ca: ca.map_err(|error| ConfigError::context("invalid caBundle", error))?,
             is_http1: !is_loopback(host),
             is_service: self.service().is_some(),
             ..credentials
@@ -179,20 +183,20 @@ pub(crate) fn review_version(accepted: &Value) -> Option<&'static str> {
     accepted.find_map(|version| ["v1", "v1beta1"].into_iter().find(|it| version == it))
 }
 
-fn decode<T: DeserializeOwned>(reply: &Reply) -> Result<Review<T>, String> {
+fn decode<T: DeserializeOwned>(reply: &Reply) -> Result<Review<T>, ResponseError> {
     if reply.body.is_empty() {
-        return Err(format!(
-            "0-length response with status code: {} and content type: {}",
-            reply.code, reply.content_type
-        ));
+        return Err(ResponseError::Empty {
+            code: reply.code,
+            content_type: reply.content_type.clone(),
+        });
     }
     let converted;
     let mut json = &*reply.body;
     if !json.trim_ascii_start().starts_with(b"{") && json.len() <= YAML_MAX {
-        (converted, _) = api::wire::yaml::to_json(json).map_err(|error| error.to_string())?;
+        (converted, _) = api::wire::yaml::to_json(json)?;
         json = &converted;
     }
     // For Kubernetes' message on what is not a JSON object.
-    api::wire::json::kind(json).map_err(|error| error.to_string())?;
-    serde_json::from_slice(json).map_err(|error| format!("json: cannot unmarshal: {error}"))
+    api::wire::json::kind(json)?;
+    serde_json::from_slice(json).map_err(ResponseError::Type)
 }

@@ -18,6 +18,7 @@ use super::{
     node_taint, optional, pod_resize, pod_security, pod_topology, policy, priority, runtime_class,
     service_account, storage_class, storage_protection, tolerations, volume_resize, webhook,
 };
+use crate::config_file::ConfigError;
 use crate::fault::Result;
 use crate::object;
 
@@ -258,7 +259,10 @@ impl Chain {
     }
 
     /// Configures the plugins from `--admission-control-config-file`.
-    pub(crate) fn with_config(mut self, config: &mut Config) -> std::result::Result<Self, String> {
+    pub(crate) fn with_config(
+        mut self,
+        config: &mut Config,
+    ) -> std::result::Result<Self, ConfigError> {
         for plugin in &mut self.plugins {
             *plugin = match plugin.name() {
                 name @ pod_security::NAME => {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::webhook::{MUTATING, VALIDATING};
-use crate::config_file::{self, ConfigFile};
+use crate::config_file::{self, ConfigError, ConfigFile};
 use crate::webhook::Kubeconfig;
 use crate::webhook_endpoint::Settings;
 
@@ -45,17 +45,17 @@ struct WebhookAdmission {
 
 impl Config {
     /// Reads the file, and those that it names. Their paths are relative to its directory.
-    pub(crate) fn read(path: Option<&Path>) -> Result<Self, String> {
+    pub(crate) fn read(path: Option<&Path>) -> Result<Self, ConfigError> {
         let Some(path) = path else {
             return Ok(Self::default());
         };
         let parse = |path: &Path| {
             let parsed = config_file::parse(&ConfigFile::read(path)?.content);
-            parsed.map_err(|error| format!("{}: {error}", path.display()))
+            parsed.map_err(|error| ConfigError::context(path.display(), error))
         };
         let document: Document =
             config_file::decode(parse(path)?, "AdmissionConfiguration", &VERSIONS)
-                .map_err(|error| format!("{}: {error}", path.display()))?;
+                .map_err(|error| ConfigError::context(path.display(), error))?;
         let mut plugins = BTreeMap::new();
         for entry in document.plugins {
             let configuration = match entry.configuration {
@@ -68,7 +68,8 @@ impl Config {
                     "{}: plugin {} is configured twice",
                     path.display(),
                     entry.name
-                ));
+                )
+                .into());
             }
         }
         Ok(Self(plugins))
@@ -78,14 +79,18 @@ impl Config {
     pub(super) fn take<T>(
         &mut self,
         name: &str,
-        build: impl FnOnce(Option<Value>) -> Result<T, String>,
-    ) -> Result<T, String> {
-        build(self.0.remove(name))
-            .map_err(|error| format!("failed to configure admission plugin {name}: {error}"))
+        build: impl FnOnce(Option<Value>) -> Result<T, ConfigError>,
+    ) -> Result<T, ConfigError> {
+        build(self.0.remove(name)).map_err(|error| {
+            ConfigError::context(
+                format!("failed to configure admission plugin {name}"),
+                error,
+            )
+        })
     }
 
     /// Gives admission webhooks their credentials, and reports the entries that no plugin has taken.
-    pub(crate) fn finish(mut self, webhooks: &Settings) -> Result<(), String> {
+    pub(crate) fn finish(mut self, webhooks: &Settings) -> Result<(), ConfigError> {
         for (name, credentials) in [
             (MUTATING, &webhooks.mutating_credentials),
             (VALIDATING, &webhooks.validating_credentials),
@@ -100,7 +105,8 @@ impl Config {
             if UNSUPPORTED.contains(&plugin.as_str()) {
                 return Err(format!(
                     "the configuration of admission plugin {plugin} is not supported"
-                ));
+                )
+                .into());
             }
             tracing::warn!(%plugin, "an entry of --admission-control-config-file has no effect: no enabled plugin reads it");
         }
@@ -108,7 +114,7 @@ impl Config {
     }
 }
 
-fn kubeconfig(config: Value) -> Result<Option<Kubeconfig>, String> {
+fn kubeconfig(config: Value) -> Result<Option<Kubeconfig>, ConfigError> {
     let decoded: WebhookAdmission = match config["kind"] == "WebhookAdmission" {
         true => config_file::decode(
             config,

@@ -23,6 +23,7 @@ pub(crate) use self::reinvocation::Reinvocation;
 pub(crate) use self::view::View;
 use super::request::Operation;
 use crate::cache::Cache;
+use crate::config_file::ConfigError;
 use crate::fault::Result;
 use crate::registry::ServedResource;
 
@@ -42,7 +43,7 @@ pub(crate) struct Scope<'a> {
 /// The object is null for DELETE, and holds the options for CONNECT.
 pub(crate) trait DynamicPlugin: fmt::Debug + Send + Sync {
     /// Takes the plugin's entry from `--admission-control-config-file`, before the server starts.
-    fn configure(&mut self, _: &mut super::config::Config) -> std::result::Result<(), String> {
+    fn configure(&mut self, _: &mut super::config::Config) -> std::result::Result<(), ConfigError> {
         Ok(())
     }
 

@@ -126,7 +126,7 @@ impl Configurations {
             why: format!("failed to call webhook: {error}"),
             code: match error {
                 CallError::Status(status) => status.code,
-                CallError::Transport(_) => 503,
+                CallError::Transport { .. } | CallError::Response(_) => 503,
             },
         })?;
         let response = review::verify(reply, version, &uid, self.is_mutating)

@@ -17,8 +17,9 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::event::{Event, Format};
 use super::log_file::{LogFile, Rotation};
+use crate::config_file::ConfigError;
 use crate::flags::audit::{AuditFlags, Delivery, Mode};
-use crate::webhook::Client;
+use crate::webhook::{CallError, Client};
 
 /// The most bytes that wait in batch mode, however few events they are. Further events are dropped.
 const BUFFER_BYTES: usize = 256 * 1024 * 1024;
@@ -39,6 +40,16 @@ pub(super) enum Output {
     Log(Option<Arc<Mutex<LogFile>>>, Format),
     /// A webhook, and the delay before the first retry.
     Webhook(Box<Client>, Duration),
+}
+
+#[derive(Debug, thiserror::Error)]
+enum WriteError {
+    #[error(transparent)]
+    Log(#[from] std::io::Error),
+    #[error(transparent)]
+    Task(#[from] tokio::task::JoinError),
+    #[error(transparent)]
+    Webhook(CallError),
 }
 
 pub(super) struct Backend {
@@ -164,7 +175,7 @@ impl Backend {
 }
 
 impl Output {
-    pub(super) fn log(path: &str, flags: &AuditFlags) -> Result<Self, String> {
+    pub(super) fn log(path: &str, flags: &AuditFlags) -> Result<Self, ConfigError> {
         let format = match &*flags.audit_log_format {
             "legacy" => Format::Legacy,
             _ => Format::Json,
@@ -179,17 +190,20 @@ impl Output {
             compress: flags.audit_log_compress,
         };
         let file = LogFile::open(Path::new(path), rotation);
-        let file = file.map_err(|error| format!("failed to open audit log {path}: {error}"))?;
+        let file = file.map_err(|error| {
+            ConfigError::context(format!("failed to open audit log {path}"), error)
+        })?;
         Ok(Self::Log(Some(Arc::new(Mutex::new(file))), format))
     }
 
-    pub(super) fn webhook(kubeconfig: &Path, backoff: Duration) -> Result<Self, String> {
+    pub(super) fn webhook(kubeconfig: &Path, backoff: Duration) -> Result<Self, ConfigError> {
         let client = Client::from_kubeconfig(kubeconfig);
-        let client = client.map_err(|error| format!("initializing audit webhook: {error}"))?;
+        let client =
+            client.map_err(|error| ConfigError::context("initializing audit webhook", error))?;
         Ok(Self::Webhook(Box::new(client), backoff.min(WAIT_MAX)))
     }
 
-    async fn write(&self, events: Vec<Vec<u8>>) -> Result<(), String> {
+    async fn write(&self, events: Vec<Vec<u8>>) -> Result<(), WriteError> {
         match self {
             Self::Log(file, _) => {
                 let file = file.clone();
@@ -199,8 +213,7 @@ impl Output {
                         None => std::io::stdout().write_all(line),
                     })
                 });
-                let written = writing.await.map_err(|error| error.to_string())?;
-                written.map_err(|error| error.to_string())
+                Ok(writing.await??)
             }
             Self::Webhook(client, backoff) => {
                 const LIST: &[u8] =
@@ -210,7 +223,7 @@ impl Output {
                 loop {
                     match client.post(body.clone(), WEBHOOK_TIMEOUT).await {
                         Err(_) if attempts < WEBHOOK_ATTEMPTS => {}
-                        outcome => return outcome.map(drop).map_err(|error| error.to_string()),
+                        outcome => return outcome.map(drop).map_err(WriteError::Webhook),
                     }
                     sleep(delay).await;
                     (delay, attempts) = (delay.mul_f64(1.5), attempts + 1);

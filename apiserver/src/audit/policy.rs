@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::authn::User;
 use crate::chain::info::Info;
-use crate::config_file::remove_nulls;
+use crate::config_file::{ConfigError, remove_nulls};
 
 /// How much of a request is recorded.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,35 +70,45 @@ struct Resources {
     resource_names: Vec<String>,
 }
 
+/// The policy file at this path cannot be loaded.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LoadError {
+    #[error("failed to read file path {0:?}: {1}")]
+    Read(String, #[source] std::io::Error),
+    #[error("{1}: from file {0}")]
+    Parse(String, #[source] ConfigError),
+}
+
 impl Policy {
-    pub(super) fn load(path: &str) -> Result<Self, String> {
+    pub(super) fn load(path: &str) -> Result<Self, LoadError> {
         let bytes = std::fs::read(path);
-        let bytes = bytes.map_err(|error| format!("failed to read file path {path:?}: {error}"))?;
-        Self::parse(&bytes).map_err(|error| format!("{error}: from file {path}"))
+        let bytes = bytes.map_err(|error| LoadError::Read(path.to_owned(), error))?;
+        Self::parse(&bytes).map_err(|error| LoadError::Parse(path.to_owned(), error))
     }
 
     /// Parses and validates a policy. As in Kubernetes, an unknown field is only a warning.
-    pub(super) fn parse(bytes: &[u8]) -> Result<Self, String> {
+    pub(super) fn parse(bytes: &[u8]) -> Result<Self, ConfigError> {
         let read = api::wire::yaml::read_any(bytes);
-        let mut read = read.map_err(|error| format!("failed decoding: {error}"))?;
+        let mut read = read.map_err(|error| ConfigError::context("failed decoding", error))?;
         remove_nulls(&mut read.value);
         let policy: Self = serde_ignored::deserialize(&read.value, |field| {
             tracing::warn!("audit policy field {field} has no effect: it is unknown");
         })
-        .map_err(|error| format!("failed decoding: {error}"))?;
+        .map_err(|error| ConfigError::context("failed decoding", error))?;
         if (&*policy.api_version, &*policy.kind) != ("audit.k8s.io/v1", "Policy") {
             return Err(format!(
                 "failed decoding: no kind {:?} is registered for version {:?}",
                 policy.kind, policy.api_version
-            ));
+            )
+            .into());
         }
         let mut errors = Vec::new();
         for (at, rule) in policy.rules.iter().enumerate() {
             rule.validate(&Path::new("rules").index(at), &mut errors);
         }
         match field::aggregate(&errors) {
-            Some(errors) => Err(errors),
-            None if policy.rules.is_empty() => Err("loaded illegal policy with 0 rules".to_owned()),
+            Some(errors) => Err(errors.into()),
+            None if policy.rules.is_empty() => Err("loaded illegal policy with 0 rules".into()),
             None => Ok(policy),
         }
     }

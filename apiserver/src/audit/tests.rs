@@ -9,6 +9,7 @@ use crate::chain::info::{Info, ListQuery};
 
 fn policy(rest: &str) -> Result<Policy, String> {
     Policy::parse(format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{rest}").as_bytes())
+        .map_err(|error| error.to_string())
 }
 
 fn evaluate(policy: &Policy, path: &str) -> Verdict {

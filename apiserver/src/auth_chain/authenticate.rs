@@ -19,7 +19,7 @@ use crate::authn::oidc::{ALGORITHMS, Oidc};
 use crate::authn::webhook::TokenWebhook;
 use crate::authn::{ANONYMOUS, Anonymous, Authenticated, User, bearer, known, websocket_token};
 use crate::cache::Cache;
-use crate::config_file::ConfigFile;
+use crate::config_file::{ConfigError, ConfigFile};
 use crate::fault::{Result, Status};
 use crate::flags::Flags;
 use crate::flags::auth::AuthFlags;
@@ -62,7 +62,9 @@ impl TokenAuthenticators {
         auth: &AuthFlags,
         cache: Arc<Cache>,
     ) -> std::result::Result<Self, Failure> {
-        let invalid = |error: String| format!("invalid authentication configuration: {error}");
+        let invalid = |error: ConfigError| {
+            ConfigError::context("invalid authentication configuration", error)
+        };
         let file = auth
             .authentication_config
             .as_deref()
@@ -134,9 +136,7 @@ impl TokenAuthenticators {
         let reload = |content: &[u8]| {
             let config = Configuration::parse(content)?;
             if config.anonymous != self.anonymous {
-                return Err(
-                    "anonymous: Forbidden: changed from initial configuration file".to_owned(),
-                );
+                return Err("anonymous: Forbidden: changed from initial configuration file".into());
             }
             oidc.configure(&config.jwt)
         };

@@ -22,7 +22,7 @@ use crate::authz::node::{NodeAuthorizer, node_of};
 use crate::authz::rbac::Rules;
 use crate::authz::{Attributes, Authorizer, Union};
 use crate::chain::forbidden;
-use crate::config_file::ConfigFile;
+use crate::config_file::{ConfigError, ConfigFile};
 use crate::fault::{Result, Status};
 use crate::flags::Flags;
 use crate::flags::auth::AuthFlags;
@@ -57,8 +57,9 @@ impl Authorizers {
             .map(ConfigFile::read)
             .transpose()?;
         let entries = match &file {
-            Some(file) => config::parse(&file.content)
-                .map_err(|error| format!("invalid authorization configuration: {error}"))?,
+            Some(file) => config::parse(&file.content).map_err(|error| {
+                ConfigError::context("invalid authorization configuration", error)
+            })?,
             None => config::of_flags(&flags.authorization_mode, auth)?,
         };
         let modes = local_modes(&entries);
@@ -117,7 +118,7 @@ impl Authorizers {
             if local_modes(&entries) != self.modes {
                 return Err(
                     "only authorizers of type Webhook can be added or removed without a restart"
-                        .to_owned(),
+                        .into(),
                 );
             }
             chain.replace(self.links(entries));

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::config_file::{self, APISERVER_VERSIONS};
+use crate::config_file::{self, APISERVER_VERSIONS, ConfigError};
 use crate::flags::auth::OidcFlags;
 
 #[derive(Debug, Default, Deserialize)]
@@ -87,7 +87,7 @@ pub(super) struct UserRule {
 }
 
 impl Configuration {
-    pub(crate) fn parse(content: &[u8]) -> Result<Self, String> {
+    pub(crate) fn parse(content: &[u8]) -> Result<Self, ConfigError> {
         let document = config_file::parse(content)?;
         let config: Self =
             config_file::decode(document, "AuthenticationConfiguration", &APISERVER_VERSIONS)?;
@@ -96,20 +96,20 @@ impl Configuration {
         {
             return Err(
                 "anonymous.conditions: enabled should be set to true when conditions are defined"
-                    .to_owned(),
+                    .into(),
             );
         }
         Ok(config)
     }
 
-    pub(crate) fn of_flags(flags: &OidcFlags) -> Result<Self, String> {
+    pub(crate) fn of_flags(flags: &OidcFlags) -> Result<Self, ConfigError> {
         let text = |flag: &Option<String>| flag.clone().unwrap_or_default();
         let (url, client_id) = (text(&flags.oidc_issuer_url), text(&flags.oidc_client_id));
         if *flags == OidcFlags::default() {
             return Ok(Self::default());
         }
         if url.is_empty() || client_id.is_empty() {
-            return Err("oidc-issuer-url and oidc-client-id must be specified together when any oidc-* flags are set".to_owned());
+            return Err("oidc-issuer-url and oidc-client-id must be specified together when any oidc-* flags are set".into());
         }
         let claim = flags.oidc_username_claim.as_deref().unwrap_or("sub");
         let prefix = match flags.oidc_username_prefix.as_deref().unwrap_or_default() {
@@ -133,7 +133,8 @@ impl Configuration {
             })
         };
         let ca = flags.oidc_ca_file.as_ref().map(|path| {
-            std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
+            std::fs::read_to_string(path)
+                .map_err(|error| ConfigError::context(path.display(), error))
         });
         let authenticator = JwtAuthenticator {
             issuer: Issuer {

@@ -23,6 +23,7 @@ use parking_lot::RwLock;
 use serde_json::Value;
 
 use super::config::JwtAuthenticator;
+use crate::config_file::ConfigError;
 use crate::user::{User, quoted_list};
 use mapping::Mapper;
 use provider::Provider;
@@ -53,7 +54,7 @@ impl Oidc {
         configs: &[JwtAuthenticator],
         algorithms: Vec<String>,
         reserved: Vec<String>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, ConfigError> {
         if let Some(unknown) = algorithms
             .iter()
             .find(|name| !ALGORITHMS.contains(&name.as_str()))
@@ -70,7 +71,7 @@ impl Oidc {
     }
 
     /// Replaces all issuers, or none if the configuration is invalid. An unchanged issuer keeps its keys.
-    pub(crate) fn configure(&self, configs: &[JwtAuthenticator]) -> Result<(), String> {
+    pub(crate) fn configure(&self, configs: &[JwtAuthenticator]) -> Result<(), ConfigError> {
         let root = Path::new("jwt");
         if configs.len() > MAX_ISSUERS {
             return Err(Error::too_many(&root, Some(configs.len()), MAX_ISSUERS).to_string());
@@ -98,7 +99,7 @@ impl Oidc {
             };
             Ok(Arc::new(Issuer { provider, mapper }))
         });
-        *self.issuers.write() = issuers.collect::<Result<_, String>>()?;
+        *self.issuers.write() = issuers.collect::<Result<_, ConfigError>>()?;
         Ok(())
     }
 

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{Authenticated, User, common};
+use crate::config_file::ConfigError;
 use crate::flags::auth::AuthFlags;
 use crate::review_client::{MAX_TIMEOUT, ReviewClient};
 use crate::webhook::Client;
@@ -40,7 +41,7 @@ struct UserInfo {
 
 impl TokenWebhook {
     /// Creates the authenticator, if the flags configure one.
-    pub(crate) fn new(flags: &AuthFlags) -> Result<Option<Self>, String> {
+    pub(crate) fn new(flags: &AuthFlags) -> Result<Option<Self>, ConfigError> {
         let Some(kubeconfig) = &flags.authentication_token_webhook_config_file else {
             return Ok(None);
         };

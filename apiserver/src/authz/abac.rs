@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::rbac::Rule;
 use super::{Attributes, Authorizer, Decision, UserRules};
 use crate::authn::{AUTHENTICATED, User};
-use crate::config_file::remove_nulls;
+use crate::config_file::{ConfigError, remove_nulls};
 
 const API_VERSION: &str = "abac.authorization.kubernetes.io/v1beta1";
 const READ_VERBS: [&str; 3] = ["get", "list", "watch"];
@@ -32,11 +32,12 @@ struct Policy {
 impl Abac {
     /// Parses a policy file. The unversioned lines of Kubernetes 1.0, in which a missing field allows everything, are
     /// errors.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, ConfigError> {
         let lines = text.lines().map(str::trim).zip(1..);
         let lines = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#'));
         let policies = lines.map(|(line, number)| {
-            Policy::parse(line).map_err(|error| format!("line {number}: {error}"))
+            Policy::parse(line)
+                .map_err(|error| ConfigError::context(format!("line {number}"), error))
         });
         policies.collect::<Result<_, _>>().map(Self)
     }
@@ -78,13 +79,14 @@ impl Authorizer for Abac {
 }
 
 impl Policy {
-    fn parse(line: &str) -> Result<Self, String> {
-        let mut object: Value = serde_json::from_str(line).map_err(|error| error.to_string())?;
+    fn parse(line: &str) -> Result<Self, ConfigError> {
+        let mut object: Value = serde_json::from_str(line)?;
         if object["apiVersion"] != API_VERSION || object["kind"] != "Policy" {
-            return Err(format!("expected kind Policy of {API_VERSION}"));
+            return Err(format!("expected kind Policy of {API_VERSION}").into());
         }
         remove_nulls(&mut object);
-        serde_json::from_value(object["spec"].take()).map_err(|error| format!("spec: {error}"))
+        serde_json::from_value(object["spec"].take())
+            .map_err(|error| ConfigError::context("spec", error))
     }
 
     fn allows(&self, what: &Attributes<'_>) -> bool {

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::webhook::Webhook;
 use super::webhook::conditions::MatchConditions;
-use crate::config_file::{self, APISERVER_VERSIONS};
+use crate::config_file::{self, APISERVER_VERSIONS, ConfigError};
 use crate::flags::auth::AuthFlags;
 use crate::review_client::{MAX_TIMEOUT, ReviewClient};
 use crate::webhook::Client;
@@ -81,16 +81,16 @@ struct MatchCondition {
 }
 
 /// Returns the authorizers of `--authorization-mode`.
-pub(crate) fn of_flags(modes: &[String], flags: &AuthFlags) -> Result<Vec<Entry>, String> {
+pub(crate) fn of_flags(modes: &[String], flags: &AuthFlags) -> Result<Vec<Entry>, ConfigError> {
     let kubeconfig = flags.authorization_webhook_config_file.as_deref();
     if kubeconfig.is_some() && !modes.iter().any(|mode| mode == "Webhook") {
         return Err(
-            "cannot specify --authorization-webhook-config-file without mode Webhook".to_owned(),
+            "cannot specify --authorization-webhook-config-file without mode Webhook".into(),
         );
     }
     let entry = |mode: &String| {
         if !TYPES.contains(&mode.as_str()) {
-            return Err(format!("unknown authorization mode {mode} specified"));
+            return Err(format!("unknown authorization mode {mode} specified").into());
         }
         let (name, mode) = (mode.to_lowercase(), mode.clone());
         if mode != "Webhook" {
@@ -128,7 +128,7 @@ pub(crate) fn of_flags(modes: &[String], flags: &AuthFlags) -> Result<Vec<Entry>
 }
 
 /// Returns the authorizers of an `AuthorizationConfiguration`.
-pub(crate) fn parse(content: &[u8]) -> Result<Vec<Entry>, String> {
+pub(crate) fn parse(content: &[u8]) -> Result<Vec<Entry>, ConfigError> {
     let document = config_file::parse(content)?;
     let config: Configuration =
         config_file::decode(document, "AuthorizationConfiguration", &APISERVER_VERSIONS)?;
@@ -143,7 +143,7 @@ pub(crate) fn parse(content: &[u8]) -> Result<Vec<Entry>, String> {
         let entry = authorizer.entry(&entries, &root.index(index), &mut errors);
         entries.push(entry);
     }
-    field::aggregate(&errors).map_or(Ok(entries), Err)
+    field::aggregate(&errors).map_or(Ok(entries), |errors| Err(errors.into()))
 }
 
 impl AuthorizerConfig {

@@ -18,7 +18,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use super::ClientConfig;
+use super::error::ConnectError;
 use super::proxy::Proxy;
+use crate::config_file::ConfigError;
 
 /// The pool may finish a connection that no call waits for any more, so connecting has its own timeout.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -41,14 +43,14 @@ pub(super) struct Stream {
 }
 
 impl Connector {
-    pub(super) fn new(uri: &Uri, config: &ClientConfig) -> Result<Self, String> {
+    pub(super) fn new(uri: &Uri, config: &ClientConfig) -> Result<Self, ConfigError> {
         let trust = match (&*config.ca, config.is_insecure) {
             (_, true) => Trust::Anybody,
             ([], false) => Trust::Checked,
             (ca, false) if CertificateDer::from_pem_slice(ca).is_ok() => Trust::Those(ca),
             _ => {
                 let why = "unable to load root certificates: unable to parse bytes as PEM block";
-                return Err(why.to_owned());
+                return Err(why.into());
             }
         };
         let tls = if config.cert.is_empty() {
@@ -63,7 +65,7 @@ impl Connector {
             tls::Client::with_identity(&config.cert, &config.key, trust)
         };
         Ok(Self {
-            tls: tls.map_err(|error| error.to_string())?,
+            tls: tls?,
             server_name: match &*config.server_name {
                 "" => uri.host().unwrap_or_default().into(),
                 name => name.into(),
@@ -73,18 +75,21 @@ impl Connector {
         })
     }
 
-    async fn connect(self, uri: Uri) -> Result<Stream, String> {
+    async fn connect(self, uri: Uri) -> Result<Stream, ConnectError> {
         let is_plain = uri.scheme_str() == Some("http");
         let port = uri.port_u16().unwrap_or(if is_plain { 80 } else { 443 });
         let address = format!("{}:{port}", uri.host().unwrap_or_default());
         let socket = match (&self.proxy, address.parse()) {
             (Some(proxy), Ok(address)) => {
                 let tunnel = proxy.connect(address).await;
-                tunnel.map_err(|error| error.to_string())?
+                tunnel.map_err(|error| ConnectError::Proxy(error.into()))?
             }
-            _ => TcpStream::connect(&address).await.map_err(|error| {
-                format!("dial tcp {address}: connect: {}", dial::os_error(&error))
-            })?,
+            _ => TcpStream::connect(&address)
+                .await
+                .map_err(|source| ConnectError::Dial {
+                    address: address.clone(),
+                    source,
+                })?,
         };
         // Only a hint.
         let _ = socket.set_nodelay(true);
@@ -98,7 +103,7 @@ impl Connector {
             true => self.tls.connect_http1(&self.server_name, socket).await,
             false => self.tls.connect_http(&self.server_name, socket).await,
         };
-        let stream = stream.map_err(|error| error.to_string())?;
+        let stream = stream.map_err(ConnectError::Tls)?;
         Ok(Stream {
             is_http2: stream.get_ref().1.alpn_protocol() == Some(b"h2"),
             io: TokioIo::new(Box::new(stream)),
@@ -108,10 +113,10 @@ impl Connector {
 
 impl tower::Service<Uri> for Connector {
     type Response = Stream;
-    type Error = String;
-    type Future = BoxFuture<'static, Result<Stream, String>>;
+    type Error = ConnectError;
+    type Future = BoxFuture<'static, Result<Stream, ConnectError>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), String>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), ConnectError>> {
         Poll::Ready(Ok(()))
     }
 
@@ -119,7 +124,7 @@ impl tower::Service<Uri> for Connector {
         let connecting = tokio::time::timeout(CONNECT_TIMEOUT, self.clone().connect(uri));
         Box::pin(async {
             let connected = connecting.await;
-            connected.unwrap_or_else(|_| Err("i/o timeout".to_owned()))
+            connected.unwrap_or(Err(ConnectError::Timeout))
         })
     }
 }

@@ -10,6 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 
 use super::ClientConfig;
+use crate::config_file::ConfigError;
 
 /// A parsed kubeconfig.
 pub(crate) struct Kubeconfig {
@@ -25,10 +26,14 @@ impl fmt::Debug for Kubeconfig {
 }
 
 impl Kubeconfig {
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+    pub(crate) fn read(path: &Path) -> Result<Self, ConfigError> {
         let parsed = api::wire::yaml::read_any(&read(path)?);
-        let parsed = parsed
-            .map_err(|error| format!("failed to parse kubeconfig {}: {error}", path.display()))?;
+        let parsed = parsed.map_err(|error| {
+            ConfigError::context(
+                format!("failed to parse kubeconfig {}", path.display()),
+                error,
+            )
+        })?;
         Ok(Self {
             path: path.to_owned(),
             tree: parsed.value,
@@ -36,7 +41,7 @@ impl Kubeconfig {
     }
 
     /// Returns the server URL and the client settings of the current context.
-    pub(super) fn current(&self) -> Result<(String, ClientConfig), String> {
+    pub(super) fn current(&self) -> Result<(String, ClientConfig), ConfigError> {
         let context = self.context();
         let cluster = self.named("cluster", text(&context["cluster"]));
         let url = text(&cluster["server"]);
@@ -44,7 +49,8 @@ impl Kubeconfig {
             return Err(format!(
                 "kubeconfig {}: the current context names no cluster with a server",
                 self.path.display()
-            ));
+            )
+            .into());
         }
         let config = ClientConfig {
             ca: self.embedded_or_file(cluster, "certificate-authority")?,
@@ -58,7 +64,7 @@ impl Kubeconfig {
 
     /// Returns the credentials for an admission webhook: those of the user named like its `host:port`, like a wildcard
     /// of that, or `*`, and otherwise those of the current context. The port 443 may be left out.
-    pub(crate) fn for_target(&self, target: &str) -> Result<ClientConfig, String> {
+    pub(crate) fn for_target(&self, target: &str) -> Result<ClientConfig, ConfigError> {
         let names = [Some(target), target.strip_suffix(":443")];
         let patterns = names.into_iter().flatten().flat_map(|name| {
             let wildcards = name
@@ -84,13 +90,14 @@ impl Kubeconfig {
         entry.map_or(&Value::Null, |entry| &entry[kind])
     }
 
-    fn credentials(&self, user: &Value) -> Result<ClientConfig, String> {
+    fn credentials(&self, user: &Value) -> Result<ClientConfig, ConfigError> {
         let mut unsupported = ["exec", "auth-provider", "as"].into_iter();
         if let Some(field) = unsupported.find(|field| !user[field].is_null()) {
             return Err(format!(
                 "kubeconfig {}: {field} is not supported for webhooks",
                 self.path.display()
-            ));
+            )
+            .into());
         }
         let mut config = ClientConfig {
             token: text(&user["token"]).to_owned(),
@@ -115,18 +122,24 @@ impl Kubeconfig {
         Some(self.path.parent().unwrap_or(Path::new("")).join(path))
     }
 
-    fn embedded_or_file(&self, entry: &Value, field: &str) -> Result<Vec<u8>, String> {
+    fn embedded_or_file(&self, entry: &Value, field: &str) -> Result<Vec<u8>, ConfigError> {
         match text(&entry[format!("{field}-data")]) {
             "" => self
                 .file(&entry[field])
                 .map_or(Ok(Vec::new()), |path| read(&path)),
             data => BASE64_STANDARD.decode(data.trim()).map_err(|error| {
-                format!("kubeconfig {}: {field}-data: {error}", self.path.display())
+                ConfigError::context(
+                    format!("kubeconfig {}: {field}-data", self.path.display()),
+                    error,
+                )
             }),
         }
     }
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, String> {
-    fs::read(path).map_err(|error| format!("open {}: {}", path.display(), dial::os_error(&error)))
+fn read(path: &Path) -> Result<Vec<u8>, ConfigError> {
+    fs::read(path).map_err(|source| ConfigError::Open {
+        path: path.to_owned(),
+        source,
+    })
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::admission::plugin::{Lookup, Plugin};
 use crate::admission::request::{Operation, Request};
 use crate::admission::unstructured::text;
-use crate::config_file;
+use crate::config_file::{self, ConfigError};
 use crate::fault::{Result, Status};
 
 pub(in crate::admission) const NAME: &str = "EventRateLimit";
@@ -54,12 +54,14 @@ struct Bucket {
 }
 
 impl EventRateLimit {
-    pub(in crate::admission) fn new(config: Option<Value>) -> std::result::Result<Self, String> {
+    pub(in crate::admission) fn new(
+        config: Option<Value>,
+    ) -> std::result::Result<Self, ConfigError> {
         let document = config
             .map(|config| config_file::decode::<Document>(config, "Configuration", &VERSIONS));
         let limits = document.transpose()?.unwrap_or_default().limits;
         if limits.is_empty() {
-            return Err("limits must not be empty".to_owned());
+            return Err("limits must not be empty".into());
         }
         let with_buckets = |limit: Limit| {
             // Resizing sets the bound without allocating for it.

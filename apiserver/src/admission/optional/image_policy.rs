@@ -16,6 +16,7 @@ use crate::admission::request::Operation;
 use crate::admission::unstructured::entries;
 use crate::annotations;
 use crate::cache::Cache;
+use crate::config_file::ConfigError;
 use crate::fault::Result;
 use crate::review_client::{MAX_TIMEOUT, ReviewClient};
 use crate::webhook::Client;
@@ -69,7 +70,7 @@ impl fmt::Debug for ImagePolicyWebhook {
 }
 
 impl DynamicPlugin for ImagePolicyWebhook {
-    fn configure(&mut self, config: &mut Config) -> std::result::Result<(), String> {
+    fn configure(&mut self, config: &mut Config) -> std::result::Result<(), ConfigError> {
         self.0 = Some(config.take(NAME, Backend::new)?);
         Ok(())
     }
@@ -100,11 +101,11 @@ impl DynamicPlugin for ImagePolicyWebhook {
 }
 
 impl Backend {
-    fn new(config: Option<Value>) -> std::result::Result<Self, String> {
+    fn new(config: Option<Value>) -> std::result::Result<Self, ConfigError> {
         let document = serde_json::from_value(config.ok_or("no config specified")?);
         let Document {
             image_policy: settings,
-        } = document.map_err(|error| error.to_string())?;
+        } = document?;
         // 0 stands for the default, and -1 for none.
         let amount = |name: &str, value: i64, default: u64, max: i64| match value {
             0 => Ok(default),

@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::admission::plugin::{Lookup, Plugin, namespace_of};
 use crate::admission::request::{Operation, Request};
 use crate::admission::unstructured::{self, annotation, entries};
+use crate::config_file::ConfigError;
 use crate::fault::{Result, Status};
 use crate::object;
 
@@ -34,12 +35,13 @@ struct Document {
 }
 
 impl PodNodeSelector {
-    pub(in crate::admission) fn new(config: Option<Value>) -> std::result::Result<Self, String> {
+    pub(in crate::admission) fn new(
+        config: Option<Value>,
+    ) -> std::result::Result<Self, ConfigError> {
         let Some(config) = config else {
             return Ok(Self::default());
         };
-        let document: Document =
-            serde_json::from_value(config).map_err(|error| error.to_string())?;
+        let document: Document = serde_json::from_value(config)?;
         let mut allowed = BTreeMap::new();
         for (namespace, selector) in document.pod_node_selector_plugin_config {
             allowed.insert(namespace, parse(&selector.unwrap_or_default())?);

@@ -9,7 +9,7 @@ use crate::admission::plugin::{Lookup, Plugin, namespace_of};
 use crate::admission::request::{Operation, Request};
 use crate::admission::runtime_class::{covers, merge};
 use crate::admission::unstructured::{self, annotation, items};
-use crate::config_file;
+use crate::config_file::{self, ConfigError};
 use crate::fault::{Result, Status};
 
 pub(in crate::admission) const NAME: &str = "PodTolerationRestriction";
@@ -42,7 +42,9 @@ struct Toleration {
 }
 
 impl PodTolerationRestriction {
-    pub(in crate::admission) fn new(config: Option<Value>) -> std::result::Result<Self, String> {
+    pub(in crate::admission) fn new(
+        config: Option<Value>,
+    ) -> std::result::Result<Self, ConfigError> {
         config.map_or_else(
             || Ok(Self::default()),
             |config| config_file::decode(config, "Configuration", &VERSIONS),

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{PREFIX, Policy};
 use crate::admission::request::Request;
 use crate::admission::unstructured::text;
-use crate::config_file;
+use crate::config_file::{self, ConfigError};
 
 const VERSIONS: [&str; 3] = [
     "pod-security.admission.config.k8s.io/v1",
@@ -48,7 +48,7 @@ impl Configured {
         },
     };
 
-    pub(in crate::admission) fn new(config: Option<Value>) -> Result<Self, String> {
+    pub(in crate::admission) fn new(config: Option<Value>) -> Result<Self, ConfigError> {
         let Some(config) = config else {
             return Ok(Self::DEFAULT);
         };
@@ -60,7 +60,7 @@ impl Configured {
         let mut labels = serde_json::json!({format!("{PREFIX}warn"): "privileged"});
         for (key, value) in defaults {
             if !MODES.contains(&key.strip_suffix("-version").unwrap_or(&key)) {
-                return Err(format!("unknown field defaults.{key}"));
+                return Err(format!("unknown field defaults.{key}").into());
             }
             if !value.is_empty() {
                 labels[format!("{PREFIX}{key}")] = value.into();
@@ -68,7 +68,9 @@ impl Configured {
         }
         let (defaults, errors) = Policy::of(&labels);
         if let Some(errors) = api::status::field::aggregate(&errors) {
-            return Err(errors.replace(&format!("metadata.labels[{PREFIX}"), "defaults["));
+            return Err(errors
+                .replace(&format!("metadata.labels[{PREFIX}"), "defaults[")
+                .into());
         }
         let Exemptions {
             usernames,
@@ -81,7 +83,7 @@ impl Configured {
             .chain(runtime_classes)
             .any(String::is_empty)
         {
-            return Err("exemptions must not be empty strings".to_owned());
+            return Err("exemptions must not be empty strings".into());
         }
         Ok(Self {
             defaults,

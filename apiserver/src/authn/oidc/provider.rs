@@ -10,6 +10,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::authn::config::Issuer;
+use crate::config_file::ConfigError;
 use crate::webhook::{Client, ClientConfig};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,8 +39,25 @@ struct State {
     outcome: Option<Result<(), String>>,
 }
 
+/// Why an issuer's keys cannot be fetched.
+#[derive(Debug, thiserror::Error)]
+enum FetchError {
+    #[error(transparent)]
+    Client(#[from] ConfigError),
+    #[error(transparent)]
+    Call(#[from] crate::webhook::CallError),
+    #[error("{0}: {1}")]
+    Decode(String, #[source] serde_json::Error),
+    #[error("the discovery document names another issuer, {0}")]
+    OtherIssuer(Value),
+    #[error("the discovery document has no jwks_uri")]
+    NoJwksUri,
+    #[error("the response is not a JSON web key set")]
+    NoKeys,
+}
+
 impl Provider {
-    pub(super) fn new(config: &Issuer) -> Result<Self, String> {
+    pub(super) fn new(config: &Issuer) -> Result<Self, ConfigError> {
         let url = match config.discovery_url.as_str() {
             "" => format!(
                 "{}/.well-known/openid-configuration",
@@ -105,15 +123,13 @@ impl Provider {
     }
 
     /// After a failure `jwks` is unset, so that discovery runs again in case the keys have moved.
-    async fn fetch(&self, jwks: &mut Option<Client>) -> Result<(), String> {
+    async fn fetch(&self, jwks: &mut Option<Client>) -> Result<(), FetchError> {
         let client = match jwks.take() {
             Some(client) => client,
             None => self.discover().await?,
         };
         let set = get(&client).await?;
-        let keys = set["keys"]
-            .as_array()
-            .ok_or("the response is not a JSON web key set")?;
+        let keys = set["keys"].as_array().ok_or(FetchError::NoKeys)?;
         let keys = keys.iter().filter_map(|jwk| {
             let id = jwk["kid"].as_str().unwrap_or_default();
             Some((id.to_owned(), PublicKey::from_jwk(jwk)?))
@@ -123,22 +139,17 @@ impl Provider {
         Ok(())
     }
 
-    async fn discover(&self) -> Result<Client, String> {
+    async fn discover(&self) -> Result<Client, FetchError> {
         let document = get(&self.discovery).await?;
         if document["issuer"] != self.config.url.as_str() {
-            return Err(format!(
-                "the discovery document names another issuer, {}",
-                document["issuer"]
-            ));
+            return Err(FetchError::OtherIssuer(document["issuer"].clone()));
         }
-        let url = document["jwks_uri"]
-            .as_str()
-            .ok_or("the discovery document has no jwks_uri")?;
-        client(url, &self.config)
+        let url = document["jwks_uri"].as_str().ok_or(FetchError::NoJwksUri)?;
+        Ok(client(url, &self.config)?)
     }
 }
 
-fn client(url: &str, issuer: &Issuer) -> Result<Client, String> {
+fn client(url: &str, issuer: &Issuer) -> Result<Client, ConfigError> {
     let config = ClientConfig {
         ca: issuer.certificate_authority.clone().into_bytes(),
         ..ClientConfig::default()
@@ -146,10 +157,8 @@ fn client(url: &str, issuer: &Issuer) -> Result<Client, String> {
     Ok(Client::new(url, &config)?.with_response_limit(MAX_DOCUMENT_BYTES))
 }
 
-async fn get(client: &Client) -> Result<Value, String> {
-    let body = client
-        .get(TIMEOUT)
-        .await
-        .map_err(|error| error.to_string())?;
-    serde_json::from_slice(&body).map_err(|error| format!("{}: {error}", client.url()))
+async fn get(client: &Client) -> Result<Value, FetchError> {
+    let body = client.get(TIMEOUT).await?;
+    serde_json::from_slice(&body)
+        .map_err(|error| FetchError::Decode(client.url().to_owned(), error))
 }

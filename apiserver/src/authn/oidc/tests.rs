@@ -13,12 +13,14 @@ fn configure(pointer: &str, value: Value) -> Result<Oidc, String> {
     });
     *issuer.pointer_mut(pointer).unwrap() = value;
     let file = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration", "jwt": [issuer]});
-    let config = Configuration::parse(file.to_string().as_bytes())?;
+    let config =
+        Configuration::parse(file.to_string().as_bytes()).map_err(|error| error.to_string())?;
     Oidc::new(
         &config.jwt,
         vec!["RS256".to_owned()],
         vec!["https://own".to_owned()],
     )
+    .map_err(|error| error.to_string())
 }
 
 #[test]

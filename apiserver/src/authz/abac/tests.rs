@@ -13,7 +13,7 @@ fn only_versioned_lines_are_read() {
         "{",
         &line(r#"{"readonly": "yes"}"#),
     ] {
-        let error = Abac::parse(&format!("\n{bad}")).err().unwrap();
+        let error = Abac::parse(&format!("\n{bad}")).err().unwrap().to_string();
         assert!(error.starts_with("line 2: "), "{error}");
     }
 }

@@ -4,7 +4,10 @@ use super::*;
 
 fn error(authorizers: Value) -> String {
     let file = json!({"apiVersion": APISERVER_VERSIONS[0], "kind": "AuthorizationConfiguration", "authorizers": authorizers});
-    parse(file.to_string().as_bytes()).err().unwrap_or_default()
+    parse(file.to_string().as_bytes())
+        .err()
+        .map(|error| error.to_string())
+        .unwrap_or_default()
 }
 
 #[test]

@@ -74,7 +74,9 @@ pub(super) async fn call(
 ) -> Result<Vec<Value>, Failure> {
     let unsupported = || Failure::Call("no supported conversion review versions".to_owned());
     let version = version.ok_or_else(unsupported)?;
-    let client = endpoint.client(None).map_err(Failure::Call)?;
+    let client = endpoint
+        .client(None)
+        .map_err(|error| Failure::Call(error.to_string()))?;
     let uid = uuid::Uuid::new_v4().to_string();
     let body = serde_json::to_vec(&Envelope {
         kind: KIND,

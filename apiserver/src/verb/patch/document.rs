@@ -4,7 +4,8 @@ use api::patch::{self, PatchError};
 use api::status::Reason;
 use api::status::field::{Error, Path};
 use api::validate::tree::map;
-use api::wire::{Read, json, normalize_strictly};
+use api::wire::{DecodeError, Read, json, normalize_strictly};
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::PatchType;
@@ -29,9 +30,10 @@ impl<'a> Document<'a> {
     /// Parses a patch that is not an apply configuration.
     pub(in crate::verb) fn parse(kind: PatchType, body: &'a [u8]) -> Result<Self> {
         decode::items::check_json(body)?;
-        let parsed = json::read_any(body).map_err(|error| match error.to_string() {
-            too_deep if too_deep.contains("depth") || too_deep.contains("deep") => {
-                Status::bad_request(format!("error decoding patch: {too_deep}"))
+        let parsed = json::read_any(body).map_err(|error| match error {
+            // Well-formed JSON has a syntax error only if it is nested too deeply.
+            DecodeError::Syntax(too_deep) if serde_json::from_slice::<IgnoredAny>(body).is_ok() => {
+                undecodable(too_deep)
             }
             _ => Status::bad_request("invalid JSON patch"),
         })?;
