@@ -24,7 +24,7 @@ use tokio::sync::watch;
 pub use trust::Trust;
 
 pub use crate::extension_api::{
-    Aggregation, Inner, ReadHandler, ReadRequest, Remote, Route, To, prepare_create,
+    Aggregation, Backend, Inner, ReadHandler, ReadRequest, Remote, Route, prepare_create,
 };
 use crate::extension_api::{GROUP, available, registration, remote};
 use crate::registry::ServedResource;
@@ -47,7 +47,12 @@ pub fn is_registration(endpoint: &ServedResource) -> bool {
 /// Runs the APIService controller and publishes the `extension-apiserver-authentication` ConfigMap, until `stop`
 /// becomes true.
 pub async fn run(server: Arc<Server>, trust: Trust, mut stop: watch::Receiver<bool>) {
-    let both = async { tokio::join!(controller::follow(&server), trust::keep(&server, &trust)) };
+    let both = async {
+        tokio::join!(
+            controller::run_controller(&server),
+            trust::keep(&server, &trust)
+        )
+    };
     tokio::select! {
         _ = both => {}
         _ = stop.wait_for(|stopped| *stopped) => {}

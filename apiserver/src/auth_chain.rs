@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use crate::authn::{Authenticators, ClientRoots, Credentials, FrontProxy, TokenFile, User};
 use crate::authz::builtin::AlwaysDeny;
 use crate::authz::rbac::Rules;
-use crate::authz::rbac::escalation::{Refused, Writer, is_for_collection};
+use crate::authz::rbac::escalation::{EscalationError, Writer, changes_only_gc_fields};
 use crate::authz::{Attributes, Authorizer, Decision, Union};
 use crate::cache::Cache;
 use crate::fault::{Result, Status};
@@ -76,8 +76,8 @@ pub struct AuthChain {
 struct Found(Arc<Cache>);
 
 impl Found {
-    fn referent(&self, folder: &str, key: &str) -> Option<Referent> {
-        let object = self.0.bucket(folder).get(key)?.tree().ok()?;
+    fn referent(&self, prefix: &str, key: &str) -> Option<Referent> {
+        let object = self.0.bucket(prefix).get(key)?.tree().ok()?;
         Some(Referent::of(&object))
     }
 }
@@ -181,8 +181,8 @@ impl AuthChain {
 
     /// Authorizes a request. This blocks if an authorization webhook has to be called.
     #[must_use]
-    pub fn authorize(&self, what: &Attributes<'_>) -> Decision {
-        self.authorizer.authorize(what)
+    pub fn authorize(&self, attributes: &Attributes<'_>) -> Decision {
+        self.authorizer.authorize(attributes)
     }
 
     /// Whether RBAC is among the authorization modes.
@@ -200,8 +200,8 @@ impl AuthChain {
         user: &User,
         new: &Value,
         old: Option<&Value>,
-    ) -> std::result::Result<(), Refused> {
-        if old.is_some_and(|old| is_for_collection(new, old)) {
+    ) -> std::result::Result<(), EscalationError> {
+        if old.is_some_and(|old| changes_only_gc_fields(new, old)) {
             return Ok(());
         }
         let check = |rules: &Rules, authorizer: &dyn Authorizer| {
@@ -230,11 +230,11 @@ impl AuthChain {
         cache.filled().await;
         let mut following = tokio::task::JoinSet::new();
         for (resource, kind) in RBAC {
-            let folder = keys::resource_prefix("rbac.authorization.k8s.io", resource);
+            let prefix = keys::resource_prefix("rbac.authorization.k8s.io", resource);
             let rules = self.authorizers.rules.clone();
             following.spawn(follow_kind(
                 cache.clone(),
-                folder,
+                prefix,
                 follow::WHOLE,
                 None,
                 move |namespace, name, object| {
@@ -248,11 +248,11 @@ impl AuthChain {
         }
         if self.authorizers.has("Node") {
             for (group, resource, kind) in NODES {
-                let folder = keys::resource_prefix(group, resource);
+                let prefix = keys::resource_prefix(group, resource);
                 let nodes = self.authorizers.nodes.clone();
                 let (reader, progress) = match kind {
                     "Pod" => {
-                        let new = || follow::Progress::new(cache.bucket(&folder));
+                        let new = || follow::Progress::new(cache.bucket(&prefix));
                         let progress = self.authorizers.pod_progress.get_or_init(new);
                         (follow::POD_REFERENCES, Some(progress.clone()))
                     }
@@ -260,7 +260,7 @@ impl AuthChain {
                 };
                 following.spawn(follow_kind(
                     cache.clone(),
-                    folder,
+                    prefix,
                     reader,
                     progress,
                     move |namespace, name, object| {
@@ -346,12 +346,12 @@ fn issuer(
     ) else {
         return Ok(None);
     };
-    let longest = crate::go::duration(&flags.service_account_max_token_expiration)?;
+    let max_expiration = crate::go::duration(&flags.service_account_max_token_expiration)?;
     Ok(Some(Issuer {
         name: name.clone(),
         key: Arc::new(SigningKey::parse(&read(path)?)?),
         audiences: audiences.to_vec(),
-        max_seconds: i64::try_from(longest.as_secs()).unwrap_or(i64::MAX),
+        max_seconds: i64::try_from(max_expiration.as_secs()).unwrap_or(i64::MAX),
         extends: flags.service_account_extend_token_expiration,
         lookup,
     }))

@@ -48,12 +48,12 @@ pub fn warning(text: &str) -> String {
 
 /// Builds the 403 status for a request that authorization denied.
 #[must_use]
-pub fn forbidden(what: &Attributes<'_>, reason: &str) -> Status {
-    let message = forbidden_message(what, reason);
+pub fn forbidden(attributes: &Attributes<'_>, reason: &str) -> Status {
+    let message = forbidden_message(attributes, reason);
     Status::failure(Reason::Forbidden, message).with(Details {
-        group: what.group.to_owned(),
-        kind: what.resource.to_owned(),
-        name: what.name.to_owned(),
+        group: attributes.group.to_owned(),
+        kind: attributes.resource.to_owned(),
+        name: attributes.name.to_owned(),
         ..Details::default()
     })
 }

@@ -2,6 +2,8 @@
 
 #![allow(deprecated, reason = "aliases refer to each other")]
 
+mod methods;
+
 pub(crate) mod in_admission_resources {
     /// Moved to the crate `api`.
     #[deprecated(note = "moved to `api::resource_list` and `api::pod_resources`")]
@@ -134,6 +136,10 @@ pub(crate) mod in_aggregate {
     /// Renamed to `ReadHandler`.
     #[deprecated(note = "renamed to `ReadHandler`")]
     pub type Answerer = crate::aggregate::ReadHandler;
+
+    /// Renamed to `Backend`.
+    #[deprecated(note = "renamed to `Backend`")]
+    pub type To = crate::aggregate::Backend;
 }
 
 pub(crate) mod in_auth_chain {
@@ -402,12 +408,20 @@ pub(crate) mod in_verb_decode {
     ) -> Result<()> {
         crate::verb::decode::apply_field_validation(call, expected, problems)
     }
+
+    /// Renamed to `bad_request`.
+    #[deprecated(note = "renamed to `bad_request`")]
+    pub use crate::verb::decode::bad_request as refuse;
 }
 
 pub(crate) mod in_verb_deletion {
     /// Renamed to `DeleteStrategy`.
     #[deprecated(note = "renamed to `DeleteStrategy`")]
     pub type Manners = crate::verb::deletion::DeleteStrategy;
+
+    /// Renamed to `PreconditionError`.
+    #[deprecated(note = "renamed to `PreconditionError`")]
+    pub type Unmet = crate::verb::deletion::PreconditionError;
 }
 
 pub(crate) mod in_verb_update {
@@ -498,5 +512,61 @@ pub(crate) mod in_kind_service {
 
 pub(crate) mod in_health {
     #[deprecated(note = "moved to `server::health`")]
-    pub use crate::server::health::answer;
+    pub use crate::server::health::respond as answer;
+
+    /// Renamed to `BootstrapStatus`.
+    #[deprecated(note = "renamed to `BootstrapStatus`")]
+    pub type Made = crate::health::BootstrapStatus;
+}
+
+pub(crate) mod in_authz_rbac_escalation {
+    /// Renamed to `EscalationError`.
+    #[deprecated(note = "renamed to `EscalationError`")]
+    pub type Refused = crate::authz::rbac::escalation::EscalationError;
+
+    /// Renamed to `changes_only_gc_fields`.
+    #[deprecated(note = "renamed to `changes_only_gc_fields`")]
+    pub use crate::authz::rbac::escalation::changes_only_gc_fields as is_for_collection;
+}
+
+pub(crate) mod in_authz_rbac_covers {
+    /// Renamed to `subrule_count`.
+    #[deprecated(note = "renamed to `subrule_count`")]
+    pub use crate::authz::rbac::covers::subrule_count as effort;
+}
+
+pub(crate) mod in_chain_budget {
+    /// Renamed to `Reservation`.
+    #[deprecated(note = "renamed to `Reservation`")]
+    pub type Held = crate::chain::budget::Reservation;
+}
+
+pub(crate) mod in_documents {
+    /// Renamed to `respond`.
+    #[deprecated(note = "renamed to `respond`")]
+    pub use crate::documents::respond as answer;
+}
+
+pub(crate) mod in_server_health {
+    /// Renamed to `respond`.
+    #[deprecated(note = "renamed to `respond`")]
+    pub use crate::server::health::respond as answer;
+}
+
+pub(crate) mod in_verb_review {
+    /// Renamed to `respond`.
+    #[deprecated(note = "renamed to `respond`")]
+    pub use crate::verb::review::respond as answer;
+}
+
+pub(crate) mod in_verb_scale {
+    /// Renamed to `respond`.
+    #[deprecated(note = "renamed to `respond`")]
+    pub use crate::verb::scale::respond as answer;
+}
+
+pub(crate) mod in_verb_delete {
+    /// Renamed to `remove_admitted`.
+    #[deprecated(note = "renamed to `remove_admitted`")]
+    pub use crate::verb::delete::remove_admitted as remove_judged;
 }

@@ -17,6 +17,9 @@ use crate::fault::{Result, Status};
 use crate::registry::Served;
 use crate::serve::Body;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_documents::*;
+
 /// The Kubernetes version that the server implements.
 pub const VERSION: &str = "v1.37.2";
 
@@ -24,7 +27,7 @@ pub const VERSION: &str = "v1.37.2";
 ///
 /// # Errors
 /// There is no such path.
-pub fn answer(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Body>> {
+pub fn respond(served: &Served, parts: &Parts, info: &Info) -> Result<Response<Body>> {
     let path = info.path.trim_matches('/');
     let steps: Vec<&str> = path.split('/').collect();
     let accept = joined(&parts.headers, ACCEPT);

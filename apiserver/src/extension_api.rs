@@ -22,7 +22,7 @@ use serde_json::Value;
 use tokio::sync::watch;
 
 use available::Availability;
-pub(crate) use handler::answer;
+pub(crate) use handler::respond;
 pub use inner::{Inner, ReadHandler, ReadRequest};
 pub use remote::Remote;
 
@@ -41,19 +41,19 @@ pub struct Route {
     /// Its entry in the OpenAPI index, if it has one.
     pub open_api: Option<Value>,
     /// The backend that serves it.
-    pub to: To,
+    pub to: Backend,
 }
 
 /// The backend of an aggregated group version.
 #[derive(Clone, Debug)]
-pub enum To {
+pub enum Backend {
     /// An in-process component.
     Inner(Inner),
     /// The APIService's backend, and whether it is available.
     Service(Arc<Remote>, bool),
 }
 
-impl PartialEq for To {
+impl PartialEq for Backend {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Inner(one), Self::Inner(other)) => Arc::ptr_eq(&one.answer, &other.answer),

@@ -8,7 +8,7 @@ pub use crate::deprecated::in_health::*;
 
 /// Which of the bootstrap objects have been created.
 #[derive(Debug, Default)]
-pub struct Made {
+pub struct BootstrapStatus {
     /// Whether the system namespaces exist.
     pub namespaces: AtomicBool,
     /// Whether the bootstrap RBAC roles exist, or RBAC is off.

@@ -15,7 +15,7 @@ use crate::tokens::{PublicKey, discovery};
 pub struct Published {
     issuer: String,
     /// An external JWKS URL (`--service-account-jwks-uri`).
-    elsewhere: Option<String>,
+    jwks_uri: Option<String>,
     keys: Vec<PublicKey>,
 }
 
@@ -25,8 +25,8 @@ impl Published {
     /// # Errors
     /// The JWKS URI is not an https URL.
     pub fn new(flags: &Flags, keys: &[PublicKey]) -> Result<Option<Self>, String> {
-        let elsewhere = flags.service_account_jwks_uri.clone();
-        if let Some(uri) = &elsewhere
+        let jwks_uri = flags.service_account_jwks_uri.clone();
+        if let Some(uri) = &jwks_uri
             && !uri.starts_with("https://")
         {
             return Err(format!(
@@ -37,25 +37,25 @@ impl Published {
         let issuer = issuer.filter(|issuer| issuer.starts_with("https://") && !keys.is_empty());
         Ok(issuer.map(|issuer| Self {
             issuer: issuer.clone(),
-            elsewhere,
+            jwks_uri,
             keys: keys.to_vec(),
         }))
     }
 
     /// Serves the OpenID configuration or the JWKS; `None` for other paths.
     #[must_use]
-    pub fn answer(&self, parts: &Parts) -> Option<Response<Body>> {
-        let (media, told) = match parts.uri.path() {
+    pub fn respond(&self, parts: &Parts) -> Option<Response<Body>> {
+        let (media, configuration) = match parts.uri.path() {
             discovery::CONFIGURATION => {
                 let here = format!("https://{}{}", host(parts), discovery::KEYS);
-                let keys = self.elsewhere.as_deref().unwrap_or(&here);
-                let told = discovery::configuration(&self.issuer, keys, &self.keys);
-                ("application/json", told)
+                let keys = self.jwks_uri.as_deref().unwrap_or(&here);
+                let configuration = discovery::configuration(&self.issuer, keys, &self.keys);
+                ("application/json", configuration)
             }
             discovery::KEYS => ("application/jwk-set+json", discovery::keys(&self.keys)),
             _ => return None,
         };
-        let mut response = reply::bytes(200, media, Bytes::from(told.to_string()));
+        let mut response = reply::bytes(200, media, Bytes::from(configuration.to_string()));
         let age = format!("public, max-age={}", discovery::MAX_AGE);
         if let Ok(age) = HeaderValue::from_str(&age) {
             response.headers_mut().insert(CACHE_CONTROL, age);

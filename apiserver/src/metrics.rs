@@ -56,11 +56,11 @@ struct Register(Registry);
 impl Register {
     fn add<C: Collector + Clone + 'static>(
         &self,
-        made: prometheus::Result<C>,
+        result: prometheus::Result<C>,
     ) -> prometheus::Result<C> {
-        let made = made?;
-        self.0.register(Box::new(made.clone()))?;
-        Ok(made)
+        let result = result?;
+        self.0.register(Box::new(result.clone()))?;
+        Ok(result)
     }
 
     fn gauges(&self, name: &str, help: &str, labels: &[&str]) -> prometheus::Result<IntGaugeVec> {
@@ -75,7 +75,7 @@ impl Metrics {
     /// Two metrics have the same name.
     pub fn new() -> prometheus::Result<Self> {
         let register = Register(Registry::new());
-        let made = Self {
+        let result = Self {
             requests: Requests::new(&register)?,
             store: Arc::new(Timings::new(&register.0, &SECONDS)?),
             webhooks: crate::webhook_endpoint::Metrics::new(&register.0)?,
@@ -96,7 +96,7 @@ impl Metrics {
         };
         register.add(Ok(crate::authn::expiration::SECONDS_LEFT.clone()))?;
         build(&register)?;
-        Ok(made)
+        Ok(result)
     }
 
     pub(crate) fn registry(&self) -> &Registry {
@@ -111,14 +111,14 @@ impl Metrics {
         self.process.refresh();
         self.objects.reset();
         self.resources.reset();
-        for (folder, endpoint) in served.resource_prefixes() {
-            let count = i64::try_from(cache.bucket(folder).len()).unwrap_or(i64::MAX);
+        for (prefix, endpoint) in served.resource_prefixes() {
+            let count = i64::try_from(cache.bucket(prefix).len()).unwrap_or(i64::MAX);
             let (group, plural) = (&*endpoint.group, &*endpoint.plural);
-            let whole = match group {
+            let qualified = match group {
                 "" => plural.to_owned(),
                 group => format!("{plural}.{group}"),
             };
-            self.objects.with_label_values(&[&*whole]).set(count);
+            self.objects.with_label_values(&[&*qualified]).set(count);
             self.resources
                 .with_label_values(&[group, plural])
                 .set(count);
@@ -146,7 +146,7 @@ fn build(register: &Register) -> prometheus::Result<()> {
         "minor",
         "platform",
     ];
-    let told = register.gauges(
+    let info = register.gauges(
         "kubernetes_build_info",
         "Build and version information, as labels. The value is always 1.",
         &labels,
@@ -164,7 +164,7 @@ fn build(register: &Register) -> prometheus::Result<()> {
         text("minor"),
         text("platform"),
     ];
-    told.with_label_values(&values).set(1);
+    info.with_label_values(&values).set(1);
     Ok(())
 }
 

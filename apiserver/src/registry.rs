@@ -225,19 +225,19 @@ impl Served {
     /// Returns the built-in resources together with these, which cannot redefine a built-in one.
     #[must_use]
     pub fn with(custom: impl Iterator<Item = Arc<ServedResource>>) -> Self {
-        let mut made = Self::builtin();
+        let mut served = Self::builtin();
         let is_free =
-            |it: &Arc<ServedResource>| made.registry.version(&it.group, &it.version).is_none();
+            |it: &Arc<ServedResource>| served.registry.version(&it.group, &it.version).is_none();
         let custom: Vec<Arc<ServedResource>> = custom.filter(is_free).collect();
         let resources = custom.iter().map(|endpoint| endpoint.resource.clone());
-        made.registry = Registry::of(made.registry.resources().cloned().chain(resources));
-        let endpoints = Arc::make_mut(&mut made.endpoints);
+        served.registry = Registry::of(served.registry.resources().cloned().chain(resources));
+        let endpoints = Arc::make_mut(&mut served.endpoints);
         for endpoint in custom {
             let named = endpoints.entry(endpoint.plural.clone()).or_default();
             named.push(endpoint);
         }
-        made.is_whole = true;
-        made
+        served.is_whole = true;
+        served
     }
 
     /// Returns these resources together with the routes to aggregated APIs.
@@ -280,9 +280,9 @@ impl Served {
     pub fn resource_prefixes(&self) -> impl Iterator<Item = (&str, &ServedResource)> {
         let all = self.endpoints.values().flatten();
         let kept = all.filter(|it| it.resource.verbs.has(Verb::Get) && it.kept_as.is_none());
-        let by_folder: BTreeMap<&str, &ServedResource> =
+        let by_prefix: BTreeMap<&str, &ServedResource> =
             kept.map(|it| (&*it.folder, &**it)).collect();
-        by_folder.into_iter()
+        by_prefix.into_iter()
     }
 
     /// Returns the other versions, in any group, that serve the objects of a resource.

@@ -61,7 +61,7 @@ pub enum FieldValidation {
 impl RequestContext {
     /// Derives the context for a write that the server makes as itself while handling this request.
     #[must_use]
-    pub fn of_own(&self, endpoint: Arc<ServedResource>, namespace: &str, name: &str) -> Self {
+    pub fn loopback(&self, endpoint: Arc<ServedResource>, namespace: &str, name: &str) -> Self {
         let info = Info {
             is_resource: true,
             group: endpoint.group.to_string(),

@@ -156,11 +156,11 @@ pub async fn serve_on(
     let store = Store::measured(route, metrics.store.clone())
         .with_local_txn(options.local_txn)
         .with_encryption(production.encryption);
-    let events_last = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
+    let event_ttl = i64::try_from(go::duration(&flags.event_ttl)?.as_secs()).unwrap_or(i64::MAX);
     let interval = go::duration(&flags.etcd_compaction_interval)?;
-    let cache = Cache::new(store.clone(), &flags.etcd_prefix, events_last);
+    let cache = Cache::new(store.clone(), &flags.etcd_prefix, event_ttl);
     let cache = Arc::new(cache.with_deferred_events());
-    let gate = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
+    let auth_chain = Arc::new(AuthChain::with_auth_flags(&flags, &options.auth, &cache)?);
     let watch_min = Duration::from_secs(flags.min_request_timeout);
     let mut plugin_config =
         crate::admission::config::Config::read(options.admission_control_config_file.as_deref())?;
@@ -174,13 +174,13 @@ pub async fn serve_on(
         not_ready: flags.default_not_ready_toleration_seconds,
         unreachable: flags.default_unreachable_toleration_seconds,
     });
-    let trust = Trust::new(&flags, gate.authenticators.front_proxy.as_ref())?;
+    let trust = Trust::new(&flags, auth_chain.authenticators.front_proxy.as_ref())?;
     let ranges = Ranges::read(
         &flags.service_cluster_ip_range,
         &flags.service_node_port_range,
     )?;
     let mut shared = Shared::new(
-        gate.clone(),
+        auth_chain.clone(),
         admission,
         ranges,
         Kubelets::new(&flags)?,
@@ -195,7 +195,7 @@ pub async fn serve_on(
     plugin_config.finish(&shared.webhooks)?;
     let server = Server::new(cache.clone(), shared, watch_min, stop.clone())
         .with_filters(production.filters)
-        .with_longest(go::duration(&flags.request_timeout)?);
+        .with_request_timeout(go::duration(&flags.request_timeout)?);
     let mut tls = serving_tls(&flags)?;
     tls.suites = tls::parse_suites(flags.tls_cipher_suites.iter().map(String::as_str))?;
     tls.min = tls_min(flags.tls_min_version.as_deref().unwrap_or_default())?;
@@ -204,17 +204,17 @@ pub async fn serve_on(
     let address = listener.local_addr()?;
     tracing::info!("Serving securely on {address}");
     // The cache is fed to the end: withdrawing this server's endpoint and the last requests read from it.
-    let (stop_feeding, feeding_stopped) = watch::channel(false);
-    let feeding = tokio::spawn(cache::run(cache.clone(), feeding_stopped));
+    let (stop_feeding, reflector_stopped) = watch::channel(false);
+    let reflector = tokio::spawn(cache::run(cache.clone(), reflector_stopped));
     let server = Arc::new(server);
-    let following = tokio::spawn(gate.follow(cache.clone(), stop.clone()));
+    let following = tokio::spawn(auth_chain.follow(cache.clone(), stop.clone()));
     let controllers = (&server, &stop);
     let labelling = spawn_controller(
         "legacy token usage",
         controllers,
         crate::controllers::legacy_token_usage::run,
     );
-    let defining = spawn_controller("CRDs", controllers, custom::run);
+    let crd_controller = spawn_controller("CRDs", controllers, custom::run);
     let aggregating = spawn_controller("APIServices", controllers, move |server, stop| {
         aggregate::run(server, trust.clone(), stop)
     });
@@ -230,12 +230,12 @@ pub async fn serve_on(
         type_checks.then(|| spawn_controller("policy status", controllers, policy_status::run));
     let looping = tokio::spawn(production.loops.run(server.clone(), stop.clone()));
     let compacting = tokio::spawn(compaction::run(store, interval, stop.clone()));
-    let making = start::run(server.clone(), stop.clone());
+    let bootstrap = start::run(server.clone(), stop.clone());
     let shown = server.clone();
     let starting = tokio::spawn(async move {
         let server = shown;
-        making.await;
-        server.shared().whole().await;
+        bootstrap.await;
+        server.shared().crds_loaded().await;
         // The receiver may have been dropped.
         let _ = ready.send(Ready { address, server });
     });
@@ -246,12 +246,12 @@ pub async fn serve_on(
     looping.await?;
     publishing.await?;
     stop_feeding.send_replace(true);
-    feeding.await?;
+    reflector.await?;
     starting.await?;
     compacting.await?;
     following.await?;
     labelling.await?;
-    defining.await?;
+    crd_controller.await?;
     aggregating.await?;
     if let Some(task) = type_checking {
         task.await?;

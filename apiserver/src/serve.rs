@@ -71,7 +71,7 @@ pub trait Handler: Send + Sync + 'static {
 pub async fn serve<A: Handler>(
     listener: TcpListener,
     tls: Option<tls::Server>,
-    answer: Arc<A>,
+    handler: Arc<A>,
     mut stop: watch::Receiver<bool>,
 ) {
     let mut connections = JoinSet::new();
@@ -83,9 +83,9 @@ pub async fn serve<A: Handler>(
         };
         match accepted {
             Ok((socket, address)) => {
-                let (tls, answer, stop) = (tls.clone(), answer.clone(), stop.clone());
+                let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
                 connections.spawn(async move {
-                    let serving = pin!(connection(socket, address, tls, answer, stop));
+                    let serving = pin!(connection(socket, address, tls, handler, stop));
                     let _ = containment::catch_async(Unit::Connection, address, serving).await;
                 });
             }
@@ -106,7 +106,7 @@ async fn connection<A: Handler>(
     socket: TcpStream,
     address: SocketAddr,
     tls: Option<tls::Server>,
-    answer: Arc<A>,
+    handler: Arc<A>,
     stop: watch::Receiver<bool>,
 ) {
     // Best effort: Nagle's algorithm only delays small responses.
@@ -116,11 +116,11 @@ async fn connection<A: Handler>(
         address: Some(address),
     };
     let ended = match tls {
-        None => http(TokioIo::new(socket), peer, answer, stop).await,
+        None => http(TokioIo::new(socket), peer, handler, stop).await,
         Some(tls) => match tls.accept(socket).await {
             Ok(stream) => {
                 peer.certificates = Arc::new(tls::Server::shown(&stream));
-                http(TokioIo::new(stream), peer, answer, stop).await
+                http(TokioIo::new(stream), peer, handler, stop).await
             }
             Err(rejected) => {
                 tracing::debug!(%address, %rejected, "TLS handshake error");
@@ -136,7 +136,7 @@ async fn connection<A: Handler>(
 async fn http<A, I>(
     io: I,
     peer: Peer,
-    answer: Arc<A>,
+    handler: Arc<A>,
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>>
 where
@@ -160,11 +160,11 @@ where
     let service = service_fn(move |mut request: Request<Incoming>| {
         requests.arrived();
         request.extensions_mut().insert(peer.clone());
-        let answer = answer.clone();
+        let handler = handler.clone();
         async move {
             // hyper drops the body of a response to HEAD only in HTTP/1.
             let is_head = request.method() == Method::HEAD && request.version() == Version::HTTP_2;
-            let mut response = answer.answer(request).await;
+            let mut response = handler.answer(request).await;
             if is_head {
                 *response.body_mut() = Body::default();
             }

@@ -76,7 +76,7 @@ pub struct Server {
     /// The minimum duration of a watch (`--min-request-timeout`).
     watch_min: Duration,
     /// The timeout of every other request.
-    longest: Duration,
+    request_timeout: Duration,
     /// The memory budget of request bodies.
     bodies: Budget,
     decoding: DecodeLimit,
@@ -97,7 +97,7 @@ impl Server {
             cache,
             shared,
             watch_min,
-            longest: DEFAULT_REQUEST_TIMEOUT,
+            request_timeout: DEFAULT_REQUEST_TIMEOUT,
             bodies: Budget::default(),
             decoding: DecodeLimit::default(),
             filters: Filters::default(),
@@ -107,8 +107,8 @@ impl Server {
 
     /// Sets the request timeout (`--request-timeout`).
     #[must_use]
-    pub fn with_longest(mut self, longest: Duration) -> Self {
-        self.longest = longest;
+    pub fn with_request_timeout(mut self, request_timeout: Duration) -> Self {
+        self.request_timeout = request_timeout;
         self
     }
 
@@ -151,28 +151,29 @@ impl Server {
         let mut warnings = Vec::new();
         let query = Query::read(parts.uri.query().unwrap_or_default());
         let info = info(&parts, &query);
-        let asked = self.request_labels(&parts, &query, &info);
+        let labels = self.request_labels(&parts, &query, &info);
         let since = Instant::now();
         let requests = &self.shared.metrics.requests;
-        let running = requests.begun(&parts.method);
-        let longest = self.longest(&info, &query);
-        let delivery = Delivery::of(&parts, &info, matches!(longest, Ok(None)));
+        let running = requests.start(&parts.method);
+        let request_timeout = self.request_timeout(&info, &query);
+        let delivery = Delivery::of(&parts, &info, matches!(request_timeout, Ok(None)));
         let delivery = self.allowed(delivery);
-        let presentation = Presentation::of(&parts, &query, &info, matches!(longest, Ok(None)));
+        let presentation =
+            Presentation::of(&parts, &query, &info, matches!(request_timeout, Ok(None)));
         let (audit_id, record) = self.begin_audit(&mut parts, &info);
         let mut schema = None;
         let filtered = self.filtered(parts, query, info, &mut body, &mut warnings, &mut schema);
         let filtered = audit::scope(record.as_ref(), filtered);
-        let outcome = match longest {
+        let outcome = match request_timeout {
             Err(status) => {
                 drop(filtered);
                 Err(status)
             }
             Ok(None) => filtered.await,
-            Ok(Some(longest)) => {
-                let ended = tokio::time::timeout(longest, filtered).await;
+            Ok(Some(request_timeout)) => {
+                let ended = tokio::time::timeout(request_timeout, filtered).await;
                 ended.unwrap_or_else(|_| {
-                    requests.terminated(&asked, "504");
+                    requests.terminated(&labels, "504");
                     let why = "request did not complete within the allotted timeout";
                     Err(Status::timeout(why, 0))
                 })
@@ -183,7 +184,7 @@ impl Server {
             Ok(response) => response.status().as_u16(),
             Err(status) => status.code,
         };
-        requests.answered(&asked, code, since);
+        requests.record_response(&labels, code, since);
         // Otherwise a client that is still sending gets a reset before it reads the response.
         body::drain(&mut body).await;
         let mut response = line.contain(presentation.apply(outcome));
@@ -219,11 +220,11 @@ impl Server {
 
     /// Returns the timeout of a request that is not long-running: the server's, or the query's if that is shorter
     /// (Kubernetes' `WithRequestDeadline`).
-    fn longest(&self, info: &Info, query: &Query) -> Result<Option<Duration>> {
+    fn request_timeout(&self, info: &Info, query: &Query) -> Result<Option<Duration>> {
         if is_long(info) {
             return Ok(None);
         }
-        let asked = match query.text("timeout") {
+        let requested = match query.text("timeout") {
             "" => Duration::ZERO,
             text => crate::go::duration(text).map_err(|error| {
                 Status::bad_request(format!(
@@ -231,9 +232,9 @@ impl Server {
                 ))
             })?,
         };
-        Ok(Some(match asked.is_zero() {
-            true => self.longest,
-            false => asked.min(self.longest),
+        Ok(Some(match requested.is_zero() {
+            true => self.request_timeout,
+            false => requested.min(self.request_timeout),
         }))
     }
 
@@ -270,11 +271,11 @@ impl Server {
         let user = self
             .impersonated(user, &info, &query, &parts.headers)
             .await?;
-        let _place = match self
+        let _permit = match self
             .enter((&parts.method, &info, &query), &user, schema)
             .await
         {
-            Ok(place) => place,
+            Ok(permit) => permit,
             Err(retry_after) => {
                 let labels = self.request_labels(&parts, &query, &info);
                 self.shared.metrics.requests.terminated(&labels, "429");
@@ -284,18 +285,18 @@ impl Server {
         self.authorize(&user, &info, &query).await?;
         let served = self.served();
         if let Some(route) = served.route(&info.path) {
-            let asked = (&user, &info, &query);
-            return extension_api::answer(&self.cache, route, asked, parts, body).await;
+            let request = (&user, &info, &query);
+            return extension_api::respond(&self.cache, route, request, parts, body).await;
         }
         if !info.is_resource {
             if let Some((name, check)) = crate::health::named(&info.path) {
-                return health::answer(self, name, check, &query).await;
+                return health::respond(self, name, check, &query).await;
             }
             if matches!(&*info.path, "/metrics" | "/metrics/slis") {
                 return self.scrape(&info.path, &query).await;
             }
             if let Some(published) = &self.shared.gate.published
-                && let Some(found) = published.answer(&parts)
+                && let Some(found) = published.respond(&parts)
             {
                 return Ok(found);
             }
@@ -311,7 +312,7 @@ impl Server {
             if swagger::is_aggregated(&served, &info.path) {
                 return swagger::respond(&self.cache, &served, &parts.headers).await;
             }
-            return documents::answer(&served, &parts, &info);
+            return documents::respond(&served, &parts, &info);
         }
         let switches = &self.shared.runtime_config;
         if !switches.is_enabled(&info.group, &info.version, &info.resource) {
@@ -341,12 +342,12 @@ impl Server {
                 warnings.append(ctx.warnings.get_mut());
                 ctx.query = admitted?.unwrap_or(ctx.query);
             }
-            let asked = connect::Request {
+            let request = connect::Request {
                 info: &ctx.info,
                 query: &ctx.query,
                 parts,
             };
-            return connect::answer(&self.cache, &self.shared.kubelets, asked, body).await;
+            return connect::answer(&self.cache, &self.shared.kubelets, request, body).await;
         }
         let ctx = Arc::new(request_context(
             info,
@@ -434,7 +435,7 @@ impl Server {
                 return bind::evict(cache, ctx, &read.await?).await;
             }
             "scale" => {
-                return scale::answer(cache, ctx, &read.await?).await;
+                return scale::respond(cache, ctx, &read.await?).await;
             }
             // Proxied subresources were handled earlier.
             _ => return Err(Status::no_such_resource()),
@@ -472,7 +473,7 @@ impl Server {
         self.check_watch_list(&ctx.query)?;
         let (options, selector) = list::options(ctx)?;
         response::check_stream(ctx)?;
-        let lasts = match options.timeout {
+        let duration = match options.timeout {
             Some(seconds) if seconds > 0 => Duration::from_secs(seconds),
             // Jitter, so that clients do not all reconnect at once.
             _ => self.watch_min.mul_f64(1.0 + rand::rng().random::<f64>()),
@@ -482,11 +483,11 @@ impl Server {
         let requests = &self.shared.metrics.requests;
         let running = requests.running(&metrics::RequestLabels::resource(&ctx.info, false, false));
         let stream =
-            watching::watch(&self.cache, ctx, &options, selector, frames, lasts, stop).await?;
-        let stream = stream.map(move |piece| {
+            watching::watch(&self.cache, ctx, &options, selector, frames, duration, stop).await?;
+        let stream = stream.map(move |chunk| {
             // Count the watch as running until the stream is dropped.
             let _ = &running;
-            piece
+            chunk
         });
         Ok(response::stream(
             ctx.accepted.encoding,

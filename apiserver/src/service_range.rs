@@ -95,8 +95,8 @@ impl Cidr {
 
     /// Returns the allocatable address at a zero-based offset.
     #[must_use]
-    pub fn at(&self, place: u128) -> IpAddr {
-        let number = number(self.0.addr()) + 1 + place;
+    pub fn at(&self, offset: u128) -> IpAddr {
+        let number = number(self.0.addr()) + 1 + offset;
         match u32::try_from(number) {
             Ok(number) if self.0.addr().is_ipv4() => IpAddr::V4(number.into()),
             _ => IpAddr::V6(number.into()),
@@ -105,7 +105,7 @@ impl Cidr {
 
     /// Whether an address can be allocated from this CIDR.
     #[must_use]
-    pub fn holds(&self, ip: IpAddr) -> bool {
+    pub fn is_allocatable(&self, ip: IpAddr) -> bool {
         let offset = number(ip).checked_sub(number(self.0.addr()));
         self.0.contains(&ip) && offset.is_some_and(|offset| (1..=self.size()).contains(&offset))
     }

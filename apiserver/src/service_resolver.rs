@@ -75,7 +75,7 @@ fn port(service: &Value, port: u16) -> Result<&Value, String> {
 ///
 /// # Errors
 /// The Service has no address, or no such port.
-pub(crate) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String> {
+pub(crate) fn of_service(service: &Value, service_port: u16) -> Result<HostPort, String> {
     let spec = &service["spec"];
     let text = |key: &str| spec[key].as_str().unwrap_or_default();
     match text("type") {
@@ -83,10 +83,10 @@ pub(crate) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String
             Err("cannot route to service with ClusterIP \"None\"".to_owned())
         }
         "ClusterIP" | "LoadBalancer" | "NodePort" => {
-            port(service, asked)?;
-            Ok((text("clusterIP").to_owned(), asked))
+            port(service, service_port)?;
+            Ok((text("clusterIP").to_owned(), service_port))
         }
-        "ExternalName" => Ok((text("externalName").to_owned(), asked)),
+        "ExternalName" => Ok((text("externalName").to_owned(), service_port)),
         other => Err(format!("unsupported service type {other:?}")),
     }
 }
@@ -98,14 +98,16 @@ pub(crate) fn of_service(service: &Value, asked: u16) -> Result<HostPort, String
 pub(crate) fn of_endpoint(
     service: &Value,
     slices: &[Value],
-    asked: u16,
+    service_port: u16,
 ) -> Result<HostPort, String> {
     let kind = service["spec"]["type"].as_str().unwrap_or_default();
     if !matches!(kind, "ClusterIP" | "LoadBalancer" | "NodePort") {
         return Err(format!("unsupported service type {kind:?}"));
     }
-    let name = port(service, asked)?["name"].as_str().unwrap_or_default();
-    let places = slices.iter().flat_map(|slice| {
+    let name = port(service, service_port)?["name"]
+        .as_str()
+        .unwrap_or_default();
+    let candidates = slices.iter().flat_map(|slice| {
         let port = port_named(slice, name);
         let ready = items(&slice["endpoints"]).iter().filter(|it| is_ready(it));
         let addresses = ready.filter_map(|it| it["addresses"][0].as_str());
@@ -115,7 +117,7 @@ pub(crate) fn of_endpoint(
         let name = object::name(service);
         format!("no endpoints available for service {name:?}")
     };
-    places.choose(&mut rand::rng()).ok_or_else(none)
+    candidates.choose(&mut rand::rng()).ok_or_else(none)
 }
 
 /// Whether any endpoint of these slices is ready, and any port of the same slice has this name.

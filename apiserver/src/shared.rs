@@ -13,7 +13,7 @@ use crate::chain::limit::Limits;
 use crate::components::Components;
 use crate::connect::Kubelets;
 use crate::extension_api::{Aggregation, Route};
-use crate::health::{LocalStore, Made, Startup};
+use crate::health::{BootstrapStatus, LocalStore, Startup};
 use crate::metrics::Metrics;
 use crate::registry::Served;
 use crate::revocation::Revocations;
@@ -38,7 +38,7 @@ pub struct Shared {
     /// The server's Prometheus metrics.
     pub metrics: Metrics,
     /// Which bootstrap objects have been created.
-    pub made: Made,
+    pub made: BootstrapStatus,
     /// The control plane components that run in this process.
     pub components: Components,
     /// The health of a store member in this process.
@@ -85,7 +85,7 @@ impl Shared {
             aggregation,
             limits,
             metrics,
-            made: Made::default(),
+            made: BootstrapStatus::default(),
             local_store: LocalStore::default(),
             startup: Startup::default(),
             components: Components::default(),
@@ -137,7 +137,7 @@ impl Shared {
     }
 
     /// Waits until custom resources are served, too.
-    pub async fn whole(&self) {
+    pub async fn crds_loaded(&self) {
         // The sender lives as long as this does.
         let _ = self
             .served

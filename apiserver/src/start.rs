@@ -163,17 +163,17 @@ async fn role(server: &Server, wanted: &Value) -> Result<(), Status> {
         .and_then(|entry| entry.tree().ok());
     match reconcile(existing.as_ref(), wanted) {
         None => Ok(()),
-        Some(Change::Create(made)) => {
-            match server.create_own(resource, made).await {
+        Some(Change::Create(desired)) => {
+            match server.create_own(resource, desired).await {
                 // Another server may have created it first.
                 Err(status) if status.reason != api::status::Reason::AlreadyExists => Err(status),
                 _ => Ok(()),
             }
         }
-        Some(Change::Update(made)) => server.replace_own(resource, made).await,
-        Some(Change::Recreate(made)) => {
+        Some(Change::Update(desired)) => server.replace_own(resource, made).await,
+        Some(Change::Recreate(desired)) => {
             server.delete_own(resource, namespace, name).await?;
-            server.create_own(resource, made).await.map(|_| ())
+            server.create_own(resource, desired).await.map(|_| ())
         }
     }
 }

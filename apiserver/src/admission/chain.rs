@@ -328,7 +328,7 @@ impl Chain {
 
     /// Whether the ResourceQuota plugin is enabled, so that [`super::quota::charge`] must run before a write.
     #[must_use]
-    pub fn counts(&self) -> bool {
+    pub fn enforces_quota(&self) -> bool {
         self.names().any(|name| name == super::quota::NAME)
     }
 
@@ -342,7 +342,7 @@ impl Chain {
         object: &mut Value,
         lookup: &dyn Lookup,
     ) -> Result<()> {
-        for plugin in self.concerned(request) {
+        for plugin in self.applicable(request) {
             plugin.admit(request, object, lookup)?;
         }
         Ok(())
@@ -358,16 +358,16 @@ impl Chain {
         object: Option<&Value>,
         lookup: &dyn Lookup,
     ) -> Result<()> {
-        let made = object.map(object::name).unwrap_or_default();
+        let generated = object.map(object::name).unwrap_or_default();
         let request = &Request {
             name: if request.name.is_empty() {
-                made
+                generated
             } else {
                 request.name
             },
             ..*request
         };
-        for plugin in self.concerned(request) {
+        for plugin in self.applicable(request) {
             plugin.validate(request, object, lookup)?;
         }
         Ok(())
@@ -383,7 +383,7 @@ impl Chain {
         self.validate(request, None, lookup)
     }
 
-    fn concerned(&self, request: &Request<'_>) -> impl Iterator<Item = &dyn Plugin> {
+    fn applicable(&self, request: &Request<'_>) -> impl Iterator<Item = &dyn Plugin> {
         let operation = request.operation;
         let plugins = self.plugins.iter().map(AsRef::as_ref);
         plugins.filter(move |plugin| plugin.handles(operation))

@@ -50,7 +50,7 @@ pub(super) struct TestRequest {
     pub(super) notes: Notes,
 }
 
-pub(super) fn told(
+pub(super) fn request_for(
     operation: Operation,
     group: &'static str,
     resource: &'static str,
@@ -73,11 +73,11 @@ pub(super) fn told(
 }
 
 pub(super) fn creates_pod() -> TestRequest {
-    told(Operation::Create, "", "pods", "Pod")
+    request_for(Operation::Create, "", "pods", "Pod")
 }
 
 impl TestRequest {
-    pub(super) fn part(mut self, subresource: &'static str) -> Self {
+    pub(super) fn subresource(mut self, subresource: &'static str) -> Self {
         self.subresource = subresource;
         self
     }
@@ -165,7 +165,7 @@ impl TestRequest {
 }
 
 /// Returns the status code and message of a rejection.
-pub(super) fn refusal<T: std::fmt::Debug>(outcome: Result<T>) -> (u16, String) {
+pub(super) fn rejection<T: std::fmt::Debug>(outcome: Result<T>) -> (u16, String) {
     let Status { code, message, .. } = outcome.unwrap_err();
     (code, message)
 }

@@ -28,7 +28,7 @@ impl Plugin for DefaultIngressClass {
     fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         let has_class = object["spec"]["ingressClassName"].is_string()
             || unstructured::annotation(object, "kubernetes.io/ingress.class").is_some();
-        if !request.is_whole("networking.k8s.io", "ingresses") || has_class {
+        if !request.is_main_resource("networking.k8s.io", "ingresses") || has_class {
             return Ok(());
         }
         let mut classes = lookup.list("networking.k8s.io", "ingressclasses", "");

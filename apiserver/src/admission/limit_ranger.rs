@@ -35,7 +35,7 @@ impl Plugin for LimitRanger {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
-        if is_concerned(request) && request.resource == "pods" {
+        if is_applicable(request) && request.resource == "pods" {
             for range in lookup.list("", "limitranges", request.namespace) {
                 fill(object, &range);
             }
@@ -49,19 +49,19 @@ impl Plugin for LimitRanger {
         object: Option<&Value>,
         lookup: &dyn Lookup,
     ) -> Result<()> {
-        let Some(checked) = object.filter(|_| is_concerned(request)) else {
+        let Some(checked) = object.filter(|_| is_applicable(request)) else {
             return Ok(());
         };
         for range in lookup.list("", "limitranges", request.namespace) {
-            let mut faults = Vec::new();
+            let mut errors = Vec::new();
             for limit in unstructured::items(&range["spec"]["limits"]) {
                 match request.resource {
-                    "pods" => check_pod(checked, limit, &mut faults),
-                    "persistentvolumeclaims" => check_claim(checked, limit, &mut faults),
+                    "pods" => check_pod(checked, limit, &mut errors),
+                    "persistentvolumeclaims" => check_claim(checked, limit, &mut errors),
                     _ => {}
                 }
             }
-            if let Some(why) = api::status::aggregate(faults) {
+            if let Some(why) = api::status::aggregate(errors) {
                 return Err(request.forbidden(object, why));
             }
         }
@@ -70,7 +70,7 @@ impl Plugin for LimitRanger {
 }
 
 /// Applies to pod creates and resizes, and to PVC creates and updates, unless the object is terminating.
-fn is_concerned(request: &Request<'_>) -> bool {
+fn is_applicable(request: &Request<'_>) -> bool {
     let is_update = request.operation == Operation::Update;
     let concerned = match (request.group, request.kind, request.subresource) {
         ("", "Pod", "resize") => is_update,
@@ -127,38 +127,38 @@ fn fill(pod: &mut Value, range: &Value) {
     }
 }
 
-fn check_claim(claim: &Value, limit: &Value, faults: &mut Vec<String>) {
+fn check_claim(claim: &Value, limit: &Value, errors: &mut Vec<String>) {
     if limit["type"] != "PersistentVolumeClaim" {
         return;
     }
     let requests = resource_list::from_json(&claim["spec"]["resources"]["requests"]);
     let limits = ResourceList::new();
-    let asked = Demand {
+    let demand = Demand {
         of: "PersistentVolumeClaim",
         requests: &requests,
         limits: &limits,
     };
     for (name, bound) in &resource_list::from_json(&limit["min"]) {
-        faults.extend(asked.below(name, bound));
+        errors.extend(demand.below(name, bound));
     }
     for (name, bound) in &resource_list::from_json(&limit["max"]) {
-        faults.extend(asked.request_above(name, bound));
+        errors.extend(demand.request_above(name, bound));
     }
 }
 
-fn check_pod(pod: &Value, limit: &Value, faults: &mut Vec<String>) {
+fn check_pod(pod: &Value, limit: &Value, errors: &mut Vec<String>) {
     match unstructured::text(&limit["type"]) {
         "Container" => {
             for field in ["containers", "initContainers"] {
                 for container in unstructured::items(&pod["spec"][field]) {
                     let requests = resource_list::from_json(&container["resources"]["requests"]);
                     let limits = resource_list::from_json(&container["resources"]["limits"]);
-                    check("Container", &requests, &limits, limit, faults);
+                    check("Container", &requests, &limits, limit, errors);
                 }
             }
         }
         "Pod" => {
-            let asked = |field: Field| {
+            let demand = |field: Field| {
                 let mut sum =
                     pod_resources::total(&JsonPod::new(pod), field, Options::CONTAINERS_ONLY);
                 let whole = resource_list::from_json(&pod["spec"]["resources"][field.name()]);
@@ -169,10 +169,10 @@ fn check_pod(pod: &Value, limit: &Value, faults: &mut Vec<String>) {
             };
             check(
                 "Pod",
-                &asked(Field::Requests),
-                &asked(Field::Limits),
+                &demand(Field::Requests),
+                &demand(Field::Limits),
                 limit,
-                faults,
+                errors,
             );
         }
         _ => {}
@@ -184,21 +184,21 @@ fn check(
     requests: &ResourceList,
     limits: &ResourceList,
     limit: &Value,
-    faults: &mut Vec<String>,
+    errors: &mut Vec<String>,
 ) {
-    let asked = Demand {
+    let demand = Demand {
         of,
         requests,
         limits,
     };
     for (name, bound) in &resource_list::from_json(&limit["min"]) {
-        faults.extend(asked.below(name, bound));
+        errors.extend(demand.below(name, bound));
     }
     for (name, bound) in &resource_list::from_json(&limit["max"]) {
-        faults.extend(asked.above(name, bound));
+        errors.extend(demand.above(name, bound));
     }
     for (name, bound) in &resource_list::from_json(&limit["maxLimitRequestRatio"]) {
-        faults.extend(asked.too_wide(name, bound));
+        errors.extend(demand.too_wide(name, bound));
     }
 }
 
@@ -226,11 +226,11 @@ impl Demand<'_> {
 
     fn below(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, limit) = self.of(name);
-        let [asked, most, least] = numbers([request, limit, Some(bound)]);
+        let [demand, most, least] = numbers([request, limit, Some(bound)]);
         let start = format!("minimum {name} usage per {} is {bound}", self.of);
         match (request, limit) {
             (None, _) => Some(format!("{start}.  No request is specified")),
-            (Some(request), _) if asked < least => {
+            (Some(request), _) if demand < least => {
                 Some(format!("{start}, but request is {request}"))
             }
             (_, Some(limit)) if most < least => Some(format!("{start}, but limit is {limit}")),
@@ -240,23 +240,23 @@ impl Demand<'_> {
 
     fn request_above(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, _) = self.of(name);
-        let [asked, most] = numbers([request, Some(bound)]);
+        let [demand, most] = numbers([request, Some(bound)]);
         let start = format!("maximum {name} usage per {} is {bound}", self.of);
         match request {
             None => Some(format!("{start}.  No request is specified")),
-            Some(request) if asked > most => Some(format!("{start}, but request is {request}")),
+            Some(request) if demand > most => Some(format!("{start}, but request is {request}")),
             Some(_) => None,
         }
     }
 
     fn above(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, limit) = self.of(name);
-        let [asked, own, most] = numbers([request, limit, Some(bound)]);
+        let [demand, own, most] = numbers([request, limit, Some(bound)]);
         let start = format!("maximum {name} usage per {} is {bound}", self.of);
         match (request, limit) {
             (_, None) => Some(format!("{start}.  No limit is specified")),
             (_, Some(limit)) if own > most => Some(format!("{start}, but limit is {limit}")),
-            (Some(request), _) if asked > most => {
+            (Some(request), _) if demand > most => {
                 Some(format!("{start}, but request is {request}"))
             }
             _ => None,
@@ -269,12 +269,12 @@ impl Demand<'_> {
     )]
     fn too_wide(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, limit) = self.of(name);
-        let [asked, own, _] = numbers([request, limit, Some(bound)]);
+        let [demand, own, _] = numbers([request, limit, Some(bound)]);
         let start = format!(
             "{name} max limit to request ratio per {} is {bound}",
             self.of
         );
-        if asked == 0 {
+        if demand == 0 {
             return Some(format!(
                 "{start}, but no request is specified or request is 0"
             ));
@@ -282,7 +282,7 @@ impl Demand<'_> {
         if own == 0 {
             return Some(format!("{start}, but no limit is specified or limit is 0"));
         }
-        let ratio = own as f64 / asked as f64;
+        let ratio = own as f64 / demand as f64;
         let is_wide = if bound.value() <= MAX_MILLI {
             ratio * 1000.0 > bound.milli_value() as f64
         } else {

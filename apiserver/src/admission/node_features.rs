@@ -35,8 +35,8 @@ impl Plugin for NodeDeclaredFeatureValidator {
         lookup: &dyn Lookup,
     ) -> Result<()> {
         let is_update = request.operation == Operation::Update && request.is_of("", "pods");
-        let is_concerned = is_update && matches!(request.subresource, "" | "resize");
-        let (true, Some(new), Some(old)) = (is_concerned, object, request.old) else {
+        let is_applicable = is_update && matches!(request.subresource, "" | "resize");
+        let (true, Some(new), Some(old)) = (is_applicable, object, request.old) else {
             return Ok(());
         };
         let generation = |of: &Value| of["metadata"]["generation"].as_i64();

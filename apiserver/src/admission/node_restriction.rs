@@ -30,7 +30,7 @@ pub struct NodeRestriction;
 
 /// A request made by a node, with the context needed to admit it.
 #[derive(Clone, Copy)]
-struct Case<'a> {
+struct NodeRequest<'a> {
     node: &'a str,
     request: &'a Request<'a>,
     /// `null` if the request has no object.
@@ -38,14 +38,14 @@ struct Case<'a> {
     lookup: &'a dyn Lookup,
 }
 
-impl Case<'_> {
-    fn refuse<T>(&self, why: impl std::fmt::Display) -> Result<T> {
+impl NodeRequest<'_> {
+    fn forbid<T>(&self, why: impl std::fmt::Display) -> Result<T> {
         Err(self.request.forbidden(Some(self.object), why))
     }
 
     fn unexpected<T>(&self) -> Result<T> {
         let operation = quote(self.request.operation.as_str());
-        self.refuse(format!("unexpected operation {operation}"))
+        self.forbid(format!("unexpected operation {operation}"))
     }
 
     /// Returns the quoted node name, for messages.
@@ -75,7 +75,7 @@ impl Plugin for NodeRestriction {
         let Some(node) = user.name.strip_prefix(PREFIX).filter(|_| is_node) else {
             return Ok(());
         };
-        let case = Case {
+        let ctx = NodeRequest {
             node,
             request,
             object,
@@ -83,38 +83,38 @@ impl Plugin for NodeRestriction {
         };
         if node.is_empty() {
             let user = quote(&user.name);
-            return case.refuse(format!("could not determine node from user {user}"));
+            return ctx.forbid(format!("could not determine node from user {user}"));
         }
-        judge(&case)
+        check_request(&ctx)
     }
 }
 
-fn judge(case: &Case<'_>) -> Result<()> {
-    let request = case.request;
+fn check_request(ctx: &NodeRequest<'_>) -> Result<()> {
+    let request = ctx.request;
     match (request.group, request.resource, request.subresource) {
-        ("", "pods", "") => pod::whole(case),
-        ("", "pods", "status") => pod::status(case),
-        ("", "pods", "eviction") => pod::eviction(case),
-        ("", "pods", other) => case.refuse(format!(
+        ("", "pods", "") => pod::main_resource(ctx),
+        ("", "pods", "status") => pod::status(ctx),
+        ("", "pods", "eviction") => pod::eviction(ctx),
+        ("", "pods", other) => ctx.forbid(format!(
             "unexpected pod subresource {}, only 'status' and 'eviction' are allowed",
             quote(other)
         )),
-        ("", "nodes", _) => node::any(case),
-        ("", "persistentvolumeclaims", "status") => claim_status(case),
-        ("", "persistentvolumeclaims", _) => case.refuse("may only update PVC status"),
-        ("", "serviceaccounts", _) => token::request(case),
-        (certificates::GROUP, "podcertificaterequests", _) => identity::pod_certificate(case),
-        (certificates::GROUP, certificates::REQUESTS, _) => identity::signing(case),
-        ("coordination.k8s.io", "leases", _) => lease(case),
-        ("storage.k8s.io", "csinodes", _) => csi_node(case),
-        ("resource.k8s.io", "resourceslices", _) => slice(case),
+        ("", "nodes", _) => node::any(ctx),
+        ("", "persistentvolumeclaims", "status") => claim_status(ctx),
+        ("", "persistentvolumeclaims", _) => ctx.forbid("may only update PVC status"),
+        ("", "serviceaccounts", _) => token::request(ctx),
+        (certificates::GROUP, "podcertificaterequests", _) => identity::pod_certificate(ctx),
+        (certificates::GROUP, certificates::REQUESTS, _) => identity::signing(ctx),
+        ("coordination.k8s.io", "leases", _) => lease(ctx),
+        ("storage.k8s.io", "csinodes", _) => csi_node(ctx),
+        ("resource.k8s.io", "resourceslices", _) => slice(ctx),
         _ => Ok(()),
     }
 }
 
-fn claim_status(case: &Case<'_>) -> Result<()> {
-    if case.request.operation != Operation::Update {
-        return case.unexpected();
+fn claim_status(ctx: &NodeRequest<'_>) -> Result<()> {
+    if ctx.request.operation != Operation::Update {
+        return ctx.unexpected();
     }
     let strip = |claim: &Value| {
         let mut claim = claim.clone();
@@ -124,23 +124,23 @@ fn claim_status(case: &Case<'_>) -> Result<()> {
             "allocatedResourceStatuses",
             "allocatedResources",
         ];
-        for (part, fields) in [
+        for (section, fields) in [
             ("metadata", &["resourceVersion", "managedFields"][..]),
             ("status", &of_status[..]),
         ] {
             for field in fields {
-                unstructured::set(unstructured::field(&mut claim, part), field, None);
+                unstructured::set(unstructured::field(&mut claim, section), field, None);
             }
         }
         claim
     };
-    let (old, new) = (strip(case.request.previous()), strip(case.object));
+    let (old, new) = (strip(ctx.request.previous()), strip(ctx.object));
     if old == new {
         return Ok(());
     }
-    case.refuse(format!(
+    ctx.forbid(format!(
         "node {} is not allowed to update fields other than status.quantity and status.conditions: {}",
-        case.quoted(),
+        ctx.quoted(),
         difference(&old, &new)
     ))
 }
@@ -148,10 +148,11 @@ fn claim_status(case: &Case<'_>) -> Result<()> {
 /// Lists the outermost fields that differ. Kubernetes prints a full diff instead.
 fn difference(old: &Value, new: &Value) -> String {
     let mut names = Vec::new();
-    for part in ["metadata", "spec", "status"] {
-        let fields = unstructured::entries(&old[part]).chain(unstructured::entries(&new[part]));
-        let differ = fields.filter(|(name, _)| old[part].get(name) != new[part].get(name));
-        names.extend(differ.map(|(name, _)| format!("{part}.{name}")));
+    for section in ["metadata", "spec", "status"] {
+        let fields =
+            unstructured::entries(&old[section]).chain(unstructured::entries(&new[section]));
+        let differ = fields.filter(|(name, _)| old[section].get(name) != new[section].get(name));
+        names.extend(differ.map(|(name, _)| format!("{section}.{name}")));
     }
     names.sort();
     names.dedup();
@@ -159,46 +160,46 @@ fn difference(old: &Value, new: &Value) -> String {
 }
 
 /// Returns the object's name: from the body on CREATE, otherwise from the URL.
-fn name<'a>(case: &Case<'a>) -> &'a str {
-    match case.request.operation {
-        Operation::Create => object::name(case.object),
-        _ => case.request.name,
+fn name<'a>(ctx: &NodeRequest<'a>) -> &'a str {
+    match ctx.request.operation {
+        Operation::Create => object::name(ctx.object),
+        _ => ctx.request.name,
     }
 }
 
-fn lease(case: &Case<'_>) -> Result<()> {
-    if case.request.namespace != LEASE_NAMESPACE {
-        return case.refuse(format!(
+fn lease(ctx: &NodeRequest<'_>) -> Result<()> {
+    if ctx.request.namespace != LEASE_NAMESPACE {
+        return ctx.forbid(format!(
             "can only access leases in the {} system namespace",
             quote(LEASE_NAMESPACE)
         ));
     }
-    if name(case) != case.node {
-        return case.refuse("can only access node lease with the same name as the requesting node");
+    if name(ctx) != ctx.node {
+        return ctx.forbid("can only access node lease with the same name as the requesting node");
     }
     Ok(())
 }
 
-fn csi_node(case: &Case<'_>) -> Result<()> {
-    if name(case) != case.node {
-        return case.refuse("can only access CSINode with the same name as the requesting node");
+fn csi_node(ctx: &NodeRequest<'_>) -> Result<()> {
+    if name(ctx) != ctx.node {
+        return ctx.forbid("can only access CSINode with the same name as the requesting node");
     }
-    if case.request.subresource == "status" {
-        return case.refuse("CSIVolumeHealth feature gate is disabled");
+    if ctx.request.subresource == "status" {
+        return ctx.forbid("CSIVolumeHealth feature gate is disabled");
     }
     Ok(())
 }
 
-fn slice(case: &Case<'_>) -> Result<()> {
-    let (object, does) = match case.request.operation {
-        Operation::Create => (case.object, "create"),
-        Operation::Delete => (case.request.previous(), "delete"),
+fn slice(ctx: &NodeRequest<'_>) -> Result<()> {
+    let (object, does) = match ctx.request.operation {
+        Operation::Create => (ctx.object, "create"),
+        Operation::Delete => (ctx.request.previous(), "delete"),
         Operation::Update | Operation::Connect => return Ok(()),
     };
-    if object["spec"]["nodeName"] == case.node {
+    if object["spec"]["nodeName"] == ctx.node {
         return Ok(());
     }
-    case.refuse(format!(
+    ctx.forbid(format!(
         "can only {does} ResourceSlice with the same NodeName as the requesting node"
     ))
 }

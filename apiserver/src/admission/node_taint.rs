@@ -26,7 +26,7 @@ impl Plugin for TaintNodesByCondition {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, _: &dyn Lookup) -> Result<()> {
-        if !request.is_whole("", "nodes") {
+        if !request.is_main_resource("", "nodes") {
             return Ok(());
         }
         let is_ours = |taint: &Value| taint["key"] == NOT_READY && taint["effect"] == "NoSchedule";

@@ -56,7 +56,7 @@ impl Plugin for PodResizeValidator {
                 "UnsupportedPlatform",
             ));
         }
-        let lacks = lacking(pod, &node);
+        let lacks = excess_requests(pod, &node);
         if lacks.is_empty() {
             return Ok(());
         }
@@ -69,19 +69,21 @@ impl Plugin for PodResizeValidator {
 }
 
 /// Describes the pod's requests that exceed the node's allocatable resources.
-fn lacking(pod: &Value, node: &Value) -> Vec<String> {
+fn excess_requests(pod: &Value, node: &Value) -> Vec<String> {
     let requested = pod_resources::total(&JsonPod::new(pod), Field::Requests, Options::default());
     let allocatable = resource_list::from_json(&node["status"]["allocatable"]);
     let mut lacks = Vec::new();
     for name in ["cpu", "memory"] {
-        let asked = requested.get(name).cloned().unwrap_or_default();
-        let there = allocatable.get(name).cloned().unwrap_or_default();
-        if asked > there {
-            let (asked, there) = match name {
-                "cpu" => (asked.milli_value(), there.milli_value()),
-                _ => (asked.value(), there.value()),
+        let needed = requested.get(name).cloned().unwrap_or_default();
+        let available = allocatable.get(name).cloned().unwrap_or_default();
+        if needed > available {
+            let (needed, available) = match name {
+                "cpu" => (needed.milli_value(), available.milli_value()),
+                _ => (needed.value(), available.value()),
             };
-            lacks.push(format!("{name}, requested: {asked}, allocatable: {there}"));
+            lacks.push(format!(
+                "{name}, requested: {needed}, allocatable: {available}"
+            ));
         }
     }
     lacks

@@ -78,7 +78,7 @@ impl Plugin for Configured {
         let Some(object) = object else {
             return Ok(());
         };
-        if request.is_whole("", "namespaces") {
+        if request.is_main_resource("", "namespaces") {
             return namespace::validate(self, request, object, lookup);
         }
         if request.is_of("", "pods") {
@@ -106,7 +106,7 @@ fn template<'a>(request: &Request<'_>, object: &'a Value) -> Option<&'a Value> {
     Some(template).filter(|template| template.is_object())
 }
 
-fn note(request: &Request<'_>, key: &str, text: String) {
+fn annotate(request: &Request<'_>, key: &str, text: String) {
     let mut audit = request.notes.audit.lock();
     audit.insert(format!("{PREFIX}{key}"), text);
 }
@@ -115,7 +115,7 @@ fn note(request: &Request<'_>, key: &str, text: String) {
 fn is_exempt(config: &Configured, request: &Request<'_>, pod: &Value) -> bool {
     let exemption = config.exemption(request, pod);
     exemption
-        .inspect(|reason| note(request, "exempt", (*reason).to_owned()))
+        .inspect(|reason| annotate(request, "exempt", (*reason).to_owned()))
         .is_some()
 }
 
@@ -134,11 +134,11 @@ fn validate_pod(
             "failed to lookup namespace {name}"
         )));
     };
-    let (policy, faults) = config
+    let (policy, errors) = config
         .defaults
         .with_labels(&namespace["metadata"]["labels"]);
-    if faults.is_empty() && policy.is_privileged() {
-        note(request, "enforce-policy", Rules::PRIVILEGED.to_string());
+    if errors.is_empty() && policy.is_privileged() {
+        annotate(request, "enforce-policy", Rules::PRIVILEGED.to_string());
         return Ok(());
     }
     let is_update = request.operation == Operation::Update;
@@ -146,11 +146,11 @@ fn validate_pod(
         return Ok(());
     }
     let pod = Pod::of(object);
-    note_faults(request, &faults);
-    note(request, "enforce-policy", policy.enforce.to_string());
+    annotate_errors(request, &errors);
+    annotate(request, "enforce-policy", policy.enforce.to_string());
     let broken = violations(policy.enforce, pod);
     if !broken.is_empty() {
-        note_violations(request, policy.audit, pod);
+        annotate_violations(request, policy.audit, pod);
         let why = format!(
             "violates PodSecurity {}: {}",
             quote(&policy.enforce.to_string()),
@@ -159,7 +159,7 @@ fn validate_pod(
         let (group, resource) = (request.group, request.resource);
         return Err(Status::forbidden(group, resource, request.name, why));
     }
-    note_violations(request, policy.audit, pod);
+    annotate_violations(request, policy.audit, pod);
     warn(request, policy.warn, pod);
     Ok(())
 }
@@ -173,29 +173,33 @@ fn warn_of(config: &Configured, request: &Request<'_>, template: &Value, lookup:
         let name = request.namespace;
         let missing = Status::not_found("", "namespaces", name);
         let text = format!("failed to lookup namespace {}: {missing}", quote(name));
-        return note(request, "error", text);
+        return annotate(request, "error", text);
     };
-    let (policy, faults) = config
+    let (policy, errors) = config
         .defaults
         .with_labels(&namespace["metadata"]["labels"]);
     let is_silent =
         policy.warn.level == Level::Privileged && policy.audit.level == Level::Privileged;
-    if faults.is_empty() && is_silent {
+    if errors.is_empty() && is_silent {
         return;
     }
     let pod = Pod::of(template);
-    note_faults(request, &faults);
-    note_violations(request, policy.audit, pod);
+    annotate_errors(request, &errors);
+    annotate_violations(request, policy.audit, pod);
     warn(request, policy.warn, pod);
 }
 
-fn note_faults(request: &Request<'_>, faults: &[api::status::field::Error]) {
-    if let Some(told) = api::status::field::aggregate(faults) {
-        note(request, "error", format!("Failed to parse policy: {told}"));
+fn annotate_errors(request: &Request<'_>, errors: &[api::status::field::Error]) {
+    if let Some(messages) = api::status::field::aggregate(errors) {
+        annotate(
+            request,
+            "error",
+            format!("Failed to parse policy: {messages}"),
+        );
     }
 }
 
-fn would(rules: Rules, pod: Pod<'_>) -> Option<String> {
+fn violation_message(rules: Rules, pod: Pod<'_>) -> Option<String> {
     let broken = violations(rules, pod);
     (!broken.is_empty()).then(|| {
         let rules = quote(&rules.to_string());
@@ -206,14 +210,14 @@ fn would(rules: Rules, pod: Pod<'_>) -> Option<String> {
     })
 }
 
-fn note_violations(request: &Request<'_>, rules: Rules, pod: Pod<'_>) {
-    if let Some(text) = would(rules, pod) {
-        note(request, "audit-violations", text);
+fn annotate_violations(request: &Request<'_>, rules: Rules, pod: Pod<'_>) {
+    if let Some(text) = violation_message(rules, pod) {
+        annotate(request, "audit-violations", text);
     }
 }
 
 fn warn(request: &Request<'_>, rules: Rules, pod: Pod<'_>) {
-    if let Some(text) = would(rules, pod) {
+    if let Some(text) = violation_message(rules, pod) {
         request.warn(text);
     }
 }

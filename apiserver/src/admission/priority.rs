@@ -31,7 +31,7 @@ impl Plugin for Priority {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
-        if !request.is_whole("", "pods") {
+        if !request.is_main_resource("", "pods") {
             return Ok(());
         }
         match request.operation {
@@ -60,7 +60,8 @@ impl Plugin for Priority {
         lookup: &dyn Lookup,
     ) -> Result<()> {
         let is_write = matches!(request.operation, Operation::Create | Operation::Update);
-        let Some(class) = object.filter(|_| is_write && request.is_whole(GROUP, CLASSES)) else {
+        let Some(class) = object.filter(|_| is_write && request.is_main_resource(GROUP, CLASSES))
+        else {
             return Ok(());
         };
         let Some(found) = default_class(lookup).filter(|_| class["globalDefault"] == true) else {

@@ -124,7 +124,7 @@ impl<'a> Request<'a> {
 
     /// Returns whether the request is for this resource itself, not a subresource.
     #[must_use]
-    pub fn is_whole(&self, group: &str, resource: &str) -> bool {
+    pub fn is_main_resource(&self, group: &str, resource: &str) -> bool {
         self.is_of(group, resource) && self.subresource.is_empty()
     }
 

@@ -30,7 +30,7 @@ impl Plugin for RuntimeClass {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
-        if !request.is_whole("", "pods") {
+        if !request.is_main_resource("", "pods") {
             return Ok(());
         }
         let Some(class) = class_of(request, object, lookup)? else {
@@ -58,7 +58,7 @@ impl Plugin for RuntimeClass {
         object: Option<&Value>,
         lookup: &dyn Lookup,
     ) -> Result<()> {
-        let Some(pod) = object.filter(|_| request.is_whole("", "pods")) else {
+        let Some(pod) = object.filter(|_| request.is_main_resource("", "pods")) else {
             return Ok(());
         };
         let overhead = &pod["spec"]["overhead"];
@@ -133,16 +133,16 @@ pub(super) fn covers(by: &Value, one: &Value) -> bool {
     if by == one {
         return true;
     }
-    let its = |key: &str| unstructured::text(&by[key]);
+    let covering = |key: &str| unstructured::text(&by[key]);
     let other = |key: &str| unstructured::text(&one[key]);
-    let takes_all_keys = its("key").is_empty() && its("operator") == "Exists";
-    if its("key") != other("key") && !takes_all_keys {
+    let takes_all_keys = covering("key").is_empty() && covering("operator") == "Exists";
+    if covering("key") != other("key") && !takes_all_keys {
         return false;
     }
-    if its("effect") != other("effect") && !its("effect").is_empty() {
+    if covering("effect") != other("effect") && !covering("effect").is_empty() {
         return false;
     }
-    if its("effect") == "NoExecute"
+    if covering("effect") == "NoExecute"
         && let Some(most) = by["tolerationSeconds"].as_i64()
         && one["tolerationSeconds"]
             .as_i64()
@@ -150,8 +150,8 @@ pub(super) fn covers(by: &Value, one: &Value) -> bool {
     {
         return false;
     }
-    match its("operator") {
-        "" | "Equal" => other("operator") == "Equal" && its("value") == other("value"),
+    match covering("operator") {
+        "" | "Equal" => other("operator") == "Equal" && covering("value") == other("value"),
         "Exists" => true,
         _ => false,
     }

@@ -54,7 +54,7 @@ impl Plugin for ServiceAccount {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
-        if request.operation != Operation::Create || !request.is_whole("", "pods") {
+        if request.operation != Operation::Create || !request.is_main_resource("", "pods") {
             return Ok(());
         }
         if unstructured::annotation(object, MIRROR).is_some() {
@@ -67,8 +67,8 @@ impl Plugin for ServiceAccount {
         }
         let account = account_of(request, object, lookup)?;
         let spec = unstructured::field(object, "spec");
-        let wishes = [&*spec, &*account].map(|of| of["automountServiceAccountToken"].as_bool());
-        if wishes.into_iter().flatten().next().unwrap_or(true) {
+        let automount = [&*spec, &*account].map(|of| of["automountServiceAccountToken"].as_bool());
+        if automount.into_iter().flatten().next().unwrap_or(true) {
             self.mount(spec);
         }
         if unstructured::items(&spec["imagePullSecrets"])
@@ -94,14 +94,14 @@ impl Plugin for ServiceAccount {
         let Some(pod) = object.filter(|_| request.is_of("", "pods")) else {
             return Ok(());
         };
-        let is_debugging = match (request.operation, request.subresource) {
+        let is_ephemeral = match (request.operation, request.subresource) {
             (Operation::Update, "ephemeralcontainers") => true,
             (Operation::Create, "" | "ephemeralcontainers") => false,
             _ => return Ok(()),
         };
-        if !is_debugging && unstructured::annotation(pod, MIRROR).is_some() {
-            let fault = mirror_fault(pod);
-            return fault.map_or(Ok(()), |why| Err(request.forbidden(object, why)));
+        if !is_ephemeral && unstructured::annotation(pod, MIRROR).is_some() {
+            let error = mirror_pod_error(pod);
+            return error.map_or(Ok(()), |why| Err(request.forbidden(object, why)));
         }
         if unstructured::text(&pod["spec"]["serviceAccountName"]).is_empty() {
             let why = format!(
@@ -115,9 +115,9 @@ impl Plugin for ServiceAccount {
         if !unstructured::annotation(&account, ENFORCE).is_some_and(unstructured::parse_bool) {
             return Ok(());
         }
-        match limit(pod, &account, is_debugging) {
+        match limit(pod, &account, is_ephemeral) {
             // Kubernetes does not wrap this error in Forbidden, so it is a 500.
-            Some(why) if is_debugging => Err(Status::failure(Reason::Unknown, why)),
+            Some(why) if is_ephemeral => Err(Status::failure(Reason::Unknown, why)),
             Some(why) => Err(request.forbidden(object, why)),
             None => Ok(()),
         }
@@ -131,7 +131,7 @@ fn account_of(request: &Request<'_>, pod: &Value, lookup: &dyn Lookup) -> Result
     found.ok_or_else(|| {
         let missing = match &api::validate::name::path_segment(name, false)[..] {
             [] => Status::not_found("", "serviceaccount", name).to_string(),
-            faults => format!("invalid resource name {name:?}: [{}]", faults.join(" ")),
+            errors => format!("invalid resource name {name:?}: [{}]", errors.join(" ")),
         };
         let why = format!("error looking up service account {namespace}/{name}: {missing}");
         request.forbidden(Some(pod), why)
@@ -150,9 +150,9 @@ impl ServiceAccount {
         let mut is_used = false;
         for field in ["initContainers", "containers"] {
             for container in unstructured::items_mut(spec, field) {
-                let is_there = unstructured::items(&container["volumeMounts"])
+                let exists = unstructured::items(&container["volumeMounts"])
                     .any(|mount| mount["mountPath"] == MOUNT_PATH);
-                if is_there {
+                if exists {
                     continue;
                 }
                 let mount = json!({"name": &name, "readOnly": true, "mountPath": MOUNT_PATH});
@@ -187,7 +187,7 @@ fn token_volume() -> Value {
 }
 
 /// Returns an error message if a mirror pod references a service account, a token or a Secret.
-fn mirror_fault(pod: &Value) -> Option<&'static str> {
+fn mirror_pod_error(pod: &Value) -> Option<&'static str> {
     let spec = &pod["spec"];
     if !unstructured::text(&spec["serviceAccountName"]).is_empty() {
         return Some("a mirror pod may not reference service accounts");
@@ -203,7 +203,7 @@ fn mirror_fault(pod: &Value) -> Option<&'static str> {
 }
 
 /// Enforces mountable secrets: reports the first Secret that the pod references and its service account does not list.
-fn limit(pod: &Value, account: &Value, is_debugging: bool) -> Option<String> {
+fn limit(pod: &Value, account: &Value, is_ephemeral: bool) -> Option<String> {
     let spec = &pod["spec"];
     let named = |field: &str| -> HashSet<&str> {
         let all = unstructured::items(&account[field]);
@@ -215,7 +215,7 @@ fn limit(pod: &Value, account: &Value, is_debugging: bool) -> Option<String> {
         "is not allowed because service account {} does not reference that",
         object::name(account)
     );
-    if is_debugging {
+    if is_ephemeral {
         let within = &spec["ephemeralContainers"];
         return limit_containers(within, "ephemeral container", &mountable, &end);
     }
@@ -227,11 +227,11 @@ fn limit(pod: &Value, account: &Value, is_debugging: bool) -> Option<String> {
             "volume with secret.secretName=\"{secret}\" {end} secret"
         ));
     }
-    for (field, called) in [
+    for (field, description) in [
         ("initContainers", "init container"),
         ("containers", "container"),
     ] {
-        if let Some(why) = limit_containers(&spec[field], called, &mountable, &end) {
+        if let Some(why) = limit_containers(&spec[field], description, &mountable, &end) {
             return Some(why);
         }
     }
@@ -246,7 +246,7 @@ fn limit(pod: &Value, account: &Value, is_debugging: bool) -> Option<String> {
 
 fn limit_containers(
     containers: &Value,
-    called: &str,
+    description: &str,
     mountable: &HashSet<&str>,
     end: &str,
 ) -> Option<String> {
@@ -258,7 +258,7 @@ fn limit_containers(
             if key.is_object() && !mountable.contains(secret) {
                 let env = unstructured::text(&env["name"]);
                 return Some(format!(
-                    "{called} {name} with envVar {env} referencing secret.secretName=\"{secret}\" {end} \
+                    "{description} {name} with envVar {env} referencing secret.secretName=\"{secret}\" {end} \
                      secret"
                 ));
             }
@@ -267,7 +267,7 @@ fn limit_containers(
             let secret = unstructured::text(&from["secretRef"]["name"]);
             if from["secretRef"].is_object() && !mountable.contains(secret) {
                 return Some(format!(
-                    "{called} {name} with envFrom referencing secret.secretName=\"{secret}\" {end} secret"
+                    "{description} {name} with envFrom referencing secret.secretName=\"{secret}\" {end} secret"
                 ));
             }
         }

@@ -33,7 +33,7 @@ impl Plugin for DefaultStorageClass {
     fn admit(&self, request: &Request<'_>, object: &mut Value, lookup: &dyn Lookup) -> Result<()> {
         let has_class = unstructured::annotation(object, OLD_CLASS).is_some()
             || object["spec"]["storageClassName"].is_string();
-        if !request.is_whole("", "persistentvolumeclaims") || has_class {
+        if !request.is_main_resource("", "persistentvolumeclaims") || has_class {
             return Ok(());
         }
         let mut classes = lookup.list("storage.k8s.io", "storageclasses", "");
@@ -58,11 +58,11 @@ impl Plugin for DefaultStorageClass {
 /// Returns the most recently created object. Ties are broken by name.
 pub(super) fn newest(objects: &[Value]) -> Option<&Value> {
     objects.iter().min_by(|a, b| {
-        let made = |of: &Value| -> Option<jiff::Timestamp> {
+        let created_at = |of: &Value| -> Option<jiff::Timestamp> {
             object::text(of, "creationTimestamp").parse().ok()
         };
         let by_name = || object::name(a).cmp(object::name(b));
-        made(b).cmp(&made(a)).then_with(by_name)
+        created_at(b).cmp(&created_at(a)).then_with(by_name)
     })
 }
 

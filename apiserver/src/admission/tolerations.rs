@@ -43,7 +43,7 @@ impl Plugin for DefaultTolerationSeconds {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, _: &dyn Lookup) -> Result<()> {
-        if !request.is_whole("", "pods") {
+        if !request.is_main_resource("", "pods") {
             return Ok(());
         }
         let tolerations = unstructured::list(unstructured::field(object, "spec"), "tolerations");

@@ -6,7 +6,7 @@ use api::quota::Evaluator;
 use api::resource_list;
 use serde_json::{Value, json};
 
-use super::fixture::{Cluster, creates_pod, told};
+use super::fixture::{Cluster, creates_pod, request_for};
 use super::limit_ranger::LimitRanger;
 use super::pod_security::{Level, Pod, Rules, Version, details, violations};
 use super::quota::charge;
@@ -51,14 +51,14 @@ fn limit_ranger_matches_kubernetes() {
             "spec": {"limits": case["limits"]},
         });
         let cluster = Cluster::default().with("", "limitranges", range);
-        let told = creates_pod();
-        let made = told.admit(&LimitRanger, case["pod"].clone(), &cluster);
-        let made = made.unwrap();
-        let note = &made["metadata"]["annotations"]["kubernetes.io/limit-ranger"];
+        let request = creates_pod();
+        let admitted = request.admit(&LimitRanger, case["pod"].clone(), &cluster);
+        let admitted = admitted.unwrap();
+        let note = &admitted["metadata"]["annotations"]["kubernetes.io/limit-ranger"];
         assert_eq!(note, &case["note"], "{case}");
-        assert_eq!(made["spec"], case["made"], "{case}");
-        let refusal = told.validate(&LimitRanger, &made, &cluster).err();
-        let text = refusal.map(|status| status.message).unwrap_or_default();
+        assert_eq!(admitted["spec"], case["made"], "{case}");
+        let rejection = request.validate(&LimitRanger, &admitted, &cluster).err();
+        let text = rejection.map(|status| status.message).unwrap_or_default();
         let why = text.strip_prefix("pods \"x\" is forbidden: ");
         assert_eq!(why.unwrap_or_default(), case["error"], "{case}");
     }
@@ -74,19 +74,19 @@ fn resource_quota_matches_kubernetes() {
             Some("UPDATE") => Operation::Update,
             _ => Operation::Create,
         };
-        let part = match case["sub"].as_str() {
+        let subresource = match case["sub"].as_str() {
             Some("resize") => "resize",
             Some("status") => "status",
             _ => "",
         };
-        let mut told = told(operation, "", "pods", "Pod").part(part);
+        let mut request = request_for(operation, "", "pods", "Pod").subresource(subresource);
         if case["old"].is_object() {
-            told = told.over(case["old"].clone());
+            request = request.over(case["old"].clone());
         }
         let quotas = case["quotas"].as_array().unwrap();
         let mut changed = json!({});
         let mut error = String::new();
-        match charge(&told.request(), &case["pod"], quotas, now) {
+        match charge(&request.request(), &case["pod"], quotas, now) {
             Ok(charges) => {
                 for charge in charges {
                     changed[charge.name] = charge.status;

@@ -32,7 +32,7 @@ impl Plugin for PersistentVolumeClaimResize {
         lookup: &dyn Lookup,
     ) -> Result<()> {
         let (true, Some(new), Some(old)) = (
-            request.is_whole("", "persistentvolumeclaims"),
+            request.is_main_resource("", "persistentvolumeclaims"),
             object,
             request.old,
         ) else {

@@ -82,7 +82,7 @@ pub(super) fn wanted(registry: &Registry) -> Vec<Desired> {
         let each = group.versions.iter();
         each.map(move |version| (group, version))
     });
-    let made = versions.filter_map(|(group, version)| {
+    let result = versions.filter_map(|(group, version)| {
         let (first, second) = priorities(&group.name, &version.name)?;
         let is_custom = version.resources.iter().any(|resource| resource.custom);
         let kept = match is_custom {
@@ -92,7 +92,7 @@ pub(super) fn wanted(registry: &Registry) -> Vec<Desired> {
         let priorities = (first.into(), second.into());
         Some(Desired::new(&group.name, &version.name, priorities, kept))
     });
-    made.collect()
+    result.collect()
 }
 
 /// A write that reconciliation requires.

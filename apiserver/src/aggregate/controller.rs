@@ -18,7 +18,7 @@ use super::available::{self, Availability};
 use super::probe::{self, Found, ProbeResults};
 use super::registration::Registration;
 use super::remote::Remote;
-use super::{APISERVICES, Inner, Route, STORAGE_PREFIX, To};
+use super::{APISERVICES, Backend, Inner, Route, STORAGE_PREFIX};
 use crate::fault::Result;
 use crate::health;
 use crate::object;
@@ -33,15 +33,15 @@ pub(super) struct Watched {
     registration: Registration,
     remote: Arc<Remote>,
     /// The probe task, which is aborted on drop.
-    _looking: JoinSet<()>,
+    _probe: JoinSet<()>,
 }
 
 /// Runs the controller until the future is dropped.
-pub(super) async fn follow(server: &Arc<Server>) {
+pub(super) async fn run_controller(server: &Arc<Server>) {
     let (cache, shared) = (&server.cache, server.shared());
     cache.filled().await;
     // Until CRDs are loaded, their APIServices would be deleted as orphans.
-    shared.whole().await;
+    shared.crds_loaded().await;
     let mut served = shared.subscribe();
     let mut inner = shared.aggregation.inner.subscribe();
     let findings: Arc<ProbeResults> = Arc::new(watch::Sender::default());
@@ -75,7 +75,7 @@ pub(super) async fn follow(server: &Arc<Server>) {
         is_start &= !is_done;
         for object in &objects {
             if object["spec"]["service"].is_null()
-                && !available::says(object, &Availability::local())
+                && !available::has_condition(object, &Availability::local())
             {
                 is_done &= is_taken(localize(server, object::name(object)).await, &failures);
             }
@@ -128,8 +128,8 @@ fn is_taken(written: Result<()>, failures: &FailureLog) -> bool {
 async fn take(server: &Server, step: Step) -> Result<()> {
     match step {
         Step::Create(object) => {
-            let made = server.create_own(APISERVICES, object).await;
-            made.map(|_| ())
+            let created = server.create_own(APISERVICES, object).await;
+            created.map(|_| ())
         }
         Step::Replace(name, spec) => {
             let change = |found: &mut Value| found["spec"] = spec.clone();
@@ -170,8 +170,8 @@ fn sync_probes(
         let one = same.unwrap_or_else(|| {
             let remote = Remote::new(reference, &server.shared().aggregation);
             let path = format!("apis/{}/{}", registration.group, registration.version);
-            let mut looking = JoinSet::new();
-            looking.spawn(probe::run(
+            let mut probe_task = JoinSet::new();
+            probe_task.spawn(probe::run(
                 server.clone(),
                 remote.clone(),
                 (name.clone(), path),
@@ -180,7 +180,7 @@ fn sync_probes(
             Watched {
                 registration,
                 remote,
-                _looking: looking,
+                _probe: probe_task,
             }
         });
         watched.insert(name, one);
@@ -210,12 +210,15 @@ pub(super) fn routes(
                     resources: inner.api.resources.clone(),
                     open_api: None,
                 };
-                (found, To::Inner(inner))
+                (found, Backend::Inner(inner))
             }
             (Some(_), Some(watched)) => {
                 let found = known.get(&name).cloned().unwrap_or_default();
                 let is_available = available::is_available(object);
-                (found, To::Service(watched.remote.clone(), is_available))
+                (
+                    found,
+                    Backend::Service(watched.remote.clone(), is_available),
+                )
             }
             (Some(_), None) => return None,
         };
@@ -240,7 +243,7 @@ pub(super) fn routes(
         Arc::new(Route {
             api: inner.api.clone(),
             open_api: None,
-            to: To::Inner(inner.clone()),
+            to: Backend::Inner(inner.clone()),
         })
     });
     objects.iter().filter_map(route).chain(unclaimed).collect()

@@ -53,15 +53,15 @@ pub(super) async fn run(
     findings: Arc<ProbeResults>,
 ) {
     let cache = &server.cache;
-    let mut pause = INITIAL_BACKOFF;
+    let mut backoff = INITIAL_BACKOFF;
     loop {
         // Subscribe before probing, so that no change is missed.
-        let mut changes = [SERVICES, SLICES].map(|folder| {
-            let snapshot = cache.snapshot(folder);
-            cache.bucket(folder).follow_on(&snapshot)
+        let mut changes = [SERVICES, SLICES].map(|prefix| {
+            let snapshot = cache.snapshot(prefix);
+            cache.bucket(prefix).follow_on(&snapshot)
         });
-        let looked = probe(cache, &remote, &path).await;
-        let (verdict, found) = match looked {
+        let probed = probe(cache, &remote, &path).await;
+        let (verdict, found) = match probed {
             Ok(found) => (Availability::passed(), found),
             Err(verdict) => (verdict, Found::default()),
         };
@@ -74,12 +74,12 @@ pub(super) async fn run(
             is_new
         });
         write(&server, &name, &verdict).await;
-        let rest = match verdict.reason {
-            FAILED => pause,
+        let delay = match verdict.reason {
+            FAILED => backoff,
             _ => PROBE_INTERVAL,
         };
-        pause = match verdict.reason {
-            FAILED => (pause * 2).min(PROBE_INTERVAL),
+        backoff = match verdict.reason {
+            FAILED => (backoff * 2).min(PROBE_INTERVAL),
             _ => INITIAL_BACKOFF,
         };
         let reference = &remote.reference;
@@ -92,7 +92,7 @@ pub(super) async fn run(
         tokio::select! {
             () = services.more_of(is_service) => {}
             () = slices.more_of(is_slice) => {}
-            () = tokio::time::sleep(rest) => {}
+            () = tokio::time::sleep(delay) => {}
         }
     }
 }
@@ -103,11 +103,11 @@ const FAILED: &str = "FailedDiscoveryCheck";
 async fn probe(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Availability> {
     let (service, slices) = remote.objects(cache);
     available::precheck(&remote.reference, service.as_ref(), &slices)?;
-    let ask = || Box::pin(listed(cache, remote, path));
-    let list = match ask().await {
+    let fetch = || Box::pin(listed(cache, remote, path));
+    let list = match fetch().await {
         Ok(list) => list,
         Err(_) => {
-            let again = select_ok((0..PARALLEL_RETRIES).map(|_| ask())).await;
+            let again = select_ok((0..PARALLEL_RETRIES).map(|_| fetch())).await;
             again
                 .map(|(list, _)| list)
                 .map_err(|why| Availability::not(FAILED, why))?
@@ -122,10 +122,10 @@ async fn probe(cache: &Cache, remote: &Remote, path: &str) -> Result<Found, Avai
 
 /// Fetches the server's discovery document for the group version.
 async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, String> {
-    let place = remote.place(cache).map_err(|why| why.to_string())?;
-    let url = format!("https://{}/{path}", dial::authority(&place.0, place.1));
+    let address = remote.address(cache).map_err(|why| why.to_string())?;
+    let url = format!("https://{}/{path}", dial::authority(&address.0, address.1));
     let failed = |why: String| format!("failing or missing response from {url}: {why}");
-    match tokio::time::timeout(PROBE_TIMEOUT, remote.get(&place, &format!("/{path}"))).await {
+    match tokio::time::timeout(PROBE_TIMEOUT, remote.get(&address, &format!("/{path}"))).await {
         Ok(Ok((200..=299, list))) => Ok(list),
         // A redirect counts as available.
         Ok(Ok((300..=399, _))) => Ok(Bytes::new()),
@@ -137,9 +137,9 @@ async fn listed(cache: &Cache, remote: &Remote, path: &str) -> Result<Bytes, Str
 
 /// The entry for the group version in the server's index of OpenAPI documents, if it has one.
 async fn open_api(cache: &Cache, remote: &Remote, path: &str) -> Option<Value> {
-    let place = remote.place(cache).ok()?;
-    let asked = tokio::time::timeout(PROBE_TIMEOUT, remote.get(&place, "/openapi/v3"));
-    let (code, index) = asked.await.ok()?.ok()?;
+    let address = remote.address(cache).ok()?;
+    let response = tokio::time::timeout(PROBE_TIMEOUT, remote.get(&address, "/openapi/v3"));
+    let (code, index) = response.await.ok()?.ok()?;
     let index: Value = serde_json::from_slice(&index)
         .ok()
         .filter(|_| code == 200)?;
@@ -150,7 +150,7 @@ async fn open_api(cache: &Cache, remote: &Remote, path: &str) -> Option<Value> {
 async fn write(server: &Server, name: &str, verdict: &Availability) {
     let known = server.cache.bucket(STORAGE_PREFIX).get(name);
     let known = known.and_then(|entry| entry.tree().ok());
-    if known.is_none_or(|object| available::says(&object, verdict)) {
+    if known.is_none_or(|object| available::has_condition(&object, verdict)) {
         return;
     }
     let now = time(Timestamp::now());

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::autoregister::{Desired, Step, SyncPolicy, steps, wanted};
-use super::available::{is_available, precheck, says, set};
+use super::available::{has_condition, is_available, precheck, set};
 use super::registration::{Reference, Registration};
 use super::*;
 use crate::authn::{ClientRoots, FrontProxy};
@@ -110,14 +110,14 @@ fn slice(ready: bool, port: &str) -> Value {
 fn resolves_services_to_addresses() {
     assert_eq!(reference().authorities, b"abc");
     assert_eq!(reference().host(), "s.n.svc");
-    let place = |host: &str, port| Ok((host.to_owned(), port));
+    let address = |host: &str, port| Ok((host.to_owned(), port));
     assert_eq!(
         of_service(&service("ClusterIP"), 443),
-        place("10.0.0.9", 443)
+        address("10.0.0.9", 443)
     );
     assert_eq!(
         of_service(&service("ExternalName"), 443),
-        place("example.com", 443)
+        address("example.com", 443)
     );
     assert_eq!(
         of_service(&service("ClusterIP"), 444).unwrap_err(),
@@ -126,7 +126,7 @@ fn resolves_services_to_addresses() {
     let slices = [slice(false, "https"), slice(true, "https"), slice(true, "")];
     assert_eq!(
         of_endpoint(&service("ClusterIP"), &slices, 443),
-        place("10.1.0.1", 8443)
+        address("10.1.0.1", 8443)
     );
     assert_eq!(
         of_endpoint(&service("ClusterIP"), &slices[..1], 443).unwrap_err(),
@@ -137,20 +137,20 @@ fn resolves_services_to_addresses() {
 #[test]
 fn reports_why_a_service_cannot_be_probed() {
     let reference = reference();
-    let told = |service: Option<&Value>, slices: &[Value]| {
+    let reason_for = |service: Option<&Value>, slices: &[Value]| {
         let verdict = precheck(&reference, service, slices).unwrap_err();
         assert!(!verdict.is_available);
         (verdict.reason, verdict.message)
     };
     let of = |reason, message: &str| (reason, message.to_owned());
     assert_eq!(
-        told(None, &[]),
+        reason_for(None, &[]),
         of("ServiceNotFound", "service/s in \"n\" is not present")
     );
     let mut other = service("ClusterIP");
     other["spec"]["ports"][1]["port"] = 444.into();
     assert_eq!(
-        told(Some(&other), &[]),
+        reason_for(Some(&other), &[]),
         of(
             "ServicePortError",
             "service/s in \"n\" is not listening on port 443"
@@ -158,14 +158,14 @@ fn reports_why_a_service_cannot_be_probed() {
     );
     let own = service("ClusterIP");
     assert_eq!(
-        told(Some(&own), &[]),
+        reason_for(Some(&own), &[]),
         of(
             "EndpointsNotFound",
             "cannot find endpointslices for service/s in \"n\""
         )
     );
     assert_eq!(
-        told(Some(&own), &[slice(false, "https"), slice(true, "")]),
+        reason_for(Some(&own), &[slice(false, "https"), slice(true, "")]),
         of(
             "MissingEndpoints",
             "endpointslices for service/s in \"n\" have no addresses with port name \"https\""
@@ -189,9 +189,9 @@ fn condition_keeps_its_last_transition_time() {
         Availability::passed(),
     );
     set(&mut object, &gone, "1");
-    assert!(!is_available(&object) && says(&object, &gone));
+    assert!(!is_available(&object) && has_condition(&object, &gone));
     let other = Availability::not("MissingEndpoints", "b".to_owned());
-    assert!(!says(&object, &other));
+    assert!(!has_condition(&object, &other));
     set(&mut object, &other, "2");
     let since = |object: &Value| object["status"]["conditions"][0]["lastTransitionTime"].clone();
     assert_eq!(since(&object), "1");
@@ -203,13 +203,13 @@ fn condition_keeps_its_last_transition_time() {
 
 #[test]
 fn merges_the_ca_bundles_of_several_servers() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let names = pki::Names {
         node: "n".to_owned(),
         host: "h".to_owned(),
         ..pki::Names::default()
     };
-    let pki = pki::ensure(folder.path(), &names, SystemTime::now()).unwrap();
+    let pki = pki::ensure(directory.path(), &names, SystemTime::now()).unwrap();
     let path = |path: &std::path::Path| path.display().to_string();
     let flags = <Flags as clap::Parser>::try_parse_from([
         "kube-apiserver".to_owned(),
@@ -263,7 +263,7 @@ fn routes_paths_to_their_backends() {
     let route = Route {
         api,
         open_api: None,
-        to: To::Inner(inner),
+        to: Backend::Inner(inner),
     };
     let served = crate::registry::Served::builtin().beside(vec![Arc::new(route)]);
     for path in [
@@ -302,7 +302,9 @@ fn an_in_process_api_is_served_without_an_apiservice_until_one_takes_over() {
     }];
     let is_served = |objects: &[Value]| {
         let routes = controller::routes(objects, &Default::default(), &inner, &BTreeMap::new());
-        routes.iter().any(|route| matches!(route.to, To::Inner(_)))
+        routes
+            .iter()
+            .any(|route| matches!(route.to, Backend::Inner(_)))
     };
     assert!(is_served(&[]));
     let mut stored = registered("v1.meter", None, 100);

@@ -36,7 +36,7 @@ type Data = BTreeMap<String, String>;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trust {
     /// CA bundles in PEM, by ConfigMap key.
-    authorities: BTreeMap<&'static str, String>,
+    ca_bundles: BTreeMap<&'static str, String>,
     /// The request header names and the allowed client names.
     lists: BTreeMap<&'static str, Vec<String>>,
 }
@@ -47,35 +47,35 @@ impl Trust {
     /// # Errors
     /// A file cannot be read.
     pub fn new(flags: &Flags, proxy: Option<&FrontProxy>) -> std::io::Result<Self> {
-        let mut made = Self::default();
+        let mut result = Self::default();
         let mut read = |key, path: Option<&Path>| {
             if let Some(path) = path {
-                made.authorities.insert(key, fs::read_to_string(path)?);
+                result.ca_bundles.insert(key, fs::read_to_string(path)?);
             }
             Ok::<_, std::io::Error>(())
         };
         read("client-ca-file", flags.client_ca_file.as_deref())?;
         let Some(proxy) = proxy else {
-            return Ok(made);
+            return Ok(result);
         };
         let file = flags.requestheader_client_ca_file.as_deref();
         read("requestheader-client-ca-file", file)?;
-        made.lists = BTreeMap::from([
+        result.lists = BTreeMap::from([
             ("requestheader-allowed-names", proxy.allowed.clone()),
             ("requestheader-extra-headers-prefix", proxy.extras.clone()),
             ("requestheader-group-headers", proxy.groups.clone()),
             ("requestheader-uid-headers", proxy.uids.clone()),
             ("requestheader-username-headers", proxy.names.clone()),
         ]);
-        Ok(made)
+        Ok(result)
     }
 
     /// Merges this server's settings into the published data. `now` is in seconds since 1970.
     pub(super) fn combined(&self, published: &Data, now: i64) -> Data {
-        let mut made = published.clone();
-        for (key, own) in &self.authorities {
+        let mut result = published.clone();
+        for (key, own) in &self.ca_bundles {
             let known = published.get(*key).map(String::as_str).unwrap_or_default();
-            made.insert((*key).to_owned(), certificates([known, own], now));
+            result.insert((*key).to_owned(), certificates([known, own], now));
         }
         for (key, own) in &self.lists {
             let known = published.get(*key).map(String::as_str).unwrap_or_default();
@@ -85,16 +85,16 @@ impl Trust {
                     all.push(name.clone());
                 }
             }
-            made.insert((*key).to_owned(), json!(all).to_string());
+            result.insert((*key).to_owned(), json!(all).to_string());
         }
-        made
+        result
     }
 }
 
 /// Merges PEM bundles, dropping duplicate and expired certificates.
 fn certificates(texts: [&str; 2], now: i64) -> String {
     let mut seen: Vec<CertificateDer<'static>> = Vec::new();
-    let mut made = String::new();
+    let mut result = String::new();
     for block in texts.into_iter().flat_map(blocks) {
         let Ok(certificate) = CertificateDer::from_pem_slice(block.as_bytes()) else {
             continue;
@@ -102,12 +102,12 @@ fn certificates(texts: [&str; 2], now: i64) -> String {
         let ends = X509Certificate::from_der(&certificate)
             .map(|(_, parsed)| parsed.validity().not_after.timestamp());
         if ends.is_ok_and(|ends| ends + GRACE > now) && !seen.contains(&certificate) {
-            made.push_str(block);
-            made.push('\n');
+            result.push_str(block);
+            result.push('\n');
             seen.push(certificate);
         }
     }
-    made
+    result
 }
 
 /// Splits a PEM bundle into its certificate blocks.

@@ -178,7 +178,7 @@ impl TokenAuthenticators {
         })
     }
 
-    fn note_use(&self, secret: &Value) {
+    fn record_use(&self, secret: &Value) {
         let day = Timestamp::now().strftime("%Y-%m-%d").to_string();
         // A later day is from a server whose clock is ahead.
         let tomorrow = Timestamp::now() + jiff::SignedDuration::from_hours(24);
@@ -341,7 +341,7 @@ impl AuthChain {
                 .tokens
                 .object("serviceaccounts", claims.namespace, claims.account);
             legacy::check_objects(token, &claims, &secret, &account)?;
-            self.tokens.note_use(&secret);
+            self.tokens.record_use(&secret);
             legacy::check_not_marked(&claims, &secret)?;
             if legacy::is_generated(&claims, &account) {
                 warnings.push(legacy::WARNING.to_owned());

@@ -151,32 +151,40 @@ impl AuthChain {
     /// Authorizes a request without blocking.
     ///
     /// A kubelet can see a new pod before the Node authorizer does. It is not denied the pod's token or volumes for that.
-    pub(crate) async fn decide(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
-        let progress = node_of(what.user).and(self.authorizers.pod_progress.get());
+    pub(crate) async fn decide(
+        &self,
+        attributes: &Attributes<'_>,
+        labels: &[Requirement],
+    ) -> Verdict {
+        let progress = node_of(attributes.user).and(self.authorizers.pod_progress.get());
         let backlog = progress.and_then(Progress::backlog);
-        let verdict = self.decide_now(what, labels).await;
+        let verdict = self.decide_now(attributes, labels).await;
         match backlog.filter(|_| !verdict.decision.is_allowed()) {
             None => verdict,
             Some(backlog) => {
                 Box::pin(backlog).await;
-                self.decide_now(what, labels).await
+                self.decide_now(attributes, labels).await
             }
         }
     }
 
-    async fn decide_now(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
+    async fn decide_now(&self, attributes: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
         match &self.authorizers.chain {
-            None => self.authorize(what).into(),
+            None => self.authorize(attributes).into(),
             // Boxed, so that the future of every request does not grow by that of a webhook call.
-            Some(chain) => Box::pin(chain.decide(what, labels)).await,
+            Some(chain) => Box::pin(chain.decide(attributes, labels)).await,
         }
     }
 
     /// As [`AuthChain::decide`], for synchronous callers.
-    pub(crate) fn decide_blocking(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
+    pub(crate) fn decide_blocking(
+        &self,
+        attributes: &Attributes<'_>,
+        labels: &[Requirement],
+    ) -> Verdict {
         match &self.authorizers.chain {
-            None => self.authorize(what).into(),
-            Some(chain) => chain.decide_blocking(what, labels),
+            None => self.authorize(attributes).into(),
+            Some(chain) => chain.decide_blocking(attributes, labels),
         }
     }
 
@@ -248,24 +256,24 @@ impl AuthChain {
             verb = format!("impersonate:{mode}");
         }
         for check in &attempt.impersonation.checks {
-            let what = Attributes {
+            let attributes = Attributes {
                 verb: &verb,
                 ..check.attributes(user)
             };
             match &attempt.excluded {
                 Some((excluded, reason)) if excluded == check => {
-                    return Err(forbidden(&what, reason));
+                    return Err(forbidden(&attributes, reason));
                 }
-                _ => self.require(&what, &[]).await?,
+                _ => self.require(&attributes, &[]).await?,
             }
         }
         Ok(())
     }
 
-    async fn require(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Result<()> {
-        match self.decide(what, labels).await.merged() {
+    async fn require(&self, attributes: &Attributes<'_>, labels: &[Requirement]) -> Result<()> {
+        match self.decide(attributes, labels).await.merged() {
             decision if decision.is_allowed() => Ok(()),
-            decision => Err(forbidden(what, decision.reason())),
+            decision => Err(forbidden(attributes, decision.reason())),
         }
     }
 }

@@ -128,7 +128,7 @@ impl Authenticators {
             true => self.by_proxy(request, audiences),
             false => Ok(None),
         };
-        let ways: [&dyn Fn() -> Result<Option<Authenticated>, AuthnError>; 5] = [
+        let authenticators: [&dyn Fn() -> Result<Option<Authenticated>, AuthnError>; 5] = [
             &|| by_proxy(is_proxied),
             &|| self.by_certificate(request),
             &|| match authorization.and_then(bearer) {
@@ -143,8 +143,8 @@ impl Authenticators {
             &|| by_proxy(!is_proxied),
         ];
         let mut errors = Vec::new();
-        for way in ways {
-            match way() {
+        for authenticator in authenticators {
+            match authenticator() {
                 Ok(Some(found)) => return Ok(Some(known(found))),
                 Ok(None) => {}
                 Err(why) => errors.push(why.to_string()),
@@ -224,9 +224,9 @@ impl Authenticators {
     }
 
     /// Treats audience-agnostic credentials as valid for the server's own audiences.
-    pub(crate) fn agnostic(&self, user: User, asked: &[String]) -> Option<Authenticated> {
-        let audiences = common(&self.audiences, asked);
-        let fits = asked.is_empty() || !audiences.is_empty();
+    pub(crate) fn agnostic(&self, user: User, requested: &[String]) -> Option<Authenticated> {
+        let audiences = common(&self.audiences, requested);
+        let fits = requested.is_empty() || !audiences.is_empty();
         fits.then_some(Authenticated { user, audiences })
     }
 }
@@ -234,9 +234,9 @@ impl Authenticators {
 /// Adds an authenticated user to the group `system:authenticated`.
 pub(crate) fn known(mut found: Authenticated) -> Authenticated {
     let user = &mut found.user;
-    let is_placed =
+    let has_group =
         user.name == ANONYMOUS || user.is_in(AUTHENTICATED) || user.is_in(UNAUTHENTICATED);
-    if !is_placed {
+    if !has_group {
         user.groups.push(AUTHENTICATED.into());
     }
     found

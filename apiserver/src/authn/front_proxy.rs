@@ -78,7 +78,7 @@ impl FrontProxy {
         };
         for prefix in &self.extras {
             for (name, value) in headers {
-                if let Some(key) = behind(name, prefix) {
+                if let Some(key) = strip_prefix(name, prefix) {
                     let values = user.extra.entry(extra_key(key)).or_default();
                     values.push(text(value));
                 }
@@ -104,7 +104,7 @@ impl FrontProxy {
             .filter(|name| {
                 self.extras
                     .iter()
-                    .any(|prefix| behind(name, prefix).is_some())
+                    .any(|prefix| strip_prefix(name, prefix).is_some())
             })
             .cloned()
             .collect();
@@ -138,9 +138,9 @@ pub(crate) fn strip_identity(headers: &mut HeaderMap) {
 pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
     strip_identity(headers);
     let mut add = |name: &str, value: &str| {
-        let wrong = || format!("net/http: invalid header field value for {name:?}");
-        let value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| wrong())?;
-        let name: HeaderName = name.parse().map_err(|_| wrong())?;
+        let invalid = || format!("net/http: invalid header field value for {name:?}");
+        let value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| invalid())?;
+        let name: HeaderName = name.parse().map_err(|_| invalid())?;
         headers.append(name, value);
         Ok::<_, String>(())
     };
@@ -162,20 +162,20 @@ pub fn set_identity_headers(user: &User, headers: &mut HeaderMap) -> Result<(), 
 
 /// Percent-encodes a key for use in a header name.
 fn encoded(key: &str) -> String {
-    let mut made = String::with_capacity(key.len());
+    let mut result = String::with_capacity(key.len());
     for byte in key.bytes() {
         match byte {
-            b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' => made.push(char::from(byte)),
+            b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z' => result.push(char::from(byte)),
             b'!' | b'#' | b'$' | b'&' | b'\'' | b'*' | b'+' | b'-' | b'.' | b'^' | b'_' | b'`'
-            | b'|' | b'~' => made.push(char::from(byte)),
-            _ => made.push_str(&format!("%{byte:02X}")),
+            | b'|' | b'~' => result.push(char::from(byte)),
+            _ => result.push_str(&format!("%{byte:02X}")),
         }
     }
-    made
+    result
 }
 
 /// Strips a prefix from a header name, ignoring case.
-fn behind<'a>(name: &'a HeaderName, prefix: &str) -> Option<&'a str> {
+fn strip_prefix<'a>(name: &'a HeaderName, prefix: &str) -> Option<&'a str> {
     let (begin, rest) = name.as_str().split_at_checked(prefix.len())?;
     begin.eq_ignore_ascii_case(prefix).then_some(rest)
 }

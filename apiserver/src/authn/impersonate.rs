@@ -122,7 +122,7 @@ pub fn impersonation(headers: &HeaderMap) -> Result<Option<Impersonation>, Strin
         ],
         _ => groups,
     };
-    let user = placed(User {
+    let user = with_authentication_group(User {
         name,
         uid,
         groups,
@@ -145,7 +145,7 @@ pub fn clear(headers: &mut HeaderMap) {
 }
 
 /// Adds the group `system:authenticated` or `system:unauthenticated`.
-fn placed(mut user: User) -> User {
+fn with_authentication_group(mut user: User) -> User {
     let (group, is_placed) = match user.name == ANONYMOUS {
         true => (UNAUTHENTICATED, user.is_in(UNAUTHENTICATED)),
         false => (

@@ -59,7 +59,7 @@ impl Oidc {
             .iter()
             .find(|name| !ALGORITHMS.contains(&name.as_str()))
         {
-            return Err(format!("oidc: unsupported signing alg: {}", quote(unknown)));
+            return Err(format!("oidc: unsupported signing alg: {}", quote(unknown)).into());
         }
         let oidc = Self {
             issuers: RwLock::default(),
@@ -74,7 +74,9 @@ impl Oidc {
     pub(crate) fn configure(&self, configs: &[JwtAuthenticator]) -> Result<(), ConfigError> {
         let root = Path::new("jwt");
         if configs.len() > MAX_ISSUERS {
-            return Err(Error::too_many(&root, Some(configs.len()), MAX_ISSUERS).to_string());
+            return Err(Error::too_many(&root, Some(configs.len()), MAX_ISSUERS)
+                .to_string()
+                .into());
         }
         let (mut errors, mut mappers) = (Vec::new(), Vec::new());
         for (index, config) in configs.iter().enumerate() {
@@ -89,7 +91,7 @@ impl Oidc {
             mappers.push(Mapper::compile(config, &path, &mut errors));
         }
         if let Some(message) = field::aggregate(&errors) {
-            return Err(message);
+            return Err(message.into());
         }
         let old = self.issuers.read().clone();
         let issuers = configs.iter().zip(mappers).map(|(config, mapper)| {

@@ -13,13 +13,13 @@ fn now() -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(1_790_000_000)
 }
 
-fn made() -> Pki {
-    let folder = tempfile::tempdir().unwrap();
+fn generate_pki() -> Pki {
+    let directory = tempfile::tempdir().unwrap();
     let names = Names {
         node: "node-1".into(),
         ..Names::default()
     };
-    pki::ensure(folder.path(), &names, now()).unwrap()
+    pki::ensure(directory.path(), &names, now()).unwrap()
 }
 
 fn der(pair: &Pair) -> [CertificateDer<'static>; 1] {
@@ -34,7 +34,7 @@ fn headers(pairs: &[(&str, &str)]) -> HeaderMap {
     pairs.iter().map(pair).collect()
 }
 
-fn ask(
+fn attempt(
     authenticators: &Authenticators,
     chain: &[CertificateDer<'_>],
     pairs: &[(&str, &str)],
@@ -53,29 +53,29 @@ fn rejected(why: &str) -> Result<Option<User>, AuthnError> {
 
 #[test]
 fn certificates_name_users_and_groups() {
-    let pki = made();
+    let pki = generate_pki();
     let authenticators = Authenticators {
         client_roots: Some(ClientRoots::parse(&pki.ca.cert_pem).unwrap()),
         ..Authenticators::default()
     };
-    let admin = ask(&authenticators, &der(&pki.admin), &[])
+    let admin = attempt(&authenticators, &der(&pki.admin), &[])
         .unwrap()
         .unwrap();
     assert_eq!(admin.name, "kubernetes-admin");
     assert_eq!(admin.groups, ["system:masters", "system:authenticated"]);
     assert!(admin.extra[CREDENTIAL_ID][0].starts_with("X509SHA256="));
     assert_eq!(admin.extra[CREDENTIAL_ID][0].len(), 11 + 64);
-    let kubelet = ask(&authenticators, &der(&pki.kubelet), &[])
+    let kubelet = attempt(&authenticators, &der(&pki.kubelet), &[])
         .unwrap()
         .unwrap();
     assert_eq!(kubelet.name, "system:node:node-1");
     assert_eq!(crate::authz::node::node_of(&kubelet), Some("node-1"));
-    assert_eq!(ask(&authenticators, &[], &[]), Ok(None));
+    assert_eq!(attempt(&authenticators, &[], &[]), Ok(None));
 }
 
 #[test]
 fn invalid_certificates_are_rejected_with_a_cause() {
-    let pki = made();
+    let pki = generate_pki();
     let roots = ClientRoots::parse(&pki.ca.cert_pem).unwrap();
     let why = |pair: &Pair, now: SystemTime| roots.verify(&der(pair), now).unwrap_err().to_string();
     let foreign = why(&pki.front_proxy_client, now());
@@ -115,7 +115,7 @@ fn invalid_certificates_are_rejected_with_a_cause() {
 
 #[test]
 fn cached_verification_expires() {
-    let pki = made();
+    let pki = generate_pki();
     let roots = ClientRoots::parse(&pki.ca.cert_pem).unwrap();
     let chain = der(&pki.admin);
     let later = |days: u64| now() + Duration::from_secs(days * 24 * 3600);
@@ -137,7 +137,7 @@ fn cached_verification_expires() {
 
 #[test]
 fn front_proxy_is_trusted_by_its_certificate() {
-    let pki = made();
+    let pki = generate_pki();
     let mut proxy = FrontProxy::new(ClientRoots::parse(&pki.front_proxy_ca.cert_pem).unwrap());
     proxy.allowed = vec!["front-proxy-client".into()];
     let mut authenticators = Authenticators {
@@ -152,22 +152,22 @@ fn front_proxy_is_trusted_by_its_certificate() {
         ("X-Remote-Uid", "7"),
         ("X-Remote-Extra-Scopes%2fx", "s"),
     ];
-    let jane = ask(&authenticators, &der(&pki.front_proxy_client), &sent)
+    let jane = attempt(&authenticators, &der(&pki.front_proxy_client), &sent)
         .unwrap()
         .unwrap();
     assert_eq!((jane.name.as_str(), jane.uid.as_str()), ("jane", "7"));
     assert_eq!(jane.groups, ["a", "b", "system:authenticated"]);
     assert_eq!(jane.extra["scopes/x"], ["s"]);
     // Without the proxy's certificate the headers are ignored.
-    let nobody = ask(&authenticators, &[], &sent).unwrap().unwrap();
-    assert_eq!(nobody.name, "system:anonymous");
-    assert!(ask(&authenticators, &der(&pki.admin), &sent).is_err());
+    let anonymous_user = attempt(&authenticators, &[], &sent).unwrap().unwrap();
+    assert_eq!(anonymous_user.name, "system:anonymous");
+    assert!(attempt(&authenticators, &der(&pki.admin), &sent).is_err());
     // A certificate that no authenticator accepts is not anonymous, with or without the headers.
-    assert!(ask(&authenticators, &der(&pki.admin), &[]).is_err());
+    assert!(attempt(&authenticators, &der(&pki.admin), &[]).is_err());
     authenticators.front_proxy.as_mut().unwrap().allowed = vec!["other".into()];
     let why = "x509: subject with cn=front-proxy-client is not in the allowed list";
     assert_eq!(
-        ask(&authenticators, &der(&pki.front_proxy_client), &sent),
+        attempt(&authenticators, &der(&pki.front_proxy_client), &sent),
         rejected(why)
     );
 
@@ -180,7 +180,7 @@ fn front_proxy_is_trusted_by_its_certificate() {
 
 #[test]
 fn identity_headers_round_trip() {
-    let pki = made();
+    let pki = generate_pki();
     let proxy = FrontProxy::new(ClientRoots::parse(&pki.front_proxy_ca.cert_pem).unwrap());
     let user = User {
         name: "jörg".into(),
@@ -204,7 +204,7 @@ fn identity_headers_round_trip() {
 
 #[test]
 fn client_ca_is_tried_after_the_front_proxy() {
-    let pki = made();
+    let pki = generate_pki();
     let authenticators = Authenticators {
         front_proxy: Some(FrontProxy::new(
             ClientRoots::parse(&pki.front_proxy_ca.cert_pem).unwrap(),
@@ -212,7 +212,7 @@ fn client_ca_is_tried_after_the_front_proxy() {
         client_roots: Some(ClientRoots::parse(&pki.ca.cert_pem).unwrap()),
         ..Authenticators::default()
     };
-    let admin = ask(&authenticators, &der(&pki.admin), &[])
+    let admin = attempt(&authenticators, &der(&pki.admin), &[])
         .unwrap()
         .unwrap();
     assert_eq!(admin.name, "kubernetes-admin");
@@ -231,7 +231,8 @@ fn with_file() -> Authenticators {
 #[test]
 fn tokens_from_a_file() {
     let authenticators = with_file();
-    let by = |authorization: &str| ask(&authenticators, &[], &[("authorization", authorization)]);
+    let by =
+        |authorization: &str| attempt(&authenticators, &[], &[("authorization", authorization)]);
     let jane = by("Bearer t1").unwrap().unwrap();
     assert_eq!((jane.name.as_str(), jane.uid.as_str()), ("jane", "7"));
     assert_eq!(jane.groups, ["a", "b", "system:authenticated"]);
@@ -260,7 +261,7 @@ fn anonymous_requests_must_be_enabled() {
     authenticators.anonymous = Some(Anonymous {
         paths: vec!["/healthz".into()],
     });
-    assert_eq!(ask(&authenticators, &[], &[]), Ok(None));
+    assert_eq!(attempt(&authenticators, &[], &[]), Ok(None));
     let open = authenticators.authenticate(&Credentials {
         headers: &HeaderMap::new(),
         chain: &[],
@@ -273,14 +274,14 @@ fn anonymous_requests_must_be_enabled() {
 #[test]
 fn rejects_tokens_for_other_audiences() {
     let authenticators = with_file();
-    let ask = |audiences: &[&str]| {
+    let attempt = |audiences: &[&str]| {
         let audiences: Vec<String> = audiences.iter().map(ToString::to_string).collect();
         authenticators.authenticate_token("t1", &audiences, now())
     };
-    assert_eq!(ask(&[]).unwrap().unwrap().audiences, ["api"]);
-    assert_eq!(ask(&["x", "api"]).unwrap().unwrap().audiences, ["api"]);
+    assert_eq!(attempt(&[]).unwrap().unwrap().audiences, ["api"]);
+    assert_eq!(attempt(&["x", "api"]).unwrap().unwrap().audiences, ["api"]);
     assert_eq!(
-        ask(&["x"]),
+        attempt(&["x"]),
         Err(AuthnError::Rejected("invalid bearer token".into()))
     );
 }
@@ -295,7 +296,7 @@ fn reads_token_from_websocket_subprotocol() {
             ("upgrade", "websocket"),
             ("sec-websocket-protocol", protocols.as_str()),
         ];
-        ask(&authenticators, &[], &sent)
+        attempt(&authenticators, &[], &sent)
     };
     let jane = offer(format!("v5.channel.k8s.io, {prefix}dDE"))
         .unwrap()
@@ -332,32 +333,32 @@ fn a_token_in_a_subprotocol_does_not_reach_backends() {
 
 #[test]
 fn impersonation_authorizes_each_attribute() {
-    let asks = impersonation(&headers(&[
+    let requested = impersonation(&headers(&[
         ("Impersonate-User", "jane"),
         ("Impersonate-Group", "dev"),
         ("Impersonate-Group", "ops"),
         ("Impersonate-Uid", "7"),
         ("Impersonate-Extra-Acme.com%2fProject", "p"),
     ]));
-    let asks = asks.unwrap().unwrap();
+    let requested = requested.unwrap().unwrap();
     let root = User::default();
-    let shown: Vec<_> = asks
+    let summary: Vec<_> = requested
         .checks
         .iter()
         .map(|check| {
-            let asked = check.attributes(&root);
-            assert!(asked.is_resource && asked.verb == "impersonate");
+            let attributes = check.attributes(&root);
+            assert!(attributes.is_resource && attributes.verb == "impersonate");
             (
-                asked.group,
-                asked.whole_resource().into_owned(),
-                asked.namespace,
-                asked.name,
+                attributes.group,
+                attributes.whole_resource().into_owned(),
+                attributes.namespace,
+                attributes.name,
             )
         })
         .collect();
     let group = "authentication.k8s.io";
     assert_eq!(
-        shown,
+        summary,
         [
             ("", "users".into(), "", "jane"),
             (group, "uids".into(), "", "7"),
@@ -366,20 +367,23 @@ fn impersonation_authorizes_each_attribute() {
             (group, "userextras/acme.com/project".into(), "", "p"),
         ]
     );
-    assert_eq!(asks.user.groups, ["dev", "ops", "system:authenticated"]);
-    assert_eq!(asks.user.uid, "7");
-    assert_eq!(asks.user.extra["acme.com/project"], ["p"]);
+    assert_eq!(
+        requested.user.groups,
+        ["dev", "ops", "system:authenticated"]
+    );
+    assert_eq!(requested.user.uid, "7");
+    assert_eq!(requested.user.extra["acme.com/project"], ["p"]);
 }
 
 #[test]
 fn impersonates_service_accounts_and_anonymous() {
-    let ask = |pairs: &[(&str, &str)]| impersonation(&headers(pairs)).unwrap().unwrap();
+    let attempt = |pairs: &[(&str, &str)]| impersonation(&headers(pairs)).unwrap().unwrap();
     let account = "system:serviceaccount:dev:bot";
-    let bot = ask(&[("Impersonate-User", account)]);
+    let bot = attempt(&[("Impersonate-User", account)]);
     let root = User::default();
-    let asked = bot.checks[0].attributes(&root);
+    let attributes = bot.checks[0].attributes(&root);
     assert_eq!(
-        (asked.resource, asked.namespace, asked.name),
+        (attributes.resource, attributes.namespace, attributes.name),
         ("serviceaccounts", "dev", "bot")
     );
     let groups = [
@@ -388,7 +392,7 @@ fn impersonates_service_accounts_and_anonymous() {
         "system:authenticated",
     ];
     assert_eq!(bot.user.groups, groups);
-    let grouped = ask(&[("Impersonate-User", account), ("Impersonate-Group", "g")]);
+    let grouped = attempt(&[("Impersonate-User", account), ("Impersonate-Group", "g")]);
     assert_eq!(grouped.user.groups, ["g", "system:authenticated"]);
     // An invalid service account name is treated as a plain user name.
     for name in [
@@ -396,12 +400,16 @@ fn impersonates_service_accounts_and_anonymous() {
         "system:serviceaccount:Dev:bot",
         "system:serviceaccount:a:b:c",
     ] {
-        let asks = ask(&[("Impersonate-User", name)]);
-        assert_eq!(asks.checks[0].attributes(&root).resource, "users", "{name}");
+        let requested = attempt(&[("Impersonate-User", name)]);
+        assert_eq!(
+            requested.checks[0].attributes(&root).resource,
+            "users",
+            "{name}"
+        );
     }
-    let nobody = ask(&[("Impersonate-User", "system:anonymous")]);
-    assert_eq!(nobody.user.groups, ["system:unauthenticated"]);
-    let outsider = ask(&[
+    let anonymous_user = attempt(&[("Impersonate-User", "system:anonymous")]);
+    assert_eq!(anonymous_user.user.groups, ["system:unauthenticated"]);
+    let outsider = attempt(&[
         ("Impersonate-User", "x"),
         ("Impersonate-Group", "system:unauthenticated"),
     ]);

@@ -60,7 +60,7 @@ impl TokenFile {
 impl std::fmt::Debug for TokenFile {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         // Tokens stay out of logs.
-        let mut shown = f.debug_struct("TokenFile");
-        shown.field("users", &self.users.len()).finish()
+        let mut debug = f.debug_struct("TokenFile");
+        debug.field("users", &self.users.len()).finish()
     }
 }

@@ -32,7 +32,7 @@ struct Entry {
 
 impl Verified {
     /// Whether the chain has a cached verification that is still valid at `now`.
-    pub(super) fn holds(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> bool {
+    pub(super) fn is_valid(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> bool {
         let known = self.0.read();
         let entry = known.get(&print(chain));
         entry.is_some_and(|entry| entry.valid.contains(&now.as_secs()))

@@ -59,7 +59,7 @@ impl ClientRoots {
             ));
         };
         let now = unix_time(now);
-        if self.verified.holds(chain, now) {
+        if self.verified.is_valid(chain, now) {
             return Ok(());
         }
         let checked = webpki::EndEntityCert::try_from(leaf).and_then(|parsed| {

@@ -89,18 +89,20 @@ impl Policy {
             .map_err(|error| ConfigError::context("spec", error))
     }
 
-    fn allows(&self, what: &Attributes<'_>) -> bool {
-        if self.readonly && !READ_VERBS.contains(&what.verb) {
+    fn allows(&self, attributes: &Attributes<'_>) -> bool {
+        if self.readonly && !READ_VERBS.contains(&attributes.verb) {
             return false;
         }
-        if what.is_resource {
-            return fits(&self.namespace, what.namespace)
-                && fits(&self.api_group, what.group)
-                && fits(&self.resource, what.resource);
+        if attributes.is_resource {
+            return fits(&self.namespace, attributes.namespace)
+                && fits(&self.api_group, attributes.group)
+                && fits(&self.resource, attributes.resource);
         }
         match self.non_resource_path.as_str() {
-            prefix if prefix.ends_with('*') => what.path.starts_with(prefix.trim_end_matches('*')),
-            path => path == what.path,
+            prefix if prefix.ends_with('*') => {
+                attributes.path.starts_with(prefix.trim_end_matches('*'))
+            }
+            path => path == attributes.path,
         }
     }
 

@@ -71,13 +71,17 @@ impl Chain {
     }
 
     /// Authorizes a request that has these label selector requirements.
-    pub(crate) async fn decide(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
+    pub(crate) async fn decide(
+        &self,
+        attributes: &Attributes<'_>,
+        labels: &[Requirement],
+    ) -> Verdict {
         let links = self.0.read().clone();
         let (mut reasons, mut errors) = (Vec::new(), Vec::new());
         for (name, link) in links.iter() {
             let verdict = match link {
-                Link::Local(authorizer) => authorizer.authorize(what).into(),
-                Link::Webhook(webhook) => webhook.authorize(what, labels).await,
+                Link::Local(authorizer) => authorizer.authorize(attributes).into(),
+                Link::Webhook(webhook) => webhook.authorize(attributes, labels).await,
             };
             let Decision::NoOpinion(reason) = &verdict.decision else {
                 return verdict;
@@ -94,8 +98,12 @@ impl Chain {
     }
 
     /// As [`Chain::decide`], for synchronous callers.
-    pub(crate) fn decide_blocking(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
-        wait(self.decide(what, labels)).unwrap_or_else(|error| Verdict {
+    pub(crate) fn decide_blocking(
+        &self,
+        attributes: &Attributes<'_>,
+        labels: &[Requirement],
+    ) -> Verdict {
+        wait(self.decide(attributes, labels)).unwrap_or_else(|error| Verdict {
             decision: Decision::Deny(String::new()),
             error: Some(error.to_owned()),
         })

@@ -9,10 +9,10 @@ use super::quote::quoted;
 /// Formats the message of a 403 for a denied request. An empty reason is omitted.
 #[must_use]
 pub fn forbidden_message(attributes: &Attributes<'_>, reason: &str) -> String {
-    let refused = sanitized(&refused(attributes));
+    let denial = sanitized(&denial(attributes));
     let why = match reason {
-        "" => refused,
-        reason => format!("{refused}: {reason}"),
+        "" => denial,
+        reason => format!("{denial}: {reason}"),
     };
     forbidden(attributes.group, attributes.resource, attributes.name, &why)
 }
@@ -32,7 +32,7 @@ pub fn forbidden(group: &str, resource: &str, name: &str, why: &str) -> String {
     }
 }
 
-fn refused(attributes: &Attributes<'_>) -> String {
+fn denial(attributes: &Attributes<'_>) -> String {
     let user = quoted(&attributes.user.name);
     let verb = attributes.verb;
     if !attributes.is_resource {

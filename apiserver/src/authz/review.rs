@@ -27,7 +27,7 @@ pub enum ReviewError {
     #[error("{0}")]
     BadRequest(String),
     /// A 422, with all field errors.
-    #[error("{}", shown(.0))]
+    #[error("{}", format_errors(.0))]
     Invalid(Vec<FieldError>),
     /// An internal error (HTTP 500).
     #[error("{0}")]
@@ -55,8 +55,8 @@ impl std::fmt::Display for FieldError {
     }
 }
 
-fn shown(wrong: &[FieldError]) -> String {
-    super::joined(wrong.iter().map(FieldError::to_string))
+fn format_errors(errors: &[FieldError]) -> String {
+    super::joined(errors.iter().map(FieldError::to_string))
 }
 
 /// Evaluates a SubjectAccessReview.
@@ -108,11 +108,11 @@ pub fn self_subject_rules(
     let (mut of_resources, mut of_paths) = (Vec::new(), Vec::new());
     for rule in &found.rules {
         if !rule.resources.is_empty() {
-            let mut shown = rule.to_value();
-            shown
+            let mut value = rule.to_value();
+            value
                 .as_object_mut()
-                .map(|shown| shown.remove("nonResourceURLs"));
-            of_resources.push(shown);
+                .map(|value| value.remove("nonResourceURLs"));
+            of_resources.push(value);
         }
         if !rule.urls.is_empty() {
             of_paths.push(json!({"nonResourceURLs": rule.urls, "verbs": rule.verbs}));
@@ -195,8 +195,8 @@ pub(crate) fn token_status(
         Ok(None) => json!({"user": {}}),
         Err(error) => json!({"error": error, "user": {}}),
         Ok(Some(found)) => {
-            let is_meant = found.audiences.iter().any(|one| audiences.contains(one));
-            if !audiences.is_empty() && !is_meant {
+            let has_audience = found.audiences.iter().any(|one| audiences.contains(one));
+            if !audiences.is_empty() && !has_audience {
                 return Err(ReviewError::Internal("error validating audiences".into()));
             }
             let mut status = json!({"authenticated": true, "user": found.user.to_value()});
@@ -210,12 +210,12 @@ pub(crate) fn token_status(
 }
 
 fn with_status(review: &Value, status: Value) -> Value {
-    let mut answered = match review {
+    let mut response = match review {
         Value::Object(review) => review.clone(),
         _ => Map::new(),
     };
-    answered.insert("status".into(), status);
-    answered.into()
+    response.insert("status".into(), status);
+    response.into()
 }
 
 fn texts(list: &Value) -> Vec<String> {

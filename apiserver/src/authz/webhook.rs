@@ -33,8 +33,12 @@ pub(super) struct ReviewStatus {
 }
 
 impl Webhook {
-    pub(super) async fn authorize(&self, what: &Attributes<'_>, labels: &[Requirement]) -> Verdict {
-        let reviewed = self.review(spec(what, labels)).await;
+    pub(super) async fn authorize(
+        &self,
+        attributes: &Attributes<'_>,
+        labels: &[Requirement],
+    ) -> Verdict {
+        let reviewed = self.review(spec(attributes, labels)).await;
         reviewed.unwrap_or_else(|error| Verdict {
             decision: match self.denies_on_failure {
                 true => Decision::Deny(String::new()),
@@ -81,24 +85,24 @@ impl Webhook {
 }
 
 /// Builds the spec of a `v1` review as match conditions see it: with its empty fields.
-fn spec(what: &Attributes<'_>, labels: &[Requirement]) -> Value {
-    let user = what.user;
+fn spec(attributes: &Attributes<'_>, labels: &[Requirement]) -> Value {
+    let user = attributes.user;
     let mut spec =
         json!({"user": user.name, "uid": user.uid, "groups": user.groups, "extra": user.extra});
-    if !what.is_resource {
-        spec["nonResourceAttributes"] = json!({"path": what.path, "verb": what.verb});
+    if !attributes.is_resource {
+        spec["nonResourceAttributes"] = json!({"path": attributes.path, "verb": attributes.verb});
         return spec;
     }
     spec["resourceAttributes"] = json!({
-        "namespace": what.namespace,
-        "verb": what.verb,
-        "group": what.group,
-        "version": what.version,
-        "resource": what.resource,
-        "subresource": what.subresource,
-        "name": what.name,
+        "namespace": attributes.namespace,
+        "verb": attributes.verb,
+        "group": attributes.group,
+        "version": attributes.version,
+        "resource": attributes.resource,
+        "subresource": attributes.subresource,
+        "name": attributes.name,
     });
-    let fields = what.fields.iter().map(|field| {
+    let fields = attributes.fields.iter().map(|field| {
         let operator = if field.is_equal { "In" } else { "NotIn" };
         json!({"key": field.field, "operator": operator, "values": [field.value]})
     });

@@ -9,10 +9,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::fault::{Result, Status};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_chain_budget::*;
+
 /// The budget for large bodies in flight: 32 of the maximum size. Decoded, they take several times as much.
-const ALL: usize = 32 * super::body::BYTES_MAX;
+const TOTAL_BYTES: usize = 32 * super::body::BYTES_MAX;
 /// Bodies up to this many bytes are not counted, so that clients with large bodies cannot block other writes.
-const FREE: usize = 64 * 1024;
+const EXEMPT_BYTES: usize = 64 * 1024;
 /// The `Retry-After` of a rejection, in seconds.
 const RETRY: u32 = 1;
 
@@ -22,7 +25,7 @@ pub struct Budget(Arc<AtomicUsize>);
 
 /// One body's share of the budget, released on drop.
 #[derive(Debug)]
-pub struct Held {
+pub struct Reservation {
     all: Arc<AtomicUsize>,
     own: usize,
 }
@@ -30,27 +33,27 @@ pub struct Held {
 impl Budget {
     /// Returns an empty reservation for a new body.
     #[must_use]
-    pub fn held(&self) -> Held {
-        Held {
+    pub fn held(&self) -> Reservation {
+        Reservation {
             all: self.0.clone(),
             own: 0,
         }
     }
 }
 
-impl Held {
+impl Reservation {
     /// Grows the reservation to this many bytes.
     ///
     /// # Errors
     /// The budget is exhausted (429).
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
-        self.grow_if(bytes, |others| others.saturating_add(bytes) <= ALL)
+        self.grow_if(bytes, |others| others.saturating_add(bytes) <= TOTAL_BYTES)
     }
 
     /// Reserves memory for data that is kept only to save work, which may use half of the budget. Returns whether it
     /// fit.
     pub(crate) fn grow_optional(&mut self, bytes: usize) -> bool {
-        let fits = |others: usize| others.saturating_add(bytes) <= ALL / 2;
+        let fits = |others: usize| others.saturating_add(bytes) <= TOTAL_BYTES / 2;
         self.grow_if(bytes, fits).is_ok()
     }
 
@@ -58,13 +61,13 @@ impl Held {
     /// the budget while all others together hold at most half, so only one does at a time.
     pub(crate) fn grow_required(&mut self, bytes: usize) -> Result<()> {
         self.grow_if(bytes, |others| {
-            others <= ALL / 2 || others.saturating_add(bytes) <= ALL
+            others <= TOTAL_BYTES / 2 || others.saturating_add(bytes) <= TOTAL_BYTES
         })
     }
 
     /// `fits` is called with the bytes reserved by all other requests.
     fn grow_if(&mut self, bytes: usize, fits: impl Fn(usize) -> bool) -> Result<()> {
-        if bytes <= FREE || bytes <= self.own {
+        if bytes <= EXEMPT_BYTES || bytes <= self.own {
             return Ok(());
         }
         let taken = self
@@ -82,7 +85,7 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.all.fetch_sub(self.own, Ordering::Relaxed);
     }

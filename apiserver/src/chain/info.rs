@@ -45,7 +45,7 @@ pub struct ListQuery<'a> {
 impl Info {
     /// Parses a request's method, path and list options.
     #[must_use]
-    pub fn read(method: &Method, path: &str, asked: ListQuery<'_>) -> Self {
+    pub fn read(method: &Method, path: &str, list_query: ListQuery<'_>) -> Self {
         let plain = Self {
             path: path.to_owned(),
             verb: lower(method),
@@ -105,13 +105,13 @@ impl Info {
         if info.name.is_empty() {
             match info.verb {
                 "get" => {
-                    info.verb = if asked.is_watch { "watch" } else { "list" };
-                    info.name = asked.name.unwrap_or_default().to_owned();
+                    info.verb = if list_query.is_watch { "watch" } else { "list" };
+                    info.name = list_query.name.unwrap_or_default().to_owned();
                 }
                 "delete" => info.verb = "deletecollection",
                 _ => {}
             }
-        } else if info.verb == "get" && asked.is_watch && info.subresource.is_empty() {
+        } else if info.verb == "get" && list_query.is_watch && info.subresource.is_empty() {
             // Kubernetes treats a GET of one object with ?watch=1 as a get.
             info.verb = "get";
         }

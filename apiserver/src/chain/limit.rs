@@ -43,10 +43,10 @@ impl Limits {
     /// # Errors
     /// The limit is reached.
     pub fn enter(&self, method: &Method, user: &User) -> Result<Option<SemaphorePermit<'_>>, Full> {
-        let Some(places) = self.places(method) else {
+        let Some(semaphore) = self.semaphore(method) else {
             return Ok(None);
         };
-        match places.try_acquire() {
+        match semaphore.try_acquire() {
             Ok(place) => Ok(Some(place)),
             Err(_) if user.groups.iter().any(|group| group == SUPERUSERS) => Ok(None),
             Err(_) => Err(Full),
@@ -55,10 +55,10 @@ impl Limits {
 
     /// Whether requests with this method are limited at all.
     pub(crate) fn applies_to(&self, method: &Method) -> bool {
-        self.places(method).is_some()
+        self.semaphore(method).is_some()
     }
 
-    fn places(&self, method: &Method) -> Option<&Semaphore> {
+    fn semaphore(&self, method: &Method) -> Option<&Semaphore> {
         match *method {
             Method::GET | Method::HEAD | Method::OPTIONS => self.reading.as_ref(),
             _ => self.writing.as_ref(),

@@ -24,14 +24,14 @@ use crate::server::{Gvr, Server};
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A CRD with its desired status.
-struct Judged {
+struct Reconciled {
     definition: Arc<Value>,
     /// Whether the status differs from the stored one.
     is_changed: bool,
 }
 
 /// The served resources built from a CRD.
-struct Made {
+struct BuiltResources {
     /// The spec as JSON, which is far smaller than its tree.
     spec: Box<str>,
     names: Value,
@@ -41,11 +41,11 @@ struct Made {
 
 #[derive(Default)]
 struct State {
-    made: HashMap<String, Made>,
+    built: HashMap<String, BuiltResources>,
     /// The CRDs whose status was up to date at this revision.
     settled: HashMap<String, i64>,
     /// The UIDs of the CRDs whose objects are being deleted.
-    ending: HashSet<String>,
+    terminating: HashSet<String>,
 }
 
 /// Runs until `stop` turns true.
@@ -66,24 +66,27 @@ async fn follow(server: &Arc<Server>) {
         let snapshot = cache.snapshot(STORAGE_PREFIX);
         let mut cursor = cache.bucket(STORAGE_PREFIX).follow_on(&snapshot);
         let entries: Vec<&Arc<Entry>> = snapshot.from("", "").collect();
-        let judged = judge(&mut state, &entries);
+        let reconciled = reconcile_statuses(&mut state, &entries);
         // Serve the resources before their status reports them as established.
-        serve(server, &mut state, &judged);
+        serve(server, &mut state, &reconciled);
         let mut is_done = true;
-        for one in judged.iter().filter(|one| one.is_changed) {
+        for one in reconciled.iter().filter(|one| one.is_changed) {
             if let Err(error) = write_status(server, &one.definition).await {
                 let name = object::name(&one.definition);
                 failures.warn("update the status of a CRD", name, error);
                 is_done = false;
             }
         }
-        for one in judged.iter().filter(|one| cleanup::is_due(&one.definition)) {
+        for one in reconciled
+            .iter()
+            .filter(|one| cleanup::is_due(&one.definition))
+        {
             let uid = object::text(&one.definition, "uid").to_owned();
-            if state.ending.insert(uid) {
+            if state.terminating.insert(uid) {
                 cleaning.spawn(cleanup::run(server.clone(), one.definition.clone()));
             }
         }
-        drop(judged);
+        drop(reconciled);
         tokio::select! {
             () = cursor.more() => {}
             Some(_) = cleaning.join_next() => {}
@@ -93,7 +96,7 @@ async fn follow(server: &Arc<Server>) {
 }
 
 /// Returns the CRDs with their desired status, oldest first, because the oldest wins a name conflict.
-fn judge(state: &mut State, entries: &[&Arc<Entry>]) -> Vec<Judged> {
+fn reconcile_statuses(state: &mut State, entries: &[&Arc<Entry>]) -> Vec<Reconciled> {
     let now = time(Timestamp::now());
     let mut all: Vec<(i64, Value)> = Vec::new();
     for entry in entries {
@@ -134,9 +137,9 @@ fn judge(state: &mut State, entries: &[&Arc<Entry>]) -> Vec<Judged> {
             all[at].1["status"] = status;
         }
     }
-    let judged = all.into_iter().zip(changed);
-    judged
-        .map(|((_, definition), is_changed)| Judged {
+    let reconciled = all.into_iter().zip(changed);
+    reconciled
+        .map(|((_, definition), is_changed)| Reconciled {
             definition: Arc::new(definition),
             is_changed,
         })
@@ -144,31 +147,31 @@ fn judge(state: &mut State, entries: &[&Arc<Entry>]) -> Vec<Judged> {
 }
 
 /// Replaces the served custom resources with those that the CRDs now define.
-fn serve(server: &Server, state: &mut State, judged: &[Judged]) {
-    let mut made = HashMap::new();
+fn serve(server: &Server, state: &mut State, reconciled: &[Reconciled]) {
+    let mut built = HashMap::new();
     let mut is_same = true;
-    for Judged { definition, .. } in judged {
+    for Reconciled { definition, .. } in reconciled {
         let name = object::name(definition).to_owned();
-        let before = state.made.remove(&name);
+        let before = state.built.remove(&name);
         let one = match before.filter(|before| before.fits(definition)) {
             Some(before) => before,
             None => {
                 is_same = false;
-                Made::of(server, definition)
+                BuiltResources::of(server, definition)
             }
         };
-        made.insert(name, one);
+        built.insert(name, one);
     }
-    is_same &= state.made.is_empty();
-    state.made = made;
+    is_same &= state.built.is_empty();
+    state.built = built;
     if is_same && server.served().is_whole {
         return;
     }
-    let endpoints = state.made.values().flat_map(|one| &one.endpoints);
+    let endpoints = state.built.values().flat_map(|one| &one.endpoints);
     server.shared().serve(Served::with(endpoints.cloned()));
 }
 
-impl Made {
+impl BuiltResources {
     /// Builds the served resources of a CRD, and sets the shape of its objects in the cache.
     fn of(server: &Server, definition: &Arc<Value>) -> Self {
         let endpoints = endpoints(server, definition).unwrap_or_else(|error| {
@@ -217,10 +220,10 @@ fn endpoints(
         is_custom: true,
         shapes: Some(shapes.clone()),
     };
-    let folder = format!("{}/{}", first.group, first.plural);
-    server.cache.set_shape(&folder, shape);
+    let prefix = format!("{}/{}", first.group, first.plural);
+    server.cache.set_shape(&prefix, shape);
     let outline = Arc::new(without_schemas(definition));
-    let made = resources.into_iter().map(|resource| {
+    let built = resources.into_iter().map(|resource| {
         let custom = Custom::lazy(definition, &outline, &resource.version, &shapes)?;
         Ok(Arc::new(ServedResource::custom(
             resource,
@@ -228,7 +231,7 @@ fn endpoints(
             selectable.clone(),
         )))
     });
-    made.collect()
+    built.collect()
 }
 
 /// Also without annotations, in which `kubectl apply` repeats the schemas.

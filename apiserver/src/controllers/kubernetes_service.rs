@@ -137,13 +137,13 @@ impl Publisher<'_> {
         let mut is_first = true;
         loop {
             // Taken before the objects are read, so that no change is missed.
-            let watched = objects::WATCHED.map(|(folder, key)| (folder, Some(key)));
+            let watched = objects::WATCHED.map(|(prefix, key)| (prefix, Some(key)));
             let changes = watched.into_iter().chain([(lease::STORAGE_PREFIX, None)]);
             let changes: Vec<_> = changes
-                .map(|(folder, key)| {
-                    let mut cursor = cache.bucket(folder).follow_on(&cache.snapshot(folder));
-                    let is_meant = move |entry: &Entry| key.is_none_or(|key| *entry.key == *key);
-                    Box::pin(async move { cursor.more_of(is_meant).await })
+                .map(|(prefix, key)| {
+                    let mut cursor = cache.bucket(prefix).follow_on(&cache.snapshot(prefix));
+                    let is_relevant = move |entry: &Entry| key.is_none_or(|key| *entry.key == *key);
+                    Box::pin(async move { cursor.more_of(is_relevant).await })
                 })
                 .collect();
             match self.reconcile(is_first, retry.is_persistent()).await {

@@ -35,7 +35,7 @@ pub(crate) async fn run(server: Arc<Server>, mut stop: watch::Receiver<bool>) {
 async fn follow(server: &Server) {
     let prefix = keys::resource_prefix(POLICIES.group, POLICIES.plural);
     let failures = failures::FailureLog::default();
-    server.shared().whole().await;
+    server.shared().crds_loaded().await;
     loop {
         let snapshot = server.cache.snapshot(&prefix);
         let mut cursor = server.cache.bucket(&prefix).follow_on(&snapshot);

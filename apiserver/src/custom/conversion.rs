@@ -36,12 +36,12 @@ pub(crate) struct Converter {
     api_version: String,
     kind: String,
     shapes: Arc<Shapes>,
-    kept: Mutex<Kept>,
+    kept: Mutex<ConvertedCache>,
 }
 
 /// Entries in the served version, by key and revision.
 #[derive(Debug)]
-struct Kept {
+struct ConvertedCache {
     entries: LruCache<(Box<str>, i64), Arc<Entry>>,
     bytes: usize,
 }
@@ -57,7 +57,7 @@ impl Converter {
             api_version: format!("{}/{version}", text(&spec["group"])),
             kind: text(&spec["names"]["kind"]),
             shapes: shapes.clone(),
-            kept: Mutex::new(Kept {
+            kept: Mutex::new(ConvertedCache {
                 entries: LruCache::unbounded(),
                 bytes: 0,
             }),
@@ -171,7 +171,7 @@ impl Converter {
     }
 }
 
-impl Kept {
+impl ConvertedCache {
     fn get(&mut self, stored: &Entry) -> Option<Arc<Entry>> {
         let key = (stored.key.clone(), stored.revision);
         self.entries.get(&key).cloned()

@@ -12,12 +12,12 @@ use crate::fault::{Result, Status};
 /// The value at the replicas path is not a number.
 pub fn scale_of(custom: &Custom, object: &Value, for_update: bool) -> Result<Value> {
     let paths = custom.scale.as_ref().ok_or_else(Status::no_such_resource)?;
-    let made = if for_update {
+    let result = if for_update {
         paths.read_for_update(object)
     } else {
         paths.read(object).map(|(scale, _)| scale)
     };
-    made.map_err(refuse)
+    result.map_err(to_status)
 }
 
 /// Copies the replicas of a `Scale` into an object.
@@ -26,13 +26,13 @@ pub fn scale_of(custom: &Custom, object: &Value, for_update: bool) -> Result<Val
 /// The `Scale` has no replicas, or they cannot be set at the replicas path.
 pub fn set_scale(custom: &Custom, object: &mut Value, scale: &Value) -> Result<()> {
     let paths = custom.scale.as_ref().ok_or_else(Status::no_such_resource)?;
-    paths.write(object, scale).map_err(refuse)
+    paths.write(object, scale).map_err(to_status)
 }
 
 #[expect(
     clippy::needless_pass_by_value,
     reason = "map_err passes the error by value"
 )]
-fn refuse(error: ScaleError) -> Status {
+fn to_status(error: ScaleError) -> Status {
     Status::bad_request(error.to_string())
 }

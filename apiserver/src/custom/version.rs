@@ -138,8 +138,8 @@ impl Custom {
     pub fn convert(&self, object: &mut Value) {
         if !self.is_stored_form {
             // An object that does not match this version's schema is returned unchanged.
-            if let Ok(made) = crate::cache::custom_shapes::pruned(&self.schema, self.id, object) {
-                *object = made;
+            if let Ok(result) = crate::cache::custom_shapes::pruned(&self.schema, self.id, object) {
+                *object = result;
             }
         }
     }

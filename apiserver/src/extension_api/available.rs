@@ -106,7 +106,7 @@ pub(crate) fn outage(object: &Value) -> Option<&str> {
 }
 
 /// Returns whether an APIService already has this condition.
-pub(crate) fn says(object: &Value, verdict: &Availability) -> bool {
+pub(crate) fn has_condition(object: &Value, verdict: &Availability) -> bool {
     let same = |it: &Value| {
         it["status"] == verdict.status()
             && it["reason"] == verdict.reason
@@ -119,7 +119,7 @@ pub(crate) fn says(object: &Value, verdict: &Availability) -> bool {
 pub(crate) fn set(object: &mut Value, verdict: &Availability, now: &str) {
     let before = condition(object).filter(|it| it["status"] == verdict.status());
     let since = before.map_or_else(|| now.into(), |it| it["lastTransitionTime"].clone());
-    let made = json!({
+    let updated = json!({
         "type": "Available",
         "status": verdict.status(),
         "lastTransitionTime": since,
@@ -130,10 +130,10 @@ pub(crate) fn set(object: &mut Value, verdict: &Availability, now: &str) {
         object["status"] = json!({});
     }
     match object["status"]["conditions"].as_array_mut() {
-        None => object["status"]["conditions"] = json!([made]),
+        None => object["status"]["conditions"] = json!([updated]),
         Some(all) => match all.iter_mut().find(|it| it["type"] == "Available") {
-            Some(found) => *found = made,
-            None => all.push(made),
+            Some(found) => *found = updated,
+            None => all.push(updated),
         },
     }
 }

@@ -6,7 +6,7 @@ use http::header::{HeaderValue, X_CONTENT_TYPE_OPTIONS};
 use http::request::Parts;
 
 use super::remote::ProxyError;
-use super::{Route, To};
+use super::{Backend, Route};
 use crate::authn::User;
 use crate::cache::Cache;
 use crate::chain::info::Info;
@@ -19,7 +19,7 @@ use crate::serve::Body;
 ///
 /// # Errors
 /// The in-process handler returns an error.
-pub(crate) async fn answer<B>(
+pub(crate) async fn respond<B>(
     cache: &Cache,
     route: &Route,
     (user, info, query): (&User, &Info, &Query),
@@ -31,17 +31,17 @@ where
     B::Error: std::fmt::Display,
 {
     let remote = match &route.to {
-        To::Inner(inner) => return inner.answer(info, query, &parts).await,
-        To::Service(_, false) => return Ok(plain(503, "service unavailable")),
-        To::Service(remote, true) => remote,
+        Backend::Inner(inner) => return inner.respond(info, query, &parts).await,
+        Backend::Service(_, false) => return Ok(plain(503, "service unavailable")),
+        Backend::Service(remote, true) => remote,
     };
-    let answer = remote.pass(cache, user, parts, body).await;
-    Ok(answer.unwrap_or_else(|why| {
+    let response = remote.pass(cache, user, parts, body).await;
+    Ok(response.unwrap_or_else(|why| {
         let name = &remote.reference.name;
         tracing::debug!(name, error = %why, "failed to reach extension API server");
         match why {
             ProxyError::Setup(why) => plain(500, &why),
-            ProxyError::NoPlace(_) => plain(503, "service unavailable"),
+            ProxyError::Unresolved(_) => plain(503, "service unavailable"),
             ProxyError::Broken(why) => plain(503, &format!("error trying to reach service: {why}")),
         }
     }))

@@ -58,7 +58,7 @@ impl Inner {
     ///
     /// # Errors
     /// The resource does not exist, or the verb is unsupported.
-    pub(super) async fn answer(
+    pub(super) async fn respond(
         &self,
         info: &Info,
         query: &Query,
@@ -90,33 +90,33 @@ impl Inner {
             _ => "",
         };
         let is_within = !info.namespace.is_empty();
-        let is_placed = match (resource["namespaced"] == true, name.is_empty()) {
+        let fits_scope = match (resource["namespaced"] == true, name.is_empty()) {
             (true, true) => true,
             (true, false) => is_within,
             (false, _) => !is_within,
         };
-        if !info.subresource.is_empty() || !is_placed {
+        if !info.subresource.is_empty() || !fits_scope {
             return Err(Status::no_such_resource());
         }
         let verbs = resource["verbs"].as_array();
         if !verbs.is_some_and(|verbs| verbs.iter().any(|verb| verb == info.verb)) {
             return Err(Status::method_not_allowed());
         }
-        let asked = ReadRequest {
+        let request = ReadRequest {
             resource: info.resource.clone(),
             namespace: info.namespace.clone(),
             name: name.to_owned(),
             labels: query.text("labelSelector").to_owned(),
             fields: query.text("fieldSelector").to_owned(),
         };
-        let found = (self.answer)(asked).await?;
+        let found = (self.answer)(request).await?;
         let kind = resource["kind"].as_str().unwrap_or_default();
-        let shown = match accepted.form {
+        let converted = match accepted.form {
             Form::Plain => found,
             Form::Metadata(version) => partial(&found, version),
             Form::Table(version) => table(&Printer::builtin(group, kind), &found, version, query)?,
         };
-        Ok(reply::encoded(200, accepted.encoding, &shown))
+        Ok(reply::encoded(200, accepted.encoding, &converted))
     }
 }
 

@@ -28,9 +28,9 @@ pub(crate) struct Reference {
     pub(crate) name: String,
     pub(crate) port: u16,
     /// The CA bundle (PEM). If it is empty, the system's trust roots apply.
-    pub(crate) authorities: Vec<u8>,
+    pub(crate) ca_bundle: Vec<u8>,
     /// Whether the server's certificate goes unverified (`insecureSkipTLSVerify`).
-    pub(crate) is_unchecked: bool,
+    pub(crate) skips_tls_verify: bool,
 }
 
 impl Registration {
@@ -44,8 +44,8 @@ impl Registration {
             namespace: text(&service["namespace"]),
             name: text(&service["name"]),
             port: u16::try_from(number(&service["port"])).unwrap_or(443),
-            authorities: STANDARD.decode(text(&spec["caBundle"])).unwrap_or_default(),
-            is_unchecked: spec["insecureSkipTLSVerify"] == true,
+            ca_bundle: STANDARD.decode(text(&spec["caBundle"])).unwrap_or_default(),
+            skips_tls_verify: spec["insecureSkipTLSVerify"] == true,
         });
         Self {
             name: object::name(object).to_owned(),

@@ -37,14 +37,14 @@ pub(crate) enum ProxyError {
     /// The APIService's connection settings are invalid.
     Setup(String),
     /// The Service cannot be resolved to an address.
-    NoPlace(String),
+    Unresolved(String),
     /// The connection could not be established, or was closed.
     Broken(String),
 }
 
 impl std::fmt::Display for ProxyError {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (Self::Setup(why) | Self::NoPlace(why) | Self::Broken(why)) = self;
+        let (Self::Setup(why) | Self::Unresolved(why) | Self::Broken(why)) = self;
         out.write_str(why)
     }
 }
@@ -52,10 +52,10 @@ impl std::fmt::Display for ProxyError {
 impl Remote {
     /// The server that an APIService names.
     pub(crate) fn new(reference: Reference, aggregation: &Aggregation) -> Arc<Self> {
-        let trust = match (&*reference.authorities, reference.is_unchecked) {
+        let trust = match (&*reference.ca_bundle, reference.skips_tls_verify) {
             (_, true) => Trust::Anybody,
             (&[], false) => Trust::Checked,
-            (authorities, false) => Trust::Those(authorities),
+            (ca_bundle, false) => Trust::Those(ca_bundle),
         };
         let client = tls::Client::new(&aggregation.identity, trust);
         Arc::new(Self {
@@ -75,13 +75,13 @@ impl Remote {
     }
 
     /// Host and port of the server.
-    pub(crate) fn place(&self, cache: &Cache) -> Result<resolver::HostPort, ProxyError> {
+    pub(crate) fn address(&self, cache: &Cache) -> Result<resolver::HostPort, ProxyError> {
         let service = (&*self.reference.namespace, &*self.reference.name);
         resolver::resolve(cache, service, self.reference.port, self.by_endpoint)
-            .map_err(ProxyError::NoPlace)
+            .map_err(ProxyError::Unresolved)
     }
 
-    async fn way(
+    async fn connect(
         &self,
         (host, port): &resolver::HostPort,
         target: String,
@@ -114,18 +114,20 @@ impl Remote {
         B::Error: std::fmt::Display,
     {
         let target = parts.uri.path_and_query().map_or("/", |it| it.as_str());
-        let way = self.way(&self.place(cache)?, target.to_owned()).await?;
+        let connection = self
+            .connect(&self.address(cache)?, target.to_owned())
+            .await?;
         authn::set_identity_headers(user, &mut parts.headers).map_err(ProxyError::Broken)?;
-        let answer = match parts.extensions.remove::<OnUpgrade>() {
+        let response = match parts.extensions.remove::<OnUpgrade>() {
             Some(client) if headers::is_upgrade(&parts.headers) => {
-                pass::tunnel(way, parts, client).await
+                pass::tunnel(connection, parts, client).await
             }
             _ => {
                 let path = parts.uri.path().to_owned();
-                forward::onward(way, ("", &path), parts, body).await
+                forward::onward(connection, ("", &path), parts, body).await
             }
         };
-        answer.map_err(ProxyError::Broken)
+        response.map_err(ProxyError::Broken)
     }
 
     /// Fetches a document as this server's own superuser, and returns the status code and body.
@@ -134,10 +136,10 @@ impl Remote {
     /// The backend did not respond.
     pub(crate) async fn get(
         &self,
-        place: &resolver::HostPort,
+        address: &resolver::HostPort,
         path: &str,
     ) -> Result<(u16, Bytes), ProxyError> {
-        let way = self.way(place, path.to_owned()).await?;
+        let connection = self.connect(address, path.to_owned()).await?;
         let user = User {
             name: "system:kube-aggregator".to_owned(),
             groups: vec!["system:masters".to_owned()],
@@ -148,10 +150,10 @@ impl Remote {
             .headers
             .insert(ACCEPT, HeaderValue::from_static("application/json"));
         authn::set_identity_headers(&user, &mut parts.headers).map_err(ProxyError::Broken)?;
-        let answer = pass::send(way, parts, Empty::<Bytes>::new()).await;
-        let answer = answer.map_err(ProxyError::Broken)?;
-        let code = answer.status().as_u16();
-        let body = Limited::new(answer.into_body(), DOCUMENT_MAX)
+        let response = pass::send(connection, parts, Empty::<Bytes>::new()).await;
+        let response = response.map_err(ProxyError::Broken)?;
+        let code = response.status().as_u16();
+        let body = Limited::new(response.into_body(), DOCUMENT_MAX)
             .collect()
             .await;
         let body = body.map_err(|why| ProxyError::Broken(why.to_string()))?;

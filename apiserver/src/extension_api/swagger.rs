@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use super::{Route, To};
+use super::{Backend, Route};
 use crate::cache::Cache;
 
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -19,7 +19,7 @@ pub(crate) struct Contribution {
 
 /// Whether a route leads to an available extension API server.
 pub(crate) fn contributes(route: &Route) -> bool {
-    matches!(route.to, To::Service(_, true))
+    matches!(route.to, Backend::Service(_, true))
 }
 
 /// Downloads the documents of the available servers. The flag is false if a download failed, and may succeed later.
@@ -33,7 +33,7 @@ pub(crate) async fn download(cache: &Cache, routes: &[Arc<Route>]) -> (Vec<Contr
 }
 
 async fn download_one(cache: &Cache, route: &Route) -> Result<Option<Contribution>, ()> {
-    let To::Service(remote, true) = &route.to else {
+    let Backend::Service(remote, true) = &route.to else {
         return Ok(None);
     };
     let prefix = format!("/apis/{}/{}/", route.api.group, route.api.version);

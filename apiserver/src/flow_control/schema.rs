@@ -129,12 +129,12 @@ impl Schema {
 }
 
 impl Subject {
-    fn matches(&self, who: &User) -> bool {
+    fn matches(&self, requester: &User) -> bool {
         match self {
-            Self::User { user } => user.name == "*" || user.name == who.name,
-            Self::Group { group } => group.name == "*" || who.groups.contains(&group.name),
+            Self::User { user } => user.name == "*" || user.name == requester.name,
+            Self::Group { group } => group.name == "*" || requester.groups.contains(&group.name),
             Self::ServiceAccount { account } => {
-                let name = who.name.strip_prefix("system:serviceaccount:");
+                let name = requester.name.strip_prefix("system:serviceaccount:");
                 name.and_then(|name| name.split_once(':'))
                     .is_some_and(|(namespace, name)| {
                         account.namespace == namespace && ["*", name].contains(&&*account.name)

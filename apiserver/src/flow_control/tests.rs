@@ -192,10 +192,10 @@ fn idle_seats_are_lent_and_taken_back() {
 #[test]
 fn measured_demand_raises_a_limit() {
     let flow_control = defaults(600);
-    let (who, info) = (user("a", "system:serviceaccounts"), get("/api"));
-    let schema = flow_control.classify(&who, &info);
+    let (requester, info) = (user("a", "system:serviceaccounts"), get("/api"));
+    let schema = flow_control.classify(&requester, &info);
     let arrival = Arrival {
-        user: &who,
+        user: &requester,
         info: &info,
         seats: 1,
         patience: Duration::from_secs(3600),

@@ -4,7 +4,7 @@ use api::status::Reason;
 use serde_json::Value;
 
 use super::strategy::Strategy;
-use crate::authz::rbac::escalation::Refused;
+use crate::authz::rbac::escalation::EscalationError;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::request_context::RequestContext;
@@ -18,8 +18,8 @@ pub(super) const RBAC: Strategy = Strategy {
 fn prevent_escalation(ctx: &RequestContext, new: &Value, old: Option<&Value>) -> Result<()> {
     let (group, plural) = (&ctx.endpoint.group, &ctx.endpoint.plural);
     let granted = ctx.shared.gate.may_grant(&ctx.user, new, old);
-    granted.map_err(|refused| match refused {
-        Refused::Forbidden(why) => Status::forbidden(group, plural, object::name(new), why),
-        Refused::NoRole(why) => Status::failure(Reason::NotFound, why),
+    granted.map_err(|error| match error {
+        EscalationError::Forbidden(why) => Status::forbidden(group, plural, object::name(new), why),
+        EscalationError::NoRole(why) => Status::failure(Reason::NotFound, why),
     })
 }

@@ -230,7 +230,7 @@ impl Requests {
 
     /// Counts a request as in flight for as long as the returned guard is held.
     #[must_use]
-    pub fn begun(&self, method: &Method) -> Running {
+    pub fn start(&self, method: &Method) -> Running {
         let is_reading = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
         let gauge = if is_reading {
             &self.reading
@@ -241,21 +241,21 @@ impl Requests {
     }
 
     /// Records a completed request with its status code.
-    pub fn answered(&self, asked: &RequestLabels, code: u16, since: Instant) {
-        let labels = asked.labels();
+    pub fn record_response(&self, request: &RequestLabels, code: u16, since: Instant) {
+        let labels = request.labels();
         let text = code.to_string();
         let mut all = [""; 9];
         all[0] = text.as_str();
         all[1..].copy_from_slice(&labels);
         self.count.with_label_values(&all).inc();
-        if !asked.is_long {
+        if !request.is_long {
             let took = since.elapsed();
             self.seconds
                 .with_label_values(&labels)
                 .observe(took.as_secs_f64());
             let own = took.saturating_sub(crate::wait_time::total());
             self.sli_seconds
-                .with_label_values(&asked.long_labels())
+                .with_label_values(&request.long_labels())
                 .observe(own.as_secs_f64());
         }
     }
@@ -268,8 +268,8 @@ impl Requests {
 
     /// Counts a long-running request for as long as the returned guard is held.
     #[must_use]
-    pub fn running(&self, asked: &RequestLabels) -> Running {
-        Running::new(self.long.with_label_values(&asked.long_labels()))
+    pub fn running(&self, labels: &RequestLabels) -> Running {
+        Running::new(self.long.with_label_values(&labels.long_labels()))
     }
 
     /// Counts the events of a watch.

@@ -8,7 +8,7 @@ use prometheus::TextEncoder;
 use super::{Metrics, Operation, RequestLabels};
 use crate::chain::info::{Info, ListQuery};
 
-fn shown(metrics: &Metrics) -> String {
+fn rendered(metrics: &Metrics) -> String {
     let mut text = String::new();
     let families = metrics.registry.gather();
     TextEncoder::new()
@@ -22,20 +22,24 @@ fn requests_have_upstreams_labels() {
     let metrics = Metrics::new().unwrap();
     let path = "/apis/apps/v1/namespaces/a/deployments";
     let info = Info::read(&Method::GET, path, ListQuery::default());
-    let asked = RequestLabels::resource(&info, false, false);
-    metrics.requests.answered(&asked, 200, Instant::now());
+    let labels = RequestLabels::resource(&info, false, false);
+    metrics
+        .requests
+        .record_response(&labels, 200, Instant::now());
     let info = Info::read(
         &Method::PATCH,
         "/api/v1/namespaces/a/pods/p/status",
         ListQuery::default(),
     );
-    let asked = RequestLabels::resource(&info, true, true);
-    metrics.requests.answered(&asked, 409, Instant::now());
+    let labels = RequestLabels::resource(&info, true, true);
+    metrics
+        .requests
+        .record_response(&labels, 409, Instant::now());
     let info = Info::read(&Method::GET, "/nowhere/at/all", ListQuery::default());
     metrics
         .requests
-        .answered(&RequestLabels::path(&info), 404, Instant::now());
-    let text = shown(&metrics);
+        .record_response(&RequestLabels::path(&info), 404, Instant::now());
+    let text = rendered(&metrics);
     for line in [
         "apiserver_request_total{code=\"200\",component=\"apiserver\",dry_run=\"\",group=\"apps\",resource=\"deployments\",scope=\"namespace\",subresource=\"\",verb=\"LIST\",version=\"v1\"} 1",
         "apiserver_request_total{code=\"409\",component=\"apiserver\",dry_run=\"All\",group=\"\",resource=\"pods\",scope=\"resource\",subresource=\"status\",verb=\"APPLY\",version=\"v1\"} 1",
@@ -51,10 +55,10 @@ fn counts_requests_in_flight() {
     let gauge = |count: u8| {
         format!("apiserver_current_inflight_requests{{request_kind=\"mutating\"}} {count}")
     };
-    let running = metrics.requests.begun(&Method::POST);
-    assert!(shown(&metrics).contains(&gauge(1)));
+    let running = metrics.requests.start(&Method::POST);
+    assert!(rendered(&metrics).contains(&gauge(1)));
     drop(running);
-    assert!(shown(&metrics).contains(&gauge(0)));
+    assert!(rendered(&metrics).contains(&gauge(0)));
 }
 
 #[test]
@@ -73,7 +77,7 @@ fn etcd_requests_are_labelled_by_resource() {
         now,
         false,
     );
-    let text = shown(&metrics);
+    let text = rendered(&metrics);
     for line in [
         "etcd_requests_total{group=\"\",operation=\"create\",resource=\"services\"} 1",
         "etcd_request_duration_seconds_count{group=\"\",operation=\"create\",resource=\"services\"} 1",
@@ -97,11 +101,11 @@ async fn the_sli_leaves_out_waits_and_counts_parallel_ones_once() {
         assert_eq!(wait_time::total(), at(3) - start);
         metrics
             .requests
-            .answered(&RequestLabels::resource(&info, false, false), 201, start);
+            .record_response(&RequestLabels::resource(&info, false, false), 201, start);
     })
     .await;
     let line = "apiserver_request_sli_duration_seconds_sum{component=\"apiserver\",group=\"\",resource=\"namespaces\",scope=\"resource\",subresource=\"\",verb=\"POST\",version=\"v1\"} 0\n";
-    assert!(shown(&metrics).contains(line));
+    assert!(rendered(&metrics).contains(line));
 }
 
 #[test]
@@ -110,11 +114,11 @@ fn api_service_outage_counts_once_and_deletion_removes_its_gauge() {
     for reason in [Some("Down"), None, Some("Down"), Some("Down")] {
         metrics.aggregator.update([("v1.a", reason)].into_iter());
     }
-    let text = shown(&metrics);
+    let text = rendered(&metrics);
     assert!(text.contains("aggregator_unavailable_apiservice{name=\"v1.a\"} 1"));
     assert!(
         text.contains("aggregator_unavailable_apiservice_total{name=\"v1.a\",reason=\"Down\"} 1")
     );
     metrics.aggregator.update([].into_iter());
-    assert!(!shown(&metrics).contains("aggregator_unavailable_apiservice{"));
+    assert!(!rendered(&metrics).contains("aggregator_unavailable_apiservice{"));
 }

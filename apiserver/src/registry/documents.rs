@@ -15,7 +15,7 @@ use super::Served;
 /// Documents by their names: `v2`, `v2.pb`, `index`, `api/v1`, `apis/apps/v1`, `discovery/…`.
 #[derive(Debug, Default)]
 pub struct Documents {
-    made: Mutex<HashMap<String, Bytes>>,
+    cached: Mutex<HashMap<String, Bytes>>,
 }
 
 /// Calls a function with the inputs of the OpenAPI documents.
@@ -40,12 +40,12 @@ impl Documents {
     /// Returns the named document, building it on first use.
     pub fn get(&self, name: &str, make: impl FnOnce() -> Option<Vec<u8>>) -> Option<Bytes> {
         // Concurrent requests wait for the lock instead of building the document twice.
-        let mut made = self.made.lock();
-        if let Some(found) = made.get(name) {
+        let mut cached = self.cached.lock();
+        if let Some(found) = cached.get(name) {
             return Some(found.clone());
         }
         let document = Bytes::from(make()?);
-        made.insert(name.to_owned(), document.clone());
+        cached.insert(name.to_owned(), document.clone());
         Some(document)
     }
 

@@ -66,15 +66,15 @@ impl Server {
     pub(super) async fn authorize(&self, user: &User, info: &Info, query: &Query) -> Result<()> {
         let (fields, labels) = self.selectors(info, query);
         let fields = FieldRequirement::list_of(&fields);
-        let what = attributes(user, info, &fields);
-        let verdict = self.shared.gate.decide(&what, &labels).await;
+        let access = attributes(user, info, &fields);
+        let verdict = self.shared.gate.decide(&access, &labels).await;
         annotate(&verdict);
         match verdict {
             Verdict { decision, .. } if decision.is_allowed() => Ok(()),
             Verdict {
                 error: Some(error), ..
             } => Err(Status::internal(error)),
-            Verdict { decision, .. } => Err(forbidden(&what, decision.reason())),
+            Verdict { decision, .. } => Err(forbidden(&access, decision.reason())),
         }
     }
 

@@ -26,7 +26,7 @@ const PATIENCE_MAX: Duration = Duration::from_secs(60);
 
 /// The concurrency permit that a request holds until its response begins.
 #[derive(Default)]
-pub(super) struct Place<'a> {
+pub(super) struct RequestPermit<'a> {
     _permit: Option<SemaphorePermit<'a>>,
     _seats: Option<Seats<'a>>,
 }
@@ -38,17 +38,17 @@ impl Server {
         (method, info, query): (&Method, &Info, &Query),
         user: &User,
         matched: &'a mut Option<Arc<Schema>>,
-    ) -> Result<Place<'a>, u32> {
+    ) -> Result<RequestPermit<'a>, u32> {
         let limits = &self.shared.limits;
         let flow_control = match &self.filters.flow_control {
             Some(flow_control) if info.verb == "watch" || !is_long(info) => flow_control,
             None if !is_long(info) => {
-                return Ok(Place {
+                return Ok(RequestPermit {
                     _permit: limits.enter(method, user).map_err(|limit::Full| 1_u32)?,
                     _seats: None,
                 });
             }
-            _ => return Ok(Place::default()),
+            _ => return Ok(RequestPermit::default()),
         };
         let timeout = self.longest(info, query).ok().flatten();
         let arrival = Arrival {
@@ -64,7 +64,7 @@ impl Server {
         let queued = std::time::Instant::now();
         let seats = schema.admit(arrival).await;
         crate::wait_time::add(queued, std::time::Instant::now());
-        Ok(Place {
+        Ok(RequestPermit {
             _permit: None,
             _seats: Some(seats?),
         })

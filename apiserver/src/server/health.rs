@@ -15,6 +15,9 @@ use crate::fault::Result;
 use crate::health::Step;
 use crate::serve::Body;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_server_health::*;
+
 /// The timeout of the etcd health check.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -30,9 +33,9 @@ enum Check {
     /// And no other server is better able to write.
     StoreReady,
     /// The watch cache has synced.
-    Filled,
+    CacheSynced,
     /// Custom resources are served.
-    Whole,
+    CrdsLoaded,
     /// The system namespaces exist.
     Namespaces,
     /// The bootstrap RBAC roles exist.
@@ -44,7 +47,7 @@ enum Check {
     /// The KMS plugins are healthy. It exists only with encryption at rest, and not for liveness.
     Kms,
     /// The server is not shutting down.
-    Stays,
+    NotStopping,
 }
 
 /// Each check with its name, and whether it applies only to readiness.
@@ -54,21 +57,21 @@ const CHECKS: &[(&str, Check, bool)] = &[
     ("log", Check::Alive, false),
     ("etcd", Check::Store, false),
     ("etcd-readiness", Check::StoreReady, true),
-    ("informer-sync", Check::Filled, true),
-    ("poststarthook/start-apiserver-admission-initializer", Check::Filled, false),
-    ("poststarthook/generic-apiserver-start-informers", Check::Filled, false),
-    ("poststarthook/start-apiextensions-informers", Check::Filled, false),
-    ("poststarthook/start-apiextensions-controllers", Check::Whole, false),
-    ("poststarthook/crd-informer-synced", Check::Whole, false),
+    ("informer-sync", Check::CacheSynced, true),
+    ("poststarthook/start-apiserver-admission-initializer", Check::CacheSynced, false),
+    ("poststarthook/generic-apiserver-start-informers", Check::CacheSynced, false),
+    ("poststarthook/start-apiextensions-informers", Check::CacheSynced, false),
+    ("poststarthook/start-apiextensions-controllers", Check::CrdsLoaded, false),
+    ("poststarthook/crd-informer-synced", Check::CrdsLoaded, false),
     ("poststarthook/start-system-namespaces-controller", Check::Namespaces, false),
     ("poststarthook/start-cluster-authentication-info-controller", Check::Done(Step::AuthenticationInfo), false),
-    ("poststarthook/storage-readiness", Check::Filled, false),
+    ("poststarthook/storage-readiness", Check::CacheSynced, false),
     ("poststarthook/start-service-ip-repair-controllers", Check::Done(Step::Services), false),
     ("poststarthook/rbac/bootstrap-roles", Check::Roles, false),
     ("poststarthook/scheduling/bootstrap-system-priority-classes", Check::Done(Step::PriorityClasses), false),
     ("poststarthook/priority-and-fairness-config-producer", Check::FlowControl, false),
     ("poststarthook/bootstrap-controller", Check::Done(Step::Services), false),
-    ("poststarthook/start-kube-aggregator-informers", Check::Filled, false),
+    ("poststarthook/start-kube-aggregator-informers", Check::CacheSynced, false),
     ("poststarthook/apiservice-status-local-available-controller", Check::Done(Step::ApiServices), false),
     ("poststarthook/apiservice-status-remote-available-controller", Check::Done(Step::ApiServices), false),
     ("poststarthook/apiservice-registration-controller", Check::Done(Step::ApiServices), false),
@@ -76,7 +79,7 @@ const CHECKS: &[(&str, Check, bool)] = &[
     ("autoregister-completion", Check::Done(Step::ApiServices), false),
     ("poststarthook/apiservice-openapi-controller", Check::Done(Step::ApiServices), false),
     ("kms-providers", Check::Kms, false),
-    ("shutdown", Check::Stays, true),
+    ("shutdown", Check::NotStopping, true),
 ];
 
 /// The paths of the health endpoints and of their checks.
@@ -95,7 +98,7 @@ pub(crate) fn paths() -> impl Iterator<Item = String> {
 ///
 /// # Errors
 /// None: a failed or unknown check is a plain-text response.
-pub async fn answer(
+pub async fn respond(
     server: &Server,
     name: &str,
     check: &str,
@@ -111,7 +114,7 @@ pub async fn answer(
         let Some((_, check, _)) = own.next() else {
             return Ok(reply::page_not_found());
         };
-        return Ok(match holds(server, *check).await {
+        return Ok(match run_check(server, *check).await {
             Ok(()) => reply::bytes(200, TEXT, "ok"),
             Err(why) => text(500, format!("internal server error: {why}\n")),
         });
@@ -128,7 +131,7 @@ pub async fn answer(
             lines.push_str(&format!("[+]{known} excluded: ok\n"));
             continue;
         }
-        let result = holds(server, *check).await;
+        let result = run_check(server, *check).await;
         server
             .shared()
             .metrics
@@ -157,8 +160,8 @@ pub async fn answer(
     })
 }
 
-async fn holds(server: &Server, check: Check) -> std::result::Result<(), String> {
-    let made = &server.shared().made;
+async fn run_check(server: &Server, check: Check) -> std::result::Result<(), String> {
+    let bootstrap = &server.shared().made;
     let is = |it: bool, why: &str| if it { Ok(()) } else { Err(why.to_owned()) };
     match check {
         Check::Alive => Ok(()),
@@ -167,19 +170,22 @@ async fn holds(server: &Server, check: Check) -> std::result::Result<(), String>
         }
         Check::Store | Check::StoreReady => {
             let key = format!("{}health", server.cache.prefix());
-            let asked = server.cache.store().get(key.as_bytes());
-            match tokio::time::timeout(STORE_TIMEOUT, asked).await {
+            let response = server.cache.store().get(key.as_bytes());
+            match tokio::time::timeout(STORE_TIMEOUT, response).await {
                 Ok(Ok(_)) => Ok(()),
                 Ok(Err(error)) => Err(error.to_string()),
                 Err(_) => Err("context deadline exceeded".to_owned()),
             }
         }
-        Check::Filled => is(server.cache.is_filled(), "not finished"),
-        Check::Whole => is(server.served().is_whole, "not finished"),
-        Check::Namespaces => is(made.namespaces.load(Ordering::Relaxed), "not finished"),
+        Check::CacheSynced => is(server.cache.is_filled(), "not finished"),
+        Check::CrdsLoaded => is(server.served().is_whole, "not finished"),
+        Check::Namespaces => is(bootstrap.namespaces.load(Ordering::Relaxed), "not finished"),
         Check::Roles => {
-            let is_made = made.roles.load(Ordering::Relaxed);
-            is(is_made || !server.shared().gate.has_rbac(), "not finished")
+            let has_roles = bootstrap.roles.load(Ordering::Relaxed);
+            is(
+                has_roles || !server.shared().gate.has_rbac(),
+                "not finished",
+            )
         }
         Check::FlowControl => {
             let is_pending = server.filters.is_bootstrapping.load(Ordering::Relaxed);
@@ -191,6 +197,6 @@ async fn holds(server: &Server, check: Check) -> std::result::Result<(), String>
             .store()
             .encryption()
             .map_or(Ok(()), |it| it.health()),
-        Check::Stays => is(!server.is_stopping(), "process is shutting down"),
+        Check::NotStopping => is(!server.is_stopping(), "process is shutting down"),
     }
 }

@@ -66,7 +66,7 @@ impl Server {
             query: Query::default(),
             user: Shared::own_user(),
             endpoint,
-            part: None,
+            subresource: None,
             accepted: Accepted {
                 encoding: Encoding::Json,
                 form: Form::Plain,
@@ -82,8 +82,8 @@ impl Server {
     fn canonical(ctx: &RequestContext, mut object: Value) -> Result<Value> {
         let (schema, id) = ctx.schema()?;
         api::defaults::apply(id, &mut object);
-        let made = api::wire::normalize(schema, id, &mut object);
-        made.map_err(Status::internal)?;
+        let result = api::wire::normalize(schema, id, &mut object);
+        result.map_err(Status::internal)?;
         decode::name(&mut object, &ctx.endpoint.gvk());
         Ok(object)
     }
@@ -106,15 +106,15 @@ impl Server {
         let (namespace, name) = (object::namespace(&object), object::name(&object));
         let ctx = self.own(resource, namespace, name)?;
         let object = Self::canonical(&ctx, object)?;
-        let rest = ctx.rest();
-        let written = store::update(&self.cache, &ctx, &rest, |found| {
+        let relative_key = ctx.rest();
+        let written = store::update(&self.cache, &ctx, &relative_key, |found| {
             let found = found.ok_or_else(|| ctx.not_found())?;
             update::change(&self.cache, &ctx, found, object.clone())
         });
         written.await.map(|_| ())
     }
 
-    /// Updates an object, or its subresource `part`, as the server itself. `change` is called again on conflict.
+    /// Updates an object, or its subresource `subresource`, as the server itself. `change` is called again on conflict.
     ///
     /// # Errors
     /// The write is rejected, or the object does not exist.
@@ -123,13 +123,13 @@ impl Server {
         resource: Gvr<'_>,
         namespace: &str,
         name: &str,
-        part: &str,
+        subresource: &str,
         mut change: impl FnMut(&mut Value),
     ) -> Result<()> {
         let mut ctx = self.own(resource, namespace, name)?;
-        part.clone_into(&mut ctx.info.subresource);
-        let rest = ctx.rest();
-        let written = store::update(&self.cache, &ctx, &rest, |found| {
+        subresource.clone_into(&mut ctx.info.subresource);
+        let relative_key = ctx.rest();
+        let written = store::update(&self.cache, &ctx, &relative_key, |found| {
             let found = found.ok_or_else(|| ctx.not_found())?;
             let mut object = found.object.clone();
             change(&mut object);

@@ -11,13 +11,13 @@ pub(super) fn info(parts: &Parts, query: &Query) -> Info {
     let name = required
         .iter()
         .find(|(field, is_equal, _)| field == "metadata.name" && *is_equal);
-    let asked = ListQuery {
+    let list_query = ListQuery {
         is_watch: query.flag("watch"),
         name: name
             .map(|(_, _, name)| name.as_str())
             .filter(|name| is_step(name)),
     };
-    Info::read(&parts.method, parts.uri.path(), asked)
+    Info::read(&parts.method, parts.uri.path(), list_query)
 }
 
 /// Returns whether a request is long-running, and so exempt from the timeout.

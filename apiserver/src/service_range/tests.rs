@@ -7,9 +7,9 @@ fn parses_cidrs() {
     assert_eq!(cidr.at(0).to_string(), "10.96.0.1");
     assert_eq!(cidr.size(), (1 << 20) - 2);
     assert_eq!(cidr.band(), 256);
-    assert!(cidr.holds("10.111.255.254".parse().unwrap()));
-    for wrong in ["10.96.0.0", "10.111.255.255", "10.112.0.1", "::1"] {
-        assert!(!cidr.holds(wrong.parse().unwrap()), "{wrong}");
+    assert!(cidr.is_allocatable("10.111.255.254".parse().unwrap()));
+    for invalid in ["10.96.0.0", "10.111.255.255", "10.112.0.1", "::1"] {
+        assert!(!cidr.is_allocatable(invalid.parse().unwrap()), "{invalid}");
     }
     assert_eq!(Cidr::read("10.0.0.0/24").unwrap().band(), 16);
     let six = Cidr::read("fd00::/108").unwrap();
@@ -21,8 +21,8 @@ fn parses_cidrs() {
         Cidr::read("fd00::/64").unwrap().size(),
         u128::from(u64::MAX)
     );
-    for wrong in ["", "10.0.0.0", "10.0.0.0/33", "x/8"] {
-        assert_eq!(Cidr::read(wrong), None, "{wrong}");
+    for invalid in ["", "10.0.0.0", "10.0.0.0/33", "x/8"] {
+        assert_eq!(Cidr::read(invalid), None, "{invalid}");
     }
 }
 

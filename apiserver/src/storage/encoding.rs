@@ -87,7 +87,7 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeError> {
 ///
 /// # Errors
 /// As [`decode`], or the object is not of the resource's kind. The message names the key.
-pub fn decode_stored(folder: &str, stored: &Stored) -> Result<Value, String> {
+pub fn decode_stored(prefix: &str, stored: &Stored) -> Result<Value, String> {
     if let Some(cause) = super::encryption::failure(&stored.value) {
         return Err(format!(
             "{CORRUPT}, Code: 7, Key: {}, ResourceVersion: 0, AdditionalErrorMsg: data from the storage is not \
@@ -95,13 +95,13 @@ pub fn decode_stored(folder: &str, stored: &Stored) -> Result<Value, String> {
             String::from_utf8_lossy(&stored.key)
         ));
     }
-    decode_in(folder, &stored.value).map_err(|error| {
+    decode_in(prefix, &stored.value).map_err(|error| {
         let key = String::from_utf8_lossy(&stored.key);
         format!("failed to decode {key}: {error}")
     })
 }
 
-fn decode_in(folder: &str, bytes: &[u8]) -> Result<Value, DecodeError> {
+fn decode_in(prefix: &str, bytes: &[u8]) -> Result<Value, DecodeError> {
     static KINDS: LazyLock<HashMap<String, Box<str>>> = LazyLock::new(|| {
         let kind = |it: &Arc<Resource>| {
             (
@@ -111,7 +111,7 @@ fn decode_in(folder: &str, bytes: &[u8]) -> Result<Value, DecodeError> {
         };
         Registry::builtin().resources().map(kind).collect()
     });
-    let expected = KINDS.get(folder);
+    let expected = KINDS.get(prefix);
     let object = decode_with(bytes, |_| expected.is_some())?;
     match expected {
         Some(kind) if object["kind"] != **kind => Err(DecodeError::Value(format!(

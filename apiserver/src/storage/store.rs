@@ -35,7 +35,7 @@ pub type Route =
 pub struct Lost(pub String);
 
 /// The maximum response size, enough for a page of large objects.
-const ANSWER_BYTES_MAX: usize = 512 * 1024 * 1024;
+const RESPONSE_BYTES_MAX: usize = 512 * 1024 * 1024;
 
 /// Larger values are written through gRPC, which has a size limit of its own.
 const LOCAL_BYTES_MAX: usize = 256 * 1024;
@@ -141,12 +141,12 @@ impl Store {
     #[must_use]
     pub fn new(route: Route) -> Self {
         Self {
-            kv: KvClient::new(route.clone()).max_decoding_message_size(ANSWER_BYTES_MAX),
+            kv: KvClient::new(route.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX),
             local_txn: None,
             batcher: Arc::default(),
             lease: LeaseClient::new(route.clone()),
             maintenance: MaintenanceClient::new(route.clone()),
-            watch: WatchClient::new(route).max_decoding_message_size(ANSWER_BYTES_MAX),
+            watch: WatchClient::new(route).max_decoding_message_size(RESPONSE_BYTES_MAX),
             timings: None,
             is_dry_run: false,
             encryption: None,
@@ -436,11 +436,11 @@ impl Store {
     }
 }
 
-fn page(answer: RangeResponse) -> Page {
+fn page(response: RangeResponse) -> Page {
     Page {
-        revision: answer.header.map_or(0, |header| header.revision),
-        total: answer.count,
-        items: answer.kvs.into_iter().map(stored).collect(),
+        revision: response.header.map_or(0, |header| header.revision),
+        total: response.count,
+        items: response.kvs.into_iter().map(stored).collect(),
     }
 }
 
@@ -453,11 +453,11 @@ fn stored(kv: proto::mvccpb::KeyValue) -> Stored {
     }
 }
 
-fn outcome(answer: TxnResponse) -> Outcome {
-    if answer.succeeded {
-        return Ok(answer.header.map_or(0, |header| header.revision));
+fn outcome(response: TxnResponse) -> Outcome {
+    if response.succeeded {
+        return Ok(response.header.map_or(0, |header| header.revision));
     }
-    let read = answer
+    let read = response
         .responses
         .into_iter()
         .next()

@@ -40,7 +40,7 @@ pub struct WatchBatch {
 /// A stream of the changes under a prefix.
 pub struct Watching {
     requests: mpsc::Sender<WatchRequest>,
-    answers: tonic::Streaming<WatchResponse>,
+    responses: tonic::Streaming<WatchResponse>,
     encryption: Option<Arc<Encryption>>,
 }
 
@@ -84,13 +84,13 @@ impl Store {
             .try_send(create)
             .map_err(|_| StoreError::Other("failed to send the watch create request".to_owned()))?;
         let mut client = self.watch.clone();
-        let answers = client
+        let responses = client
             .watch(ReceiverStream::new(waiting))
             .await?
             .into_inner();
         Ok(Watching {
             requests,
-            answers,
+            responses,
             encryption: self.encryption().cloned(),
         })
     }
@@ -109,23 +109,23 @@ impl Watching {
     /// The stream has ended: its start revision was compacted, or the store is unavailable.
     pub async fn next(&mut self) -> Result<WatchBatch, StoreError> {
         loop {
-            let answer = self.answers.message().await?;
-            let Some(answer) = answer else {
+            let response = self.responses.message().await?;
+            let Some(response) = response else {
                 return Err(StoreError::Unavailable(
                     "watch stream closed by the store".to_owned(),
                 ));
             };
-            if answer.compact_revision > 0 {
+            if response.compact_revision > 0 {
                 return Err(StoreError::Compacted);
             }
-            if answer.canceled {
-                return Err(StoreError::Unavailable(answer.cancel_reason));
+            if response.canceled {
+                return Err(StoreError::Unavailable(response.cancel_reason));
             }
-            if answer.created {
+            if response.created {
                 continue;
             }
-            let revision = answer.header.map_or(0, |header| header.revision);
-            let mut changes: Vec<Change> = answer.events.into_iter().filter_map(change).collect();
+            let revision = response.header.map_or(0, |header| header.revision);
+            let mut changes: Vec<Change> = response.events.into_iter().filter_map(change).collect();
             for change in &mut changes {
                 if let (Some(encryption), Change::Put(put)) = (&self.encryption, change) {
                     encryption.decrypt(&put.key, &mut put.value).await;

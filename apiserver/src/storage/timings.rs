@@ -63,11 +63,11 @@ impl Timings {
     }
 
     /// Records a completed request for a key, or for a range that starts with it.
-    pub fn ended(&self, operation: Operation, key: &[u8], since: Instant, is_well: bool) {
+    pub fn ended(&self, operation: Operation, key: &[u8], since: Instant, succeeded: bool) {
         let (group, resource) = resource(key);
         let labels = [group, operation.name(), resource];
         self.count.with_label_values(&labels).inc();
-        if is_well {
+        if succeeded {
             let took = since.elapsed().as_secs_f64();
             self.seconds.with_label_values(&labels).observe(took);
         } else {
@@ -81,11 +81,11 @@ fn resource(key: &[u8]) -> (&str, &str) {
     let key = std::str::from_utf8(key).unwrap_or_default();
     let rest = key.trim_start_matches('/');
     let rest = rest.split_once('/').map_or("", |(_, rest)| rest);
-    let folder = keys::split(rest).map_or("", |(folder, _)| folder);
-    match folder.split_once('/') {
+    let prefix = keys::split(rest).map_or("", |(prefix, _)| prefix);
+    match prefix.split_once('/') {
         Some(("services", "specs")) => ("", "services"),
         Some(("services", "endpoints")) => ("", "endpoints"),
         Some((group, resource)) => (group, resource),
-        None => ("", folder),
+        None => ("", prefix),
     }
 }

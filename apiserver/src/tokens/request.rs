@@ -12,9 +12,9 @@ use super::lookup::Lookup;
 use super::{SigningKey, TokenError};
 
 /// The minimum lifetime that may be requested, in seconds.
-const SHORTEST: i64 = 600;
+const MIN_EXPIRATION_SECONDS: i64 = 600;
 /// The maximum lifetime that may be requested, in seconds.
-const LONGEST: i64 = 1 << 32;
+const MAX_EXPIRATION_SECONDS: i64 = 1 << 32;
 /// The default lifetime, in seconds.
 const DEFAULT: i64 = 3600;
 /// The requested lifetime that marks a pod's token as extendable, for legacy clients that use it past its expiry.
@@ -189,11 +189,11 @@ impl Issuer {
         metadata.insert("name".into(), name.into());
         metadata.insert("namespace".into(), namespace.into());
         metadata.insert("uid".into(), account.uid.into());
-        metadata.insert("creationTimestamp".into(), shown(now, 0));
+        metadata.insert("creationTimestamp".into(), timestamp(now, 0));
         let spec = object_at(&mut object, "spec");
         spec.insert("audiences".into(), audiences.into());
         spec.insert("expirationSeconds".into(), seconds.into());
-        object["status"] = json!({"token": token, "expirationTimestamp": shown(now, seconds)});
+        object["status"] = json!({"token": token, "expirationTimestamp": timestamp(now, seconds)});
         Ok(Issued {
             object,
             warnings,
@@ -254,8 +254,8 @@ impl Issuer {
 
 impl std::fmt::Debug for Issuer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let mut shown = f.debug_struct("Issuer");
-        shown.field("name", &self.name).finish_non_exhaustive()
+        let mut debug = f.debug_struct("Issuer");
+        debug.field("name", &self.name).finish_non_exhaustive()
     }
 }
 
@@ -283,8 +283,8 @@ fn must_match(metadata: &Value, key: &str, wanted: &str) -> Result<(), RequestEr
 
 fn check_seconds(seconds: i64) -> Result<(), RequestError> {
     let why = match seconds {
-        ..SHORTEST => "may not specify a duration less than 10 minutes",
-        SHORTEST..=LONGEST => return Ok(()),
+        ..MIN_EXPIRATION_SECONDS => "may not specify a duration less than 10 minutes",
+        MIN_EXPIRATION_SECONDS..=MAX_EXPIRATION_SECONDS => return Ok(()),
         _ => "may not specify a duration larger than 2^32 seconds",
     };
     Err(RequestError::Invalid {
@@ -329,7 +329,7 @@ fn object_at<'a>(object: &'a mut Value, key: &str) -> &'a mut Map<String, Value>
 }
 
 /// Formats `now` plus `seconds` as an API timestamp.
-fn shown(now: SystemTime, seconds: i64) -> Value {
+fn timestamp(now: SystemTime, seconds: i64) -> Value {
     let seconds = Duration::from_secs(u64::try_from(seconds).unwrap_or_default());
     let at = now.checked_add(seconds).unwrap_or(now);
     let at = jiff::Timestamp::try_from(at).unwrap_or(jiff::Timestamp::MAX);

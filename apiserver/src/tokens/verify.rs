@@ -103,7 +103,7 @@ impl Verifier {
                 "service account UID ({uid}) does not match claim ({claim})"
             ));
         }
-        if is_gone(&found, now) {
+        if is_deleted(&found, now) {
             let name = &account.name;
             return Err(format!(
                 "service account {namespace}/{name} has been deleted"
@@ -126,11 +126,11 @@ impl Verifier {
             Bound::None => {}
             Bound::Secret(secret) => {
                 let found = self.lookup.secret(namespace, &secret.name);
-                is_there(found, secret, now, "secret")?;
+                check_exists(found, secret, now, "secret")?;
             }
             Bound::Pod(pod, node) => {
                 let found = self.lookup.pod(namespace, &pod.name);
-                is_there(found, pod, now, "pod")?;
+                check_exists(found, pod, now, "pod")?;
                 if !pod.name.is_empty() && !pod.uid.is_empty() {
                     put("pod-name", &pod.name);
                     put("pod-uid", &pod.uid);
@@ -142,7 +142,7 @@ impl Verifier {
             }
             Bound::Node(node) => {
                 let found = self.lookup.node(&node.name);
-                is_there(found, node, now, "node")?;
+                check_exists(found, node, now, "node")?;
                 put("node-name", &node.name);
                 put("node-uid", &node.uid);
             }
@@ -157,8 +157,8 @@ impl Verifier {
 
 impl std::fmt::Debug for Verifier {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let mut shown = f.debug_struct("Verifier");
-        shown
+        let mut debug = f.debug_struct("Verifier");
+        debug
             .field("issuers", &self.issuers)
             .finish_non_exhaustive()
     }
@@ -183,7 +183,7 @@ fn check_times(claims: &Claims, now: SystemTime) -> Result<(), &'static str> {
     }
 }
 
-fn is_there(
+fn check_exists(
     found: Option<Referent>,
     claim: &Named,
     now: SystemTime,
@@ -196,14 +196,14 @@ fn is_there(
             found.uid, claim.uid
         ));
     }
-    match is_gone(&found, now) {
+    match is_deleted(&found, now) {
         true => Err(INVALIDATED.into()),
         false => Ok(()),
     }
 }
 
 /// Whether an object's `deletionTimestamp` has passed, allowing for clock skew.
-fn is_gone(found: &Referent, now: SystemTime) -> bool {
+fn is_deleted(found: &Referent, now: SystemTime) -> bool {
     let before = now.checked_sub(CLOCK_SKEW);
     let deleted = found.deletion.zip(before);
     deleted.is_some_and(|(deleted, before)| deleted < before)

@@ -172,21 +172,21 @@ impl<'a> Admission<'a> {
         let ctx = self.ctx;
         let info = &ctx.info;
         let namespace = self.namespace(name);
-        let may = |ask: &PermissionCheck<'_>| {
-            let what = Attributes {
+        let may = |check: &PermissionCheck<'_>| {
+            let attributes = Attributes {
                 user: &ctx.user,
-                verb: ask.verb,
-                namespace: ask.namespace,
-                group: ask.group,
-                version: ask.version,
-                resource: ask.resource,
+                verb: check.verb,
+                namespace: check.namespace,
+                group: check.group,
+                version: check.version,
+                resource: check.resource,
                 subresource: "",
-                name: ask.name,
+                name: check.name,
                 is_resource: true,
                 path: "",
                 fields: &[],
             };
-            matches!(ctx.shared.gate.authorize(&what), Decision::Allow(_))
+            matches!(ctx.shared.gate.authorize(&attributes), Decision::Allow(_))
         };
         let kind = ctx
             .part
@@ -249,22 +249,22 @@ impl<'a> Admission<'a> {
     ///
     /// # Errors
     /// An admission plugin rejects the request.
-    pub async fn admit_part(&self, object: &mut Value) -> Result<()> {
-        let whole = Self::begin(self.cache, self.ctx, self.operation).await?;
-        if whole.is_dynamic {
-            return Box::pin(whole.part_dynamic(object)).await;
+    pub async fn admit_subresource(&self, object: &mut Value) -> Result<()> {
+        let admission = Self::begin(self.cache, self.ctx, self.operation).await?;
+        if admission.is_dynamic {
+            return Box::pin(admission.subresource_dynamic(object)).await;
         }
         let mut admitted = object.clone();
-        if self.part(&mut admitted).is_ok() {
+        if self.admit_built_in(&mut admitted).is_ok() {
             *object = admitted;
             return Ok(());
         }
         // The cache may be stale.
         self.cache.catch_up().await?;
-        self.part(object)
+        self.admit_built_in(object)
     }
 
-    async fn part_dynamic(&self, object: &mut Value) -> Result<()> {
+    async fn subresource_dynamic(&self, object: &mut Value) -> Result<()> {
         let name = match &*self.ctx.info.name {
             "" => crate::object::name(object).to_owned(),
             name => name.to_owned(),
@@ -280,7 +280,7 @@ impl<'a> Admission<'a> {
         self.check_dynamic(&name, object, None).await
     }
 
-    fn part(&self, object: &mut Value) -> Result<()> {
+    fn admit_built_in(&self, object: &mut Value) -> Result<()> {
         let chain = &self.ctx.shared.admission;
         self.with(&self.ctx.info.name, None, |request, lookup| {
             chain.admit(request, object, lookup)?;
@@ -309,7 +309,7 @@ impl<'a> Admission<'a> {
     /// # Errors
     /// A quota is exceeded, or the store cannot be written.
     pub async fn charge(&self, object: &Value, old: Option<&Value>) -> Result<()> {
-        if !self.ctx.shared.admission.counts() {
+        if !self.ctx.shared.admission.enforces_quota() {
             return Ok(());
         }
         'again: for _ in 0..TRIES {
@@ -354,10 +354,10 @@ impl<'a> Admission<'a> {
             .ok_or_else(Status::no_such_resource)?;
         let ctx = self
             .ctx
-            .of_own(endpoint.clone(), &charge.namespace, &charge.name);
+            .loopback(endpoint.clone(), &charge.namespace, &charge.name);
         let mut is_same = true;
-        let rest = ctx.rest();
-        let written = store::update(self.cache, &ctx, &rest, |found| {
+        let relative_key = ctx.rest();
+        let written = store::update(self.cache, &ctx, &relative_key, |found| {
             let found = found.ok_or_else(|| ctx.not_found())?;
             is_same =
                 crate::object::text(&found.object, "resourceVersion") == charge.resource_version;

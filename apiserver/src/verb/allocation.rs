@@ -52,8 +52,8 @@ fn create_boxed<'a>(
 
 fn delete_boxed<'a>(cache: &'a Cache, ctx: &'a RequestContext) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
-        let (rest, options) = (ctx.rest(), Options::default());
-        delete::remove(cache, ctx, &rest, &ctx.info.name, &options).await?;
+        let (relative_key, options) = (ctx.rest(), Options::default());
+        delete::remove(cache, ctx, &relative_key, &ctx.info.name, &options).await?;
         Ok(())
     })
 }

@@ -32,12 +32,12 @@ pub async fn bind(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<R
     validate(ctx, &binding)?;
     let name = object::name(&binding).to_owned();
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;
-    admission.admit_part(&mut binding).await?;
+    admission.admit_subresource(&mut binding).await?;
     // The request may be for the resource `bindings`, which stores nothing.
     let served = ctx.shared.served();
     let pods = served.find("", "v1", "pods");
     let pods = pods.ok_or_else(Status::no_such_resource)?.clone();
-    let own = &ctx.of_own(pods, &ctx.info.namespace, &name);
+    let own = &ctx.loopback(pods, &ctx.info.namespace, &name);
     let decide = |pod: Option<Value>| {
         let mut pod = pod.ok_or_else(|| own.not_found())?;
         for field in ["uid", "resourceVersion"] {

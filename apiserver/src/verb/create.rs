@@ -179,7 +179,7 @@ async fn create_named(
         unenforced::warn(cache, ctx, &object);
         admission.charge(&object, None).await?;
         let endpoint = &ctx.endpoint;
-        let rest = endpoint.rest(object::namespace(&object), object::name(&object));
+        let relative_key = endpoint.rest(object::namespace(&object), object::name(&object));
         let lease = if ctx.is_dry()? {
             // A stored object is defaulted again when it is read, after the strategy has changed it.
             if endpoint.custom.is_none() {
@@ -194,7 +194,7 @@ async fn create_named(
         } else {
             cache.lease(&endpoint.folder).await?
         };
-        store::create(cache, ctx, &rest, object, lease).await
+        store::create(cache, ctx, &relative_key, object, lease).await
     }
     .await;
     if outcome.is_err() {
@@ -216,14 +216,14 @@ pub(super) fn clear_system_fields(object: &mut Value) {
 /// Authorizes `create` for an update or an apply of an object that does not exist.
 pub(super) fn may_create(ctx: &RequestContext) -> Result<()> {
     let info = &ctx.info;
-    let what = Attributes {
+    let attributes = Attributes {
         version: &info.version,
         namespace: &info.namespace,
         name: &info.name,
         ..Attributes::of_resource(&ctx.user, "create", &info.group, &info.resource)
     };
-    match ctx.shared.gate.authorize(&what) {
+    match ctx.shared.gate.authorize(&attributes) {
         Decision::Allow(_) => Ok(()),
-        Decision::Deny(why) | Decision::NoOpinion(why) => Err(chain::forbidden(&what, &why)),
+        Decision::Deny(why) | Decision::NoOpinion(why) => Err(chain::forbidden(&attributes, &why)),
     }
 }

@@ -98,7 +98,7 @@ pub fn object(ctx: &RequestContext, bytes: &Bytes, expected: &Expected<'_>) -> R
     } else if declared.kind.is_empty() {
         let error = kind::missing(bytes);
         return Err(match ctx.field_validation()? {
-            FieldValidation::Ignore => refuse(expected, &error),
+            FieldValidation::Ignore => bad_request(expected, &error),
             _ => kind::unrecognized(&expected.kind, error, bytes),
         });
     }
@@ -131,7 +131,7 @@ fn without_defaults(encoding: Encoding, bytes: &Bytes, expected: &Expected<'_>) 
         Encoding::Yaml => wire::yaml::read(schema, id, bytes),
         Encoding::Protobuf => protobuf(schema, id, bytes),
     };
-    read.map_err(|error| refuse(expected, &error))
+    read.map_err(|error| bad_request(expected, &error))
 }
 
 /// Whether the body of the request is a custom resource.
@@ -174,16 +174,16 @@ pub(super) fn default_for(
         return Ok(());
     }
     api::defaults::apply_to_request(id, value);
-    let is_whole = endpoint.resource.type_id == Some(id);
-    if is_whole {
+    let is_main_resource = endpoint.resource.type_id == Some(id);
+    if is_main_resource {
         (crate::kind::of(endpoint).decoded)(value);
     }
     wire::normalize(schema, id, value)
-        .and_then(|()| match is_whole {
+        .and_then(|()| match is_main_resource {
             true => endpoint.fill(value),
             false => Ok(()),
         })
-        .map_err(|error| refuse(expected, &error))
+        .map_err(|error| bad_request(expected, &error))
 }
 
 /// Rejects, warns of or ignores unknown and duplicate fields, as `fieldValidation` selects.
@@ -204,7 +204,7 @@ pub fn apply_field_validation(
         FieldValidation::Strict => {
             let error =
                 DecodeError::Value(format!("strict decoding error: {}", problems.join(", ")));
-            return Err(refuse(expected, &error));
+            return Err(bad_request(expected, &error));
         }
     }
     Ok(())
@@ -219,7 +219,7 @@ pub(super) fn warn(ctx: &RequestContext, problem: &str) {
 }
 
 /// Builds the error for a body that cannot be decoded as the expected kind.
-pub fn refuse(expected: &Expected<'_>, error: &DecodeError) -> Status {
+pub fn bad_request(expected: &Expected<'_>, error: &DecodeError) -> Status {
     let kind = &expected.kind;
     Status::bad_request(format!(
         "{} in version {:?} cannot be handled as a {}: {error}",

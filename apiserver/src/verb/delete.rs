@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::admit::Admission;
 use super::convert;
-use super::deletion::{self, DeleteStrategy, FOREGROUND, ORPHAN, Options, Step, Unmet};
+use super::deletion::{self, DeleteStrategy, FOREGROUND, ORPHAN, Options, PreconditionError, Step};
 use super::list::{self, Selector};
 use super::options::ListOptions;
 use super::store::{Attempts, Change, Written};
@@ -18,6 +18,9 @@ use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::{kind, object, response};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_verb_delete::*;
 
 /// Deletes the object that the path names.
 ///
@@ -84,26 +87,26 @@ pub async fn delete_collection(
 pub async fn remove(
     cache: &Cache,
     ctx: &RequestContext,
-    rest: &str,
+    relative_key: &str,
     name: &str,
     options: &Options,
 ) -> Result<Written> {
     let admission = Admission::begin(cache, ctx, Operation::Delete).await?;
-    remove_if(cache, ctx, rest, name, options, Some(&admission)).await
+    remove_if(cache, ctx, relative_key, name, options, Some(&admission)).await
 }
 
 /// Deletes an object whose deletion has already passed admission.
 ///
 /// # Errors
 /// The object does not exist, or a precondition fails.
-pub async fn remove_judged(
+pub async fn remove_admitted(
     cache: &Cache,
     ctx: &RequestContext,
-    rest: &str,
+    relative_key: &str,
     name: &str,
     options: &Options,
 ) -> Result<Written> {
-    remove_if(cache, ctx, rest, name, options, None).await
+    remove_if(cache, ctx, relative_key, name, options, None).await
 }
 
 /// Checks the UID and the resource version that the options require.
@@ -114,13 +117,13 @@ pub(super) fn check_preconditions(
     options: &Options,
 ) -> Result<()> {
     let endpoint = &ctx.endpoint;
-    deletion::check(stored, options).map_err(|unmet| {
+    deletion::check(stored, options).map_err(|error| {
         let Some(termination) = &kind::of(endpoint).deletion.termination else {
-            return Status::conflict(strategy::kind_group(ctx), &endpoint.kind, name, unmet);
+            return Status::conflict(strategy::kind_group(ctx), &endpoint.kind, name, error);
         };
-        let (field, asked, found) = match unmet {
-            Unmet::Uid { asked, found } => ("UID", asked, found),
-            Unmet::Revision { asked, found } => ("ResourceVersion", asked, found),
+        let (field, asked, found) = match error {
+            PreconditionError::Uid { asked, found } => ("UID", asked, found),
+            PreconditionError::Revision { asked, found } => ("ResourceVersion", asked, found),
         };
         let failed = termination.precondition_failed;
         let why =
@@ -141,7 +144,7 @@ fn warn_of_default_policy(ctx: &RequestContext, options: &Options) {
 async fn remove_if(
     cache: &Cache,
     ctx: &RequestContext,
-    rest: &str,
+    relative_key: &str,
     name: &str,
     options: &Options,
     admission: Option<&Admission<'_>>,
@@ -149,7 +152,8 @@ async fn remove_if(
     if options.is_dry {
         ctx.query.set_dry_run();
     }
-    let (mut written, then_delete) = write_step(cache, ctx, rest, name, options, admission).await?;
+    let (mut written, then_delete) =
+        write_step(cache, ctx, relative_key, name, options, admission).await?;
     if !then_delete {
         return Ok(written);
     }
@@ -159,7 +163,7 @@ async fn remove_if(
         let mut options = options.clone();
         options.uid = Some(object::text(&written.object, "uid").to_owned());
         options.revision = None;
-        match Box::pin(write_step(cache, ctx, rest, name, &options, None)).await {
+        match Box::pin(write_step(cache, ctx, relative_key, name, &options, None)).await {
             Ok((second, _)) => return Ok(second),
             // A kubelet that saw the mark was faster, and another pod may have the name by now.
             Err(status) if matches!(status.code, 404 | 409) => {}
@@ -174,13 +178,13 @@ async fn remove_if(
 async fn write_step(
     cache: &Cache,
     ctx: &RequestContext,
-    rest: &str,
+    relative_key: &str,
     name: &str,
     options: &Options,
     admission: Option<&Admission<'_>>,
 ) -> Result<(Written, bool)> {
     let endpoint = &ctx.endpoint;
-    let mut attempts = Attempts::begin(cache, ctx, rest, admission).await?;
+    let mut attempts = Attempts::begin(cache, ctx, relative_key, admission).await?;
     loop {
         let mut is_marked_only = false;
         let change = async {

@@ -40,7 +40,7 @@ pub enum Step {
 
 /// A precondition of the options that the object does not meet. The messages match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unmet {
+pub enum PreconditionError {
     /// The UID differs: this is another object of the same name.
     #[error(
         "the UID in the precondition ({asked}) does not match the UID in record ({found}). The object might have been deleted and then recreated"
@@ -67,17 +67,17 @@ pub enum Unmet {
 ///
 /// # Errors
 /// A UID or resource version precondition is not met.
-pub fn check(current: &Value, options: &Options) -> Result<(), Unmet> {
+pub fn check(current: &Value, options: &Options) -> Result<(), PreconditionError> {
     let found = object::text(current, "uid");
     if let Some(asked) = options.uid.as_ref().filter(|asked| *asked != found) {
-        return Err(Unmet::Uid {
+        return Err(PreconditionError::Uid {
             asked: asked.clone(),
             found: found.to_owned(),
         });
     }
     let found = object::text(current, "resourceVersion");
     if let Some(asked) = options.revision.as_ref().filter(|asked| *asked != found) {
-        return Err(Unmet::Revision {
+        return Err(PreconditionError::Revision {
             asked: asked.clone(),
             found: found.to_owned(),
         });
@@ -137,7 +137,9 @@ fn grace(
         return Grace::None;
     };
     // Negative periods are one second.
-    let asked = options.grace.map(|asked| if asked < 0 { 1 } else { asked });
+    let requested = options
+        .grace
+        .map(|requested| if requested < 0 { 1 } else { requested });
     if object::is_deleting(marked) {
         let running = marked["metadata"]["deletionGracePeriodSeconds"].as_i64();
         let running = match running {
@@ -145,21 +147,21 @@ fn grace(
             Some(running) if running < 0 => 1,
             Some(running) => running,
         };
-        let Some(asked) = asked.filter(|asked| *asked < running) else {
+        let Some(requested) = requested.filter(|requested| *requested < running) else {
             return Grace::Pending;
         };
         let end: Option<Timestamp> = object::text(marked, "deletionTimestamp").parse().ok();
-        let shorter = end.and_then(|end| end.checked_add(seconds(asked - running)).ok());
+        let shorter = end.and_then(|end| end.checked_add(seconds(requested - running)).ok());
         let (end, period) = match shorter {
-            Some(end) if end >= now => (end, asked),
-            _ if asked == 0 => (now, 0),
+            Some(end) if end >= now => (end, requested),
+            _ if requested == 0 => (now, 0),
             // The deletion is graceful, but its deadline has already passed.
             _ => (now, 1),
         };
         set_marks(marked, end, period);
         return Grace::Set(period);
     }
-    let period = asked.unwrap_or(usual);
+    let period = requested.unwrap_or(usual);
     let end = now.checked_add(seconds(period)).unwrap_or(Timestamp::MAX);
     set_marks(marked, end, period);
     bump(marked);
@@ -205,7 +207,7 @@ fn finalizers(current: &Value, options: &Options, delete_strategy: DeleteStrateg
     let propagation = match (options.orphans, options.propagation) {
         (Some(true), _) => Propagation::Orphan,
         (Some(false), _) => Propagation::Background,
-        (None, Some(asked)) => asked,
+        (None, Some(requested)) => requested,
         // Keep the policy of an earlier request.
         (None, None) if earlier == Some(ORPHAN) => Propagation::Orphan,
         (None, None) if earlier == Some(FOREGROUND) => Propagation::Foreground,

@@ -46,7 +46,7 @@ pub(super) async fn charge(cache: &Cache, ctx: &RequestContext, pod: &Value) -> 
     let served = ctx.shared.served();
     let budgets = served.find("policy", "v1", RESOURCE);
     let budgets = budgets.ok_or_else(Status::no_such_resource)?.clone();
-    let mut ctx = ctx.of_own(budgets, &ctx.info.namespace, &name);
+    let mut ctx = ctx.loopback(budgets, &ctx.info.namespace, &name);
     ctx.info.subresource = "status".to_owned();
     let (ctx, rest) = (&ctx, ctx.rest());
     let mut permit = Permit::Unconditional;

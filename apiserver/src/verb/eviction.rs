@@ -50,7 +50,7 @@ pub async fn evict(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
     // Before admission, because these options can make the request a dry run.
     let sent = write_options::read_delete(&eviction["deleteOptions"], ctx);
     let admission = Admission::begin(cache, ctx, Operation::Create).await?;
-    admission.admit_part(&mut eviction).await?;
+    admission.admit_subresource(&mut eviction).await?;
     let options = sent.and_then(|_| write_options::read_delete(&eviction["deleteOptions"], ctx));
     let mut tries = 1;
     loop {
@@ -84,8 +84,8 @@ fn is_stale(status: &Status) -> bool {
 
 /// Records the eviction in the pod's conditions, where Jobs look for it, and deletes the pod.
 async fn disrupt(cache: &Cache, ctx: &RequestContext, mut options: Options) -> Result<()> {
-    let (rest, name) = (ctx.rest(), &ctx.info.name);
-    let marked = store::update(cache, ctx, &rest, |found| {
+    let (relative_key, name) = (ctx.rest(), &ctx.info.name);
+    let marked = store::update(cache, ctx, &relative_key, |found| {
         let stored = &found.ok_or_else(|| ctx.not_found())?.object;
         delete::check_preconditions(ctx, name, stored, &options)?;
         let target = json!({
@@ -101,6 +101,6 @@ async fn disrupt(cache: &Cache, ctx: &RequestContext, mut options: Options) -> R
         object::text(&marked, "resourceVersion").clone_into(revision);
     }
     // The eviction has passed admission, which does not see the deletion.
-    delete::remove_judged(cache, ctx, &rest, name, &options).await?;
+    delete::remove_admitted(cache, ctx, &relative_key, name, &options).await?;
     Ok(())
 }

@@ -36,10 +36,10 @@ impl Versions for VersionConverter<'_> {
         if from == api_version {
             return Ok(Some((Cow::Borrowed(object), id)));
         }
-        let mut made = object.clone();
-        decode::name(&mut made, &Gvk::parse(from, self.kind));
-        versions::convert(&mut made, api_version).map_err(|error| error.to_string())?;
-        Ok(Some((Cow::Owned(made), id)))
+        let mut converted = object.clone();
+        decode::name(&mut converted, &Gvk::parse(from, self.kind));
+        versions::convert(&mut converted, api_version).map_err(|error| error.to_string())?;
+        Ok(Some((Cow::Owned(converted), id)))
     }
 }
 
@@ -142,10 +142,10 @@ pub(super) fn applied_across(
     with(ctx, converted, |request| {
         apply::apply(request, live, applied, force)
     })?
-    .map_err(refuse)
+    .map_err(to_status)
 }
 
-fn refuse(error: ApplyError) -> Status {
+fn to_status(error: ApplyError) -> Status {
     match error {
         ApplyError::Conflicts(conflicts) => {
             let causes = conflicts.iter().map(|conflict| Cause {

@@ -24,6 +24,9 @@ use crate::response;
 use crate::serve::Body;
 use crate::tokens::RequestError;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_verb_review::*;
+
 /// The audit annotation that identifies an issued token.
 const ISSUED_CREDENTIAL: &str = "authentication.kubernetes.io/issued-credential-id";
 
@@ -41,11 +44,11 @@ pub fn is_review(group: &str, plural: &str) -> bool {
 ///
 /// # Errors
 /// The body is not a valid review.
-pub fn answer(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+pub fn respond(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     wait(evaluate(ctx, body)).map_err(Status::internal)?
 }
 
-/// As [`answer`], without blocking.
+/// As [`respond`], without blocking.
 pub(crate) async fn evaluate(ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected {
         kind: ctx.endpoint.gvk(),
@@ -69,12 +72,12 @@ pub(crate) async fn evaluate(ctx: &RequestContext, body: &Bytes) -> Result<Respo
         }
         "selfsubjectrulesreviews" => {
             review::self_subject_rules(&gate.authorizer, &ctx.user, &review)
-                .map_err(|error| refuse(ctx, error))?
+                .map_err(|error| to_status(ctx, error))?
         }
         "selfsubjectreviews" => review::self_subject(&ctx.user, SystemTime::now()),
         "tokenreviews" => review_token(ctx, &review)
             .await
-            .map_err(|error| refuse(ctx, error))?,
+            .map_err(|error| to_status(ctx, error))?,
         _ => return Err(Status::method_not_allowed()),
     };
     normalize(&expected, &mut reviewed)?;
@@ -88,11 +91,11 @@ async fn review_access(
 ) -> Result<Value> {
     let errors = review::validate_selectors(review);
     let access = match AccessReview::new(review, subject) {
-        Err(ReviewError::Invalid(wrong)) => {
-            return Err(invalid(ctx, &[field_errors(wrong), errors].concat()));
+        Err(ReviewError::Invalid(causes)) => {
+            return Err(invalid(ctx, &[field_errors(causes), errors].concat()));
         }
         _ if !errors.is_empty() => return Err(invalid(ctx, &errors)),
-        access => access.map_err(|error| refuse(ctx, error))?,
+        access => access.map_err(|error| to_status(ctx, error))?,
     };
     let fields = access.fields();
     let verdict = ctx
@@ -126,14 +129,14 @@ fn normalize(expected: &Expected<'_>, object: &mut Value) -> Result<()> {
     Ok(())
 }
 
-fn field_errors(wrong: Vec<FieldError>) -> Vec<Error> {
+fn field_errors(errors: Vec<FieldError>) -> Vec<Error> {
     let error = |it: FieldError| Error::invalid(&Path::new(it.field), it.value, it.why);
-    wrong.into_iter().map(error).collect()
+    errors.into_iter().map(error).collect()
 }
 
-fn refuse(ctx: &RequestContext, error: ReviewError) -> Status {
+fn to_status(ctx: &RequestContext, error: ReviewError) -> Status {
     match error {
-        ReviewError::Invalid(wrong) => invalid(ctx, &field_errors(wrong)),
+        ReviewError::Invalid(errors) => invalid(ctx, &field_errors(errors)),
         ReviewError::BadRequest(why) => Status::bad_request(why),
         ReviewError::Internal(why) => Status::internal(why),
     }
@@ -145,11 +148,11 @@ fn refuse(ctx: &RequestContext, error: ReviewError) -> Status {
 /// The request is rejected, or there is no signing key.
 pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     let expected = Expected::of(ctx)?;
-    let mut asked = decode::object(ctx, body, &expected)?;
-    match_namespace(ctx, &mut asked)?;
-    let mut asked = managed_fields::written(ctx, None, asked)?;
+    let mut requested = decode::object(ctx, body, &expected)?;
+    match_namespace(ctx, &mut requested)?;
+    let mut requested = managed_fields::written(ctx, None, requested)?;
     Admission::new(cache, ctx, Operation::Create)
-        .admit_part(&mut asked)
+        .admit_subresource(&mut requested)
         .await?;
     let issuer = ctx
         .shared
@@ -162,7 +165,7 @@ pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         issuer.issue(
             &ctx.info.namespace,
             &ctx.info.name,
-            &asked,
+            &requested,
             &id,
             SystemTime::now(),
         )
@@ -175,18 +178,18 @@ pub async fn token(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<
         }
         issued => issued,
     };
-    let issued = issued.map_err(|error| refuse_token(&ctx.info.name, error))?;
+    let issued = issued.map_err(|error| token_status(&ctx.info.name, error))?;
     crate::annotations::add(ISSUED_CREDENTIAL, || issued.credential.clone());
     issued
         .warnings
         .into_iter()
         .for_each(|warning| ctx.warn(warning));
-    let mut answered = issued.object;
-    normalize(&expected, &mut answered)?;
-    response::object(ctx, 201, &answered)
+    let mut token_request = issued.object;
+    normalize(&expected, &mut token_request)?;
+    response::object(ctx, 201, &token_request)
 }
 
-fn refuse_token(account: &str, error: RequestError) -> Status {
+fn token_status(account: &str, error: RequestError) -> Status {
     const GROUP: &str = "authentication.k8s.io";
     match error {
         RequestError::Invalid { field, value, why } => {

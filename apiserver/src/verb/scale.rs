@@ -24,11 +24,14 @@ use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::{custom, kind, object, response};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_verb_scale::*;
+
 /// Handles get, update and patch of the `scale` subresource.
 ///
 /// # Errors
 /// The `Scale` is invalid or rejected, or the object does not exist.
-pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
+pub async fn respond(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result<Response<Body>> {
     match ctx.info.verb {
         "get" => get(cache, ctx).await,
         "update" => Box::pin(update::update(cache, ctx, body)).await,
@@ -38,15 +41,15 @@ pub async fn answer(cache: &Cache, ctx: &RequestContext, body: &Bytes) -> Result
 }
 
 /// Returns an object's `Scale`.
-pub(super) fn of(ctx: &RequestContext, whole: &Value) -> Result<Value> {
+pub(super) fn of(ctx: &RequestContext, parent: &Value) -> Result<Value> {
     if let Some(custom) = &ctx.endpoint.custom {
-        return custom::scale_of(custom, whole, false);
+        return custom::scale_of(custom, parent, false);
     }
     let selector = kind::of(&ctx.endpoint).scale_selector;
-    let selector = selector.ok_or_else(Status::no_such_resource)?(&whole["spec"]["selector"])?;
+    let selector = selector.ok_or_else(Status::no_such_resource)?(&parent["spec"]["selector"])?;
     let mut scale = json!({
-        "spec": {"replicas": int(&whole["spec"]["replicas"])},
-        "status": {"replicas": int(&whole["status"]["replicas"]), "selector": selector.to_string()},
+        "spec": {"replicas": int(&parent["spec"]["replicas"])},
+        "status": {"replicas": int(&parent["status"]["replicas"]), "selector": selector.to_string()},
     });
     for field in [
         "name",
@@ -55,7 +58,7 @@ pub(super) fn of(ctx: &RequestContext, whole: &Value) -> Result<Value> {
         "resourceVersion",
         "creationTimestamp",
     ] {
-        object::set(&mut scale, field, whole["metadata"].get(field).cloned());
+        object::set(&mut scale, field, parent["metadata"].get(field).cloned());
     }
     let expected = Expected::of(ctx)?;
     let (schema, id) = expected.schema;

@@ -65,8 +65,8 @@ pub struct Written {
 }
 
 /// Returns the key of the addressed object.
-fn key(cache: &Cache, ctx: &RequestContext, rest: &str) -> String {
-    format!("{}{}/{rest}", cache.prefix(), ctx.endpoint.folder)
+fn key(cache: &Cache, ctx: &RequestContext, relative_key: &str) -> String {
+    format!("{}{}/{relative_key}", cache.prefix(), ctx.endpoint.folder)
 }
 
 /// Stores a new object.
@@ -76,11 +76,11 @@ fn key(cache: &Cache, ctx: &RequestContext, rest: &str) -> String {
 pub async fn create(
     cache: &Cache,
     ctx: &RequestContext,
-    rest: &str,
+    relative_key: &str,
     mut object: Value,
     lease: i64,
 ) -> Result<Value> {
-    let key = key(cache, ctx, rest);
+    let key = key(cache, ctx, relative_key);
     let sent = object["metadata"].get("resourceVersion").cloned();
     match put(cache, ctx, &key, None, &mut object, lease).await? {
         // A dry run assigns no revision.
@@ -202,10 +202,10 @@ async fn encode(
 pub async fn update(
     cache: &Cache,
     ctx: &RequestContext,
-    rest: &str,
+    relative_key: &str,
     decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
-    write(cache, ctx, rest, None, decide).await
+    write(cache, ctx, relative_key, None, decide).await
 }
 
 /// Like [`update`], for a client's write: the namespace's ResourceQuotas are charged for what it adds.
@@ -215,21 +215,21 @@ pub async fn update(
 pub async fn update_charged(
     cache: &Cache,
     ctx: &RequestContext,
-    rest: &str,
+    relative_key: &str,
     decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
     let admission = Admission::new(cache, ctx, Operation::Update);
-    write(cache, ctx, rest, Some(&admission), decide).await
+    write(cache, ctx, relative_key, Some(&admission), decide).await
 }
 
 async fn write(
     cache: &Cache,
     ctx: &RequestContext,
-    rest: &str,
+    relative_key: &str,
     charged: Option<&Admission<'_>>,
     mut decide: impl FnMut(Option<&Found>) -> Result<Change>,
 ) -> Result<Written> {
-    let mut attempts = Attempts::begin(cache, ctx, rest, charged).await?;
+    let mut attempts = Attempts::begin(cache, ctx, relative_key, charged).await?;
     loop {
         let change = decide(attempts.found());
         if let Some(written) = attempts.commit(change).await? {
@@ -261,13 +261,13 @@ impl<'a> Attempts<'a> {
     pub(crate) async fn begin(
         cache: &'a Cache,
         ctx: &'a RequestContext,
-        rest: &str,
+        relative_key: &str,
         admission: Option<&'a Admission<'a>>,
     ) -> Result<Self> {
         let mut attempts = Self {
             cache,
             ctx,
-            key: key(cache, ctx, rest),
+            key: key(cache, ctx, relative_key),
             admission,
             found: None,
             // The cache has caught up for policies and webhooks.
@@ -275,7 +275,7 @@ impl<'a> Attempts<'a> {
             needs_migration: false,
             left: TRIES,
         };
-        if let Some(entry) = cache.bucket(&ctx.endpoint.folder).get(rest) {
+        if let Some(entry) = cache.bucket(&ctx.endpoint.folder).get(relative_key) {
             let mut object = entry.tree().map_err(Status::internal)?;
             if ctx.endpoint.custom.is_some() {
                 object["apiVersion"] = (*entry.version).into();
@@ -317,12 +317,12 @@ impl<'a> Attempts<'a> {
                 Change::Write(object)
             }
             Ok(change) => change,
-            Err(fault) => return self.retry(fault).await,
+            Err(error) => return self.retry(error).await,
         };
         if let (Change::Write(new), Some(old), Some(update)) = (&change, &self.found, update)
-            && let Err(fault) = update.charge(new, Some(&old.object)).await
+            && let Err(error) = update.charge(new, Some(&old.object)).await
         {
-            return self.retry(fault).await;
+            return self.retry(error).await;
         }
         let store = ctx.store(cache);
         let before = self.revision();
@@ -378,11 +378,11 @@ impl<'a> Attempts<'a> {
     }
 
     /// Prepares another attempt if the failure may be due to a stale cache, and otherwise returns it.
-    async fn retry(&mut self, fault: Status) -> Result<Option<Written>> {
+    async fn retry(&mut self, error: Status) -> Result<Option<Written>> {
         if self.is_fresh {
-            return Err(fault);
+            return Err(error);
         }
-        if fault.code == 403 {
+        if error.code == 403 {
             // Other objects that admission read may be stale, too.
             self.cache.catch_up().await?;
         }

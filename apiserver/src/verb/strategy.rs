@@ -41,8 +41,8 @@ pub fn splits_status(ctx: &RequestContext) -> bool {
 /// A value is not of its field's type.
 pub fn normalize(ctx: &RequestContext, object: &mut Value) -> Result<()> {
     if let Some((schema, id)) = ctx.endpoint.schema() {
-        let made = api::wire::normalize(schema, id, object);
-        made.map_err(|error| Status::bad_request(error.to_string()))?;
+        let result = api::wire::normalize(schema, id, object);
+        result.map_err(|error| Status::bad_request(error.to_string()))?;
     }
     Ok(())
 }

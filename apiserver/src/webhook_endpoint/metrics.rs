@@ -34,13 +34,13 @@ pub(crate) enum AdmissionOutcome {
 impl Metrics {
     pub(crate) fn new(registry: &Registry) -> prometheus::Result<Self> {
         let counters = |name: &str, help: &str, labels: &[&str]| {
-            let made = IntCounterVec::new(Opts::new(name, help), labels)?;
-            registry.register(Box::new(made.clone())).map(|()| made)
+            let result = IntCounterVec::new(Opts::new(name, help), labels)?;
+            registry.register(Box::new(result.clone())).map(|()| result)
         };
         let histograms = |name: &str, help: &str, buckets: &[f64], labels: &[&str]| {
             let options = HistogramOpts::new(name, help).buckets(buckets.to_vec());
-            let made = HistogramVec::new(options, labels)?;
-            registry.register(Box::new(made.clone())).map(|()| made)
+            let result = HistogramVec::new(options, labels)?;
+            registry.register(Box::new(result.clone())).map(|()| result)
         };
         Ok(Self {
             admission_seconds: histograms(

@@ -27,7 +27,7 @@ struct Fixture {
 }
 
 /// What the mock does with a review.
-enum Answer {
+enum MockResponse {
     /// Returns a review whose response has these fields, besides `uid` and `allowed: true`.
     Response(Value),
     Raw(http::Response<Body>),
@@ -35,30 +35,30 @@ enum Answer {
 }
 
 impl Fixture {
-    /// `answer` gets the path without its slash, and the review's request.
-    async fn start(flags: &[&str], answer: fn(&str, &Value) -> Answer) -> Self {
+    /// `responder` gets the path without its slash, and the review's request.
+    async fn start(flags: &[&str], responder: fn(&str, &Value) -> MockResponse) -> Self {
         let calls = Arc::new(Mutex::new(Vec::new()));
         let recorded = calls.clone();
         let mock = Mock::start(&["hooks.default.svc"], move |request| {
             let review: Value = serde_json::from_slice(request.body()).unwrap();
             let path = &request.uri().path()[1..];
-            let answer = match path {
-                "marker" => Answer::Response(json!({"warnings": [&review["request"]["name"]]})),
+            let responder = match path {
+                "marker" => MockResponse::Response(json!({"warnings": [&review["request"]["name"]]})),
                 _ => {
                     recorded.lock().push((path.to_owned(), review["request"].clone()));
-                    answer(path, &review["request"])
+                    responder(path, &review["request"])
                 }
             };
             async move {
-                match answer {
-                    Answer::Response(fields) => {
+                match responder {
+                    MockResponse::Response(fields) => {
                         let response = json!({"uid": review["request"]["uid"], "allowed": true});
                         let response = merged(response, fields);
                         let review = json!({"apiVersion": review["apiVersion"], "kind": "AdmissionReview", "response": response});
                         apiserver::response::bytes(200, "application/json", review.to_string())
                     }
-                    Answer::Raw(response) => response,
-                    Answer::Hang => std::future::pending().await,
+                    MockResponse::Raw(response) => response,
+                    MockResponse::Hang => std::future::pending().await,
                 }
             }
         })
@@ -145,9 +145,9 @@ fn labelled(hook: &str) -> Value {
     json!({"metadata": {"name": hook, "labels": {"hook": hook}}})
 }
 
-fn patch(operations: &Value) -> Answer {
+fn patch(operations: &Value) -> MockResponse {
     let patch = BASE64_STANDARD.encode(operations.to_string());
-    Answer::Response(json!({"patchType": "JSONPatch", "patch": patch}))
+    MockResponse::Response(json!({"patchType": "JSONPatch", "patch": patch}))
 }
 
 fn merged(mut object: Value, mut fields: Value) -> Value {

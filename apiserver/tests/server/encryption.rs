@@ -107,8 +107,8 @@ async fn two_servers_read_each_others_ciphertext() {
         for (resource, cipher, _) in resources {
             let path = format!("/api/v1/namespaces/default/{resource}");
             round_trip(&path, &object(name)).await;
-            let folder = resource.replace("endpoints", "services/endpoints");
-            let value = stored(&environment, &format!("{folder}/default/{name}")).await;
+            let prefix = resource.replace("endpoints", "services/endpoints");
+            let value = stored(&environment, &format!("{prefix}/default/{name}")).await;
             assert_encrypted(&value, &format!("k8s:enc:{cipher}:v1:k:"));
         }
         let mut widget = object(name);

@@ -3,7 +3,7 @@
 //! The server runs in this process, on etcd. With `PINTLE_KUBE_APISERVER` set, that program runs instead, which shows
 //! that the tests assert what Kubernetes does.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod support;
 

@@ -32,7 +32,7 @@ impl Plugin for CertificateSubjectRestriction {
         object: Option<&Value>,
         _: &dyn Lookup,
     ) -> Result<()> {
-        let Some(spec) = object.filter(|_| request.is_whole(GROUP, REQUESTS)) else {
+        let Some(spec) = object.filter(|_| request.is_main_resource(GROUP, REQUESTS)) else {
             return Ok(());
         };
         let spec = &spec["spec"];

@@ -3,7 +3,7 @@ use rcgen::{CertificateParams, DnType, KeyPair};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::admission::fixture::{Cluster, refusal, told};
+use crate::admission::fixture::{Cluster, rejection, request_for};
 use crate::admission::request::Operation;
 
 /// Returns a CSR, encoded as in `spec.request`.
@@ -32,15 +32,15 @@ fn parses_csr_subjects() {
 
 #[test]
 fn rejects_csr_for_system_masters() {
-    let judge = |signer: &str, request: Value| {
+    let check = |signer: &str, request: Value| {
         let object = json!({"spec": {"signerName": signer, "request": request}});
-        let told = told(
+        let test_request = request_for(
             Operation::Create,
             GROUP,
             REQUESTS,
             "CertificateSigningRequest",
         );
-        told.validate(
+        test_request.validate(
             &subject::CertificateSubjectRestriction,
             &object,
             &Cluster::default(),
@@ -50,15 +50,15 @@ fn rejects_csr_for_system_masters() {
     let start = "certificatesigningrequests.certificates.k8s.io \"x\" is forbidden: ";
     let masters = || signing_request("a", "system:masters");
     assert_eq!(
-        refusal(judge(client, masters())).1,
+        rejection(check(client, masters())).1,
         format!("{start}use of {client} signer with system:masters group is not allowed")
     );
     assert_eq!(
-        refusal(judge(client, json!("x"))).1,
+        rejection(check(client, json!("x"))).1,
         format!("{start}failed to parse CSR: PEM block type must be CERTIFICATE REQUEST")
     );
-    assert!(judge(client, signing_request("a", "others")).is_ok());
-    assert!(judge("other.io/signer", masters()).is_ok());
+    assert!(check(client, signing_request("a", "others")).is_ok());
+    assert!(check("other.io/signer", masters()).is_ok());
 }
 
 fn csr(certificate: &str) -> Value {
@@ -67,49 +67,53 @@ fn csr(certificate: &str) -> Value {
 
 #[test]
 fn approval_requires_permission_for_signer_or_domain() {
-    let judge = |may: fn(&PermissionCheck<'_>) -> bool| {
-        let told = told(
+    let check = |may: fn(&PermissionCheck<'_>) -> bool| {
+        let request = request_for(
             Operation::Update,
             GROUP,
             REQUESTS,
             "CertificateSigningRequest",
         );
-        let told = told.part("approval").over(csr("")).may(may);
-        told.validate(
+        let request = request.subresource("approval").over(csr("")).may(may);
+        request.validate(
             &approval::CertificateApproval,
             &csr(""),
             &Cluster::default(),
         )
     };
     assert_eq!(
-        refusal(judge(|_| false)).1,
+        rejection(check(|_| false)).1,
         "certificatesigningrequests.certificates.k8s.io \"x\" is forbidden: user not permitted to approve \
          requests with signerName \"a.io/b\""
     );
-    assert!(judge(|ask| ask.verb == "approve" && ask.name == "a.io/b").is_ok());
-    assert!(judge(|ask| ask.resource == "signers" && ask.name == "a.io/*").is_ok());
-    assert!(judge(|ask| ask.verb == "sign").is_err());
+    assert!(
+        check(|permission| permission.verb == "approve" && permission.name == "a.io/b").is_ok()
+    );
+    assert!(
+        check(|permission| permission.resource == "signers" && permission.name == "a.io/*").is_ok()
+    );
+    assert!(check(|permission| permission.verb == "sign").is_err());
 }
 
 #[test]
 fn signing_requires_permission_unless_certificate_is_unchanged() {
-    let judge = |new: &str, may: fn(&PermissionCheck<'_>) -> bool| {
-        let told = told(
+    let check = |new: &str, may: fn(&PermissionCheck<'_>) -> bool| {
+        let request = request_for(
             Operation::Update,
             GROUP,
             REQUESTS,
             "CertificateSigningRequest",
         );
-        let told = told.part("status").over(csr("old")).may(may);
-        told.validate(&signing::CertificateSigning, &csr(new), &Cluster::default())
+        let request = request.subresource("status").over(csr("old")).may(may);
+        request.validate(&signing::CertificateSigning, &csr(new), &Cluster::default())
     };
     assert_eq!(
-        refusal(judge("new", |_| false)).1,
+        rejection(check("new", |_| false)).1,
         "certificatesigningrequests.certificates.k8s.io \"x\" is forbidden: user not permitted to sign \
          requests with signerName \"a.io/b\""
     );
-    assert!(judge("old", |_| false).is_ok());
-    assert!(judge("new", |ask| ask.verb == "sign").is_ok());
+    assert!(check("old", |_| false).is_ok());
+    assert!(check("new", |permission| permission.verb == "sign").is_ok());
 }
 
 #[test]
@@ -122,13 +126,14 @@ fn attestation_requires_permission() {
     };
     let plugin = attestation::ClusterTrustBundleAttest;
     let kind = "ClusterTrustBundle";
-    let create = told(Operation::Create, GROUP, "clustertrustbundles", kind);
+    let create = request_for(Operation::Create, GROUP, "clustertrustbundles", kind);
     assert_eq!(
-        refusal(create.validate(&plugin, &bundle("f"), &Cluster::default())).1,
+        rejection(create.validate(&plugin, &bundle("f"), &Cluster::default())).1,
         "clustertrustbundles.certificates.k8s.io \"x\" is forbidden: user not permitted to attest for \
          signerName \"a.io/b\""
     );
-    let update = told(Operation::Update, GROUP, "clustertrustbundles", kind).over(bundle("f"));
+    let update =
+        request_for(Operation::Update, GROUP, "clustertrustbundles", kind).over(bundle("f"));
     assert!(
         update
             .validate(&plugin, &bundle("g"), &Cluster::default())

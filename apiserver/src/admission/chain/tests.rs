@@ -2,7 +2,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::admission::fixture::{Cluster, creates_pod, namespace, refusal, told};
+use crate::admission::fixture::{Cluster, creates_pod, namespace, rejection, request_for};
 use crate::admission::quota;
 use crate::admission::request::Operation;
 
@@ -41,7 +41,7 @@ fn plugin_order_is_independent_of_flag_order() {
             "ResourceQuota",
         ]
     );
-    assert!(chain.counts());
+    assert!(chain.enforces_quota());
     assert!(chain.absent().is_empty());
     let chain = Chain::new(&names(&["PodGroupProtection"]), &[]).unwrap();
     assert_eq!(chain.absent(), ["PodGroupProtection"]);
@@ -57,8 +57,8 @@ fn twenty_five_are_on_by_default_and_node_restriction_is_not() {
 #[test]
 fn unknown_plugins_get_kubernetes_errors() {
     let error = |enabled: &[&str], disabled: &[&str]| {
-        let made = Chain::new(&names(enabled), &names(disabled));
-        made.unwrap_err().to_string()
+        let result = Chain::new(&names(enabled), &names(disabled));
+        result.unwrap_err().to_string()
     };
     assert_eq!(
         error(&["Nope"], &[]),
@@ -84,11 +84,11 @@ fn default_chain_applies_all_pod_mutations() {
             "serviceaccounts",
             json!({"metadata": {"name": "default", "namespace": "n"}}),
         );
-    let told = creates_pod();
+    let request = creates_pod();
     let mut pod = json!({"metadata": {"name": "x"}, "spec": {"containers": [{"name": "c"}]}});
-    chain.admit(&told.request(), &mut pod, &cluster).unwrap();
+    chain.admit(&request.request(), &mut pod, &cluster).unwrap();
     chain
-        .validate(&told.request(), Some(&pod), &cluster)
+        .validate(&request.request(), Some(&pod), &cluster)
         .unwrap();
     let spec = &pod["spec"];
     assert_eq!(spec["serviceAccountName"], "default");
@@ -115,10 +115,10 @@ fn validation_uses_the_generated_name() {
         "metadata": {"generateName": "x-", "name": "x-1"},
         "spec": {"hostNetwork": true, "serviceAccountName": "default"},
     });
-    let told = creates_pod().named("");
-    let outcome = chain.validate(&told.request(), Some(&pod), &cluster);
+    let request = creates_pod().named("");
+    let outcome = chain.validate(&request.request(), Some(&pod), &cluster);
     assert_eq!(
-        refusal(outcome).1,
+        rejection(outcome).1,
         "pods \"x-1\" is forbidden: violates PodSecurity \"baseline:latest\": host namespaces \
          (hostNetwork=true)"
     );
@@ -135,9 +135,9 @@ fn toleration_seconds_are_configurable() {
     let chain = Chain::new(&[], &names(&others)).unwrap();
     let chain = chain.with_tolerations(times);
     let mut pod = json!({});
-    let told = creates_pod();
+    let request = creates_pod();
     let none = Cluster::default();
-    chain.admit(&told.request(), &mut pod, &none).unwrap();
+    chain.admit(&request.request(), &mut pod, &none).unwrap();
     let seconds = |at: usize| &pod["spec"]["tolerations"][at]["tolerationSeconds"];
     assert_eq!((seconds(0), seconds(1)), (&json!(5), &json!(7)));
 }
@@ -146,15 +146,15 @@ fn toleration_seconds_are_configurable() {
 fn delete_runs_both_phases() {
     let chain = Chain::new(&names(&["NodeRestriction", "NamespaceExists"]), &[]).unwrap();
     let none = Cluster::default();
-    let text = |told: &crate::admission::fixture::TestRequest| {
-        refusal(chain.delete(&told.request(), &none)).1
+    let text = |request: &crate::admission::fixture::TestRequest| {
+        rejection(chain.delete(&request.request(), &none)).1
     };
-    let namespace = told(Operation::Delete, "", "namespaces", "Namespace").named("default");
+    let namespace = request_for(Operation::Delete, "", "namespaces", "Namespace").named("default");
     assert_eq!(
         text(&namespace),
         "namespaces \"default\" is forbidden: this namespace may not be deleted"
     );
-    let pod = told(Operation::Delete, "", "pods", "Pod");
+    let pod = request_for(Operation::Delete, "", "pods", "Pod");
     assert_eq!(text(&pod), "namespaces \"n\" not found");
     let pod = pod.by("system:node:a", &["system:nodes"]);
     assert_eq!(text(&pod), "pod \"x\" not found");
@@ -292,12 +292,12 @@ proptest! {
             }
             cluster = cluster.with("", kind, other);
         }
-        let (group, plural, kind, part) = resource;
-        let mut told = told(operation, group, plural, kind).part(part).over(old);
+        let (group, plural, kind, subresource) = resource;
+        let mut test_request = request_for(operation, group, plural, kind).subresource(subresource).over(old);
         if is_node {
-            told = told.by("system:node:n", &["system:nodes"]);
+            test_request = test_request.by("system:node:n", &["system:nodes"]);
         }
-        let request = told.request();
+        let request = test_request.request();
         for plugin in &chain.plugins {
             let mut object = object.clone();
             let _ = plugin.admit(&request, &mut object, &cluster);

@@ -97,13 +97,13 @@ impl Attributes<'_> {
 
     /// Returns the other versions of the resource that have the subresource.
     pub(super) fn equivalents(&self) -> impl Iterator<Item = Target> {
-        let is_whole = self.kind == self.resource.gvk();
+        let is_main_resource = self.kind == self.resource.gvk();
         let others = self.served.equivalents(self.resource).filter(|other| {
             self.subresource.is_empty() || other.subresource(self.subresource).is_some()
         });
         others.map(move |other| Target {
             resource: other.clone(),
-            kind: match is_whole {
+            kind: match is_main_resource {
                 true => other.gvk(),
                 false => self.kind.clone(),
             },

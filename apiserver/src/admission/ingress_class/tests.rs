@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, told};
+use crate::admission::fixture::{Cluster, request_for};
 
 fn chosen(ingress: Value) -> Value {
     let mark = json!({"ingressclass.kubernetes.io/is-default-class": "true"});
@@ -10,14 +10,14 @@ fn chosen(ingress: Value) -> Value {
     let cluster = Cluster::default()
         .with("networking.k8s.io", "ingressclasses", other)
         .with("networking.k8s.io", "ingressclasses", class);
-    let told = told(
+    let request = request_for(
         Operation::Create,
         "networking.k8s.io",
         "ingresses",
         "Ingress",
     );
-    let made = told.admit(&DefaultIngressClass, ingress, &cluster);
-    made.unwrap()["spec"]["ingressClassName"].take()
+    let admitted = request.admit(&DefaultIngressClass, ingress, &cluster);
+    admitted.unwrap()["spec"]["ingressClassName"].take()
 }
 
 #[test]

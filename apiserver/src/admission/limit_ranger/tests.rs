@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, creates_pod, refusal, told};
+use crate::admission::fixture::{Cluster, creates_pod, rejection, request_for};
 
 fn cluster(limits: Value) -> Cluster {
     let range = json!({
@@ -17,12 +17,12 @@ fn pod(requests: Value, limits: Value) -> Value {
     ]}})
 }
 
-fn judged(limit: Value, pod: &Value) -> Result<()> {
+fn validated(limit: Value, pod: &Value) -> Result<()> {
     creates_pod().validate(&LimitRanger, pod, &cluster(json!([limit])))
 }
 
 fn why(limit: Value, pod: &Value) -> String {
-    let text = refusal(judged(limit, pod)).1;
+    let text = rejection(validated(limit, pod)).1;
     let start = "pods \"x\" is forbidden: ";
     text.strip_prefix(start).unwrap().to_owned()
 }
@@ -40,18 +40,18 @@ fn sets_container_defaults_and_annotates_the_pod() {
             "requests": {"cpu": "1", "memory": "1Gi"}, "limits": {"cpu": "1"},
         }}],
     }});
-    let made = creates_pod().admit(&LimitRanger, pod, &cluster(json!([limit])));
-    let made = made.unwrap();
+    let admitted = creates_pod().admit(&LimitRanger, pod, &cluster(json!([limit])));
+    let admitted = admitted.unwrap();
     assert_eq!(
-        made["spec"]["containers"][0]["resources"],
+        admitted["spec"]["containers"][0]["resources"],
         json!({"requests": {"cpu": "100m", "memory": "1Gi"}, "limits": {"cpu": "200m"}})
     );
     assert_eq!(
-        made["spec"]["initContainers"][0]["resources"],
+        admitted["spec"]["initContainers"][0]["resources"],
         json!({"requests": {"cpu": "100m", "memory": "2Gi"}, "limits": {"cpu": "200m"}})
     );
     assert_eq!(
-        made["metadata"]["annotations"]["kubernetes.io/limit-ranger"],
+        admitted["metadata"]["annotations"]["kubernetes.io/limit-ranger"],
         "LimitRanger plugin set: cpu, memory request for container c; cpu limit for container c; cpu \
          request for init container i; cpu limit for init container i"
     );
@@ -61,8 +61,8 @@ fn sets_container_defaults_and_annotates_the_pod() {
 fn adds_no_annotation_without_defaults() {
     let bare = json!({"metadata": {"name": "x"}, "spec": {"containers": [{"name": "c"}]}});
     let limit = json!({"type": "Container", "max": {"cpu": "1"}});
-    let made = creates_pod().admit(&LimitRanger, bare.clone(), &cluster(json!([limit])));
-    assert_eq!(made.unwrap(), bare);
+    let admitted = creates_pod().admit(&LimitRanger, bare.clone(), &cluster(json!([limit])));
+    assert_eq!(admitted.unwrap(), bare);
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn rejects_values_below_min() {
         "minimum cpu usage per Container is 100m, but limit is 99m"
     );
     let enough = pod(json!({"cpu": "0.1"}), json!({}));
-    assert!(judged(limit, &enough).is_ok());
+    assert!(validated(limit, &enough).is_ok());
 }
 
 #[test]
@@ -111,21 +111,21 @@ fn rejects_values_above_max() {
 fn rejects_excessive_limit_to_request_ratio() {
     let limit = json!({"type": "Container", "maxLimitRequestRatio": {"cpu": "1500m"}});
     let start = "cpu max limit to request ratio per Container is 1500m";
-    let told = |requests, limits| why(limit.clone(), &pod(requests, limits));
+    let message_for = |requests, limits| why(limit.clone(), &pod(requests, limits));
     assert_eq!(
-        told(json!({}), json!({"cpu": "1"})),
+        message_for(json!({}), json!({"cpu": "1"})),
         format!("{start}, but no request is specified or request is 0")
     );
     assert_eq!(
-        told(json!({"cpu": "1"}), json!({"cpu": "0"})),
+        message_for(json!({"cpu": "1"}), json!({"cpu": "0"})),
         format!("{start}, but no limit is specified or limit is 0")
     );
     assert_eq!(
-        told(json!({"cpu": "300m"}), json!({"cpu": "1"})),
+        message_for(json!({"cpu": "300m"}), json!({"cpu": "1"})),
         format!("{start}, but provided ratio is 3.333333")
     );
     let narrow = pod(json!({"cpu": "1"}), json!({"cpu": "1500m"}));
-    assert!(judged(limit, &narrow).is_ok());
+    assert!(validated(limit, &narrow).is_ok());
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn a_pod_is_the_sum_of_its_containers() {
     small["spec"]["initContainers"] = json!([]);
     assert_eq!(why(limit.clone(), &small), format!("{text}2500m"));
     small["spec"]["resources"] = json!({"limits": {"cpu": "2"}});
-    assert!(judged(limit, &small).is_ok());
+    assert!(validated(limit, &small).is_ok());
 }
 
 #[test]
@@ -163,21 +163,21 @@ fn limits_pvc_storage_requests() {
         "type": "PersistentVolumeClaim", "min": {"storage": "1Gi"}, "max": {"storage": "2Gi"},
     }]);
     let kind = "PersistentVolumeClaim";
-    let told = told(Operation::Update, "", "persistentvolumeclaims", kind);
-    let judge = |size: &str| {
+    let request = request_for(Operation::Update, "", "persistentvolumeclaims", kind);
+    let check = |size: &str| {
         let claim = json!({"spec": {"resources": {"requests": {"storage": size}}}});
-        told.validate(&LimitRanger, &claim, &cluster(limit.clone()))
+        request.validate(&LimitRanger, &claim, &cluster(limit.clone()))
     };
-    assert!(judge("1536Mi").is_ok());
+    assert!(check("1536Mi").is_ok());
     let start = "persistentvolumeclaims \"x\" is forbidden: ";
     assert_eq!(
-        refusal(judge("3Gi")).1,
+        rejection(check("3Gi")).1,
         format!(
             "{start}maximum storage usage per PersistentVolumeClaim is 2Gi, but request is 3Gi"
         )
     );
     assert_eq!(
-        refusal(judge("1Mi")).1,
+        rejection(check("1Mi")).1,
         format!(
             "{start}minimum storage usage per PersistentVolumeClaim is 1Gi, but request is 1Mi"
         )
@@ -188,13 +188,13 @@ fn limits_pvc_storage_requests() {
 fn checks_existing_pods_only_on_resize() {
     let limits = json!([{"type": "Container", "max": {"cpu": "1"}}]);
     let big = pod(json!({}), json!({"cpu": "2"}));
-    let update = || told(Operation::Update, "", "pods", "Pod");
-    let judge = |told: &crate::admission::fixture::TestRequest| {
-        told.validate(&LimitRanger, &big, &cluster(limits.clone()))
+    let update = || request_for(Operation::Update, "", "pods", "Pod");
+    let check = |request: &crate::admission::fixture::TestRequest| {
+        request.validate(&LimitRanger, &big, &cluster(limits.clone()))
     };
-    assert!(judge(&update()).is_ok());
-    assert!(judge(&update().part("resize")).is_err());
-    let going = json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}});
-    assert!(judge(&update().part("resize").over(going)).is_ok());
-    assert!(judge(&creates_pod().within("other")).is_ok());
+    assert!(check(&update()).is_ok());
+    assert!(check(&update().subresource("resize")).is_err());
+    let terminating = json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}});
+    assert!(check(&update().subresource("resize").over(terminating)).is_ok());
+    assert!(check(&creates_pod().within("other")).is_ok());
 }

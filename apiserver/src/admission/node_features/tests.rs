@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, refusal, told};
+use crate::admission::fixture::{Cluster, rejection, request_for};
 
 fn pod(generation: i64, spec: Value) -> Value {
     let mut spec = spec;
@@ -12,8 +12,9 @@ fn pod(generation: i64, spec: Value) -> Value {
 fn outcome(old: Value, new: Value, declared: Value) -> Result<()> {
     let node = json!({"metadata": {"name": "a"}, "status": {"declaredFeatures": declared}});
     let cluster = Cluster::default().with("", "nodes", node);
-    let told = told(Operation::Update, "", "pods", "Pod").part("resize");
-    told.over(pod(1, old))
+    let request = request_for(Operation::Update, "", "pods", "Pod").subresource("resize");
+    request
+        .over(pod(1, old))
         .validate(&NodeDeclaredFeatureValidator, &pod(2, new), &cluster)
 }
 
@@ -25,15 +26,15 @@ fn init(cpu: &str, policy: &str) -> Value {
 
 #[test]
 fn a_node_has_to_declare_what_an_update_needs() {
-    let whole = |cpu: &str| json!({"resources": {"requests": {"cpu": cpu}}});
+    let pod_level = |cpu: &str| json!({"resources": {"requests": {"cpu": cpu}}});
     let feature = "InPlacePodLevelResourcesVerticalScaling";
     assert_eq!(
-        refusal(outcome(whole("1"), whole("2"), json!([]))).1,
+        rejection(outcome(pod_level("1"), pod_level("2"), json!([]))).1,
         "pods \"x\" is forbidden: pod update requires features InPlacePodLevelResourcesVerticalScaling \
          which are not available on node \"a\""
     );
-    assert!(outcome(whole("1"), whole("2"), json!([feature])).is_ok());
-    assert!(outcome(whole("1"), whole("1000m"), json!([])).is_ok());
+    assert!(outcome(pod_level("1"), pod_level("2"), json!([feature])).is_ok());
+    assert!(outcome(pod_level("1"), pod_level("1000m"), json!([])).is_ok());
     assert!(outcome(json!({}), json!({}), json!([])).is_ok());
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::Case;
+use super::NodeRequest;
 use crate::admission::unstructured;
 use crate::fault::Status;
 use crate::object;
@@ -22,8 +22,12 @@ const DRIVERS: [(&str, &str); 7] = [
 ///
 /// # Errors
 /// No volume does, and a lookup failed.
-pub(super) fn is_referred(case: &Case<'_>, pod: &Value, audience: &str) -> Result<bool, String> {
-    let mut faults = Vec::new();
+pub(super) fn is_referenced(
+    ctx: &NodeRequest<'_>,
+    pod: &Value,
+    audience: &str,
+) -> Result<bool, String> {
+    let mut errors = Vec::new();
     for volume in unstructured::items(&pod["spec"]["volumes"]) {
         let sources = unstructured::items(&volume["projected"]["sources"]);
         let mut tokens = sources
@@ -32,32 +36,32 @@ pub(super) fn is_referred(case: &Case<'_>, pod: &Value, audience: &str) -> Resul
         if tokens.any(|token| unstructured::text(&token["audience"]) == audience) {
             return Ok(true);
         }
-        match has_audience(case, pod, volume, audience) {
+        match has_audience(ctx, pod, volume, audience) {
             Ok(true) => return Ok(true),
             Ok(false) => {}
-            Err(fault) => faults.push(fault),
+            Err(error) => errors.push(error),
         }
     }
-    api::status::aggregate(faults).map_or(Ok(false), Err)
+    api::status::aggregate(errors).map_or(Ok(false), Err)
 }
 
 fn has_audience(
-    case: &Case<'_>,
+    ctx: &NodeRequest<'_>,
     pod: &Value,
     volume: &Value,
     audience: &str,
 ) -> Result<bool, String> {
-    let Some(driver) = driver_of(case, pod, volume)? else {
+    let Some(driver) = driver_of(ctx, pod, volume)? else {
         return Ok(false);
     };
-    let found = case.lookup.get("storage.k8s.io", "csidrivers", "", &driver);
+    let found = ctx.lookup.get("storage.k8s.io", "csidrivers", "", &driver);
     let missing = || Status::not_found("storage.k8s.io", "csidriver", &driver).message;
     let found = found.ok_or_else(missing)?;
     let mut requests = unstructured::items(&found["spec"]["tokenRequests"]);
     Ok(requests.any(|request| unstructured::text(&request["audience"]) == audience))
 }
 
-fn driver_of(case: &Case<'_>, pod: &Value, volume: &Value) -> Result<Option<String>, String> {
+fn driver_of(ctx: &NodeRequest<'_>, pod: &Value, volume: &Value) -> Result<Option<String>, String> {
     let claim = if volume["ephemeral"]["volumeClaimTemplate"].is_object() {
         Some(format!(
             "{}-{}",
@@ -72,13 +76,13 @@ fn driver_of(case: &Case<'_>, pod: &Value, volume: &Value) -> Result<Option<Stri
         return Ok(driver(volume));
     };
     let get = |resource, kind, namespace, name: &str| {
-        let found = case.lookup.get("", resource, namespace, name);
+        let found = ctx.lookup.get("", resource, namespace, name);
         found.ok_or_else(|| Status::not_found("", kind, name).message)
     };
     let claim = get(
         "persistentvolumeclaims",
         "persistentvolumeclaim",
-        case.request.namespace,
+        ctx.request.namespace,
         &claim,
     )?;
     let name = unstructured::text(&claim["spec"]["volumeName"]);

@@ -5,8 +5,8 @@ use api::status::Reason;
 use api::status::text::quote;
 use serde_json::Value;
 
-use super::token::ask;
-use super::{Case, PREFIX};
+use super::token::permission_check;
+use super::{NodeRequest, PREFIX};
 use crate::admission::certificates::subject;
 use crate::admission::request::Operation;
 use crate::admission::unstructured;
@@ -19,17 +19,17 @@ const SIGNERS: [&str; 2] = [
 ];
 
 /// Checks that a CSR for a kubelet signer has the node's own name as its subject.
-pub(super) fn signing(case: &Case<'_>) -> Result<()> {
-    let spec = &case.object["spec"];
+pub(super) fn signing(ctx: &NodeRequest<'_>) -> Result<()> {
+    let spec = &ctx.object["spec"];
     let signer = unstructured::text(&spec["signerName"]);
-    if case.request.operation != Operation::Create || !SIGNERS.contains(&signer) {
+    if ctx.request.operation != Operation::Create || !SIGNERS.contains(&signer) {
         return Ok(());
     }
-    let node = case.node;
+    let node = ctx.node;
     match subject(&spec["request"]) {
-        Err(error) => case.refuse(format!("unable to parse csr: {error}")),
+        Err(error) => ctx.forbid(format!("unable to parse csr: {error}")),
         Ok(of) if of.common_name.strip_prefix(PREFIX) == Some(node) => Ok(()),
-        Ok(_) => case.refuse(format!("can only create a node CSR with CN={PREFIX}{node}")),
+        Ok(_) => ctx.forbid(format!("can only create a node CSR with CN={PREFIX}{node}")),
     }
 }
 
@@ -38,97 +38,97 @@ fn fail<T>(why: String) -> Result<T> {
     Err(Status::failure(Reason::Unknown, why))
 }
 
-pub(super) fn pod_certificate(case: &Case<'_>) -> Result<()> {
-    let request = case.request;
+pub(super) fn pod_certificate(ctx: &NodeRequest<'_>) -> Result<()> {
+    let request = ctx.request;
     if request.operation != Operation::Create {
-        return case.refuse(format!("unexpected operation {}", request.operation));
+        return ctx.forbid(format!("unexpected operation {}", request.operation));
     }
     if !request.subresource.is_empty() {
         let subresource = request.subresource;
-        return case.refuse(format!("unexpected subresource {subresource}"));
+        return ctx.forbid(format!("unexpected subresource {subresource}"));
     }
-    let spec = &case.object["spec"];
-    let its = |field: &str| unstructured::text(&spec[field]);
-    let called = |name: &str| quote(&format!("{}/{name}", request.namespace));
-    let named = quote(its("nodeName"));
-    if its("nodeName") != case.node {
-        return case.refuse(format!(
+    let spec = &ctx.object["spec"];
+    let spec_field = |field: &str| unstructured::text(&spec[field]);
+    let qualified = |name: &str| quote(&format!("{}/{name}", request.namespace));
+    let named = quote(spec_field("nodeName"));
+    if spec_field("nodeName") != ctx.node {
+        return ctx.forbid(format!(
             "PodCertificateRequest.Spec.NodeName={named}, which is not the requesting node {}",
-            case.quoted()
+            ctx.quoted()
         ));
     }
-    let found = |group: &str, resource: &str, kind, namespace: &str, field, what: String| {
-        let name = its(field);
-        case.lookup
+    let found = |group: &str, resource: &str, kind, namespace: &str, field, description: String| {
+        let name = spec_field(field);
+        ctx.lookup
             .get(group, resource, namespace, name)
             .map_or_else(
                 || {
                     let missing = Status::not_found(group, kind, name);
                     fail(format!(
-                        "while retrieving {what} named in the PodCertificateRequest: {missing}"
+                        "while retrieving {description} named in the PodCertificateRequest: {missing}"
                     ))
                 },
                 Ok,
             )
     };
-    let what = format!("node {named}");
-    let node = found("", "nodes", "node", "", "nodeName", what)?;
-    let pod_called = called(its("podName"));
-    if object::text(&node, "uid") != its("nodeUID") {
+    let description = format!("node {named}");
+    let node = found("", "nodes", "node", "", "nodeName", description)?;
+    let pod_name = qualified(spec_field("podName"));
+    if object::text(&node, "uid") != spec_field("nodeUID") {
         return fail(format!(
-            "PodCertificateRequest for pod {pod_called} names node UID {}, inconsistent with the running \
+            "PodCertificateRequest for pod {pod_name} names node UID {}, inconsistent with the running \
              node ({})",
-            quote(its("nodeUID")),
+            quote(spec_field("nodeUID")),
             quote(object::text(&node, "uid"))
         ));
     }
-    let what = format!("pod {pod_called}");
-    let pod = found("", "pods", "pod", request.namespace, "podName", what)?;
-    if object::text(&pod, "uid") != its("podUID") {
+    let description = format!("pod {pod_name}");
+    let pod = found("", "pods", "pod", request.namespace, "podName", description)?;
+    if object::text(&pod, "uid") != spec_field("podUID") {
         return fail(format!(
-            "PodCertificateRequest for pod {pod_called} contains pod UID ({}) which differs from running \
+            "PodCertificateRequest for pod {pod_name} contains pod UID ({}) which differs from running \
              pod {}",
-            quote(its("podUID")),
+            quote(spec_field("podUID")),
             quote(object::text(&pod, "uid"))
         ));
     }
-    if pod["spec"]["nodeName"] != its("nodeName") {
-        return case.refuse(format!(
-            "pod {pod_called} is not running on node {named} named in the PodCertificateRequest"
+    if pod["spec"]["nodeName"] != spec_field("nodeName") {
+        return ctx.forbid(format!(
+            "pod {pod_name} is not running on node {named} named in the PodCertificateRequest"
         ));
     }
     if unstructured::annotation(&pod, "kubernetes.io/config.mirror").is_some() {
-        return case.refuse(format!("pod {pod_called} is a mirror pod"));
+        return ctx.forbid(format!("pod {pod_name} is a mirror pod"));
     }
-    let account = its("serviceAccountName");
+    let account = spec_field("serviceAccountName");
     let running = unstructured::text(&pod["spec"]["serviceAccountName"]);
     if account != running {
-        return case.refuse(format!(
-            "PodCertificateRequest for pod {pod_called} contains serviceAccountName ({}) that differs \
+        return ctx.forbid(format!(
+            "PodCertificateRequest for pod {pod_name} contains serviceAccountName ({}) that differs \
              from running pod ({})",
             quote(account),
             quote(running)
         ));
     }
-    let what = format!("service account {}", called(account));
+    let description = format!("service account {}", qualified(account));
     let namespace = request.namespace;
     let kind = "serviceaccount";
     let field = "serviceAccountName";
-    let found = found("", "serviceaccounts", kind, namespace, field, what)?;
-    let (asked, there) = (its("serviceAccountUID"), object::text(&found, "uid"));
-    if asked != there {
+    let found = found("", "serviceaccounts", kind, namespace, field, description)?;
+    let (requested, actual) = (spec_field("serviceAccountUID"), object::text(&found, "uid"));
+    if requested != actual {
         return fail(format!(
-            "PodCertificateRequest for pod {pod_called} names service account UID {}, which differs from \
+            "PodCertificateRequest for pod {pod_name} names service account UID {}, which differs from \
              the running service account ({})",
-            quote(asked),
-            quote(there)
+            quote(requested),
+            quote(actual)
         ));
     }
-    by_signer(case, &pod, &pod_called)
+    by_signer(ctx, &pod, &pod_name)
 }
 
-fn by_signer(case: &Case<'_>, pod: &Value, pod_called: &str) -> Result<()> {
-    let signer = unstructured::text(&case.object["spec"]["signerName"]);
+fn by_signer(ctx: &NodeRequest<'_>, pod: &Value, pod_name: &str) -> Result<()> {
+    let signer = unstructured::text(&ctx.object["spec"]["signerName"]);
     let volumes = unstructured::items(&pod["spec"]["volumes"]);
     let mut sources =
         volumes.flat_map(|volume| unstructured::items(&volume["projected"]["sources"]));
@@ -137,12 +137,12 @@ fn by_signer(case: &Case<'_>, pod: &Value, pod_called: &str) -> Result<()> {
     }
     let resource = signer.replace('/', ":");
     let verb = "request-serviceaccounts-podcertificate-signer";
-    let account = unstructured::text(&case.object["spec"]["serviceAccountName"]);
-    if (case.request.may)(&ask(case, verb, &resource, account)) {
+    let account = unstructured::text(&ctx.object["spec"]["serviceAccountName"]);
+    if (ctx.request.may)(&permission_check(ctx, verb, &resource, account)) {
         return Ok(());
     }
-    case.refuse(format!(
-        "pod {pod_called} does not mount a podCertificate projected volume for signer {}",
+    ctx.forbid(format!(
+        "pod {pod_name} does not mount a podCertificate projected volume for signer {}",
         quote(signer)
     ))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::Case;
+use super::NodeRequest;
 use crate::admission::request::Operation;
 use crate::admission::unstructured;
 use crate::fault::Result;
@@ -27,26 +27,26 @@ const OWN_LABELS: [&str; 11] = [
 /// The label namespaces that a kubelet may use on its Node.
 const OWN_DOMAINS: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 
-pub(super) fn any(case: &Case<'_>) -> Result<()> {
-    let node = case.quoted();
-    let asked = case.request.name;
-    if asked != case.node {
-        return case.refuse(format!(
+pub(super) fn any(ctx: &NodeRequest<'_>) -> Result<()> {
+    let node = ctx.quoted();
+    let requested = ctx.request.name;
+    if requested != ctx.node {
+        return ctx.forbid(format!(
             "node {node} is not allowed to modify node {}",
-            api::status::text::quote(asked)
+            api::status::text::quote(requested)
         ));
     }
-    match case.request.operation {
-        Operation::Create => create(case),
-        Operation::Update => update(case),
+    match ctx.request.operation {
+        Operation::Create => create(ctx),
+        Operation::Update => update(ctx),
         Operation::Delete | Operation::Connect => Ok(()),
     }
 }
 
-fn create(case: &Case<'_>) -> Result<()> {
-    let (new, node) = (case.object, case.quoted());
+fn create(ctx: &NodeRequest<'_>) -> Result<()> {
+    let (new, node) = (ctx.object, ctx.quoted());
     if !new["spec"]["configSource"].is_null() {
-        return case.refuse(format!(
+        return ctx.forbid(format!(
             "node {node} is not allowed to create pods with a non-nil configSource"
         ));
     }
@@ -54,27 +54,27 @@ fn create(case: &Case<'_>) -> Result<()> {
     if labels.is_empty() {
         return Ok(());
     }
-    case.refuse(format!(
+    ctx.forbid(format!(
         "node {node} is not allowed to set the following labels: {labels}"
     ))
 }
 
-fn update(case: &Case<'_>) -> Result<()> {
-    let (new, old, node) = (case.object, case.request.previous(), case.quoted());
+fn update(ctx: &NodeRequest<'_>) -> Result<()> {
+    let (new, old, node) = (ctx.object, ctx.request.previous(), ctx.quoted());
     let source = &new["spec"]["configSource"];
     if !source.is_null() && *source != old["spec"]["configSource"] {
-        return case.refuse(format!(
+        return ctx.forbid(format!(
             "node {node} is not allowed to update configSource to a new non-nil configSource"
         ));
     }
-    let is_same = |part: &str, field: &str| {
-        unstructured::items(&new[part][field]).eq(unstructured::items(&old[part][field]))
+    let is_same = |section: &str, field: &str| {
+        unstructured::items(&new[section][field]).eq(unstructured::items(&old[section][field]))
     };
     if !is_same("spec", "taints") {
-        return case.refuse(format!("node {node} is not allowed to modify taints"));
+        return ctx.forbid(format!("node {node} is not allowed to modify taints"));
     }
     if !is_same("metadata", "ownerReferences") {
-        return case.refuse(format!(
+        return ctx.forbid(format!(
             "node {node} is not allowed to modify ownerReferences"
         ));
     }
@@ -82,7 +82,7 @@ fn update(case: &Case<'_>) -> Result<()> {
     if labels.is_empty() {
         return Ok(());
     }
-    case.refuse(format!("is not allowed to modify labels: {labels}"))
+    ctx.forbid(format!("is not allowed to modify labels: {labels}"))
 }
 
 /// Returns the changed labels that a kubelet may not modify, separated by commas.
@@ -98,12 +98,12 @@ fn forbidden(new: &Value, old: &Value) -> String {
 
 fn is_forbidden(key: &str) -> bool {
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
-    let lies_in = |parent: &str| {
+    let is_under = |parent: &str| {
         domain
             .strip_suffix(parent)
             .is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
     };
-    let is_own = OWN_LABELS.contains(&key) || OWN_DOMAINS.iter().any(|parent| lies_in(parent));
-    let is_kubernetes = lies_in("kubernetes.io") || lies_in("k8s.io");
-    lies_in("node-restriction.kubernetes.io") || is_kubernetes && !is_own
+    let is_own = OWN_LABELS.contains(&key) || OWN_DOMAINS.iter().any(|parent| is_under(parent));
+    let is_kubernetes = is_under("kubernetes.io") || is_under("k8s.io");
+    is_under("node-restriction.kubernetes.io") || is_kubernetes && !is_own
 }

@@ -1,15 +1,15 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, TestRequest, creates_pod, refusal, told};
+use crate::admission::fixture::{Cluster, TestRequest, creates_pod, rejection, request_for};
 
 mod credentials;
 
-fn node_of(told: TestRequest) -> TestRequest {
-    told.by("system:node:a", &["system:nodes"])
+fn node_of(request: TestRequest) -> TestRequest {
+    request.by("system:node:a", &["system:nodes"])
 }
 
-fn placed(name: &str, node: &str) -> Value {
+fn scheduled(name: &str, node: &str) -> Value {
     json!({
         "metadata": {"name": name, "namespace": "n", "uid": "p"},
         "spec": {"nodeName": node, "serviceAccountName": "s"},
@@ -21,18 +21,18 @@ fn cluster() -> Cluster {
     let account = json!({"metadata": {"name": "s", "namespace": "n", "uid": "2"}});
     Cluster::default()
         .with("", "nodes", node)
-        .with("", "pods", placed("x", "a"))
-        .with("", "pods", placed("far", "b"))
+        .with("", "pods", scheduled("x", "a"))
+        .with("", "pods", scheduled("far", "b"))
         .with("", "serviceaccounts", account)
 }
 
-fn judge(told: TestRequest, object: Value) -> Result<()> {
-    let outcome = node_of(told).admit(&NodeRestriction, object, &cluster());
+fn check(request: TestRequest, object: Value) -> Result<()> {
+    let outcome = node_of(request).admit(&NodeRestriction, object, &cluster());
     outcome.map(|_| ())
 }
 
-fn why(told: TestRequest, object: Value) -> String {
-    let text = refusal(judge(told, object)).1;
+fn why(request: TestRequest, object: Value) -> String {
+    let text = rejection(check(request, object)).1;
     match text.split_once(" is forbidden: ") {
         Some((_, why)) => why.to_owned(),
         None => text,
@@ -54,20 +54,20 @@ fn mirror() -> Value {
 
 #[test]
 fn only_nodes_are_restricted() {
-    let delete = || told(Operation::Delete, "", "nodes", "Node").named("b");
+    let delete = || request_for(Operation::Delete, "", "nodes", "Node").named("b");
     let other = delete().by("system:node:a", &["others"]);
     let none = Cluster::default();
     assert!(other.admit(&NodeRestriction, json!(null), &none).is_ok());
     let nameless = delete().by("system:node:", &["system:nodes"]);
     assert_eq!(
-        refusal(nameless.admit(&NodeRestriction, json!(null), &none)).1,
+        rejection(nameless.admit(&NodeRestriction, json!(null), &none)).1,
         "nodes \"b\" is forbidden: could not determine node from user \"system:node:\""
     );
 }
 
 #[test]
 fn a_node_creates_only_its_own_mirror_pods() {
-    assert!(judge(creates_pod(), mirror()).is_ok());
+    assert!(check(creates_pod(), mirror()).is_ok());
     let with = |change: &dyn Fn(&mut Value)| {
         let mut pod = mirror();
         change(&mut pod);
@@ -116,30 +116,30 @@ fn a_node_creates_only_its_own_mirror_pods() {
 
 #[test]
 fn a_node_deletes_and_evicts_its_own_pods() {
-    let delete = |name| told(Operation::Delete, "", "pods", "Pod").named(name);
-    assert!(judge(delete("x"), json!(null)).is_ok());
+    let delete = |name| request_for(Operation::Delete, "", "pods", "Pod").named(name);
+    assert!(check(delete("x"), json!(null)).is_ok());
     assert_eq!(
         why(delete("far"), json!(null)),
         "node \"a\" can only delete pods with spec.nodeName set to itself"
     );
-    let missing = refusal(judge(delete("gone"), json!(null)));
+    let missing = rejection(check(delete("gone"), json!(null)));
     assert_eq!(missing, (404, "pod \"gone\" not found".to_owned()));
     let evict = |name| {
-        told(Operation::Create, "", "pods", "Eviction")
-            .part("eviction")
+        request_for(Operation::Create, "", "pods", "Eviction")
+            .subresource("eviction")
             .named(name)
     };
-    assert!(judge(evict("x"), json!({})).is_ok());
+    assert!(check(evict("x"), json!({})).is_ok());
     assert_eq!(
         why(evict("far"), json!({})),
         "node a can only evict pods with spec.nodeName set to itself"
     );
     assert_eq!(
-        why(told(Operation::Update, "", "pods", "Pod"), json!({})),
+        why(request_for(Operation::Update, "", "pods", "Pod"), json!({})),
         "unexpected operation \"UPDATE\", node \"a\" can only create and delete mirror pods"
     );
     assert_eq!(
-        why(creates_pod().part("binding"), json!({})),
+        why(creates_pod().subresource("binding"), json!({})),
         "unexpected pod subresource \"binding\", only 'status' and 'eviction' are allowed"
     );
 }
@@ -147,25 +147,25 @@ fn a_node_deletes_and_evicts_its_own_pods() {
 #[test]
 fn a_node_updates_the_status_of_its_own_pods() {
     let update = |old| {
-        told(Operation::Update, "", "pods", "Pod")
-            .part("status")
+        request_for(Operation::Update, "", "pods", "Pod")
+            .subresource("status")
             .over(old)
     };
-    assert!(judge(update(placed("x", "a")), placed("x", "a")).is_ok());
+    assert!(check(update(scheduled("x", "a")), scheduled("x", "a")).is_ok());
     assert_eq!(
-        why(update(placed("x", "b")), placed("x", "b")),
+        why(update(scheduled("x", "b")), scheduled("x", "b")),
         "node \"a\" can only update pod status for pods with spec.nodeName set to itself"
     );
-    let mut new = placed("x", "a");
+    let mut new = scheduled("x", "a");
     new["metadata"]["labels"] = json!({"a": "b"});
     assert_eq!(
-        why(update(placed("x", "a")), new),
+        why(update(scheduled("x", "a")), new),
         "node \"a\" cannot update labels through pod status"
     );
-    let mut new = placed("x", "a");
+    let mut new = scheduled("x", "a");
     new["status"]["resourceClaimStatuses"] = json!([{"name": "r"}]);
     assert_eq!(
-        why(update(placed("x", "a")), new),
+        why(update(scheduled("x", "a")), new),
         "node \"a\" cannot update resource claim statues"
     );
 }
@@ -173,10 +173,10 @@ fn a_node_updates_the_status_of_its_own_pods() {
 #[test]
 fn a_node_changes_itself_only_and_not_its_taints() {
     let node = |labels: Value| json!({"metadata": {"name": "a", "labels": labels}, "spec": {}});
-    let create = || told(Operation::Create, "", "nodes", "Node").named("a");
+    let create = || request_for(Operation::Create, "", "nodes", "Node").named("a");
     let update = || {
-        let told = told(Operation::Update, "", "nodes", "Node").named("a");
-        told.over(node(json!({})))
+        let request = request_for(Operation::Update, "", "nodes", "Node").named("a");
+        request.over(node(json!({})))
     };
     assert_eq!(
         why(create().named("b"), json!({})),
@@ -186,8 +186,8 @@ fn a_node_changes_itself_only_and_not_its_taints() {
         "kubernetes.io/hostname": "a", "x.node.kubernetes.io/y": "", "example.com/z": "",
         "kubernetes.io.example.com/z": "",
     });
-    assert!(judge(create(), node(own.clone())).is_ok());
-    assert!(judge(update(), node(own)).is_ok());
+    assert!(check(create(), node(own.clone())).is_ok());
+    assert!(check(update(), node(own)).is_ok());
     let others = json!({
         "node-restriction.kubernetes.io/a": "", "x.node-restriction.kubernetes.io/b": "",
         "kubernetes.io/other": "", "sub.k8s.io/x": "",
@@ -208,7 +208,7 @@ fn a_node_changes_itself_only_and_not_its_taints() {
         why(update(), tainted.clone()),
         "node \"a\" is not allowed to modify taints"
     );
-    assert!(judge(create(), tainted).is_ok());
+    assert!(check(create(), tainted).is_ok());
     let mut owned = node(json!({}));
     owned["metadata"]["ownerReferences"] = json!([{"name": "o"}]);
     assert_eq!(
@@ -222,12 +222,12 @@ fn a_node_updates_only_resize_fields_of_pvc_status() {
     let kind = "PersistentVolumeClaim";
     let claim = |capacity: &str, label: &str| json!({"metadata": {"labels": {"l": label}}, "status": {"capacity": capacity}});
     let update = || {
-        let told = told(Operation::Update, "", "persistentvolumeclaims", kind);
-        told.over(claim("1", "a"))
+        let request = request_for(Operation::Update, "", "persistentvolumeclaims", kind);
+        request.over(claim("1", "a"))
     };
-    assert!(judge(update().part("status"), claim("2", "a")).is_ok());
+    assert!(check(update().subresource("status"), claim("2", "a")).is_ok());
     assert_eq!(
-        why(update().part("status"), claim("1", "b")),
+        why(update().subresource("status"), claim("1", "b")),
         "node \"a\" is not allowed to update fields other than status.quantity and status.conditions: \
          metadata.labels"
     );
@@ -237,12 +237,12 @@ fn a_node_updates_only_resize_fields_of_pvc_status() {
 #[test]
 fn a_node_has_its_own_lease_csi_node_and_slices() {
     let lease = |operation, namespace, name| {
-        let told = told(operation, "coordination.k8s.io", "leases", "Lease");
-        told.within(namespace).named(name)
+        let request = request_for(operation, "coordination.k8s.io", "leases", "Lease");
+        request.within(namespace).named(name)
     };
     let own = json!({"metadata": {"name": "a"}});
     assert!(
-        judge(
+        check(
             lease(Operation::Create, "kube-node-lease", "a"),
             own.clone()
         )
@@ -259,13 +259,13 @@ fn a_node_has_its_own_lease_csi_node_and_slices() {
         ),
         "can only access node lease with the same name as the requesting node"
     );
-    let csi = told(Operation::Delete, "storage.k8s.io", "csinodes", "CSINode").named("b");
+    let csi = request_for(Operation::Delete, "storage.k8s.io", "csinodes", "CSINode").named("b");
     assert_eq!(
         why(csi, json!(null)),
         "can only access CSINode with the same name as the requesting node"
     );
     let slice = |operation| {
-        told(
+        request_for(
             operation,
             "resource.k8s.io",
             "resourceslices",
@@ -273,7 +273,7 @@ fn a_node_has_its_own_lease_csi_node_and_slices() {
         )
     };
     let of = |node: &str| json!({"spec": {"nodeName": node}});
-    assert!(judge(slice(Operation::Create), of("a")).is_ok());
+    assert!(check(slice(Operation::Create), of("a")).is_ok());
     assert_eq!(
         why(slice(Operation::Create), of("b")),
         "can only create ResourceSlice with the same NodeName as the requesting node"

@@ -3,81 +3,81 @@
 
 use serde_json::Value;
 
-use super::{Case, audience};
+use super::{NodeRequest, audience};
 use crate::admission::request::{Operation, PermissionCheck};
 use crate::admission::unstructured;
 use crate::fault::Result;
 use crate::object;
 
-pub(super) fn request(case: &Case<'_>) -> Result<()> {
-    let request = case.request;
+pub(super) fn request(ctx: &NodeRequest<'_>) -> Result<()> {
+    let request = ctx.request;
     if request.operation != Operation::Create || request.subresource != "token" {
         return Ok(());
     }
-    let bound = &case.object["spec"]["boundObjectRef"];
+    let bound = &ctx.object["spec"]["boundObjectRef"];
     let name = unstructured::text(&bound["name"]);
     if bound["apiVersion"] != "v1" || bound["kind"] != "Pod" || name.is_empty() {
-        return case.refuse("node requested token not bound to a pod");
+        return ctx.forbid("node requested token not bound to a pod");
     }
     let uid = unstructured::text(&bound["uid"]);
     if uid.is_empty() {
-        return case.refuse("node requested token with a pod binding without a uid");
+        return ctx.forbid("node requested token with a pod binding without a uid");
     }
-    let pod = case.pod(name)?;
+    let pod = ctx.pod(name)?;
     if uid != object::text(&pod, "uid") {
-        return case.refuse(format!(
+        return ctx.forbid(format!(
             "the UID in the bound object reference ({uid}) does not match the UID in record. The object \
              might have been deleted and then recreated"
         ));
     }
-    if pod["spec"]["nodeName"] != case.node {
-        return case.refuse("node requested token bound to a pod scheduled on a different node");
+    if pod["spec"]["nodeName"] != ctx.node {
+        return ctx.forbid("node requested token bound to a pod scheduled on a different node");
     }
-    for_audience(case, &pod)
+    for_audience(ctx, &pod)
 }
 
-fn for_audience(case: &Case<'_>, pod: &Value) -> Result<()> {
+fn for_audience(ctx: &NodeRequest<'_>, pod: &Value) -> Result<()> {
     let mut audiences =
-        unstructured::items(&case.object["spec"]["audiences"]).map(unstructured::text);
-    let asked = audiences.next().unwrap_or_default();
+        unstructured::items(&ctx.object["spec"]["audiences"]).map(unstructured::text);
+    let requested = audiences.next().unwrap_or_default();
     if audiences.next().is_some() {
-        return case.refuse("node may only request 0 or 1 audiences");
+        return ctx.forbid("node may only request 0 or 1 audiences");
     }
-    let quoted = api::status::text::quote(asked);
-    match audience::is_referred(case, pod, asked) {
+    let quoted = api::status::text::quote(requested);
+    match audience::is_referenced(ctx, pod, requested) {
         Ok(true) => return Ok(()),
         Ok(false) => {}
         Err(error) => {
-            return case.refuse(format!("error validating audience {quoted}: {error}"));
+            return ctx.forbid(format!("error validating audience {quoted}: {error}"));
         }
     }
-    if (case.request.may)(&ask(
-        case,
+    if (ctx.request.may)(&permission_check(
+        ctx,
         "request-serviceaccounts-token-audience",
-        asked,
-        case.request.name,
+        requested,
+        ctx.request.name,
     )) {
         return Ok(());
     }
-    let user = &case.request.user.name;
-    case.refuse(format!(
+    let user = &ctx.request.user.name;
+    ctx.forbid(format!(
         "{user} is not authorized to request tokens for audience {quoted}"
     ))
 }
 
 /// Builds a permission check in the namespace and API group of the request.
-pub(super) fn ask<'a>(
-    case: &Case<'a>,
+pub(super) fn permission_check<'a>(
+    ctx: &NodeRequest<'a>,
     verb: &'a str,
     resource: &'a str,
     name: &'a str,
 ) -> PermissionCheck<'a> {
     PermissionCheck {
         verb,
-        group: case.request.group,
-        version: case.request.version,
+        group: ctx.request.group,
+        version: ctx.request.version,
         resource,
-        namespace: case.request.namespace,
+        namespace: ctx.request.namespace,
         name,
     }
 }

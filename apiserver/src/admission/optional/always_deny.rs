@@ -9,7 +9,7 @@ use crate::fault::Result;
 /// The plugin's name.
 pub const NAME: &str = "AlwaysDeny";
 
-const WHY: &str = "admission control is denying all modifications";
+const MESSAGE: &str = "admission control is denying all modifications";
 
 /// The `AlwaysDeny` admission plugin.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,7 +25,7 @@ impl Plugin for AlwaysDeny {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, _: &dyn Lookup) -> Result<()> {
-        Err(request.forbidden(Some(object), WHY))
+        Err(request.forbidden(Some(object), MESSAGE))
     }
 
     fn validate(
@@ -34,6 +34,6 @@ impl Plugin for AlwaysDeny {
         object: Option<&Value>,
         _: &dyn Lookup,
     ) -> Result<()> {
-        Err(request.forbidden(object, WHY))
+        Err(request.forbidden(object, MESSAGE))
     }
 }

@@ -31,7 +31,7 @@ impl Plugin for AlwaysPullImages {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, _: &dyn Lookup) -> Result<()> {
-        if !is_concerned(request, object) {
+        if !is_applicable(request, object) {
             return Ok(());
         }
         let spec = unstructured::field(object, "spec");
@@ -55,39 +55,39 @@ impl Plugin for AlwaysPullImages {
         object: Option<&Value>,
         _: &dyn Lookup,
     ) -> Result<()> {
-        let Some(pod) = object.filter(|pod| is_concerned(request, pod)) else {
+        let Some(pod) = object.filter(|pod| is_applicable(request, pod)) else {
             return Ok(());
         };
-        let told = faults(&pod["spec"]).into_iter();
-        let told = told.map(|fault| request.forbidden(object, fault).message);
-        match api::status::aggregate(told) {
-            Some(told) => Err(Status::failure(Reason::Unknown, told)),
+        let messages = errors(&pod["spec"]).into_iter();
+        let messages = messages.map(|error| request.forbidden(object, error).message);
+        match api::status::aggregate(messages) {
+            Some(messages) => Err(Status::failure(Reason::Unknown, messages)),
             None => Ok(()),
         }
     }
 }
 
 /// Applies to new pods, and to updates that add an image.
-fn is_concerned(request: &Request<'_>, pod: &Value) -> bool {
+fn is_applicable(request: &Request<'_>, pod: &Value) -> bool {
     fn images(pod: &Value) -> impl Iterator<Item = &str> {
         let all = CONTAINERS.iter();
         let all = all.flat_map(|field| unstructured::items(&pod["spec"][*field]));
         all.map(|container| unstructured::text(&container["image"]))
     }
-    if !request.is_whole("", "pods") {
+    if !request.is_main_resource("", "pods") {
         return false;
     }
     let old: HashSet<&str> = images(request.previous()).collect();
     request.operation == Operation::Create || images(pod).any(|image| !old.contains(image))
 }
 
-fn faults(spec: &Value) -> Vec<Error> {
-    let mut faults = Vec::new();
+fn errors(spec: &Value) -> Vec<Error> {
+    let mut errors = Vec::new();
     let root = Path::new("spec");
     let mut check = |path: &Path<'_>, policy: &Value| {
         if policy != "Always" {
             let policy = unstructured::text(policy);
-            faults.push(Error::not_supported(path, policy, ["Always"]));
+            errors.push(Error::not_supported(path, policy, ["Always"]));
         }
     };
     for field in CONTAINERS {
@@ -108,5 +108,5 @@ fn faults(spec: &Value) -> Vec<Error> {
             check(&image.child("pullPolicy"), &volume["image"]["pullPolicy"]);
         }
     }
-    faults
+    errors
 }

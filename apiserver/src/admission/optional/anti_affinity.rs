@@ -33,7 +33,7 @@ impl Plugin for LimitPodHardAntiAffinityTopology {
         object: Option<&Value>,
         _: &dyn Lookup,
     ) -> Result<()> {
-        let Some(pod) = object.filter(|_| request.is_whole("", "pods")) else {
+        let Some(pod) = object.filter(|_| request.is_main_resource("", "pods")) else {
             return Ok(());
         };
         let affinity = &pod["spec"]["affinity"]["podAntiAffinity"];

@@ -83,8 +83,8 @@ impl Plugin for EventRateLimit {
     }
 
     fn validate(&self, request: &Request<'_>, event: Option<&Value>, _: &dyn Lookup) -> Result<()> {
-        let is_event =
-            request.is_whole("", "events") || request.is_whole("events.k8s.io", "events");
+        let is_event = request.is_main_resource("", "events")
+            || request.is_main_resource("events.k8s.io", "events");
         let Some(event) = event.filter(|_| is_event && !request.is_dry) else {
             return Ok(());
         };

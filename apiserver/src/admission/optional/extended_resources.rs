@@ -27,7 +27,7 @@ impl Plugin for ExtendedResourceToleration {
     }
 
     fn admit(&self, request: &Request<'_>, object: &mut Value, _: &dyn Lookup) -> Result<()> {
-        if !request.is_whole("", "pods") {
+        if !request.is_main_resource("", "pods") {
             return Ok(());
         }
         let containers = ["containers", "initContainers"].iter();
@@ -47,12 +47,12 @@ impl Plugin for ExtendedResourceToleration {
                     .all(|field| text(found, field) == text(&ours, field))
             };
             let list = unstructured::list(unstructured::field(object, "spec"), "tolerations");
-            let mut is_there = false;
+            let mut exists = false;
             for found in list.iter_mut().filter(|found| is_same(found)) {
                 found.clone_from(&ours);
-                is_there = true;
+                exists = true;
             }
-            if !is_there {
+            if !exists {
                 list.push(ours);
             }
         }

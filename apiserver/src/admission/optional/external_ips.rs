@@ -29,7 +29,7 @@ impl Plugin for DenyServiceExternalIPs {
         object: Option<&Value>,
         _: &dyn Lookup,
     ) -> Result<()> {
-        let Some(service) = object.filter(|_| request.is_whole("", "services")) else {
+        let Some(service) = object.filter(|_| request.is_main_resource("", "services")) else {
             return Ok(());
         };
         let is_old = |ip: &Value| {

@@ -83,7 +83,7 @@ impl Plugin for PodNodeSelector {
     }
 
     fn admit(&self, request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<()> {
-        if request.is_whole("", "pods") {
+        if request.is_main_resource("", "pods") {
             for (key, value) in self.of_namespace(request, pod, lookup)? {
                 unstructured::map(unstructured::field(pod, "spec"), "nodeSelector")
                     .insert(key, value.into());
@@ -98,7 +98,7 @@ impl Plugin for PodNodeSelector {
         pod: Option<&Value>,
         lookup: &dyn Lookup,
     ) -> Result<()> {
-        let Some(pod) = pod.filter(|_| request.is_whole("", "pods")) else {
+        let Some(pod) = pod.filter(|_| request.is_main_resource("", "pods")) else {
             return Ok(());
         };
         self.of_namespace(request, pod, lookup)?;

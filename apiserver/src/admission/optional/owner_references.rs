@@ -110,10 +110,10 @@ async fn check(request: &Attributes<'_>, object: &Value) -> std::result::Result<
 
 async fn require(
     request: &Attributes<'_>,
-    what: &authz::Attributes<'_>,
+    attributes: &authz::Attributes<'_>,
     failure: &str,
 ) -> std::result::Result<(), String> {
-    let verdict = request.auth.decide(what, &[]).await;
+    let verdict = request.auth.decide(attributes, &[]).await;
     if verdict.decision.is_allowed() {
         return Ok(());
     }

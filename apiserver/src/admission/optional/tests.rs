@@ -6,7 +6,7 @@ use super::anti_affinity::LimitPodHardAntiAffinityTopology;
 use super::exists::NamespaceExists;
 use super::extended_resources::ExtendedResourceToleration;
 use super::external_ips::DenyServiceExternalIPs;
-use crate::admission::fixture::{Cluster, creates_pod, namespace, refusal, told};
+use crate::admission::fixture::{Cluster, creates_pod, namespace, rejection, request_for};
 use crate::admission::request::Operation;
 
 #[test]
@@ -17,7 +17,7 @@ fn images_are_always_pulled() {
     }});
     let none = Cluster::default();
     assert_eq!(
-        refusal(creates_pod().validate(&AlwaysPullImages, &pod, &none)),
+        rejection(creates_pod().validate(&AlwaysPullImages, &pod, &none)),
         (
             500,
             "[pods \"x\" is forbidden: spec.containers[0].imagePullPolicy: Unsupported value: \"Never\": \
@@ -26,13 +26,13 @@ fn images_are_always_pulled() {
                 .to_owned()
         )
     );
-    let update = told(Operation::Update, "", "pods", "Pod").over(pod.clone());
+    let update = request_for(Operation::Update, "", "pods", "Pod").over(pod.clone());
     let same = update.admit(&AlwaysPullImages, pod.clone(), &none).unwrap();
     assert_eq!(same, pod);
-    let made = creates_pod().admit(&AlwaysPullImages, pod, &none).unwrap();
+    let admitted = creates_pod().admit(&AlwaysPullImages, pod, &none).unwrap();
     assert!(
         creates_pod()
-            .validate(&AlwaysPullImages, &made, &none)
+            .validate(&AlwaysPullImages, &admitted, &none)
             .is_ok()
     );
 }
@@ -41,17 +41,18 @@ fn images_are_always_pulled() {
 fn rejects_new_external_ips() {
     let service = |ips: &[&str]| json!({"spec": {"externalIPs": ips}});
     let none = Cluster::default();
-    let create = told(Operation::Create, "", "services", "Service");
+    let create = request_for(Operation::Create, "", "services", "Service");
     let outcome = create.validate(&DenyServiceExternalIPs, &service(&["1.2.3.4"]), &none);
     assert_eq!(
-        refusal(outcome).1,
+        rejection(outcome).1,
         "services \"x\" is forbidden: Use of external IPs is denied by admission control"
     );
-    let update = told(Operation::Update, "", "services", "Service").over(service(&["1.2.3.4"]));
-    let judge = |ips: &[&str]| update.validate(&DenyServiceExternalIPs, &service(ips), &none);
-    assert!(judge(&["1.2.3.4"]).is_ok());
-    assert!(judge(&[]).is_ok());
-    assert!(judge(&["1.2.3.4", "5.6.7.8"]).is_err());
+    let update =
+        request_for(Operation::Update, "", "services", "Service").over(service(&["1.2.3.4"]));
+    let check = |ips: &[&str]| update.validate(&DenyServiceExternalIPs, &service(ips), &none);
+    assert!(check(&["1.2.3.4"]).is_ok());
+    assert!(check(&[]).is_ok());
+    assert!(check(&["1.2.3.4", "5.6.7.8"]).is_err());
 }
 
 #[test]
@@ -64,12 +65,12 @@ fn adds_tolerations_for_extended_resources() {
         "initContainers": [{"resources": {"requests": {"e.com/fpga": "1"}}}],
     }});
     let none = Cluster::default();
-    let made = creates_pod().admit(&ExtendedResourceToleration, pod, &none);
+    let admitted = creates_pod().admit(&ExtendedResourceToleration, pod, &none);
     let expected = json!([
         {"key": "e.com/gpu", "operator": "Exists", "effect": "NoSchedule"},
         {"key": "e.com/fpga", "operator": "Exists", "effect": "NoSchedule"},
     ]);
-    assert_eq!(made.unwrap()["spec"]["tolerations"], expected);
+    assert_eq!(admitted.unwrap()["spec"]["tolerations"], expected);
 }
 
 #[test]
@@ -88,7 +89,7 @@ fn limits_required_anti_affinity_to_hostname() {
             .is_ok()
     );
     assert_eq!(
-        refusal(creates_pod().validate(&plugin, &pod("zone"), &none)).1,
+        rejection(creates_pod().validate(&plugin, &pod("zone"), &none)).1,
         "pods \"x\" is forbidden: affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey zone \
          but only key kubernetes.io/hostname is allowed"
     );
@@ -96,22 +97,22 @@ fn limits_required_anti_affinity_to_hostname() {
 
 #[test]
 fn rejects_requests_in_missing_namespaces() {
-    let there = Cluster::default().with("", "namespaces", namespace("n", json!({})));
+    let existing = Cluster::default().with("", "namespaces", namespace("n", json!({})));
     assert!(
         creates_pod()
-            .validate(&NamespaceExists, &json!({}), &there)
+            .validate(&NamespaceExists, &json!({}), &existing)
             .is_ok()
     );
     let outcome = creates_pod().validate(&NamespaceExists, &json!({}), &Cluster::default());
     let expected = (404, "namespaces \"n\" not found".to_owned());
-    assert_eq!(refusal(outcome), expected);
+    assert_eq!(rejection(outcome), expected);
 }
 
 #[test]
 fn always_deny_rejects_writes() {
     let outcome = creates_pod().admit(&AlwaysDeny, json!({}), &Cluster::default());
     assert_eq!(
-        refusal(outcome).1,
+        rejection(outcome).1,
         "pods \"x\" is forbidden: admission control is denying all modifications"
     );
 }

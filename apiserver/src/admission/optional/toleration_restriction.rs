@@ -62,7 +62,7 @@ impl Plugin for PodTolerationRestriction {
     }
 
     fn admit(&self, request: &Request<'_>, pod: &mut Value, lookup: &dyn Lookup) -> Result<()> {
-        if !request.is_whole("", "pods") {
+        if !request.is_main_resource("", "pods") {
             return Ok(());
         }
         let mut added = Vec::new();
@@ -87,7 +87,7 @@ impl Plugin for PodTolerationRestriction {
         pod: Option<&Value>,
         lookup: &dyn Lookup,
     ) -> Result<()> {
-        let Some(pod) = pod.filter(|_| request.is_whole("", "pods")) else {
+        let Some(pod) = pod.filter(|_| request.is_main_resource("", "pods")) else {
             return Ok(());
         };
         let (scope, allowed) = match of_namespace(request, ALLOWED, lookup)? {

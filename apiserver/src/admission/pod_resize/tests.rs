@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, refusal, told};
+use crate::admission::fixture::{Cluster, rejection, request_for};
 
 fn outcome(cpu: &str, system: &str, generation: i64) -> Result<()> {
     let node = json!({
@@ -16,10 +16,10 @@ fn outcome(cpu: &str, system: &str, generation: i64) -> Result<()> {
         ]},
     });
     let old = json!({"metadata": {"generation": 1}});
-    let told = told(Operation::Update, "", "pods", "Pod")
-        .part("resize")
+    let request = request_for(Operation::Update, "", "pods", "Pod")
+        .subresource("resize")
         .over(old);
-    told.validate(&PodResizeValidator, &pod, &cluster)
+    request.validate(&PodResizeValidator, &pod, &cluster)
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn rejects_resize_beyond_node_allocatable() {
 #[test]
 fn requires_linux_and_ignores_unchanged_pods() {
     assert_eq!(
-        refusal(outcome("1", "windows", 2)).1,
+        rejection(outcome("1", "windows", 2)).1,
         "pods \"x\" is forbidden: pod resize is only supported on linux nodes, node \"a\" is \"windows\""
     );
     assert!(outcome("3", "linux", 1).is_ok());

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::checks::{Found, Pod, called, found, join, join_set, plural, setters};
+use super::checks::{Found, Pod, describe_containers, found, join, join_set, plural, setters};
 use crate::admission::unstructured;
 
 const CAPABILITIES: [&str; 13] = [
@@ -71,7 +71,7 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Found {
     };
     let by_pod = bad(pod.spec);
     let (containers, mut kinds) = forbidden(pod, |container| bad(container).into_iter().collect());
-    let mut who = setters(by_pod.is_some(), &containers);
+    let mut offenders = setters(by_pod.is_some(), &containers);
     kinds.extend(by_pod);
     let mut values: Vec<String> = kinds.into_iter().collect();
     let annotations = unstructured::entries(&pod.metadata["annotations"]);
@@ -89,11 +89,11 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Found {
     annotations.sort();
     if !annotations.is_empty() {
         let word = plural(annotations.len(), "annotation", "annotations");
-        let and = if who.is_empty() { "" } else { " and " };
-        who = format!("{who}{and}{word}");
+        let and = if offenders.is_empty() { "" } else { " and " };
+        offenders = format!("{offenders}{and}{word}");
         values.extend(annotations);
     }
-    if who.is_empty() {
+    if offenders.is_empty() {
         return None;
     }
     let reason = plural(
@@ -105,7 +105,7 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Found {
     let values = join(&values);
     found(
         reason,
-        format!("{who} must not set AppArmor profile type to {values}"),
+        format!("{offenders} must not set AppArmor profile type to {values}"),
     )
 }
 
@@ -121,7 +121,7 @@ pub(super) fn capabilities(pod: Pod<'_>) -> Found {
     }
     let detail = format!(
         "{} must not include {} in securityContext.capabilities.add",
-        called(&containers),
+        describe_containers(&containers),
         join_set(&added)
     );
     found("non-default capabilities", detail)
@@ -164,7 +164,7 @@ pub(super) fn host_ports(pod: Pod<'_>) -> Found {
     }
     let detail = format!(
         "{} {} {} {}",
-        called(&containers),
+        describe_containers(&containers),
         plural(containers.len(), "uses", "use"),
         plural(ports.len(), "hostPort", "hostPorts"),
         ports.into_iter().collect::<Vec<_>>().join(", ")
@@ -197,7 +197,7 @@ pub(super) fn host_probes(pod: Pod<'_>) -> Found {
     }
     let detail = format!(
         "{} {} {} {}",
-        called(&containers),
+        describe_containers(&containers),
         plural(containers.len(), "uses", "use"),
         plural(
             hosts.len(),
@@ -214,10 +214,10 @@ pub(super) fn privileged(pod: Pod<'_>) -> Found {
     if containers.is_empty() {
         return None;
     }
-    let who = called(&containers);
+    let offenders = describe_containers(&containers);
     found(
         "privileged",
-        format!("{who} must not set securityContext.privileged=true"),
+        format!("{offenders} must not set securityContext.privileged=true"),
     )
 }
 
@@ -232,14 +232,14 @@ pub(super) fn proc_mount(pod: Pod<'_>) -> Found {
     }
     let detail = format!(
         "{} must not set securityContext.procMount to {}",
-        called(&containers),
+        describe_containers(&containers),
         join_set(&kinds)
     );
     found("procMount", detail)
 }
 
 pub(super) fn proc_mount_with_users(pod: Pod<'_>) -> Found {
-    if pod.has_own_users() {
+    if pod.has_user_namespace() {
         return None;
     }
     proc_mount(pod)
@@ -270,24 +270,24 @@ pub(super) fn se_linux(pod: Pod<'_>, has_engine: bool) -> Found {
             containers.push(unstructured::text(&container["name"]));
         }
     }
-    let who = setters(by_pod, &containers);
-    if who.is_empty() {
+    let offenders = setters(by_pod, &containers);
+    if offenders.is_empty() {
         return None;
     }
-    let mut what = Vec::new();
+    let mut settings = Vec::new();
     if !kinds.is_empty() {
         let word = plural(kinds.len(), "type", "types");
-        what.push(format!("{word} {}", join_set(&kinds)));
+        settings.push(format!("{word} {}", join_set(&kinds)));
     }
     if sets_user {
-        what.push("user may not be set".to_owned());
+        settings.push("user may not be set".to_owned());
     }
     if sets_role {
-        what.push("role may not be set".to_owned());
+        settings.push("role may not be set".to_owned());
     }
     let detail = format!(
-        "{who} set forbidden securityContext.seLinuxOptions: {}",
-        what.join("; ")
+        "{offenders} set forbidden securityContext.seLinuxOptions: {}",
+        settings.join("; ")
     );
     found("seLinuxOptions", detail)
 }
@@ -337,13 +337,13 @@ pub(super) fn seccomp(pod: Pod<'_>) -> Found {
     let bad = |of: &Value| seccomp_profile(of).and_then(Result::err);
     let by_pod = bad(pod.spec);
     let (containers, mut kinds) = forbidden(pod, |container| bad(container).into_iter().collect());
-    let who = setters(by_pod.is_some(), &containers);
+    let offenders = setters(by_pod.is_some(), &containers);
     kinds.extend(by_pod);
-    if who.is_empty() {
+    if offenders.is_empty() {
         return None;
     }
     let kinds = join_set(&kinds);
-    let detail = format!("{who} must not set securityContext.seccompProfile.type to {kinds}");
+    let detail = format!("{offenders} must not set securityContext.seccompProfile.type to {kinds}");
     found("seccompProfile", detail)
 }
 
@@ -360,10 +360,11 @@ pub(super) fn sysctls(pod: Pod<'_>, allowed: usize) -> Found {
 
 pub(super) fn host_process(pod: Pod<'_>) -> Found {
     let sets = |of: &Value| context(of, "windowsOptions")["hostProcess"] == true;
-    let who = setters(sets(pod.spec), &pod.named(sets));
-    if who.is_empty() {
+    let offenders = setters(sets(pod.spec), &pod.named(sets));
+    if offenders.is_empty() {
         return None;
     }
-    let detail = format!("{who} must not set securityContext.windowsOptions.hostProcess=true");
+    let detail =
+        format!("{offenders} must not set securityContext.windowsOptions.hostProcess=true");
     found("hostProcess", detail)
 }

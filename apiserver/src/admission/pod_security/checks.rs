@@ -59,7 +59,7 @@ impl<'a> Pod<'a> {
     }
 
     /// Whether the pod runs in a user namespace (`hostUsers: false`).
-    pub(super) fn has_own_users(self) -> bool {
+    pub(super) fn has_user_namespace(self) -> bool {
         self.spec["hostUsers"] == false
     }
 }
@@ -84,7 +84,7 @@ pub(super) const fn plural(count: usize, one: &'static str, many: &'static str) 
 }
 
 /// Formats container names: `container "a"`, `containers "a", "b"`.
-pub(super) fn called(containers: &[&str]) -> String {
+pub(super) fn describe_containers(containers: &[&str]) -> String {
     let word = plural(containers.len(), "container", "containers");
     format!("{word} {}", join(containers))
 }
@@ -94,8 +94,8 @@ pub(super) fn setters(by_pod: bool, containers: &[&str]) -> String {
     match (by_pod, containers) {
         (false, []) => String::new(),
         (true, []) => "pod".to_owned(),
-        (false, containers) => called(containers),
-        (true, containers) => format!("pod and {}", called(containers)),
+        (false, containers) => describe_containers(containers),
+        (true, containers) => format!("pod and {}", describe_containers(containers)),
     }
 }
 
@@ -118,52 +118,54 @@ const fn check(since: u64, until: u64, overridden: u64, run: fn(Pod<'_>) -> Foun
 }
 
 /// The version bound of a check that never expires.
-const EVER: u64 = u64::MAX;
+const UNBOUNDED: u64 = u64::MAX;
 
 static BASELINE: [Check; 18] = [
-    check(0, EVER, EVER, baseline::app_armor),
-    check(0, EVER, 22, baseline::capabilities),
-    check(0, EVER, EVER, baseline::host_namespaces),
-    check(0, EVER, 0, baseline::host_path),
-    check(0, EVER, EVER, baseline::host_ports),
-    check(34, EVER, EVER, baseline::host_probes),
-    check(0, EVER, EVER, baseline::privileged),
+    check(0, UNBOUNDED, UNBOUNDED, baseline::app_armor),
+    check(0, UNBOUNDED, 22, baseline::capabilities),
+    check(0, UNBOUNDED, UNBOUNDED, baseline::host_namespaces),
+    check(0, UNBOUNDED, 0, baseline::host_path),
+    check(0, UNBOUNDED, UNBOUNDED, baseline::host_ports),
+    check(34, UNBOUNDED, UNBOUNDED, baseline::host_probes),
+    check(0, UNBOUNDED, UNBOUNDED, baseline::privileged),
     check(0, 35, 35, baseline::proc_mount),
-    check(35, EVER, 35, baseline::proc_mount_with_users),
-    check(0, 31, EVER, |pod| baseline::se_linux(pod, false)),
-    check(31, EVER, EVER, |pod| baseline::se_linux(pod, true)),
+    check(35, UNBOUNDED, 35, baseline::proc_mount_with_users),
+    check(0, 31, UNBOUNDED, |pod| baseline::se_linux(pod, false)),
+    check(31, UNBOUNDED, UNBOUNDED, |pod| {
+        baseline::se_linux(pod, true)
+    }),
     check(0, 19, 19, baseline::seccomp_annotations),
-    check(19, EVER, 19, baseline::seccomp),
-    check(0, 27, EVER, |pod| baseline::sysctls(pod, 5)),
-    check(27, 29, EVER, |pod| baseline::sysctls(pod, 6)),
-    check(29, 32, EVER, |pod| baseline::sysctls(pod, 10)),
-    check(32, 37, EVER, |pod| baseline::sysctls(pod, 12)),
-    check(37, EVER, EVER, |pod| baseline::sysctls(pod, 14)),
+    check(19, UNBOUNDED, 19, baseline::seccomp),
+    check(0, 27, UNBOUNDED, |pod| baseline::sysctls(pod, 5)),
+    check(27, 29, UNBOUNDED, |pod| baseline::sysctls(pod, 6)),
+    check(29, 32, UNBOUNDED, |pod| baseline::sysctls(pod, 10)),
+    check(32, 37, UNBOUNDED, |pod| baseline::sysctls(pod, 12)),
+    check(37, UNBOUNDED, UNBOUNDED, |pod| baseline::sysctls(pod, 14)),
 ];
 
-static LAST_BASELINE: Check = check(0, EVER, EVER, baseline::host_process);
+static LAST_BASELINE: Check = check(0, UNBOUNDED, UNBOUNDED, baseline::host_process);
 
 static RESTRICTED: [Check; 12] = [
-    check(8, 25, EVER, restricted::escalation),
-    check(25, EVER, EVER, |pod| {
+    check(8, 25, UNBOUNDED, restricted::escalation),
+    check(25, UNBOUNDED, UNBOUNDED, |pod| {
         unless_windows(pod, restricted::escalation)
     }),
-    check(22, 25, EVER, restricted::capabilities),
-    check(25, EVER, EVER, |pod| {
+    check(22, 25, UNBOUNDED, restricted::capabilities),
+    check(25, UNBOUNDED, UNBOUNDED, |pod| {
         unless_windows(pod, restricted::capabilities)
     }),
-    check(35, EVER, EVER, baseline::proc_mount),
-    check(0, EVER, EVER, restricted::volumes),
-    check(0, 35, EVER, restricted::non_root),
-    check(35, EVER, EVER, |pod| {
-        unless_own_users(pod, restricted::non_root)
+    check(35, UNBOUNDED, UNBOUNDED, baseline::proc_mount),
+    check(0, UNBOUNDED, UNBOUNDED, restricted::volumes),
+    check(0, 35, UNBOUNDED, restricted::non_root),
+    check(35, UNBOUNDED, UNBOUNDED, |pod| {
+        unless_user_namespace(pod, restricted::non_root)
     }),
-    check(23, 35, EVER, restricted::user),
-    check(35, EVER, EVER, |pod| {
-        unless_own_users(pod, restricted::user)
+    check(23, 35, UNBOUNDED, restricted::user),
+    check(35, UNBOUNDED, UNBOUNDED, |pod| {
+        unless_user_namespace(pod, restricted::user)
     }),
-    check(19, 25, EVER, restricted::seccomp),
-    check(25, EVER, EVER, |pod| {
+    check(19, 25, UNBOUNDED, restricted::seccomp),
+    check(25, UNBOUNDED, UNBOUNDED, |pod| {
         unless_windows(pod, restricted::seccomp)
     }),
 ];
@@ -172,8 +174,12 @@ fn unless_windows(pod: Pod<'_>, run: fn(Pod<'_>) -> Found) -> Found {
     if pod.is_windows() { None } else { run(pod) }
 }
 
-fn unless_own_users(pod: Pod<'_>, run: fn(Pod<'_>) -> Found) -> Found {
-    if pod.has_own_users() { None } else { run(pod) }
+fn unless_user_namespace(pod: Pod<'_>, run: fn(Pod<'_>) -> Found) -> Found {
+    if pod.has_user_namespace() {
+        None
+    } else {
+        run(pod)
+    }
 }
 
 /// Returns the checks that a pod fails.
@@ -194,15 +200,15 @@ pub fn violations(rules: Rules, pod: Pod<'_>) -> Vec<Violation> {
 /// Formats violations on one line, with their details.
 #[must_use]
 pub fn details(violations: &[Violation]) -> String {
-    let told = violations.iter().map(|it| match it.detail.as_str() {
+    let messages = violations.iter().map(|it| match it.detail.as_str() {
         "" => it.reason.to_owned(),
         detail => format!("{} ({detail})", it.reason),
     });
-    told.collect::<Vec<_>>().join(", ")
+    messages.collect::<Vec<_>>().join(", ")
 }
 
 /// Formats violations on one line, without details.
 pub(super) fn reasons(violations: &[Violation]) -> String {
-    let told: Vec<&str> = violations.iter().map(|it| it.reason).collect();
-    told.join(", ")
+    let messages: Vec<&str> = violations.iter().map(|it| it.reason).collect();
+    messages.join(", ")
 }

@@ -25,17 +25,17 @@ pub(super) fn validate(
     namespace: &Value,
     lookup: &dyn Lookup,
 ) -> Result<()> {
-    let (new, faults) = config
+    let (new, errors) = config
         .defaults
         .with_labels(&namespace["metadata"]["labels"]);
     let (old, old_faults) = config
         .defaults
         .with_labels(&request.previous()["metadata"]["labels"]);
     let is_update = request.operation == Operation::Update;
-    let has_been_so = is_update && faults == old_faults;
-    if !faults.is_empty() && !has_been_so {
+    let is_unchanged = is_update && errors == old_faults;
+    if !errors.is_empty() && !is_unchanged {
         let (group, kind, name) = (request.group, request.kind, request.name);
-        return Err(Status::invalid(group, kind, name, &faults));
+        return Err(Status::invalid(group, kind, name, &errors));
     }
     if is_update && !new.is_stricter(&old) {
         return Ok(());
@@ -81,14 +81,14 @@ fn warnings(namespace: &str, rules: Rules, pods: Vec<Value>) -> Vec<String> {
     let total = pods.len();
     let mut pods = prioritized(pods);
     pods.truncate(MAX_PODS_CHECKED);
-    let mut told: BTreeMap<String, (String, usize)> = BTreeMap::new();
+    let mut by_violation: BTreeMap<String, (String, usize)> = BTreeMap::new();
     for pod in &pods {
         let broken = violations(rules, Pod::of(pod));
         if broken.is_empty() {
             continue;
         }
         let name = object::name(pod);
-        let (first, count) = told.entry(reasons(&broken)).or_default();
+        let (first, count) = by_violation.entry(reasons(&broken)).or_default();
         if *count == 0 || name < first.as_str() {
             name.clone_into(first);
         }
@@ -101,18 +101,20 @@ fn warnings(namespace: &str, rules: Rules, pods: Vec<Value>) -> Vec<String> {
             pods.len()
         ));
     }
-    if !told.is_empty() {
+    if !by_violation.is_empty() {
         warnings.push(format!(
             "existing pods in namespace {} violate the new PodSecurity enforce level {}",
             quote(namespace),
             quote(&rules.to_string())
         ));
     }
-    let lines = told.into_iter().map(|(what, (name, count))| match count {
-        1 => format!("{name}: {what}"),
-        2 => format!("{name} (and 1 other pod): {what}"),
-        _ => format!("{name} (and {} other pods): {what}", count - 1),
-    });
+    let lines = by_violation
+        .into_iter()
+        .map(|(settings, (name, count))| match count {
+            1 => format!("{name}: {settings}"),
+            2 => format!("{name} (and 1 other pod): {settings}"),
+            _ => format!("{name} (and {} other pods): {settings}", count - 1),
+        });
     let mut lines: Vec<String> = lines.collect();
     lines.sort();
     warnings.extend(lines);

@@ -108,10 +108,10 @@ impl Policy {
 
     /// As [`Policy::of`], with this policy for what the labels leave out.
     pub(super) fn with_labels(self, labels: &Value) -> (Self, Vec<Error>) {
-        let mut faults = Vec::new();
-        let mut fault = |key: &str, value: &str, why: &str| {
+        let mut errors = Vec::new();
+        let mut error = |key: &str, value: &str, why: &str| {
             let labels = Path::new("metadata.labels");
-            faults.push(Error::invalid(&labels.key(key), value, why));
+            errors.push(Error::invalid(&labels.key(key), value, why));
         };
         let mut read = |mode: &str, mut rules: Rules, otherwise: Level| {
             let mut is_good = false;
@@ -122,7 +122,7 @@ impl Policy {
                 is_good = parsed.is_some();
                 rules.level = parsed.unwrap_or(otherwise);
                 if !is_good {
-                    fault(&key, text, BAD_LEVEL);
+                    error(&key, text, BAD_LEVEL);
                 }
             }
             let key = format!("{key}-version");
@@ -131,7 +131,7 @@ impl Policy {
                 let parsed = Version::parse(text);
                 rules.version = parsed.unwrap_or(Version::LATEST);
                 if parsed.is_none() {
-                    fault(&key, text, BAD_VERSION);
+                    error(&key, text, BAD_VERSION);
                 }
             }
             (rules, is_good, level.is_some(), version.is_some())
@@ -150,7 +150,7 @@ impl Policy {
             audit,
             warn,
         };
-        (policy, faults)
+        (policy, errors)
     }
 
     /// Whether all modes are at the level `privileged`.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::baseline;
-use super::checks::{Found, Pod, called, found, join, join_set, plural, setters};
+use super::checks::{Found, Pod, describe_containers, found, join, join_set, plural, setters};
 use crate::admission::unstructured;
 
 /// The volume types that the level `restricted` allows.
@@ -51,10 +51,10 @@ pub(super) fn escalation(pod: Pod<'_>) -> Found {
     if containers.is_empty() {
         return None;
     }
-    let who = called(&containers);
+    let offenders = describe_containers(&containers);
     found(
         "allowPrivilegeEscalation != false",
-        format!("{who} must set securityContext.allowPrivilegeEscalation=false"),
+        format!("{offenders} must set securityContext.allowPrivilegeEscalation=false"),
     )
 }
 
@@ -64,7 +64,8 @@ pub(super) fn capabilities(pod: Pod<'_>) -> Found {
         all.map(|name| unstructured::text(name).to_owned())
             .collect()
     };
-    let keeping = pod.named(|container| !of(container, "drop").iter().any(|name| name == "ALL"));
+    let not_dropping =
+        pod.named(|container| !of(container, "drop").iter().any(|name| name == "ALL"));
     let bad = |container: &Value| {
         let mut added = of(container, "add");
         added.retain(|name| name != "NET_BIND_SERVICE");
@@ -73,16 +74,16 @@ pub(super) fn capabilities(pod: Pod<'_>) -> Found {
     let adding = pod.named(|container| !bad(container).is_empty());
     let added: BTreeSet<String> = pod.containers().flat_map(bad).collect();
     let mut details = Vec::new();
-    if !keeping.is_empty() {
-        let who = called(&keeping);
+    if !not_dropping.is_empty() {
+        let offenders = describe_containers(&not_dropping);
         details.push(format!(
-            "{who} must set securityContext.capabilities.drop=[\"ALL\"]"
+            "{offenders} must set securityContext.capabilities.drop=[\"ALL\"]"
         ));
     }
     if !adding.is_empty() {
         details.push(format!(
             "{} must not include {} in securityContext.capabilities.add",
-            called(&adding),
+            describe_containers(&adding),
             join_set(&added)
         ));
     }
@@ -128,34 +129,37 @@ pub(super) fn non_root(pod: Pod<'_>) -> Found {
     const REASON: &str = "runAsNonRoot != true";
     let set = |of: &Value| of["securityContext"]["runAsNonRoot"].as_bool();
     let by_pod = set(pod.spec);
-    let who = setters(
+    let offenders = setters(
         by_pod == Some(false),
         &pod.named(|it| set(it) == Some(false)),
     );
-    if !who.is_empty() {
+    if !offenders.is_empty() {
         return found(
             REASON,
-            format!("{who} must not set securityContext.runAsNonRoot=false"),
+            format!("{offenders} must not set securityContext.runAsNonRoot=false"),
         );
     }
-    let silent = pod.named(|container| set(container).is_none() && by_pod != Some(true));
-    if silent.is_empty() {
+    let unset = pod.named(|container| set(container).is_none() && by_pod != Some(true));
+    if unset.is_empty() {
         return None;
     }
-    let who = called(&silent);
+    let offenders = describe_containers(&unset);
     found(
         REASON,
-        format!("pod or {who} must set securityContext.runAsNonRoot=true"),
+        format!("pod or {offenders} must set securityContext.runAsNonRoot=true"),
     )
 }
 
 pub(super) fn user(pod: Pod<'_>) -> Found {
     let is_root = |of: &Value| of["securityContext"]["runAsUser"].as_i64() == Some(0);
-    let who = setters(is_root(pod.spec), &pod.named(is_root));
-    if who.is_empty() {
+    let offenders = setters(is_root(pod.spec), &pod.named(is_root));
+    if offenders.is_empty() {
         return None;
     }
-    found("runAsUser=0", format!("{who} must not set runAsUser=0"))
+    found(
+        "runAsUser=0",
+        format!("{offenders} must not set runAsUser=0"),
+    )
 }
 
 pub(super) fn seccomp(pod: Pod<'_>) -> Found {
@@ -166,13 +170,13 @@ pub(super) fn seccomp(pod: Pod<'_>) -> Found {
     if has(pod.spec) {
         return None;
     }
-    let silent = pod.named(|container| !has(container));
-    if silent.is_empty() {
+    let unset = pod.named(|container| !has(container));
+    if unset.is_empty() {
         return None;
     }
-    let who = called(&silent);
+    let offenders = describe_containers(&unset);
     let detail = format!(
-        "pod or {who} must set securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\""
+        "pod or {offenders} must set securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\""
     );
     found("seccompProfile", detail)
 }

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, creates_pod, namespace, refusal, told};
+use crate::admission::fixture::{Cluster, creates_pod, namespace, rejection, request_for};
 
 fn rules(level: Level) -> Rules {
     Rules {
@@ -23,10 +23,10 @@ fn cluster(labels: Value) -> Cluster {
 fn restricted_reports_all_violations_of_a_default_pod() {
     let pod = json!({"spec": {"containers": [{"name": "c", "image": "i"}]}});
     let labels = json!({"pod-security.kubernetes.io/enforce": "restricted"});
-    let told = creates_pod();
-    let outcome = told.validate(&PodSecurity, &pod, &cluster(labels));
+    let request = creates_pod();
+    let outcome = request.validate(&PodSecurity, &pod, &cluster(labels));
     assert_eq!(
-        refusal(outcome),
+        rejection(outcome),
         (
             403,
             "pods \"x\" is forbidden: violates PodSecurity \"restricted:latest\": allowPrivilegeEscalation \
@@ -38,7 +38,7 @@ fn restricted_reports_all_violations_of_a_default_pod() {
                 .to_owned()
         )
     );
-    let policy = told.audited("pod-security.kubernetes.io/enforce-policy");
+    let policy = request.audited("pod-security.kubernetes.io/enforce-policy");
     assert_eq!(policy.as_deref(), Some("restricted:latest"));
 }
 
@@ -118,7 +118,7 @@ fn baseline_checks() {
 
 #[test]
 fn restricted_checks() {
-    let careful = |mut spec: Value| {
+    let hardened = |mut spec: Value| {
         let context = json!({"runAsNonRoot": true, "seccompProfile": {"type": "Localhost"}});
         if spec["securityContext"].is_null() {
             spec["securityContext"] = context;
@@ -126,14 +126,14 @@ fn restricted_checks() {
         broken(Level::Restricted, spec)
     };
     assert_eq!(
-        careful(json!({"volumes": [{"name": "v", "nfs": {}}, {"name": "w", "hostPath": {}}]})),
+        hardened(json!({"volumes": [{"name": "v", "nfs": {}}, {"name": "w", "hostPath": {}}]})),
         "restricted volume types (volumes \"v\", \"w\" use restricted volume types \"hostPath\", \"nfs\")"
     );
     let unsafe_pod = json!({
         "runAsNonRoot": false, "runAsUser": 0, "seccompProfile": {"type": "Unconfined"},
     });
     assert_eq!(
-        careful(json!({"securityContext": unsafe_pod})),
+        hardened(json!({"securityContext": unsafe_pod})),
         "runAsNonRoot != true (pod must not set securityContext.runAsNonRoot=false), runAsUser=0 (pod \
          must not set runAsUser=0), seccompProfile (pod must not set securityContext.seccompProfile.type \
          to \"Unconfined\")"
@@ -172,23 +172,23 @@ fn older_versions_have_fewer_rules() {
 #[test]
 fn labels_set_enforce_audit_and_warn_levels() {
     let of = |labels: Value| Policy::of(&labels);
-    let (policy, faults) = of(json!({
+    let (policy, errors) = of(json!({
         "pod-security.kubernetes.io/enforce": "baseline",
         "pod-security.kubernetes.io/enforce-version": "v1.30",
     }));
-    assert!(faults.is_empty());
+    assert!(errors.is_empty());
     assert_eq!(policy.enforce.to_string(), "baseline:v1.30");
     assert_eq!(policy.warn.to_string(), "baseline:v1.30");
     assert_eq!(policy.audit.to_string(), "privileged:latest");
-    let (policy, faults) = of(json!({
+    let (policy, errors) = of(json!({
         "pod-security.kubernetes.io/enforce": "much",
         "pod-security.kubernetes.io/warn-version": "v1.01",
     }));
     assert_eq!(policy.enforce.level, Level::Restricted);
     assert_eq!(policy.warn.level, Level::Privileged);
-    let told: Vec<String> = faults.iter().map(ToString::to_string).collect();
+    let request: Vec<String> = errors.iter().map(ToString::to_string).collect();
     assert_eq!(
-        told,
+        request,
         [
             "metadata.labels[pod-security.kubernetes.io/enforce]: Invalid value: \"much\": must be one of \
              privileged, baseline, restricted",
@@ -204,17 +204,17 @@ fn templates_only_get_warnings() {
         "pod-security.kubernetes.io/enforce": "baseline",
         "pod-security.kubernetes.io/audit": "restricted",
     });
-    let told = told(Operation::Create, "apps", "deployments", "Deployment");
+    let request = request_for(Operation::Create, "apps", "deployments", "Deployment");
     let object = json!({"spec": {"template": {"spec": {"hostPID": true}}}});
-    let outcome = told.validate(&PodSecurity, &object, &cluster(labels));
+    let outcome = request.validate(&PodSecurity, &object, &cluster(labels));
     assert!(outcome.is_ok());
     assert_eq!(
-        told.warnings(),
+        request.warnings(),
         ["would violate PodSecurity \"baseline:latest\": host namespaces (hostPID=true)"]
     );
-    let noted = told.audited("pod-security.kubernetes.io/audit-violations");
+    let annotation = request.audited("pod-security.kubernetes.io/audit-violations");
     assert!(
-        noted
+        annotation
             .unwrap()
             .starts_with("would violate PodSecurity \"restricted:latest\": host namespaces")
     );
@@ -224,16 +224,16 @@ fn templates_only_get_warnings() {
 fn skips_updates_that_keep_the_containers() {
     let labels = json!({"pod-security.kubernetes.io/enforce": "restricted"});
     let pod = |image: &str| json!({"spec": {"containers": [{"name": "c", "image": image}]}});
-    let judge = |new: &Value| {
-        let told = told(Operation::Update, "", "pods", "Pod").over(pod("a"));
-        told.validate(&PodSecurity, new, &cluster(labels.clone()))
+    let check = |new: &Value| {
+        let request = request_for(Operation::Update, "", "pods", "Pod").over(pod("a"));
+        request.validate(&PodSecurity, new, &cluster(labels.clone()))
     };
-    assert!(judge(&pod("a")).is_ok());
-    assert!(judge(&pod("b")).is_err());
+    assert!(check(&pod("a")).is_ok());
+    assert!(check(&pod("b")).is_err());
     let mut debugged = pod("a");
     debugged["spec"]["ephemeralContainers"] = json!([{"name": "e", "image": "i"}]);
-    assert!(judge(&debugged).is_err());
-    let bound = creates_pod().part("binding");
+    assert!(check(&debugged).is_err());
+    let bound = creates_pod().subresource("binding");
     assert!(
         bound
             .validate(&PodSecurity, &json!({}), &cluster(labels))
@@ -268,7 +268,7 @@ fn a_namespace_that_becomes_stricter_warns_of_its_pods() {
         "n",
         json!({"pod-security.kubernetes.io/enforce": "baseline"}),
     );
-    let update = || told(Operation::Update, "", "namespaces", "Namespace").named("n");
+    let update = || request_for(Operation::Update, "", "namespaces", "Namespace").named("n");
     let first = update().over(namespace("n", json!({})));
     first.validate(&PodSecurity, &new, &lookup).unwrap();
     assert_eq!(
@@ -289,9 +289,9 @@ fn a_namespace_that_becomes_stricter_warns_of_its_pods() {
 fn rejects_invalid_labels_unless_unchanged() {
     let bad = namespace("n", json!({"pod-security.kubernetes.io/audit": "x"}));
     let none = Cluster::default();
-    let create = told(Operation::Create, "", "namespaces", "Namespace").named("n");
+    let create = request_for(Operation::Create, "", "namespaces", "Namespace").named("n");
     assert_eq!(
-        refusal(create.validate(&PodSecurity, &bad, &none)),
+        rejection(create.validate(&PodSecurity, &bad, &none)),
         (
             422,
             "Namespace \"n\" is invalid: metadata.labels[pod-security.kubernetes.io/audit]: Invalid \
@@ -299,6 +299,6 @@ fn rejects_invalid_labels_unless_unchanged() {
                 .to_owned()
         )
     );
-    let update = told(Operation::Update, "", "namespaces", "Namespace").over(bad.clone());
+    let update = request_for(Operation::Update, "", "namespaces", "Namespace").over(bad.clone());
     assert!(update.validate(&PodSecurity, &bad, &none).is_ok());
 }

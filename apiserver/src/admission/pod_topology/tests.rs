@@ -23,18 +23,20 @@ fn bindings_and_scheduled_pods_get_zone_and_region_labels() {
         "topology.kubernetes.io/region": "r",
     });
     let binding = json!({"metadata": {"name": "x"}, "target": {"kind": "Node", "name": "a"}});
-    let told = creates_pod().part("binding");
-    let made = told.admit(&PodTopologyLabels, binding, &cluster()).unwrap();
-    assert_eq!(made["metadata"]["labels"], expected);
+    let request = creates_pod().subresource("binding");
+    let admitted = request
+        .admit(&PodTopologyLabels, binding, &cluster())
+        .unwrap();
+    assert_eq!(admitted["metadata"]["labels"], expected);
     let pod = json!({"spec": {"nodeName": "a"}});
-    let made = creates_pod().admit(&PodTopologyLabels, pod, &cluster());
-    assert_eq!(made.unwrap()["metadata"]["labels"], expected);
+    let admitted = creates_pod().admit(&PodTopologyLabels, pod, &cluster());
+    assert_eq!(admitted.unwrap()["metadata"]["labels"], expected);
 }
 
 #[test]
 fn other_requests_are_not_mutated() {
     for pod in [json!({"spec": {}}), json!({"spec": {"nodeName": "gone"}})] {
-        let made = creates_pod().admit(&PodTopologyLabels, pod.clone(), &cluster());
-        assert_eq!(made.unwrap(), pod);
+        let admitted = creates_pod().admit(&PodTopologyLabels, pod.clone(), &cluster());
+        assert_eq!(admitted.unwrap(), pod);
     }
 }

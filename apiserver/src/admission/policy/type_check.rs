@@ -117,9 +117,9 @@ fn object_schema(schema: &Schema, id: TypeId, enclosing: &mut Vec<TypeId>) -> Va
         })
         .collect();
     enclosing.pop();
-    let mut made = json!({"type": "object"});
-    made["properties"] = properties.into();
-    made
+    let mut result = json!({"type": "object"});
+    result["properties"] = properties.into();
+    result
 }
 
 fn shape_schema(schema: &Schema, shape: &Shape, enclosing: &mut Vec<TypeId>) -> Value {

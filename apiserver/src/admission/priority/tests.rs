@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, creates_pod, refusal, told};
+use crate::admission::fixture::{Cluster, creates_pod, rejection, request_for};
 
 fn class(name: &str, value: i64, is_default: bool, policy: &str) -> Value {
     json!({
@@ -19,8 +19,8 @@ fn cluster(classes: &[Value]) -> Cluster {
 
 fn filled(spec: Value, classes: &[Value]) -> Result<Value> {
     let pod = json!({"spec": spec});
-    let mut made = creates_pod().admit(&Priority, pod, &cluster(classes))?;
-    Ok(made["spec"].take())
+    let mut admitted = creates_pod().admit(&Priority, pod, &cluster(classes))?;
+    Ok(admitted["spec"].take())
 }
 
 #[test]
@@ -32,9 +32,9 @@ fn a_pod_has_the_priority_of_its_class() {
         "PreemptLowerPriority",
     );
     let spec = json!({"priorityClassName": "system-node-critical"});
-    let made = filled(spec, &[system]).unwrap();
-    assert_eq!(made["priority"], 2_000_001_000);
-    assert_eq!(made["preemptionPolicy"], "PreemptLowerPriority");
+    let admitted = filled(spec, &[system]).unwrap();
+    assert_eq!(admitted["priority"], 2_000_001_000);
+    assert_eq!(admitted["preemptionPolicy"], "PreemptLowerPriority");
 }
 
 #[test]
@@ -44,18 +44,18 @@ fn of_several_defaults_the_lowest_is_taken() {
         class("low", 5, true, "Never"),
         class("other", 1, false, "Never"),
     ];
-    let made = filled(json!({}), &classes).unwrap();
+    let admitted = filled(json!({}), &classes).unwrap();
     let expected = json!({"priorityClassName": "low", "priority": 5, "preemptionPolicy": "Never"});
-    assert_eq!(made, expected);
-    let made = filled(json!({}), &[]).unwrap();
+    assert_eq!(admitted, expected);
+    let admitted = filled(json!({}), &[]).unwrap();
     let expected = json!({"priority": 0, "preemptionPolicy": "PreemptLowerPriority"});
-    assert_eq!(made, expected);
+    assert_eq!(admitted, expected);
 }
 
 #[test]
 fn rejects_pods_that_contradict_their_class() {
     let classes = [class("c", 5, false, "Never")];
-    let text = |spec| refusal(filled(spec, &classes)).1;
+    let text = |spec| rejection(filled(spec, &classes)).1;
     assert_eq!(
         text(json!({"priorityClassName": "x"})),
         "pods \"x\" is forbidden: no PriorityClass with name x was found"
@@ -76,22 +76,22 @@ fn rejects_pods_that_contradict_their_class() {
 #[test]
 fn update_preserves_omitted_fields() {
     let old = json!({"spec": {"priority": 3, "preemptionPolicy": "Never"}});
-    let told = told(Operation::Update, "", "pods", "Pod").over(old.clone());
-    let made = told.admit(&Priority, json!({"spec": {}}), &cluster(&[]));
-    assert_eq!(made.unwrap(), old);
+    let request = request_for(Operation::Update, "", "pods", "Pod").over(old.clone());
+    let admitted = request.admit(&Priority, json!({"spec": {}}), &cluster(&[]));
+    assert_eq!(admitted.unwrap(), old);
 }
 
 #[test]
 fn allows_only_one_global_default() {
-    let there = class("a", 5, true, "Never");
-    let judge = |operation, name| {
-        let told = told(operation, GROUP, CLASSES, "PriorityClass").named(name);
+    let existing = class("a", 5, true, "Never");
+    let check = |operation, name| {
+        let request = request_for(operation, GROUP, CLASSES, "PriorityClass").named(name);
         let new = class(name, 7, true, "Never");
-        told.validate(&Priority, &new, &cluster(std::slice::from_ref(&there)))
+        request.validate(&Priority, &new, &cluster(std::slice::from_ref(&existing)))
     };
     let expected = "priorityclasses.scheduling.k8s.io \"b\" is forbidden: PriorityClass a is already \
                     marked as default. Only one default can exist";
-    assert_eq!(refusal(judge(Operation::Create, "b")).1, expected);
-    assert_eq!(refusal(judge(Operation::Update, "b")).1, expected);
-    assert!(judge(Operation::Update, "a").is_ok());
+    assert_eq!(rejection(check(Operation::Create, "b")).1, expected);
+    assert_eq!(rejection(check(Operation::Update, "b")).1, expected);
+    assert!(check(Operation::Update, "a").is_ok());
 }

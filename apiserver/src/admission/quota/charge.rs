@@ -50,7 +50,7 @@ pub fn charge(
     if !evaluator.handles(request, object) {
         return Ok(Vec::new());
     }
-    let case = Case {
+    let evaluation = Evaluation {
         request,
         object,
         evaluator,
@@ -58,18 +58,18 @@ pub fn charge(
     };
     let mut concerned = Vec::new();
     for quota in quotas {
-        if case.is_concerned(quota)? {
+        if evaluation.is_applicable(quota)? {
             concerned.push(quota);
         }
     }
     if concerned.is_empty() {
         return Ok(Vec::new());
     }
-    let used = case.evaluator.usage(object, now);
-    case.refuse_negative(&used)?;
+    let used = evaluation.evaluator.usage(object, now);
+    evaluation.reject_negative(&used)?;
     let mut charges = Vec::new();
     for quota in concerned {
-        charges.extend(case.of(quota, &used)?);
+        charges.extend(evaluation.of(quota, &used)?);
     }
     if request.is_dry {
         charges.clear();
@@ -77,14 +77,14 @@ pub fn charge(
     Ok(charges)
 }
 
-struct Case<'a> {
+struct Evaluation<'a> {
     request: &'a Request<'a>,
     object: &'a Value,
     evaluator: Evaluator,
     now: Timestamp,
 }
 
-impl Case<'_> {
+impl Evaluation<'_> {
     fn forbidden(&self, why: impl std::fmt::Display) -> Status {
         self.request.forbidden(Some(self.object), why)
     }
@@ -96,7 +96,7 @@ impl Case<'_> {
     }
 
     /// Whether a quota tracks the object. Fails if the object omits a required resource, or the usage is unknown.
-    fn is_concerned(&self, quota: &Value) -> Result<bool> {
+    fn is_applicable(&self, quota: &Value) -> Result<bool> {
         if !self.takes(quota, self.object) {
             return Ok(false);
         }
@@ -117,7 +117,7 @@ impl Case<'_> {
         Ok(true)
     }
 
-    fn refuse_negative(&self, used: &ResourceList) -> Result<()> {
+    fn reject_negative(&self, used: &ResourceList) -> Result<()> {
         let negative = used.iter().filter(|(_, amount)| amount.sign().is_lt());
         let negative: Vec<&str> = negative.map(|(name, _)| name.as_str()).collect();
         if negative.is_empty() {
@@ -163,7 +163,7 @@ impl Case<'_> {
             let is_over = |name: &&String| after.get(*name) > hard.get(*name);
             let exceeded: BTreeSet<&String> = added.keys().filter(is_over).collect();
             if !exceeded.is_empty() {
-                let told = |of: &ResourceList| {
+                let describe = |of: &ResourceList| {
                     let of = of.iter().filter(|(name, _)| exceeded.contains(name));
                     let of: Vec<String> = of.map(|(name, it)| format!("{name}={it}")).collect();
                     of.join(",")
@@ -171,9 +171,9 @@ impl Case<'_> {
                 return Err(self.forbidden(format!(
                     "exceeded quota: {}, requested: {}, used: {}, limited: {}",
                     object::name(quota),
-                    told(&added),
-                    told(&before),
-                    told(&hard)
+                    describe(&added),
+                    describe(&before),
+                    describe(&hard)
                 )));
             }
         }

@@ -3,7 +3,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{TestRequest, creates_pod, refusal, told};
+use crate::admission::fixture::{TestRequest, creates_pod, rejection, request_for};
 
 fn now() -> Timestamp {
     "2026-01-01T00:00:00Z".parse().unwrap()
@@ -27,12 +27,17 @@ fn bare() -> Value {
     pod(json!({}), json!({}))
 }
 
-fn charged(told: &TestRequest, object: &Value, quota: &Value) -> Result<Vec<Charge>> {
-    charge(&told.request(), object, std::slice::from_ref(quota), now())
+fn charged(request: &TestRequest, object: &Value, quota: &Value) -> Result<Vec<Charge>> {
+    charge(
+        &request.request(),
+        object,
+        std::slice::from_ref(quota),
+        now(),
+    )
 }
 
-fn why(told: &TestRequest, object: &Value, quota: &Value) -> String {
-    let text = refusal(charged(told, object, quota)).1;
+fn why(request: &TestRequest, object: &Value, quota: &Value) -> String {
+    let text = rejection(charged(request, object, quota)).1;
     let (_, why) = text.split_once(" is forbidden: ").unwrap();
     why.to_owned()
 }
@@ -112,12 +117,12 @@ fn dry_runs_and_untracked_objects_are_not_charged() {
     assert_eq!(charged(&dry, &bare(), &some).unwrap(), []);
     let full = quota(json!({"pods": "2"}), json!({"pods": "2"}));
     assert!(charged(&dry, &bare(), &full).is_err());
-    let event = told(Operation::Create, "", "events", "Event");
+    let event = request_for(Operation::Create, "", "events", "Event");
     let counted = quota(json!({"count/events": "0"}), json!({"count/events": "0"}));
     assert_eq!(charged(&event, &json!({}), &counted).unwrap(), []);
     let other = quota(json!({"services": "0"}), json!({"services": "0"}));
     assert_eq!(charged(&creates_pod(), &bare(), &other).unwrap(), []);
-    let cluster = told(Operation::Create, "", "nodes", "Node").within("");
+    let cluster = request_for(Operation::Create, "", "nodes", "Node").within("");
     assert_eq!(charged(&cluster, &json!({}), &some).unwrap(), []);
 }
 
@@ -125,15 +130,16 @@ fn dry_runs_and_untracked_objects_are_not_charged() {
 fn objects_of_any_kind_are_counted_by_their_resource() {
     let name = "count/deployments.apps";
     let full = quota(json!({name: "1"}), json!({name: "1"}));
-    let told = told(Operation::Create, "apps", "deployments", "Deployment");
+    let request = request_for(Operation::Create, "apps", "deployments", "Deployment");
     assert_eq!(
-        why(&told, &json!({}), &full),
+        why(&request, &json!({}), &full),
         "exceeded quota: q, requested: count/deployments.apps=1, used: count/deployments.apps=1, \
          limited: count/deployments.apps=1"
     );
     let secrets = quota(json!({"secrets": "1"}), json!({"secrets": "0"}));
-    let told = crate::admission::fixture::told(Operation::Create, "", "secrets", "Secret");
-    let charges = charged(&told, &json!({}), &secrets).unwrap();
+    let request =
+        crate::admission::fixture::request_for(Operation::Create, "", "secrets", "Secret");
+    let charges = charged(&request, &json!({}), &secrets).unwrap();
     assert_eq!(charges[0].status["used"], json!({"secrets": "1"}));
 }
 
@@ -149,7 +155,7 @@ fn update_is_charged_for_the_increase() {
     let hard = json!({"services": "1", "services.nodeports": "2", "services.loadbalancers": "1"});
     let used = json!({"services": "1", "services.nodeports": "1", "services.loadbalancers": "0"});
     let quota = quota(hard, used);
-    let update = |old| told(Operation::Update, "", "services", "Service").over(old);
+    let update = |old| request_for(Operation::Update, "", "services", "Service").over(old);
     let charges = charged(
         &update(service("NodePort", 1)),
         &service("LoadBalancer", 2),
@@ -186,19 +192,19 @@ fn pvcs_are_counted_by_storage_class_in_whole_bytes() {
         json!({names[0]: "0", names[1]: "0"}),
     );
     let kind = "PersistentVolumeClaim";
-    let told = told(Operation::Create, "", "persistentvolumeclaims", kind);
+    let request = request_for(Operation::Create, "", "persistentvolumeclaims", kind);
     let claim = |class: &str| {
         json!({"spec": {
             "storageClassName": class, "resources": {"requests": {"storage": "2Gi"}},
         }})
     };
-    let charges = charged(&told, &claim("silver"), &quota).unwrap();
+    let charges = charged(&request, &claim("silver"), &quota).unwrap();
     assert_eq!(
         charges[0].status["used"],
         json!({names[0]: "2Gi", names[1]: "0"})
     );
     assert_eq!(
-        why(&told, &claim("gold"), &quota),
+        why(&request, &claim("gold"), &quota),
         format!(
             "exceeded quota: q, requested: {0}=2Gi, used: {0}=0, limited: {0}=1Gi",
             names[1]
@@ -225,15 +231,15 @@ fn counts(quota: &Value, pod: &Value) -> bool {
 #[test]
 fn scopes_select_pods() {
     let scope = |name: &str| scoped(json!([name]), json!([]));
-    let asking = pod(json!({"cpu": "1"}), json!({}));
+    let requesting = pod(json!({"cpu": "1"}), json!({}));
     assert!(counts(&scope("BestEffort"), &bare()));
-    assert!(!counts(&scope("BestEffort"), &asking));
-    assert!(counts(&scope("NotBestEffort"), &asking));
+    assert!(!counts(&scope("BestEffort"), &requesting));
+    assert!(counts(&scope("NotBestEffort"), &requesting));
     assert!(!counts(&scope("NotBestEffort"), &bare()));
-    let mut ending = bare();
-    ending["spec"]["activeDeadlineSeconds"] = 0.into();
-    assert!(counts(&scope("Terminating"), &ending));
-    assert!(!counts(&scope("NotTerminating"), &ending));
+    let mut terminating = bare();
+    terminating["spec"]["activeDeadlineSeconds"] = 0.into();
+    assert!(counts(&scope("Terminating"), &terminating));
+    assert!(!counts(&scope("NotTerminating"), &terminating));
     assert!(counts(&scope("NotTerminating"), &bare()));
     let mut near = bare();
     let term = json!({"podAffinityTerm": {"namespaceSelector": {}}});
@@ -242,7 +248,7 @@ fn scopes_select_pods() {
     assert!(counts(&scope("CrossNamespacePodAffinity"), &near));
     assert!(!counts(&scope("CrossNamespacePodAffinity"), &bare()));
     let both = scoped(json!(["BestEffort", "Terminating"]), json!([]));
-    assert!(counts(&both, &ending));
+    assert!(counts(&both, &terminating));
     assert!(!counts(&both, &bare()));
 }
 
@@ -274,7 +280,7 @@ fn setting_a_deadline_moves_a_pod_to_the_terminating_scope() {
     old["metadata"]["resourceVersion"] = "1".into();
     let mut new = old.clone();
     new["spec"]["activeDeadlineSeconds"] = 5.into();
-    let update = told(Operation::Update, "", "pods", "Pod").over(old);
+    let update = request_for(Operation::Update, "", "pods", "Pod").over(old);
     let full = scoped(json!(["Terminating"]), json!([]));
     assert!(charged(&update, &new, &full).is_err());
     let same = scoped(json!(["NotTerminating"]), json!([]));

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, creates_pod, refusal};
+use crate::admission::fixture::{Cluster, creates_pod, rejection};
 
 fn cluster() -> Cluster {
     let class = json!({
@@ -20,8 +20,8 @@ fn cluster() -> Cluster {
 
 fn filled(spec: Value) -> Result<Value> {
     let pod = json!({"spec": spec});
-    let mut made = creates_pod().admit(&RuntimeClass, pod, &cluster())?;
-    Ok(made["spec"].take())
+    let mut admitted = creates_pod().admit(&RuntimeClass, pod, &cluster())?;
+    Ok(admitted["spec"].take())
 }
 
 #[test]
@@ -31,20 +31,20 @@ fn applies_overhead_and_scheduling_of_the_class() {
         {"key": "c", "operator": "Exists"},
     ]);
     let spec = json!({"runtimeClassName": "r", "nodeSelector": {"x": "y"}, "tolerations": own});
-    let made = filled(spec).unwrap();
-    assert_eq!(made["overhead"], json!({"cpu": "100m"}));
-    assert_eq!(made["nodeSelector"], json!({"x": "y", "runs": "r"}));
+    let admitted = filled(spec).unwrap();
+    assert_eq!(admitted["overhead"], json!({"cpu": "100m"}));
+    assert_eq!(admitted["nodeSelector"], json!({"x": "y", "runs": "r"}));
     let expected = json!([
         {"key": "c", "operator": "Exists"},
         {"key": "a", "operator": "Exists"},
         {"key": "b", "operator": "Exists"},
     ]);
-    assert_eq!(made["tolerations"], expected);
+    assert_eq!(admitted["tolerations"], expected);
 }
 
 #[test]
 fn rejects_pods_that_conflict_with_the_class() {
-    let text = |spec| refusal(filled(spec)).1;
+    let text = |spec| rejection(filled(spec)).1;
     assert_eq!(
         text(json!({"runtimeClassName": "gone"})),
         "pods \"x\" is forbidden: pod rejected: RuntimeClass \"gone\" not found"
@@ -65,16 +65,16 @@ fn rejects_pods_that_conflict_with_the_class() {
 
 #[test]
 fn overhead_requires_a_runtime_class() {
-    let judge = |spec: Value| {
+    let check = |spec: Value| {
         let pod = json!({"spec": spec});
         creates_pod().validate(&RuntimeClass, &pod, &cluster())
     };
     let text = "pods \"x\" is forbidden: pod rejected: Pod Overhead set without corresponding \
                 RuntimeClass defined Overhead";
-    assert_eq!(refusal(judge(json!({"overhead": {"cpu": "1"}}))).1, text);
+    assert_eq!(rejection(check(json!({"overhead": {"cpu": "1"}}))).1, text);
     let plain = json!({"runtimeClassName": "plain", "overhead": {"cpu": "1"}});
-    assert_eq!(refusal(judge(plain)).1, text);
-    assert!(judge(json!({"runtimeClassName": "r", "overhead": {"cpu": "100m"}})).is_ok());
-    assert!(judge(json!({"runtimeClassName": "r"})).is_err());
-    assert!(judge(json!({})).is_ok());
+    assert_eq!(rejection(check(plain)).1, text);
+    assert!(check(json!({"runtimeClassName": "r", "overhead": {"cpu": "100m"}})).is_ok());
+    assert!(check(json!({"runtimeClassName": "r"})).is_err());
+    assert!(check(json!({})).is_ok());
 }

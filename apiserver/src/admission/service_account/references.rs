@@ -140,22 +140,22 @@ pub fn to_api(spec: &Value) -> Result<Option<&'static str>, String> {
     }
     let known = |of: &Value, kinds: &[(&str, &'static str)]| {
         let found = kinds.iter().find(|(kind, _)| of[*kind].is_object());
-        found.map(|(_, called)| *called)
+        found.map(|(_, description)| *description)
     };
     for volume in unstructured::items(&spec["volumes"]) {
         let name = || api::status::text::quote(unstructured::text(&volume["name"]));
         if SELF_CONTAINED.iter().any(|kind| volume[*kind].is_object()) {
             continue;
         }
-        if let Some(called) = known(volume, &REFERRING) {
-            return Ok(Some(called));
+        if let Some(description) = known(volume, &REFERRING) {
+            return Ok(Some(description));
         }
         if !volume["projected"].is_object() {
             return Err(format!("unknown volume type for volume  {}", name()));
         }
         for source in sources(volume) {
-            if let Some(called) = known(source, &PROJECTED) {
-                return Ok(Some(called));
+            if let Some(description) = known(source, &PROJECTED) {
+                return Ok(Some(description));
             }
             if !source["downwardAPI"].is_object() {
                 return Err(format!("unknown source for projected volume {}", name()));

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, creates_pod, refusal, told};
+use crate::admission::fixture::{Cluster, creates_pod, rejection, request_for};
 
 fn plugin() -> ServiceAccount {
     ServiceAccount {
@@ -16,7 +16,7 @@ fn cluster(account: Value) -> Cluster {
     Cluster::default().with("", "serviceaccounts", account)
 }
 
-fn made(spec: Value, account: Value) -> Value {
+fn admitted_spec(spec: Value, account: Value) -> Value {
     let pod = json!({"metadata": {"name": "x"}, "spec": spec});
     let outcome = creates_pod().admit(&plugin(), pod, &cluster(account));
     outcome.unwrap()["spec"].take()
@@ -55,16 +55,16 @@ fn the_token_is_mounted_as_upstream_mounts_it() {
             ],
         }}],
     });
-    assert_eq!(made(spec, json!({})), expected);
+    assert_eq!(admitted_spec(spec, json!({})), expected);
 }
 
 #[test]
 fn reuses_an_existing_token_volume() {
     let volume = json!({"name": "kube-api-access-own"});
     let spec = json!({"containers": [{"name": "c"}], "volumes": [volume]});
-    let made = made(spec, json!({}));
-    assert_eq!(made["volumes"], json!([volume]));
-    let mount = &made["containers"][0]["volumeMounts"][0];
+    let admitted = admitted_spec(spec, json!({}));
+    assert_eq!(admitted["volumes"], json!([volume]));
+    let mount = &admitted["containers"][0]["volumeMounts"][0];
     assert_eq!(mount["name"], "kube-api-access-own");
 }
 
@@ -73,22 +73,26 @@ fn pod_or_service_account_can_disable_automount() {
     let spec =
         |own: Value| json!({"containers": [{"name": "c"}], "automountServiceAccountToken": own});
     let account = json!({"automountServiceAccountToken": false});
-    assert!(made(spec(json!(false)), json!({}))["volumes"].is_null());
-    assert!(made(spec(Value::Null), account.clone())["volumes"].is_null());
-    assert!(made(spec(json!(true)), account)["volumes"].is_array());
+    assert!(admitted_spec(spec(json!(false)), json!({}))["volumes"].is_null());
+    assert!(admitted_spec(spec(Value::Null), account.clone())["volumes"].is_null());
+    assert!(admitted_spec(spec(json!(true)), account)["volumes"].is_array());
 }
 
 #[test]
 fn image_pull_secrets_default_to_the_service_account() {
     let account = json!({"imagePullSecrets": [{"name": "a"}, {"name": "b"}]});
-    let given = made(json!({}), account.clone());
+    let given = admitted_spec(json!({}), account.clone());
     assert_eq!(given["imagePullSecrets"], account["imagePullSecrets"]);
     let own = json!({"imagePullSecrets": [{"name": "own"}]});
     assert_eq!(
-        made(own.clone(), account)["imagePullSecrets"],
+        admitted_spec(own.clone(), account)["imagePullSecrets"],
         own["imagePullSecrets"]
     );
-    assert!(made(json!({}), json!({})).get("imagePullSecrets").is_none());
+    assert!(
+        admitted_spec(json!({}), json!({}))
+            .get("imagePullSecrets")
+            .is_none()
+    );
 }
 
 #[test]
@@ -96,7 +100,7 @@ fn service_account_must_exist() {
     let pod = json!({"spec": {"serviceAccountName": "gone"}});
     let outcome = creates_pod().admit(&plugin(), pod, &cluster(json!({})));
     assert_eq!(
-        refusal(outcome),
+        rejection(outcome),
         (
             403,
             "pods \"x\" is forbidden: error looking up service account n/gone: serviceaccount \"gone\" \
@@ -106,7 +110,7 @@ fn service_account_must_exist() {
     );
     let none = creates_pod().validate(&plugin(), &json!({}), &cluster(json!({})));
     assert_eq!(
-        refusal(none).1,
+        rejection(none).1,
         "pods \"x\" is forbidden: no service account specified for pod n/"
     );
 }
@@ -134,7 +138,7 @@ fn mirror_pods_cannot_reference_credentials() {
         ),
     ] {
         assert_eq!(
-            refusal(mirror(spec)).1,
+            rejection(mirror(spec)).1,
             format!("pods \"x\" is forbidden: a mirror pod may not {what}")
         );
     }
@@ -176,7 +180,7 @@ fn enforces_mountable_secrets() {
         let pod = json!({"spec": spec});
         let outcome = creates_pod().admit(&plugin(), pod, &cluster(strict()));
         assert_eq!(
-            refusal(outcome).1,
+            rejection(outcome).1,
             format!("pods \"x\" is forbidden: {text}")
         );
     }
@@ -184,17 +188,19 @@ fn enforces_mountable_secrets() {
 
 #[test]
 fn enforces_mountable_secrets_for_ephemeral_containers() {
-    let told = told(Operation::Update, "", "pods", "Pod").part("ephemeralcontainers");
+    let request =
+        request_for(Operation::Update, "", "pods", "Pod").subresource("ephemeralcontainers");
     let pod = |secret: &str| {
         let container = json!({"name": "e", "envFrom": [{"secretRef": {"name": secret}}]});
         json!({"spec": {"serviceAccountName": "default", "ephemeralContainers": [container]}})
     };
     assert!(
-        told.validate(&plugin(), &pod("own"), &cluster(strict()))
+        request
+            .validate(&plugin(), &pod("own"), &cluster(strict()))
             .is_ok()
     );
     assert_eq!(
-        refusal(told.validate(&plugin(), &pod("s"), &cluster(strict()))),
+        rejection(request.validate(&plugin(), &pod("s"), &cluster(strict()))),
         (
             500,
             "ephemeral container e with envFrom referencing secret.secretName=\"s\" is not allowed \

@@ -1,12 +1,12 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, told};
+use crate::admission::fixture::{Cluster, request_for};
 
-fn class(name: &str, made: &str, key: &str) -> Value {
+fn class(name: &str, created: &str, key: &str) -> Value {
     json!({"metadata": {
         "name": name,
-        "creationTimestamp": made,
+        "creationTimestamp": created,
         "annotations": {key: "true"},
     }})
 }
@@ -28,9 +28,9 @@ fn cluster() -> Cluster {
 
 fn chosen(claim: Value, cluster: &Cluster) -> Value {
     let kind = "PersistentVolumeClaim";
-    let told = told(Operation::Create, "", "persistentvolumeclaims", kind);
-    let made = told.admit(&DefaultStorageClass, claim, cluster);
-    made.unwrap()["spec"]["storageClassName"].take()
+    let request = request_for(Operation::Create, "", "persistentvolumeclaims", kind);
+    let admitted = request.admit(&DefaultStorageClass, claim, cluster);
+    admitted.unwrap()["spec"]["storageClassName"].take()
 }
 
 #[test]

@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, told};
+use crate::admission::fixture::{Cluster, request_for};
 
 #[test]
 fn each_kind_has_its_finalizer_once() {
@@ -25,13 +25,16 @@ fn each_kind_has_its_finalizer_once() {
             "kubernetes.io/vac-protection",
         ),
     ] {
-        let told = told(Operation::Create, group, resource, kind);
+        let request = request_for(Operation::Create, group, resource, kind);
         let none = Cluster::default();
         let object = json!({"metadata": {"finalizers": ["a/b"]}});
-        let made = told.admit(&StorageObjectInUseProtection, object, &none);
-        let made = made.unwrap();
-        assert_eq!(made["metadata"]["finalizers"], json!(["a/b", finalizer]));
-        let again = told.admit(&StorageObjectInUseProtection, made.clone(), &none);
-        assert_eq!(again.unwrap(), made);
+        let admitted = request.admit(&StorageObjectInUseProtection, object, &none);
+        let admitted = admitted.unwrap();
+        assert_eq!(
+            admitted["metadata"]["finalizers"],
+            json!(["a/b", finalizer])
+        );
+        let again = request.admit(&StorageObjectInUseProtection, admitted.clone(), &none);
+        assert_eq!(again.unwrap(), admitted);
     }
 }

@@ -6,8 +6,8 @@ use crate::admission::fixture::{Cluster, creates_pod};
 fn after(tolerations: Value) -> Value {
     let pod = json!({"spec": {"tolerations": tolerations}});
     let plugin = DefaultTolerationSeconds::default();
-    let made = creates_pod().admit(&plugin, pod, &Cluster::default());
-    made.unwrap()["spec"]["tolerations"].take()
+    let admitted = creates_pod().admit(&plugin, pod, &Cluster::default());
+    admitted.unwrap()["spec"]["tolerations"].take()
 }
 
 fn ours(key: &str) -> Value {

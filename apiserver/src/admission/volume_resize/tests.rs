@@ -1,7 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{Cluster, refusal, told};
+use crate::admission::fixture::{Cluster, rejection, request_for};
 
 fn claim(size: &str, phase: &str, class: &str) -> Value {
     json!({
@@ -17,8 +17,8 @@ fn outcome(old: Value, new: &Value) -> Result<()> {
         .with("storage.k8s.io", "storageclasses", class("grows", true))
         .with("storage.k8s.io", "storageclasses", class("fixed", false));
     let kind = "PersistentVolumeClaim";
-    let told = told(Operation::Update, "", "persistentvolumeclaims", kind).over(old);
-    told.validate(&PersistentVolumeClaimResize, new, &cluster)
+    let request = request_for(Operation::Update, "", "persistentvolumeclaims", kind).over(old);
+    request.validate(&PersistentVolumeClaimResize, new, &cluster)
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn bound_pvcs_expand_if_their_class_allows_it() {
 fn other_pvcs_cannot_expand() {
     let new = claim("2Gi", "Bound", "grows");
     assert_eq!(
-        refusal(outcome(claim("1Gi", "Pending", "grows"), &new)).1,
+        rejection(outcome(claim("1Gi", "Pending", "grows"), &new)).1,
         "persistentvolumeclaims \"x\" is forbidden: Only bound persistent volume claims can be expanded"
     );
     for (old, new) in [
@@ -48,7 +48,7 @@ fn other_pvcs_cannot_expand() {
         ("grows", "fixed"),
         ("gone", "gone"),
     ] {
-        let text = refusal(outcome(
+        let text = rejection(outcome(
             claim("1Gi", "Bound", old),
             &claim("2Gi", "Bound", new),
         ));

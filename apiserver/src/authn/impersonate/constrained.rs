@@ -3,7 +3,7 @@
 
 use http::HeaderMap;
 
-use super::{AUTHENTICATION, Check, GROUP, Impersonation, placed};
+use super::{AUTHENTICATION, Check, GROUP, Impersonation, with_authentication_group};
 use crate::authn::{User, is_domain_path, service_account};
 
 const NODE_PREFIX: &str = "system:node:";
@@ -65,7 +65,7 @@ fn constrained(mode: &'static str, requester: &User, wanted: &Impersonation) -> 
 
 fn exclusion(check: &Check) -> Option<String> {
     let key = &check.subresource;
-    let what = match (check.resource, check.name.as_str()) {
+    let attributes = match (check.resource, check.name.as_str()) {
         ("groups", "") => "the empty string group",
         ("groups", "system:masters") => "the system:masters group",
         ("userextras", _) if !is_domain_path(key) => "an invalid key in extra",
@@ -73,7 +73,7 @@ fn exclusion(check: &Check) -> Option<String> {
         ("userextras", "") => "the empty string value in extra",
         _ => return None,
     };
-    Some(format!("impersonating {what} is not allowed"))
+    Some(format!("impersonating {attributes} is not allowed"))
 }
 
 fn as_node(requester: &User, node: &str) -> Vec<Attempt> {
@@ -87,7 +87,7 @@ fn as_node(requester: &User, node: &str) -> Vec<Attempt> {
                 name: name.to_owned(),
                 ..Check::default()
             }],
-            user: placed(User {
+            user: with_authentication_group(User {
                 name: format!("{NODE_PREFIX}{node}"),
                 groups: vec!["system:nodes".to_owned()],
                 ..User::default()

@@ -30,9 +30,9 @@ fn messages_match_kubernetes() {
         forbidden_message(&scale, "RBAC: no"),
         "deployments.apps \"web\" is forbidden: User \"jane\" cannot update resource \"deployments/scale\" in API group \"apps\" at the cluster scope: RBAC: no"
     );
-    let nobody = user("system:anonymous");
+    let anonymous = user("system:anonymous");
     assert_eq!(
-        forbidden_message(&Attributes::of_path(&nobody, "get", "/metrics"), ""),
+        forbidden_message(&Attributes::of_path(&anonymous, "get", "/metrics"), ""),
         "forbidden: User \"system:anonymous\" cannot get path \"/metrics\""
     );
     let html = user("<b>&");

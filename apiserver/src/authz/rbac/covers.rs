@@ -5,22 +5,25 @@ use std::collections::{HashMap, HashSet};
 use super::Rule;
 use super::rule::has_url;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_authz_rbac_covers::*;
+
 /// Returns the permissions in `wanted` that `held` does not cover, as subrules of one verb on one resource or URL.
 ///
 /// Each subrule is checked by itself, so several held rules can cover one rule together.
 #[must_use]
 pub fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
     let wanted = wanted.iter().filter(|rule| !is_covered_whole(held, rule));
-    let pieces = wanted.flat_map(pieces);
-    pieces
-        .filter(|piece| !held.iter().any(|rule| covers(rule, piece)))
+    let subrules = wanted.flat_map(subrules);
+    subrules
+        .filter(|subrule| !held.iter().any(|rule| covers(rule, subrule)))
         .collect()
 }
 
 /// Counts the subrules to compare, which is the product of a rule's list lengths. Rules that a single held rule covers
 /// are not counted.
 #[must_use]
-pub fn effort(held: &[Rule], wanted: &[Rule]) -> usize {
+pub fn subrule_count(held: &[Rule], wanted: &[Rule]) -> usize {
     let wanted = wanted.iter().filter(|rule| !is_covered_whole(held, rule));
     let sizes = wanted.map(|rule| {
         let names = rule.names.len().max(1);
@@ -42,8 +45,8 @@ fn is_covered_whole(held: &[Rule], rule: &Rule) -> bool {
 }
 
 /// Splits a rule into subrules of one verb on one resource or URL.
-fn pieces(rule: &Rule) -> Vec<Rule> {
-    let mut pieces = Vec::new();
+fn subrules(rule: &Rule) -> Vec<Rule> {
+    let mut subrules = Vec::new();
     let names: Vec<Vec<String>> = match rule.names.as_slice() {
         [] => vec![Vec::new()],
         names => names.iter().map(|name| vec![name.clone()]).collect(),
@@ -51,7 +54,7 @@ fn pieces(rule: &Rule) -> Vec<Rule> {
     for group in &rule.groups {
         for resource in &rule.resources {
             for verb in &rule.verbs {
-                pieces.extend(names.iter().map(|names| Rule {
+                subrules.extend(names.iter().map(|names| Rule {
                     verbs: vec![verb.clone()],
                     groups: vec![group.clone()],
                     resources: vec![resource.clone()],
@@ -62,16 +65,16 @@ fn pieces(rule: &Rule) -> Vec<Rule> {
         }
     }
     for url in &rule.urls {
-        pieces.extend(rule.verbs.iter().map(|verb| Rule {
+        subrules.extend(rule.verbs.iter().map(|verb| Rule {
             verbs: vec![verb.clone()],
             urls: vec![url.clone()],
             ..Rule::default()
         }));
     }
-    pieces
+    subrules
 }
 
-fn covers(held: &Rule, piece: &Rule) -> bool {
+fn covers(held: &Rule, subrule: &Rule) -> bool {
     let all = |held: &[String], wanted: &[String]| match wanted {
         [one] => held.contains(one),
         wanted => {
@@ -80,15 +83,15 @@ fn covers(held: &Rule, piece: &Rule) -> bool {
         }
     };
     let star = |list: &[String]| list.iter().any(|one| one == "*");
-    let has_names = match piece.names.is_empty() {
+    let has_names = match subrule.names.is_empty() {
         true => held.names.is_empty(),
-        false => held.names.is_empty() || all(&held.names, &piece.names),
+        false => held.names.is_empty() || all(&held.names, &subrule.names),
     };
-    (star(&held.verbs) || all(&held.verbs, &piece.verbs))
-        && (star(&held.groups) || all(&held.groups, &piece.groups))
-        && (star(&held.resources) || piece.resources.iter().all(|one| has_resource(held, one)))
+    (star(&held.verbs) || all(&held.verbs, &subrule.verbs))
+        && (star(&held.groups) || all(&held.groups, &subrule.groups))
+        && (star(&held.resources) || subrule.resources.iter().all(|one| has_resource(held, one)))
         && has_names
-        && piece
+        && subrule
             .urls
             .iter()
             .all(|path| held.urls.iter().any(|url| has_url(url, path)))

@@ -9,8 +9,11 @@ use crate::authz::builtin::MASTERS;
 use crate::authz::quote::{quoted, quoted_list};
 use crate::authz::{Attributes, Authorizer};
 
-use super::covers::{compacted, effort, uncovered};
+use super::covers::{compacted, subrule_count, uncovered};
 use super::{GROUP, RoleRef, Rule, Rules};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_authz_rbac_escalation::*;
 
 /// The maximum number of combinations of verb, group, resource and name to compare. Kubernetes has no limit, so a
 /// client controls its memory use.
@@ -18,7 +21,7 @@ const MAX_COMBINATIONS: usize = 100_000;
 
 /// Why a role or binding may not be written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refused {
+pub enum EscalationError {
     /// A 403 on the role or binding for this reason.
     #[error("{0}")]
     Forbidden(String),
@@ -33,10 +36,10 @@ pub enum Refused {
 /// Kubernetes' message with the missing permissions; or the rules have too many combinations.
 pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> Result<(), String> {
     let (held, errors) = rules.of_user(user, namespace);
-    let pieces = effort(&held, wanted);
-    if pieces > MAX_COMBINATIONS {
+    let subrules = subrule_count(&held, wanted);
+    if subrules > MAX_COMBINATIONS {
         return Err(format!(
-            "too many rules to compare: {pieces} combinations, at most {MAX_COMBINATIONS} are allowed"
+            "too many rules to compare: {subrules} combinations, at most {MAX_COMBINATIONS} are allowed"
         ));
     }
     let missing = uncovered(&held, wanted);
@@ -58,7 +61,7 @@ pub fn confirm(rules: &Rules, user: &User, namespace: &str, wanted: &[Rule]) -> 
     Err(text)
 }
 
-/// The escalation check for a user's write of a role or binding. An update that [`is_for_collection`] needs none.
+/// The escalation check for a user's write of a role or binding. An update that [`changes_only_gc_fields`] needs none.
 #[derive(Clone, Copy)]
 pub struct Writer<'a> {
     /// The cluster's current roles and bindings.
@@ -81,7 +84,7 @@ impl Writer<'_> {
         name: &str,
         new: &Value,
         old: Option<&Value>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), EscalationError> {
         let is_cluster = namespace.is_empty();
         let resource = if is_cluster { "clusterroles" } else { "roles" };
         let escalates = Attributes {
@@ -96,7 +99,7 @@ impl Writer<'_> {
         let is_aggregated = is_cluster && (aggregates(new) || old.is_some_and(aggregates));
         if is_aggregated && self.confirm(namespace, &Rule::all()).is_err() {
             let why = "must have cluster-admin privileges to use the aggregationRule";
-            return Err(Refused::Forbidden(why.into()));
+            return Err(EscalationError::Forbidden(why.into()));
         }
         Ok(())
     }
@@ -105,7 +108,7 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// The binding would escalate privileges, or its role does not exist.
-    pub fn binding(&self, namespace: &str, binding: &Value) -> Result<(), Refused> {
+    pub fn binding(&self, namespace: &str, binding: &Value) -> Result<(), EscalationError> {
         let role = RoleRef::of(binding);
         let resource = match role.kind.as_str() {
             "ClusterRole" => Some("clusterroles"),
@@ -124,11 +127,11 @@ impl Writer<'_> {
             return Ok(());
         }
         let wanted = self.rules.of_role(&role, namespace);
-        self.confirm(namespace, wanted.map_err(Refused::NoRole)?)
+        self.confirm(namespace, wanted.map_err(EscalationError::NoRole)?)
     }
 
-    fn confirm(&self, namespace: &str, wanted: &[Rule]) -> Result<(), Refused> {
-        confirm(self.rules, self.user, namespace, wanted).map_err(Refused::Forbidden)
+    fn confirm(&self, namespace: &str, wanted: &[Rule]) -> Result<(), EscalationError> {
+        confirm(self.rules, self.user, namespace, wanted).map_err(EscalationError::Forbidden)
     }
 
     fn is_master(&self) -> bool {
@@ -139,7 +142,7 @@ impl Writer<'_> {
 /// Whether an update changes only `ownerReferences`, `finalizers` and `managedFields`, as the garbage collector does.
 /// It needs no escalation check.
 #[must_use]
-pub fn is_for_collection(new: &Value, old: &Value) -> bool {
+pub fn changes_only_gc_fields(new: &Value, old: &Value) -> bool {
     let mut new = new.clone();
     for key in ["ownerReferences", "finalizers", "selfLink", "managedFields"] {
         let Some(metadata) = new.get_mut("metadata").and_then(Value::as_object_mut) else {

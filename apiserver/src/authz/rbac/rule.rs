@@ -99,19 +99,19 @@ impl Rule {
         }
     }
 
-    fn has_resource(&self, resource: &str, part: &str) -> bool {
+    fn has_resource(&self, resource: &str, subresource: &str) -> bool {
         self.resources.iter().any(|rule| {
             if rule == "*" {
                 return true;
             }
-            if part.is_empty() {
+            if subresource.is_empty() {
                 return rule == resource;
             }
-            rule.strip_prefix("*/") == Some(part)
+            rule.strip_prefix("*/") == Some(subresource)
                 || rule
                     .strip_prefix(resource)
                     .and_then(|rest| rest.strip_prefix('/'))
-                    == Some(part)
+                    == Some(subresource)
         })
     }
 

@@ -47,8 +47,8 @@ struct Binding {
 /// A subject of a binding, with its description for messages.
 #[derive(Debug)]
 struct Subject {
-    who: SubjectKey,
-    shown: String,
+    identity: SubjectKey,
+    description: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -78,8 +78,8 @@ struct Scope {
 }
 
 impl Scope {
-    fn index(&mut self, who: &SubjectKey) -> (&mut HashMap<String, BTreeSet<String>>, String) {
-        match who {
+    fn index(&mut self, identity: &SubjectKey) -> (&mut HashMap<String, BTreeSet<String>>, String) {
+        match identity {
             SubjectKey::User(name) => (&mut self.users, name.clone()),
             SubjectKey::Group(name) => (&mut self.groups, name.clone()),
         }
@@ -88,8 +88,8 @@ impl Scope {
     fn put(&mut self, name: &str, binding: Binding) {
         self.remove(name);
         for subject in &binding.subjects {
-            let (index, who) = self.index(&subject.who);
-            index.entry(who).or_default().insert(name.to_owned());
+            let (index, identity) = self.index(&subject.identity);
+            index.entry(identity).or_default().insert(name.to_owned());
         }
         self.bindings.insert(name.to_owned(), Arc::new(binding));
     }
@@ -99,13 +99,13 @@ impl Scope {
             return;
         };
         for subject in &binding.subjects {
-            let (index, who) = self.index(&subject.who);
-            let Some(names) = index.get_mut(&who) else {
+            let (index, identity) = self.index(&subject.identity);
+            let Some(names) = index.get_mut(&identity) else {
                 continue;
             };
             names.remove(name);
             if names.is_empty() {
-                index.remove(&who);
+                index.remove(&identity);
             }
         }
     }
@@ -277,8 +277,8 @@ impl Authorizer for Rules {
 
 /// Formats the reason for allowing a request: the binding and its first matching subject.
 fn allowed(namespace: &str, name: &str, binding: &Binding, user: &User) -> String {
-    let subject = binding.subjects.iter().find(|one| one.who.is(user));
-    let subject = subject.map_or("", |one| one.shown.as_str());
+    let subject = binding.subjects.iter().find(|one| one.identity.is(user));
+    let subject = subject.map_or("", |one| one.description.as_str());
     let role = format!("{} {}", binding.role.kind, quoted(&binding.role.name));
     let binding = match namespace {
         "" => format!("ClusterRoleBinding {}", quoted(name)),
@@ -290,7 +290,7 @@ fn allowed(namespace: &str, name: &str, binding: &Binding, user: &User) -> Strin
 fn subject_of(subject: &Value, of_binding: &str) -> Option<Subject> {
     let name = text(subject, "name");
     let kind = text(subject, "kind");
-    let (who, shown) = match kind.as_str() {
+    let (identity, description) = match kind.as_str() {
         "User" => (SubjectKey::User(name.clone()), quoted(&name)),
         "Group" => (SubjectKey::Group(name.clone()), quoted(&name)),
         "ServiceAccount" => {
@@ -309,8 +309,11 @@ fn subject_of(subject: &Value, of_binding: &str) -> Option<Subject> {
         }
         _ => return None,
     };
-    let shown = format!("{kind} {shown}");
-    Some(Subject { who, shown })
+    let description = format!("{kind} {description}");
+    Some(Subject {
+        identity,
+        description,
+    })
 }
 
 fn key(kind: &str, namespace: &str, name: &str) -> Key {

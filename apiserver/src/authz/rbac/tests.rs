@@ -4,7 +4,7 @@ use crate::authn::User;
 use crate::authz::{Attributes, Authorizer, Decision};
 
 use super::covers::{compacted, uncovered};
-use super::escalation::{Refused, Writer, confirm};
+use super::escalation::{EscalationError, Writer, confirm};
 use super::{Change, RoleRef, Rule, Rules, aggregate, bootstrap, reconcile};
 
 fn user(name: &str, groups: &[&str]) -> User {
@@ -32,7 +32,7 @@ fn binding(kind: &str, role: &str, subjects: &[(&str, &str, &str)]) -> Value {
     json!({"roleRef": {"apiGroup": group, "kind": kind, "name": role}, "subjects": subjects})
 }
 
-fn asked<'a>(
+fn request_attributes<'a>(
     user: &'a User,
     verb: &'a str,
     namespace: &'a str,
@@ -98,7 +98,7 @@ fn rule_matches_non_resource_urls() {
     let all = Rule::of(&rule(&["*"], &["*"], &["*"]));
     assert!(!all.allows(&Attributes::of_path(&jane, "get", "/")));
     let urls = Rule::of(&json!({"nonResourceURLs": ["*"], "verbs": ["*"]}));
-    assert!(!urls.allows(&asked(&jane, "get", "", "pods")));
+    assert!(!urls.allows(&request_attributes(&jane, "get", "", "pods")));
 }
 
 fn cluster() -> Rules {
@@ -129,7 +129,7 @@ fn bindings_give_roles_to_users_groups_and_service_accounts() {
     );
     rules.put("RoleBinding", "dev", "writers", &accounts);
     let decide = |user: &User, verb: &str, namespace: &str| {
-        rules.authorize(&asked(user, verb, namespace, "pods"))
+        rules.authorize(&request_attributes(user, verb, namespace, "pods"))
     };
     let allow = |why: &str| Decision::Allow(format!("RBAC: allowed by {why}"));
 
@@ -169,7 +169,7 @@ fn service_account_in_cluster_role_binding_needs_a_namespace() {
     let bot = user("system:serviceaccount::bot", &[]);
     assert!(
         !rules
-            .authorize(&asked(&bot, "get", "", "pods"))
+            .authorize(&request_attributes(&bot, "get", "", "pods"))
             .is_allowed()
     );
 }
@@ -190,7 +190,7 @@ fn cluster_role_binding_cannot_reference_a_role() {
     rules.put("Role", "", "reader", &role(&[]));
     let why = "RBAC: role.rbac.authorization.k8s.io \"reader\" not found";
     let jane = user("jane", &[]);
-    let decided = rules.authorize(&asked(&jane, "get", "", "pods"));
+    let decided = rules.authorize(&request_attributes(&jane, "get", "", "pods"));
     assert_eq!(decided, Decision::NoOpinion(why.into()));
 }
 
@@ -206,7 +206,7 @@ fn reports_a_missing_role() {
         &binding("ClusterRole", "gone", &subjects),
     );
     let one = "RBAC: clusterrole.rbac.authorization.k8s.io \"gone\" not found";
-    let decide = |rules: &Rules| rules.authorize(&asked(&jane, "get", "dev", "pods"));
+    let decide = |rules: &Rules| rules.authorize(&request_attributes(&jane, "get", "dev", "pods"));
     assert_eq!(decide(&rules), Decision::NoOpinion(one.into()));
     rules.put(
         "RoleBinding",
@@ -238,7 +238,7 @@ fn updates_and_deletions_revoke_access() {
     let (jane, joe) = (user("jane", &[]), user("joe", &[]));
     let may = |rules: &Rules, user: &User| {
         rules
-            .authorize(&asked(user, "get", "", "pods"))
+            .authorize(&request_attributes(user, "get", "", "pods"))
             .is_allowed()
     };
     rules.put(
@@ -299,7 +299,7 @@ fn rules_of_a_user_are_listed_once_per_binding() {
 fn role_refs_are_read_leniently() {
     assert_eq!(RoleRef::of(&json!(7)), RoleRef::default());
     let mut rules = Rules::new();
-    for nonsense in [
+    for malformed in [
         json!(null),
         json!([]),
         json!({"rules": {}, "subjects": [1, {"kind": 2}]}),
@@ -311,17 +311,17 @@ fn role_refs_are_read_leniently() {
             "ClusterRoleBinding",
             "Pod",
         ] {
-            rules.put(kind, "a", "b", &nonsense);
+            rules.put(kind, "a", "b", &malformed);
         }
         assert!(
             !rules
-                .authorize(&asked(&user("", &[""]), "", "a", ""))
+                .authorize(&request_attributes(&user("", &[""]), "", "a", ""))
                 .is_allowed()
         );
-        assert!(aggregate(std::slice::from_ref(&nonsense)).is_empty());
+        assert!(aggregate(std::slice::from_ref(&malformed)).is_empty());
         let wanted =
             json!({"metadata": {"labels": {"a": "b"}}, "rules": [rule(&["a"], &["b"], &["c"])]});
-        assert!(reconcile(Some(&nonsense), &wanted).is_some());
+        assert!(reconcile(Some(&malformed), &wanted).is_some());
     }
 }
 

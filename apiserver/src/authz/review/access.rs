@@ -33,13 +33,13 @@ pub(crate) struct AccessReview<'a> {
 impl<'a> AccessReview<'a> {
     pub(crate) fn new(review: &'a Value, subject: Subject<'a>) -> Result<Self, ReviewError> {
         let is_local = matches!(subject, Subject::NamedIn(_));
-        let mut wrong = validate_spec(review, !matches!(subject, Subject::Requester(_)));
-        wrong.extend(validate_metadata(review, is_local));
+        let mut errors = validate_spec(review, !matches!(subject, Subject::Requester(_)));
+        errors.extend(validate_metadata(review, is_local));
         if is_local {
-            wrong.extend(validate_local(review));
+            errors.extend(validate_local(review));
         }
-        if !wrong.is_empty() {
-            return Err(ReviewError::Invalid(wrong));
+        if !errors.is_empty() {
+            return Err(ReviewError::Invalid(errors));
         }
         let user = match subject {
             Subject::NamedIn(namespace) if namespace != crate::object::namespace(review) => {

@@ -43,22 +43,22 @@ fn evaluates_subject_access_reviews() {
         )
     };
     let pods = json!({"verb": "get", "resource": "pods", "subresource": "log", "namespace": "dev"});
-    let answered = review(json!({"user": "jane", "resourceAttributes": pods})).unwrap();
-    assert_eq!(answered["kind"], "SubjectAccessReview");
-    assert_eq!(answered["spec"]["user"], "jane");
+    let response = review(json!({"user": "jane", "resourceAttributes": pods})).unwrap();
+    assert_eq!(response["kind"], "SubjectAccessReview");
+    assert_eq!(response["spec"]["user"], "jane");
     assert_eq!(
-        answered["status"],
+        response["status"],
         json!({"allowed": true, "reason": format!("{WHY} User \"jane\"")})
     );
-    let answered = review(
+    let response = review(
         json!({"groups": ["ops"], "nonResourceAttributes": {"verb": "get", "path": "/healthz"}}),
     );
     assert_eq!(
-        answered.unwrap()["status"],
+        response.unwrap()["status"],
         json!({"allowed": true, "reason": format!("{WHY} Group \"ops\"")})
     );
-    let answered = review(json!({"user": "joe", "resourceAttributes": pods})).unwrap();
-    assert_eq!(answered["status"], json!({"allowed": false}));
+    let response = review(json!({"user": "joe", "resourceAttributes": pods})).unwrap();
+    assert_eq!(response["status"], json!({"allowed": false}));
 }
 
 #[test]
@@ -90,8 +90,8 @@ fn validates_reviews() {
 
 #[test]
 fn evaluates_local_subject_access_reviews() {
-    let review = |own: &str, asked: &str| {
-        let spec = json!({"user": "jane", "resourceAttributes": {"verb": "get", "resource": "pods", "namespace": asked}});
+    let review = |own: &str, requested: &str| {
+        let spec = json!({"user": "jane", "resourceAttributes": {"verb": "get", "resource": "pods", "namespace": requested}});
         local_subject_access(
             &rules(),
             "dev",
@@ -120,18 +120,18 @@ fn evaluates_local_subject_access_reviews() {
 #[test]
 fn evaluates_self_subject_access_reviews() {
     let review = json!({"spec": {"resourceAttributes": {"verb": "get", "resource": "pods"}}});
-    let answered = self_subject_access(&rules(), &jane(), &review).unwrap();
-    assert_eq!(answered["status"]["allowed"], true);
-    let answered = self_subject_access(&rules(), &User::default(), &review).unwrap();
-    assert_eq!(answered["status"], json!({"allowed": false}));
+    let response = self_subject_access(&rules(), &jane(), &review).unwrap();
+    assert_eq!(response["status"]["allowed"], true);
+    let response = self_subject_access(&rules(), &User::default(), &review).unwrap();
+    assert_eq!(response["status"], json!({"allowed": false}));
 }
 
 /// Denies every request, with its attributes as the reason.
 struct Denies;
 
 impl Authorizer for Denies {
-    fn authorize(&self, asked: &Attributes<'_>) -> Decision {
-        Decision::Deny(format!("{} {:?}", asked.version, asked.fields))
+    fn authorize(&self, requested: &Attributes<'_>) -> Decision {
+        Decision::Deny(format!("{} {:?}", requested.version, requested.fields))
     }
 }
 
@@ -174,9 +174,9 @@ fn ignores_invalid_selector_requirements() {
 #[test]
 fn evaluates_self_subject_rules_reviews() {
     let review = json!({"spec": {"namespace": "dev"}});
-    let answered = self_subject_rules(&rules(), &jane(), &review).unwrap();
+    let response = self_subject_rules(&rules(), &jane(), &review).unwrap();
     assert_eq!(
-        answered["status"],
+        response["status"],
         json!({
             "resourceRules": [{"apiGroups": [""], "resources": ["pods", "pods/log"], "verbs": ["get"]}],
             "nonResourceRules": [{"nonResourceURLs": ["/healthz"], "verbs": ["get"]}],
@@ -194,11 +194,11 @@ fn evaluates_self_subject_reviews() {
     let mut user = jane();
     user.groups = vec!["ops".into()];
     user.extra.insert("k".into(), vec!["v".into()]);
-    let answered = self_subject(&user, SystemTime::UNIX_EPOCH);
+    let response = self_subject(&user, SystemTime::UNIX_EPOCH);
     assert_eq!(
-        answered["metadata"]["creationTimestamp"],
+        response["metadata"]["creationTimestamp"],
         "1970-01-01T00:00:00Z"
     );
     let info = json!({"username": "jane", "groups": ["ops"], "extra": {"k": ["v"]}});
-    assert_eq!(answered["status"]["userInfo"], info);
+    assert_eq!(response["status"]["userInfo"], info);
 }

@@ -7,10 +7,10 @@ use super::{FieldError, texts};
 /// Validates the spec of an access review. `has_user` is false for a self review.
 pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
     let spec = &review["spec"];
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     let (resource, path) = (&spec["resourceAttributes"], &spec["nonResourceAttributes"]);
     if resource.is_null() == path.is_null() {
-        wrong.push(FieldError {
+        errors.push(FieldError {
             field: "spec",
             value: shown_path(path),
             why: "exactly one of nonResourceAttributes or resourceAttributes must be specified",
@@ -19,7 +19,7 @@ pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
     let is_named =
         !spec["user"].as_str().unwrap_or_default().is_empty() || !texts(&spec["groups"]).is_empty();
     if has_user && !is_named {
-        wrong.push(FieldError {
+        errors.push(FieldError {
             field: "spec.user",
             value: "".into(),
             why: "at least one of user or group must be specified",
@@ -42,37 +42,37 @@ pub(super) fn validate_spec(review: &Value, has_user: bool) -> Vec<FieldError> {
             .as_array()
             .is_some_and(|all| !all.is_empty());
         if !raw.is_empty() && has_requirements {
-            wrong.push(FieldError {
+            errors.push(FieldError {
                 field,
                 value: raw.into(),
                 why: "may not specified at the same time as requirements",
             });
         }
     }
-    wrong
+    errors
 }
 
 /// Runs the additional validation of a LocalSubjectAccessReview.
 pub(super) fn validate_local(review: &Value) -> Vec<FieldError> {
-    let (spec, mut wrong) = (&review["spec"], Vec::new());
+    let (spec, mut errors) = (&review["spec"], Vec::new());
     let requested = spec["resourceAttributes"]["namespace"]
         .as_str()
         .unwrap_or_default();
     if spec["resourceAttributes"].is_object() && requested != crate::object::namespace(review) {
-        wrong.push(FieldError {
+        errors.push(FieldError {
             field: "spec.resourceAttributes.namespace",
             value: requested.into(),
             why: "must match metadata.namespace",
         });
     }
     if !spec["nonResourceAttributes"].is_null() {
-        wrong.push(FieldError {
+        errors.push(FieldError {
             field: "spec.nonResourceAttributes",
             value: shown_path(&spec["nonResourceAttributes"]),
             why: "disallowed on this kind of request",
         });
     }
-    wrong
+    errors
 }
 
 /// Messages show `nonResourceAttributes` with the field names of Kubernetes' internal type.

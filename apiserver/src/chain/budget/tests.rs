@@ -4,14 +4,14 @@ use super::*;
 fn budget_limits_only_large_bodies() {
     let budget = Budget::default();
     let largest = crate::chain::body::BYTES_MAX;
-    let mut all: Vec<Held> = (0..32).map(|_| budget.held()).collect();
+    let mut all: Vec<Reservation> = (0..32).map(|_| budget.held()).collect();
     for held in &mut all {
         held.grow(largest / 2).unwrap();
         held.grow(largest).unwrap();
     }
     let mut late = budget.held();
-    late.grow(FREE).unwrap();
-    assert_eq!(late.grow(FREE + 1).unwrap_err().code, 429);
+    late.grow(EXEMPT_BYTES).unwrap();
+    assert_eq!(late.grow(EXEMPT_BYTES + 1).unwrap_err().code, 429);
     all.pop();
     late.grow(largest).unwrap();
     drop((late, all));
@@ -22,12 +22,15 @@ fn budget_limits_only_large_bodies() {
 fn one_list_at_a_time_may_exceed_the_budget() {
     let budget = Budget::default();
     let (mut kept, mut first, mut second) = (budget.held(), budget.held(), budget.held());
-    assert!(kept.grow_optional(ALL / 2));
-    assert!(!kept.grow_optional(ALL / 2 + 1));
-    first.grow_required(3 * ALL).unwrap();
-    assert_eq!(second.grow_required(FREE + 1).unwrap_err().code, 429);
+    assert!(kept.grow_optional(TOTAL_BYTES / 2));
+    assert!(!kept.grow_optional(TOTAL_BYTES / 2 + 1));
+    first.grow_required(3 * TOTAL_BYTES).unwrap();
+    assert_eq!(
+        second.grow_required(EXEMPT_BYTES + 1).unwrap_err().code,
+        429
+    );
     drop(first);
-    second.grow_required(3 * ALL).unwrap();
+    second.grow_required(3 * TOTAL_BYTES).unwrap();
     drop((kept, second));
     assert_eq!(budget.0.load(Ordering::Relaxed), 0);
 }

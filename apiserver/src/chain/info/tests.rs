@@ -174,12 +174,12 @@ fn parses_non_resource_paths() {
 
 #[test]
 fn a_collection_may_be_watched_or_name_one_object() {
-    let asked = ListQuery {
+    let list_query = ListQuery {
         is_watch: true,
         name: Some("foo"),
     };
-    let info = Info::read(&Method::GET, "/api/v1/namespaces/n/pods", asked);
+    let info = Info::read(&Method::GET, "/api/v1/namespaces/n/pods", list_query);
     assert_eq!((info.verb, &*info.name), ("watch", "foo"));
-    let info = Info::read(&Method::GET, "/api/v1/namespaces/n/pods/bar", asked);
+    let info = Info::read(&Method::GET, "/api/v1/namespaces/n/pods/bar", list_query);
     assert_eq!((info.verb, &*info.name), ("get", "bar"));
 }

@@ -77,14 +77,14 @@ async fn finish(server: &Server, definition: &Value) -> Result<()> {
 /// Deletes all objects of a resource, and waits until they are gone.
 async fn empty(server: &Server, resource: Gvr<'_>) -> Result<()> {
     let cache = &server.cache;
-    let folder = format!("{}/{}", resource.group, resource.plural);
+    let prefix = format!("{}/{}", resource.group, resource.plural);
     loop {
         cache.catch_up().await?;
-        let snapshot = cache.snapshot(&folder);
+        let snapshot = cache.snapshot(&prefix);
         if snapshot.is_empty() {
             return Ok(());
         }
-        let mut cursor = cache.bucket(&folder).follow_on(&snapshot);
+        let mut cursor = cache.bucket(&prefix).follow_on(&snapshot);
         for entry in snapshot.from("", "") {
             if entry.tree().is_ok_and(|tree| object::is_deleting(&tree)) {
                 continue;

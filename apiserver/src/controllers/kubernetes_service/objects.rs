@@ -48,8 +48,8 @@ impl<'a> Objects<'a> {
     }
 
     fn get(&self, resource: Gvr<'_>, key: &str) -> Option<Value> {
-        let folder = keys::resource_prefix(resource.group, resource.plural);
-        self.server.cache.bucket(&folder).get(key)?.tree().ok()
+        let prefix = keys::resource_prefix(resource.group, resource.plural);
+        self.server.cache.bucket(&prefix).get(key)?.tree().ok()
     }
 
     /// The addresses in the Endpoints.

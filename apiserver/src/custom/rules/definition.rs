@@ -79,7 +79,7 @@ impl RuleChecker for Checker<'_> {
             errors: Vec::new(),
             costs: Vec::new(),
         };
-        let root = Place {
+        let root = SchemaPosition {
             open_api,
             path,
             cardinality: Some(1),
@@ -103,7 +103,7 @@ struct Walk<'a> {
 
 /// A position in the schema.
 #[derive(Clone, Copy)]
-struct Place<'a> {
+struct SchemaPosition<'a> {
     open_api: &'a Value,
     path: &'a Path<'a>,
     /// How many values of one object can be here, if the schema bounds that.
@@ -112,7 +112,7 @@ struct Place<'a> {
     uncorrelatable: Option<&'a Path<'a>>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> SchemaPosition<'a> {
     /// The place of the items or values, of which the keyword `limit` bounds the number.
     fn elements(self, keyword: &str, limit: &str, path: &'a Path<'a>) -> Self {
         let limit = self.open_api[limit]
@@ -131,40 +131,40 @@ impl<'a> Place<'a> {
 }
 
 impl Walk<'_> {
-    fn visit(&mut self, node: &Node, place: Place<'_>) {
+    fn visit(&mut self, node: &Node, position: SchemaPosition<'_>) {
         if let Some(child) = &node.additional {
-            let path = place.path.child("additionalProperties");
+            let path = position.path.child("additionalProperties");
             self.visit(
                 child,
-                place.elements("additionalProperties", "maxProperties", &path),
+                position.elements("additionalProperties", "maxProperties", &path),
             );
         }
-        let properties = place.path.child("properties");
+        let properties = position.path.child("properties");
         for (name, child) in &node.properties {
             let (open_api, path) = (
-                &place.open_api["properties"][&**name],
+                &position.open_api["properties"][&**name],
                 &properties.key(name),
             );
             self.visit(
                 child,
-                Place {
+                SchemaPosition {
                     open_api,
                     path,
-                    ..place
+                    ..position
                 },
             );
         }
         if let Some(child) = &node.items {
-            let path = place.path.child("items");
-            let mut items = place.elements("items", "maxItems", &path);
-            if place.open_api["x-kubernetes-list-type"] != "map" {
-                items.uncorrelatable.get_or_insert(place.path);
+            let path = position.path.child("items");
+            let mut items = position.elements("items", "maxItems", &path);
+            if position.open_api["x-kubernetes-list-type"] != "map" {
+                items.uncorrelatable.get_or_insert(position.path);
             }
             self.visit(child, items);
         }
-        let declared = items(&place.open_api[RULES]);
+        let declared = items(&position.open_api[RULES]);
         // Type errors against a malformed schema would only confuse.
-        let prefix = format!("{}.", place.path);
+        let prefix = format!("{}.", position.path);
         if declared.is_empty()
             || self
                 .schema_errors
@@ -173,7 +173,7 @@ impl Walk<'_> {
         {
             return;
         }
-        let path = place.path.child(RULES);
+        let path = position.path.child(RULES);
         let Some(schema) = &node.schema else {
             let detail = "internal error: failed to construct type information for x-kubernetes-validations rules: \
                           unable to convert structural schema to CEL declarations";
@@ -184,24 +184,34 @@ impl Walk<'_> {
                 rule,
                 declared,
                 schema,
-                Place {
+                SchemaPosition {
                     path: &path.index(index),
-                    ..place
+                    ..position
                 },
             );
         }
     }
 
-    fn rule(&mut self, rule: &Rule, declared: &Value, schema: &Schema, place: Place<'_>) {
+    fn rule(
+        &mut self,
+        rule: &Rule,
+        declared: &Value,
+        schema: &Schema,
+        position: SchemaPosition<'_>,
+    ) {
         // A value takes at least its minimal size and a comma.
         let fitting = REQUEST_BYTES / (schema.min_serialized_size() + 1);
         let message = rule
             .message_expression
             .as_ref()
             .map(|(_, program)| ("messageExpression", program, 1));
-        let own = ("rule", &rule.program, place.cardinality.unwrap_or(fitting));
+        let own = (
+            "rule",
+            &rule.program,
+            position.cardinality.unwrap_or(fitting),
+        );
         for (field, program, times) in [Some(own), message].into_iter().flatten() {
-            let path = place.path.child(field);
+            let path = position.path.child(field);
             match program {
                 Ok(program) => self.cost(
                     field,
@@ -219,17 +229,17 @@ impl Walk<'_> {
             if let Some(value) = declared["optionalOldSelf"].as_bool() {
                 let detail = "may not be set if oldSelf is not used in rule";
                 self.errors.push(Error::invalid(
-                    &place.path.child("optionalOldSelf"),
+                    &position.path.child("optionalOldSelf"),
                     value,
                     detail,
                 ));
             }
-        } else if let Some(list) = place.uncorrelatable {
+        } else if let Some(list) = position.uncorrelatable {
             let detail = format!(
                 "oldSelf cannot be used on the uncorrelatable portion of the schema within {list}"
             );
             self.errors.push(Error::invalid(
-                &place.path.child("rule"),
+                &position.path.child("rule"),
                 text(&declared["rule"]),
                 detail,
             ));

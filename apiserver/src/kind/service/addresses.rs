@@ -19,7 +19,7 @@ const TRIES: usize = 32;
 fn own(ctx: &RequestContext, name: &str) -> Result<RequestContext> {
     let served = ctx.shared.served();
     let endpoint = served.find("networking.k8s.io", "v1", "ipaddresses");
-    Ok(ctx.of_own(
+    Ok(ctx.loopback(
         endpoint.ok_or_else(Status::no_such_resource)?.clone(),
         "",
         name,
@@ -47,8 +47,8 @@ pub(crate) fn object(ip: IpAddr, namespace: &str, name: &str) -> Value {
 /// # Errors
 /// The store cannot be written.
 pub(crate) async fn take(io: Loopback<'_>, ip: IpAddr, of: (&str, &str)) -> Result<bool> {
-    let made = (io.create)(io.cache, &own(io.ctx, "")?, object(ip, of.0, of.1)).await;
-    match made {
+    let result = (io.create)(io.cache, &own(io.ctx, "")?, object(ip, of.0, of.1)).await;
+    match result {
         Ok(_) => Ok(true),
         Err(status) if status.reason == Reason::AlreadyExists => Ok(false),
         Err(status) => Err(status),
@@ -110,8 +110,8 @@ async fn take_any(io: Loopback<'_>, cidr: Cidr, of: (&str, &str)) -> Result<Opti
         }
     }
     // The range is nearly full, so it is small enough to scan.
-    for place in (band..size).chain(0..band) {
-        let ip = cidr.at(place);
+    for offset in (band..size).chain(0..band) {
+        let ip = cidr.at(offset);
         if taken.get(&ip.to_string()).is_none() && take(io, ip, of).await? {
             return Ok(Some(ip));
         }
@@ -120,7 +120,7 @@ async fn take_any(io: Loopback<'_>, cidr: Cidr, of: (&str, &str)) -> Result<Opti
 }
 
 /// Releases an IP.
-pub(crate) async fn give_back(io: Loopback<'_>, ip: &str) {
+pub(crate) async fn deallocate(io: Loopback<'_>, ip: &str) {
     let gone = match own(io.ctx, ip) {
         Ok(own) => (io.delete)(io.cache, &own).await,
         Err(status) => Err(status),

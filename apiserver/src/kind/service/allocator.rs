@@ -8,7 +8,7 @@ use api::validate::tree::{items, text};
 use serde_json::{Value, json};
 
 use super::node_ports::{self, Need};
-use super::ports::{PortRequest, Taken};
+use super::ports::{PortError, PortRequest};
 use super::{addresses, families, held, held_ports, is_headless, needs_address, ports, prepare};
 use crate::fault::{Result, Status};
 use crate::kind::strategy::Loopback;
@@ -46,13 +46,13 @@ pub(super) async fn release(io: Loopback<'_>, service: &Value, except: &Value) {
     let ips: Vec<&str> = held(spec).collect();
     for ip in ips {
         if held(kept).all(|it| it != ip) {
-            addresses::give_back(io, ip).await;
+            addresses::deallocate(io, ip).await;
         }
     }
     let (mut numbers, kept) = (held_ports(spec), held_ports(kept));
     numbers.retain(|number| !kept.contains(number));
     if !numbers.is_empty() {
-        ports::give_back(io.cache, io.ctx, &numbers).await;
+        ports::deallocate(io.cache, io.ctx, &numbers).await;
     }
 }
 
@@ -114,7 +114,7 @@ async fn reserve_ips(
             })?
         } else {
             let ip = requested.parse::<IpAddr>().ok();
-            let Some(ip) = ip.filter(|ip| ranges.iter().any(|it| it.holds(*ip))) else {
+            let Some(ip) = ip.filter(|ip| ranges.iter().any(|it| it.is_allocatable(*ip))) else {
                 return Err(unavailable(
                     "the provided network does not match the current range",
                 ));
@@ -157,7 +157,7 @@ async fn reserve_node_ports(io: Loopback<'_>, new: &mut Value, before: &Value) -
     Ok(numbers)
 }
 
-fn unavailable_port(service: &Value, need: &Need, why: &Taken) -> Status {
+fn unavailable_port(service: &Value, need: &Need, why: &PortError) -> Status {
     match (need.ports.first(), need.number) {
         (Some(_), 0) => Status::internal(format!("failed to allocate a nodePort: {why}")),
         (Some(at), number) => {

@@ -32,7 +32,7 @@ impl Bitmap {
             .0
             .len()
             .checked_sub(1 + at / 8)
-            .map(|place| self.0[place]);
+            .map(|offset| self.0[offset]);
         byte.is_some_and(|byte| byte & (1 << (at % 8)) != 0)
     }
 
@@ -40,11 +40,11 @@ impl Bitmap {
         while self.0.len() < 1 + at / 8 {
             self.0.insert(0, 0);
         }
-        let place = self.0.len() - 1 - at / 8;
+        let offset = self.0.len() - 1 - at / 8;
         if taken {
-            self.0[place] |= 1 << (at % 8);
+            self.0[offset] |= 1 << (at % 8);
         } else {
-            self.0[place] &= !(1 << (at % 8));
+            self.0[offset] &= !(1 << (at % 8));
         }
     }
 }
@@ -60,7 +60,7 @@ pub(crate) enum PortRequest {
 
 /// Why a node port cannot be allocated. The messages match Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Taken {
+pub(crate) enum PortError {
     #[error("provided port is already allocated")]
     Already,
     #[error("provided port is not in the valid range. The range of valid ports is {0}-{1}")]
@@ -76,19 +76,19 @@ pub(crate) enum Taken {
 pub(crate) async fn take(
     cache: &Cache,
     ctx: &RequestContext,
-    wishes: &[PortRequest],
-) -> Result<std::result::Result<Vec<u16>, (usize, Taken)>> {
+    requests: &[PortRequest],
+) -> Result<std::result::Result<Vec<u16>, (usize, PortError)>> {
     let range = &ctx.shared.ranges.ports;
     let mut given = Vec::new();
-    let mut refused = None;
+    let mut rejected = None;
     change(cache, &ctx.store(cache), range, |bitmap| {
         given.clear();
-        refused = None;
-        for (at, wish) in wishes.iter().enumerate() {
-            match one(bitmap, range, *wish) {
+        rejected = None;
+        for (at, request) in requests.iter().enumerate() {
+            match one(bitmap, range, *request) {
                 Ok(port) => given.push(port),
                 Err(why) => {
-                    refused = Some((at, why));
+                    rejected = Some((at, why));
                     return false;
                 }
             }
@@ -96,20 +96,20 @@ pub(crate) async fn take(
         true
     })
     .await?;
-    Ok(refused.map_or(Ok(given), Err))
+    Ok(rejected.map_or(Ok(given), Err))
 }
 
 fn one(
     bitmap: &mut Bitmap,
     range: &RangeInclusive<u16>,
-    wish: PortRequest,
-) -> std::result::Result<u16, Taken> {
-    let place = |port: u16| usize::from(port - range.start());
-    let port = match wish {
+    request: PortRequest,
+) -> std::result::Result<u16, PortError> {
+    let offset = |port: u16| usize::from(port - range.start());
+    let port = match request {
         PortRequest::This(port) if !range.contains(&port) => {
-            return Err(Taken::Outside(*range.start(), *range.end()));
+            return Err(PortError::Outside(*range.start(), *range.end()));
         }
-        PortRequest::This(port) if bitmap.has(place(port)) => return Err(Taken::Already),
+        PortRequest::This(port) if bitmap.has(offset(port)) => return Err(PortError::Already),
         PortRequest::This(port) => port,
         PortRequest::Any => {
             let size = usize::from(range.end() - range.start()) + 1;
@@ -119,24 +119,24 @@ fn one(
             } else {
                 (size / 32).clamp(16, 128)
             };
-            let free = |bitmap: &Bitmap, places: std::ops::Range<usize>| {
-                let free = places.filter(|place| !bitmap.has(*place));
+            let free = |bitmap: &Bitmap, offsets: std::ops::Range<usize>| {
+                let free = offsets.filter(|offset| !bitmap.has(*offset));
                 free.choose(&mut rand::rng())
             };
             let start = rand::rng().random_range(band..size.max(band + 1)).min(size);
             let found = free(bitmap, start..size)
                 .or_else(|| free(bitmap, band..start))
                 .or_else(|| free(bitmap, 0..band));
-            let place = found.and_then(|place| u16::try_from(place).ok());
-            range.start() + place.ok_or(Taken::Full)?
+            let offset = found.and_then(|offset| u16::try_from(offset).ok());
+            range.start() + offset.ok_or(PortError::Full)?
         }
     };
-    bitmap.set(place(port), true);
+    bitmap.set(offset(port), true);
     Ok(port)
 }
 
 /// Releases node ports.
-pub(crate) async fn give_back(cache: &Cache, ctx: &RequestContext, ports: &[u16]) {
+pub(crate) async fn deallocate(cache: &Cache, ctx: &RequestContext, ports: &[u16]) {
     let (store, range) = (ctx.store(cache), &ctx.shared.ranges.ports);
     let done = change(cache, &store, range, |bitmap| {
         for port in ports.iter().filter(|port| range.contains(port)) {
@@ -158,15 +158,15 @@ pub(crate) async fn change(
     mut change: impl FnMut(&mut Bitmap) -> bool,
 ) -> Result<()> {
     let key = format!("{}{KEY}", cache.prefix());
-    let shown = format!("{}-{}", range.start(), range.end());
+    let range_text = format!("{}-{}", range.start(), range.end());
     let (mut found, _) = store.get(key.as_bytes()).await?;
     for _ in 0..TRIES {
-        let known = found.as_ref().and_then(|stored| read(stored, &shown));
+        let known = found.as_ref().and_then(|stored| read(stored, &range_text));
         let mut bitmap = known.unwrap_or_else(|| of_services(cache, range));
         if !change(&mut bitmap) {
             return Ok(());
         }
-        let value = encoding::encode(&mut written(&bitmap, &shown), true);
+        let value = encoding::encode(&mut written(&bitmap, &range_text), true);
         let value = value.map_err(Status::internal)?;
         let revision = found.as_ref().map_or(0, |stored| stored.revision);
         match store.update(key.as_bytes(), revision, value, 0).await? {

@@ -99,7 +99,7 @@ fn validates_token_requests() {
         why(other),
         "Operation cannot be fulfilled on Pod \"web\": the UID in the bound object reference (old) does not match the UID in record. The object might have been deleted and then recreated"
     );
-    let ask = |name: &str, request: Value| {
+    let attempt = |name: &str, request: Value| {
         let found = found().with("sa/dev/other", uid("o"));
         let issuer = Issuer {
             lookup: Arc::new(found),
@@ -111,30 +111,33 @@ fn validates_token_requests() {
             .to_string()
     };
     assert_eq!(
-        ask("other", json!({"spec": bound("Pod", "web")})),
+        attempt("other", json!({"spec": bound("Pod", "web")})),
         "cannot bind token for serviceaccount \"other\" to pod running with different serviceaccount name."
     );
-    assert_eq!(ask("gone", json!({})), "serviceaccounts \"gone\" not found");
     assert_eq!(
-        ask("bot", json!({"metadata": {"name": "x"}})),
+        attempt("gone", json!({})),
+        "serviceaccounts \"gone\" not found"
+    );
+    assert_eq!(
+        attempt("bot", json!({"metadata": {"name": "x"}})),
         "metadata.name: Invalid value: \"x\": must match the service account name if specified"
     );
     assert_eq!(
-        ask("bot", json!({"metadata": {"uid": "x"}})),
+        attempt("bot", json!({"metadata": {"uid": "x"}})),
         "Operation cannot be fulfilled on TokenRequest.authentication.k8s.io \"bot\": the UID in the token request (x) does not match the UID of the service account (s)"
     );
 }
 
 #[test]
 fn rejects_malformed_requests() {
-    for nonsense in [
+    for malformed in [
         json!(7),
         json!([1]),
         json!("x"),
         json!({"spec": 7, "metadata": []}),
     ] {
         let issued = issuer(EC)
-            .issue("dev", "bot", &nonsense, "i", now())
+            .issue("dev", "bot", &malformed, "i", now())
             .unwrap();
         assert_eq!(issued.object["metadata"]["name"], "bot");
     }

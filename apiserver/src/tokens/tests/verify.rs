@@ -122,15 +122,15 @@ fn times_are_checked_with_a_minute_of_slack() {
 #[test]
 fn audiences_are_checked() {
     let token = token(json!({"audiences": ["vault", "api"]}));
-    let ask = |audiences: &[&str]| {
+    let attempt = |audiences: &[&str]| {
         let audiences: Vec<String> = audiences.iter().map(ToString::to_string).collect();
         let verified = verifier(found()).verify(&token, &audiences, now());
         verified.map(|found| found.unwrap().1)
     };
-    assert_eq!(ask(&[]).unwrap(), ["api"]);
-    assert_eq!(ask(&["api", "x", "vault"]).unwrap(), ["api", "vault"]);
+    assert_eq!(attempt(&[]).unwrap(), ["api"]);
+    assert_eq!(attempt(&["api", "x", "vault"]).unwrap(), ["api", "vault"]);
     assert_eq!(
-        ask(&["x"]).unwrap_err().to_string(),
+        attempt(&["x"]).unwrap_err().to_string(),
         "token audiences [\"vault\" \"api\"] is invalid for the target audiences [\"x\"]"
     );
 }
@@ -182,13 +182,13 @@ fn deleting_the_bound_object_invalidates_the_token() {
         "service account UID (t) does not match claim (s)"
     );
     // A token stays valid until shortly after the object's deletionTimestamp.
-    let going = Referent {
+    let terminating = Referent {
         deletion: Some(now() - Duration::from_secs(60)),
         ..pod()
     };
     verified(
         &token(bound("Pod", "web")),
-        found().with("pod/dev/web", going),
+        found().with("pod/dev/web", terminating),
         now(),
     )
     .unwrap();

@@ -22,15 +22,15 @@ pub(crate) async fn connect(cache: &Cache, ctx: &RequestContext) -> Result<Optio
     if ctx.query.is_dry_run() {
         return Err(Status::bad_request("dryRun is not supported"));
     }
-    let mut asked = options(ctx)?;
+    let mut requested = options(ctx)?;
     decode::name(
-        &mut asked,
+        &mut requested,
         &Gvk::new(&part.group, &part.version, &part.kind),
     );
-    let mut admitted = asked.clone();
+    let mut admitted = requested.clone();
     let admission = Admission::new(cache, ctx, Operation::Connect);
-    admission.admit_part(&mut admitted).await?;
-    if admitted == asked {
+    admission.admit_subresource(&mut admitted).await?;
+    if admitted == requested {
         return Ok(None);
     }
     if &*part.name == "proxy" {

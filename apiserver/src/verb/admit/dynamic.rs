@@ -124,10 +124,10 @@ impl Admission<'_> {
     }
 }
 
-fn delete_options(asked: &Options) -> Value {
-    let has_preconditions = asked.uid.is_some() || asked.revision.is_some();
-    let preconditions = json!({"uid": asked.uid, "resourceVersion": asked.revision});
-    let propagation = asked.propagation.map(|policy| match policy {
+fn delete_options(requested: &Options) -> Value {
+    let has_preconditions = requested.uid.is_some() || requested.revision.is_some();
+    let preconditions = json!({"uid": requested.uid, "resourceVersion": requested.revision});
+    let propagation = requested.propagation.map(|policy| match policy {
         Propagation::Orphan => "Orphan",
         Propagation::Background => "Background",
         Propagation::Foreground => "Foreground",
@@ -135,11 +135,11 @@ fn delete_options(asked: &Options) -> Value {
     options(
         "DeleteOptions",
         json!({
-            "gracePeriodSeconds": asked.grace,
+            "gracePeriodSeconds": requested.grace,
             "preconditions": has_preconditions.then(|| without_nulls(preconditions)),
-            "orphanDependents": asked.orphans,
+            "orphanDependents": requested.orphans,
             "propagationPolicy": propagation,
-            "dryRun": asked.is_dry.then_some(["All"]),
+            "dryRun": requested.is_dry.then_some(["All"]),
         }),
     )
 }

@@ -24,7 +24,7 @@ type Wanted = (Value, String);
 
 struct Conversions<'a> {
     custom: &'a Custom,
-    made: Vec<(Wanted, Result<Value, String>)>,
+    cached: Vec<(Wanted, Result<Value, String>)>,
     /// The first conversion that the current run lacked.
     missing: Mutex<Option<Wanted>>,
 }
@@ -51,14 +51,14 @@ async fn repeat<T>(
 ) -> T {
     let mut conversions = Conversions {
         custom,
-        made: Vec::new(),
+        cached: Vec::new(),
         missing: Mutex::new(None),
     };
     loop {
         let (object, version) = {
             let outcome = manage(Some(&conversions));
             match conversions.missing.get_mut().take() {
-                Some(wanted) if conversions.made.len() < CONVERSIONS_MAX => wanted,
+                Some(wanted) if conversions.cached.len() < CONVERSIONS_MAX => wanted,
                 _ => return outcome,
             }
         };
@@ -67,7 +67,7 @@ async fn repeat<T>(
             .convert_to(caller(cache, ctx), &mut converted, &version)
             .await;
         let outcome = outcome.map(|()| converted).map_err(|status| status.message);
-        conversions.made.push(((object, version), outcome));
+        conversions.cached.push(((object, version), outcome));
     }
 }
 
@@ -84,8 +84,8 @@ impl Versions for Conversions<'_> {
         if object::name(object).is_empty() && object::text(object, "generateName").is_empty() {
             return Ok(Some((Cow::Borrowed(object), id)));
         }
-        let mut made = self.made.iter();
-        match made.find(|((from, to), _)| to == api_version && from == object) {
+        let mut cached = self.cached.iter();
+        match cached.find(|((from, to), _)| to == api_version && from == object) {
             Some((_, outcome)) => outcome.clone().map(|it| Some((Cow::Owned(it), id))),
             None => {
                 let wanted = || (object.clone(), api_version.to_owned());

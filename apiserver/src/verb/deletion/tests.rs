@@ -36,7 +36,7 @@ fn finalizers_delay_deletion() {
         then_delete,
     } = step(&held, &Options::default(), PLAIN, now())
     else {
-        panic!("it is held");
+        panic!("expected Step::Mark");
     };
     assert!(!then_delete);
     let metadata = &object["metadata"];
@@ -45,7 +45,7 @@ fn finalizers_delay_deletion() {
     assert_eq!(metadata["generation"], 3);
     // Repeating the deletion changes nothing significant.
     let Step::Mark { object: again, .. } = step(&object, &Options::default(), PLAIN, now()) else {
-        panic!("it is held still");
+        panic!("expected Step::Mark");
     };
     assert_eq!(again, object);
 }
@@ -61,7 +61,7 @@ fn propagation_is_a_finalizer() {
             ..Options::default()
         };
         let Step::Mark { object, .. } = step(&object(), &options, PLAIN, now()) else {
-            panic!("it is held");
+            panic!("expected Step::Mark");
         };
         assert_eq!(object["metadata"]["finalizers"], json!([expected]));
         // Background propagation removes the finalizer.
@@ -89,7 +89,7 @@ fn pod_grace_period_can_be_shortened() {
         then_delete,
     } = step(&object(), &Options::default(), POD, now())
     else {
-        panic!("it has grace");
+        panic!("expected Step::Mark");
     };
     assert!(!then_delete);
     assert_eq!(
@@ -111,7 +111,7 @@ fn pod_grace_period_can_be_shortened() {
         ..Options::default()
     };
     let Step::Mark { object: soon, .. } = step(&object, &shorter, POD, now()) else {
-        panic!("it is shortened");
+        panic!("expected Step::Mark");
     };
     assert_eq!(
         soon["metadata"]["deletionTimestamp"],
@@ -123,7 +123,7 @@ fn pod_grace_period_can_be_shortened() {
         ..Options::default()
     };
     let Step::Mark { then_delete, .. } = step(&object, &at_once, POD, now()) else {
-        panic!("it is marked first");
+        panic!("expected Step::Mark");
     };
     assert!(then_delete);
 }

@@ -5,13 +5,13 @@ use apiserver::response::bytes;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use super::{Answer, CONFIG_MAPS, Fixture, MUTATING, VALIDATING, labelled, patch, rule};
+use super::{CONFIG_MAPS, Fixture, MUTATING, MockResponse, VALIDATING, labelled, patch, rule};
 use crate::support::is_real;
 
-fn answer(path: &str, request: &Value) -> Answer {
-    let raw = |code, media, text: &str| Answer::Raw(bytes(code, media, text.to_owned()));
+fn responder(path: &str, request: &Value) -> MockResponse {
+    let raw = |code, media, text: &str| MockResponse::Raw(bytes(code, media, text.to_owned()));
     let json = |text: &str| raw(200, "application/json", text);
-    Answer::Response(match path {
+    MockResponse::Response(match path {
         "silent" => json!({"allowed": false}),
         "reason" => json!({"allowed": false, "status": {"reason": "Forbidden", "code": 200}}),
         "deny" => json!({"allowed": false, "warnings": ["last time", "", "two\nlines"],
@@ -31,7 +31,7 @@ fn answer(path: &str, request: &Value) -> Answer {
                 &json!([{"op": "add", "path": "/metadata/namespace", "value": "kube-system"}]),
             );
         }
-        "hang" | "hang-open" => return Answer::Hang,
+        "hang" | "hang-open" => return MockResponse::Hang,
         "empty" => return json(""),
         "word" => return json("garbage"),
         "broken" => return json("{garbage"),
@@ -53,7 +53,7 @@ fn answer(path: &str, request: &Value) -> Answer {
         }
         "huge" => {
             let pieces = std::iter::repeat_n(Bytes::from(vec![b' '; 1_000_000]), 100);
-            return Answer::Raw(http::Response::new(body::stream(futures::stream::iter(
+            return MockResponse::Raw(http::Response::new(body::stream(futures::stream::iter(
                 pieces,
             ))));
         }
@@ -98,7 +98,7 @@ const REJECTIONS: &[(&str, u16, &str)] = &[
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_failure_has_its_message_and_only_failed_calls_can_be_ignored() {
-    let fixture = Fixture::start(&[], answer).await;
+    let fixture = Fixture::start(&[], responder).await;
     // Bound and not listening, so that connections are refused and nothing else gets the port.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
@@ -209,7 +209,7 @@ async fn each_failure_has_its_message_and_only_failed_calls_can_be_ignored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broken_webhook_for_everything_can_be_removed_after_a_restart() {
-    let fixture = Fixture::start(&[], answer).await;
+    let fixture = Fixture::start(&[], responder).await;
     let configurations = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     let everything = fixture.hook("error", json!({"rules": [rule("*", "*", "*/*")]}));
     let configuration =

@@ -4,11 +4,11 @@ use apiserver::storage::{Store, route};
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{Answer, CONFIG_MAPS, Fixture, VALIDATING, labelled, merged, rule};
+use super::{CONFIG_MAPS, Fixture, MockResponse, VALIDATING, labelled, merged, rule};
 use crate::support::{Response, until};
 
-fn allow(_: &str, _: &Value) -> Answer {
-    Answer::Response(json!({}))
+fn allow(_: &str, _: &Value) -> MockResponse {
+    MockResponse::Response(json!({}))
 }
 
 fn options(kind: &str, fields: Value) -> Value {

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{Answer, CONFIG_MAPS, Fixture, MUTATING, VALIDATING, labelled, patch, rule};
+use super::{CONFIG_MAPS, Fixture, MUTATING, MockResponse, VALIDATING, labelled, patch, rule};
 
-fn answer(path: &str, request: &Value) -> Answer {
+fn responder(path: &str, request: &Value) -> MockResponse {
     let add = |path: &str, value: Value| json!({"op": "add", "path": path, "value": value});
     patch(&match path {
         "first" | "never" | "last" => json!([add(&format!("/data/{path}"), "x".into())]),
@@ -19,13 +19,13 @@ fn answer(path: &str, request: &Value) -> Answer {
             request["object"]["spec"]["extra"].clone()
         )]),
         "scale" => json!([add("/spec/replicas", 7.into())]),
-        _ => return Answer::Response(json!({})),
+        _ => return MockResponse::Response(json!({})),
     })
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn patches_are_applied_in_order_then_defaulted_and_pruned() {
-    let fixture = Fixture::start(&[], answer).await;
+    let fixture = Fixture::start(&[], responder).await;
     let client = fixture.client();
     let fields = json!({"seen": {"type": "boolean"}, "size": {"type": "integer", "default": 1}, "replicas": {"type": "integer"}});
     let schema =

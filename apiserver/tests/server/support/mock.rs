@@ -44,14 +44,14 @@ impl Mock {
         let directory = tempfile::tempdir().unwrap();
         let names = ["127.0.0.1", "localhost"].iter().chain(names);
         let names: Vec<String> = names.map(|name| (*name).to_owned()).collect();
-        let made = rcgen::generate_simple_self_signed(names).unwrap();
+        let result = rcgen::generate_simple_self_signed(names).unwrap();
         let settings = tls::Settings {
             cert: directory.path().join("tls.crt"),
             key: directory.path().join("tls.key"),
             ..tls::Settings::default()
         };
-        std::fs::write(&settings.cert, made.cert.pem()).unwrap();
-        std::fs::write(&settings.key, made.signing_key.serialize_pem()).unwrap();
+        std::fs::write(&settings.cert, result.cert.pem()).unwrap();
+        std::fs::write(&settings.key, result.signing_key.serialize_pem()).unwrap();
         let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let (stop, stopped) = watch::channel(false);
@@ -64,7 +64,7 @@ impl Mock {
         ));
         Self {
             port,
-            ca_pem: made.cert.pem(),
+            ca_pem: result.cert.pem(),
             _stop: stop,
             _directory: directory,
         }

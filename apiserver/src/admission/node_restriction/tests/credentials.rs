@@ -11,8 +11,8 @@ fn token(kind: &str, name: &str, uid: &str, audiences: &[&str]) -> Value {
 #[test]
 fn a_node_gets_tokens_for_its_own_pods() {
     let create = || {
-        let told = told(Operation::Create, "", "serviceaccounts", "TokenRequest");
-        told.part("token").named("s")
+        let request = request_for(Operation::Create, "", "serviceaccounts", "TokenRequest");
+        request.subresource("token").named("s")
     };
     let not_bound = "node requested token not bound to a pod";
     assert_eq!(why(create(), json!({})), not_bound);
@@ -38,26 +38,26 @@ fn a_node_gets_tokens_for_its_own_pods() {
         why(create(), token("Pod", "x", "p", &["vault"])),
         "system:node:a is not authorized to request tokens for audience \"vault\""
     );
-    let allowed = create().may(|ask| {
-        ask.verb == "request-serviceaccounts-token-audience"
-            && (ask.resource, ask.namespace, ask.name) == ("vault", "n", "s")
+    let allowed = create().may(|permission| {
+        permission.verb == "request-serviceaccounts-token-audience"
+            && (permission.resource, permission.namespace, permission.name) == ("vault", "n", "s")
     });
-    assert!(judge(allowed, token("Pod", "x", "p", &["vault"])).is_ok());
+    assert!(check(allowed, token("Pod", "x", "p", &["vault"])).is_ok());
 }
 
 #[test]
 fn token_audiences_must_be_referenced_by_pod_volumes() {
     let create = node_of(
-        told(Operation::Create, "", "serviceaccounts", "TokenRequest")
-            .part("token")
+        request_for(Operation::Create, "", "serviceaccounts", "TokenRequest")
+            .subresource("token")
             .named("s"),
     );
     let driver =
         json!({"metadata": {"name": "d"}, "spec": {"tokenRequests": [{"audience": "csi"}]}});
     let claim = json!({"metadata": {"name": "x-e", "namespace": "n"}, "spec": {"volumeName": "v"}});
     let volume = json!({"metadata": {"name": "v"}, "spec": {"csi": {"driver": "d"}}});
-    let mut pod = placed("x", "a");
-    let judge = |volumes: Value, audience: &str| {
+    let mut pod = scheduled("x", "a");
+    let check = |volumes: Value, audience: &str| {
         pod["spec"]["volumes"] = volumes;
         let lookup = Cluster::default()
             .with("", "pods", pod.clone())
@@ -67,21 +67,21 @@ fn token_audiences_must_be_referenced_by_pod_volumes() {
         let object = token("Pod", "x", "p", &[audience]);
         create.admit(&NodeRestriction, object, &lookup).map(|_| ())
     };
-    let mut judge = judge;
+    let mut check = check;
     let sources = json!([{"serviceAccountToken": {"path": "p", "audience": "vault"}}]);
     assert!(
-        judge(
+        check(
             json!([{"name": "t", "projected": {"sources": sources}}]),
             "vault"
         )
         .is_ok()
     );
-    assert!(judge(json!([{"name": "t", "csi": {"driver": "d"}}]), "csi").is_ok());
+    assert!(check(json!([{"name": "t", "csi": {"driver": "d"}}]), "csi").is_ok());
     let ephemeral = json!([{"name": "e", "ephemeral": {"volumeClaimTemplate": {}}}]);
-    assert!(judge(ephemeral.clone(), "csi").is_ok());
-    assert!(judge(ephemeral, "vault").is_err());
+    assert!(check(ephemeral.clone(), "csi").is_ok());
+    assert!(check(ephemeral, "vault").is_err());
     let missing = json!([{"name": "m", "persistentVolumeClaim": {"claimName": "m"}}]);
-    let text = refusal(judge(missing, "csi")).1;
+    let text = rejection(check(missing, "csi")).1;
     assert!(
         text.ends_with("error validating audience \"csi\": persistentvolumeclaim \"m\" not found")
     );
@@ -91,7 +91,7 @@ fn token_audiences_must_be_referenced_by_pod_volumes() {
 fn a_node_creates_csrs_only_for_itself() {
     let kind = "CertificateSigningRequest";
     let create = || {
-        told(
+        request_for(
             Operation::Create,
             certificates::GROUP,
             certificates::REQUESTS,
@@ -102,7 +102,7 @@ fn a_node_creates_csrs_only_for_itself() {
         let request = signing_request(name, "system:nodes");
         json!({"spec": {"signerName": "kubernetes.io/kubelet-serving", "request": request}})
     };
-    assert!(judge(create(), csr("system:node:a")).is_ok());
+    assert!(check(create(), csr("system:node:a")).is_ok());
     assert_eq!(
         why(create(), csr("system:node:b")),
         "can only create a node CSR with CN=system:node:a"
@@ -113,7 +113,7 @@ fn a_node_creates_csrs_only_for_itself() {
 fn a_node_requests_certificates_only_for_its_own_pods() {
     let kind = "PodCertificateRequest";
     let create = || {
-        told(
+        request_for(
             Operation::Create,
             certificates::GROUP,
             "podcertificaterequests",
@@ -133,7 +133,7 @@ fn a_node_requests_certificates_only_for_its_own_pods() {
         "PodCertificateRequest.Spec.NodeName=\"b\", which is not the requesting node \"a\""
     );
     assert_eq!(
-        refusal(judge(create(), with("nodeUID", "9"))),
+        rejection(check(create(), with("nodeUID", "9"))),
         (
             500,
             "PodCertificateRequest for pod \"n/x\" names node UID \"9\", inconsistent with the running \
@@ -142,7 +142,7 @@ fn a_node_requests_certificates_only_for_its_own_pods() {
         )
     );
     assert_eq!(
-        refusal(judge(create(), with("podName", "gone"))),
+        rejection(check(create(), with("podName", "gone"))),
         (
             500,
             "while retrieving pod \"n/gone\" named in the PodCertificateRequest: pod \"gone\" not found"
@@ -162,9 +162,9 @@ fn a_node_requests_certificates_only_for_its_own_pods() {
         why(create(), with("podUID", "p")),
         "pod \"n/x\" does not mount a podCertificate projected volume for signer \"e.com/f\""
     );
-    let allowed = create().may(|ask| {
-        ask.verb == "request-serviceaccounts-podcertificate-signer"
-            && (ask.resource, ask.name) == ("e.com:f", "s")
+    let allowed = create().may(|permission| {
+        permission.verb == "request-serviceaccounts-podcertificate-signer"
+            && (permission.resource, permission.name) == ("e.com:f", "s")
     });
-    assert!(judge(allowed, with("podUID", "p")).is_ok());
+    assert!(check(allowed, with("podUID", "p")).is_ok());
 }

@@ -106,7 +106,7 @@ fn users_cannot_grant_permissions_they_lack() {
 fn writers_of_roles_and_bindings_are_checked() {
     let mut rules = cluster();
     let jane = user("jane", &[]);
-    let writer = |rules: &Rules, check: &dyn Fn(Writer<'_>) -> Result<(), Refused>| {
+    let writer = |rules: &Rules, check: &dyn Fn(Writer<'_>) -> Result<(), EscalationError>| {
         check(Writer {
             rules,
             authorizer: rules,
@@ -114,15 +114,15 @@ fn writers_of_roles_and_bindings_are_checked() {
         })
     };
     let secrets = role(&[rule(&[""], &["secrets"], &["get"])]);
-    let refused = writer(&rules, &|writer| writer.role("dev", "", &secrets, None));
-    assert!(matches!(refused, Err(Refused::Forbidden(_))));
+    let rejected = writer(&rules, &|writer| writer.role("dev", "", &secrets, None));
+    assert!(matches!(rejected, Err(EscalationError::Forbidden(_))));
     let missing = binding("ClusterRole", "gone", &[]);
-    let refused = writer(&rules, &|writer| writer.binding("dev", &missing));
+    let rejected = writer(&rules, &|writer| writer.binding("dev", &missing));
     let text = "clusterrole.rbac.authorization.k8s.io \"gone\" not found";
-    assert_eq!(refused, Err(Refused::NoRole(text.into())));
+    assert_eq!(rejected, Err(EscalationError::NoRole(text.into())));
     let readers = binding("ClusterRole", "reader", &[]);
-    let refused = writer(&rules, &|writer| writer.binding("", &readers));
-    assert!(matches!(refused, Err(Refused::Forbidden(_))));
+    let rejected = writer(&rules, &|writer| writer.binding("", &readers));
+    assert!(matches!(rejected, Err(EscalationError::Forbidden(_))));
 
     // Superusers, and users with `bind` and `escalate`, skip the check.
     let of_rbac = rule(
@@ -160,9 +160,9 @@ fn aggregation_rules_require_all_permissions() {
         user: &jane,
     };
     let aggregated = json!({"aggregationRule": {"clusterRoleSelectors": [{}]}});
-    let refused = writer.role("", "x", &aggregated, None);
+    let rejected = writer.role("", "x", &aggregated, None);
     let why = "must have cluster-admin privileges to use the aggregationRule";
-    assert_eq!(refused, Err(Refused::Forbidden(why.into())));
+    assert_eq!(rejected, Err(EscalationError::Forbidden(why.into())));
     assert!(writer.role("", "x", &role(&[]), Some(&aggregated)).is_err());
     writer
         .role("", "x", &json!({"aggregationRule": {}}), None)
@@ -171,17 +171,17 @@ fn aggregation_rules_require_all_permissions() {
 
 #[test]
 fn detects_updates_of_only_gc_fields() {
-    use crate::authz::rbac::escalation::is_for_collection;
+    use crate::authz::rbac::escalation::changes_only_gc_fields;
     let old = json!({"metadata": {"name": "a", "finalizers": ["x"]}, "rules": [1]});
     let collected = json!({"metadata": {"name": "a", "ownerReferences": [{}], "managedFields": [{}]}, "rules": [1]});
-    assert!(is_for_collection(&collected, &old));
+    assert!(changes_only_gc_fields(&collected, &old));
     let mut changed = collected.clone();
     changed["rules"] = json!([2]);
-    assert!(!is_for_collection(&changed, &old));
+    assert!(!changes_only_gc_fields(&changed, &old));
     changed = collected;
     changed["metadata"]["labels"] = json!({"a": "b"});
-    assert!(!is_for_collection(&changed, &old));
-    assert!(!is_for_collection(&json!(7), &json!(7)));
+    assert!(!changes_only_gc_fields(&changed, &old));
+    assert!(!changes_only_gc_fields(&json!(7), &json!(7)));
 }
 
 #[test]

@@ -106,7 +106,7 @@ fn the_bootstrap_policy_works() {
     let mut rules = started();
     let may = |rules: &Rules, user: &User, verb: &str, namespace: &str, resource: &str| {
         rules
-            .authorize(&asked(user, verb, namespace, resource))
+            .authorize(&request_attributes(user, verb, namespace, resource))
             .is_allowed()
     };
     let jane = user("jane", &["system:authenticated"]);
@@ -117,8 +117,8 @@ fn the_bootstrap_policy_works() {
             .is_allowed()
     };
     assert!(path(&jane, "/apis") && !path(&jane, "/metrics"));
-    let nobody = user("system:anonymous", &["system:unauthenticated"]);
-    assert!(path(&nobody, "/healthz") && !path(&nobody, "/apis"));
+    let anonymous = user("system:anonymous", &["system:unauthenticated"]);
+    assert!(path(&anonymous, "/healthz") && !path(&anonymous, "/apis"));
     let scheduler = user("system:kube-scheduler", &["system:authenticated"]);
     assert!(may(&rules, &scheduler, "list", "", "pods"));
     let collector = user(
@@ -189,7 +189,7 @@ fn reconciliation_only_adds_permissions() {
 #[test]
 fn reconciliation_of_aggregated_roles() {
     let selector = |name: &str| json!({"matchLabels": {name: "true"}});
-    let made_of = |names: &[&str]| {
+    let aggregating_role = |names: &[&str]| {
         let selectors: Vec<Value> = names.iter().map(|name| selector(name)).collect();
         json!({"aggregationRule": {"clusterRoleSelectors": selectors}, "rules": null})
     };
@@ -199,13 +199,19 @@ fn reconciliation_of_aggregated_roles() {
         other => panic!("{other:?}"),
     };
     assert_eq!(
-        updated(&made_of(&["a"]), &made_of(&["b"])),
-        made_of(&["a", "b"])
+        updated(&aggregating_role(&["a"]), &aggregating_role(&["b"])),
+        aggregating_role(&["a", "b"])
     );
-    assert_eq!(updated(&plain, &made_of(&["a"])), made_of(&["a"]));
-    assert_eq!(updated(&made_of(&["a"]), &plain), plain);
     assert_eq!(
-        reconcile(Some(&made_of(&["a", "b"])), &made_of(&["b"])),
+        updated(&plain, &aggregating_role(&["a"])),
+        aggregating_role(&["a"])
+    );
+    assert_eq!(updated(&aggregating_role(&["a"]), &plain), plain);
+    assert_eq!(
+        reconcile(
+            Some(&aggregating_role(&["a", "b"])),
+            &aggregating_role(&["b"])
+        ),
         None
     );
 }

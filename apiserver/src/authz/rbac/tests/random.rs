@@ -10,7 +10,7 @@ use crate::authz::{Attributes, Authorizer};
 
 const KINDS: [&str; 3] = ["User", "Group", "ServiceAccount"];
 const NAMES: [&str; 3] = ["a", "b", "system:serviceaccount:n:a"];
-const SPACES: [&str; 3] = ["", "n", "m"];
+const NAMESPACES: [&str; 3] = ["", "n", "m"];
 const VERBS: [&str; 3] = ["get", "list", "*"];
 const RESOURCES: [&str; 5] = ["pods", "pods/log", "*/log", "*", "nodes"];
 
@@ -26,7 +26,7 @@ fn rule() -> impl Strategy<Value = Value> {
 
 fn subject() -> impl Strategy<Value = Value> {
     let pick = prop::sample::select;
-    (pick(&KINDS[..]), pick(&SPACES[..]), pick(&NAMES[..])).prop_map(
+    (pick(&KINDS[..]), pick(&NAMESPACES[..]), pick(&NAMES[..])).prop_map(
         |(kind, namespace, name)| json!({"kind": kind, "namespace": namespace, "name": name}),
     )
 }
@@ -71,17 +71,17 @@ proptest! {
         let mut rules = Rules::new();
         for (scope, name, role) in &roles {
             let kind = ["ClusterRole", "Role"][*scope];
-            rules.put(kind, SPACES[*scope], &format!("r{name}"), &json!({"rules": role}));
+            rules.put(kind, NAMESPACES[*scope], &format!("r{name}"), &json!({"rules": role}));
         }
         let mut last = std::collections::BTreeMap::new();
         for (scope, name, binding) in &bindings {
             let kind = ["ClusterRoleBinding", "RoleBinding"][*scope];
-            rules.put(kind, SPACES[*scope], &format!("b{name}"), binding);
+            rules.put(kind, NAMESPACES[*scope], &format!("b{name}"), binding);
             last.insert((*scope, *name), binding);
         }
         for (scope, name) in &removed {
             let kind = ["ClusterRoleBinding", "RoleBinding"][*scope];
-            rules.remove(kind, SPACES[*scope], &format!("b{name}"));
+            rules.remove(kind, NAMESPACES[*scope], &format!("b{name}"));
             last.remove(&(*scope, *name));
         }
         let user = User {
@@ -90,8 +90,8 @@ proptest! {
             ..User::default()
         };
         let (resource, subresource) = RESOURCES[resource].split_once('/').unwrap_or((RESOURCES[resource], ""));
-        let namespace = SPACES[namespace];
-        let asked = Attributes {
+        let namespace = NAMESPACES[namespace];
+        let requested = Attributes {
             namespace,
             subresource,
             name: ["", "x", "y"][name],
@@ -99,7 +99,7 @@ proptest! {
         };
         let mut expected = Vec::new();
         for ((scope, _), binding) in &last {
-            let own = SPACES[*scope];
+            let own = NAMESPACES[*scope];
             let applies = own.is_empty() || own == namespace;
             let subjects = binding["subjects"].as_array().unwrap();
             if applies && subjects.iter().any(|subject| is(subject, own, &user)) {
@@ -107,8 +107,8 @@ proptest! {
                 expected.extend(found.map(<[Rule]>::to_vec).unwrap_or_default());
             }
         }
-        let is_allowed = expected.iter().any(|rule| rule.allows(&asked));
-        prop_assert_eq!(rules.authorize(&asked).is_allowed(), is_allowed);
+        let is_allowed = expected.iter().any(|rule| rule.allows(&requested));
+        prop_assert_eq!(rules.authorize(&requested).is_allowed(), is_allowed);
         prop_assert_eq!(rules.of_user(&user, namespace).0, expected);
     }
 
@@ -124,12 +124,12 @@ proptest! {
         prop_assume!(uncovered(&held, std::slice::from_ref(&wanted)).is_empty());
         let user = User::default();
         let (resource, subresource) = RESOURCES[resource].split_once('/').unwrap_or((RESOURCES[resource], ""));
-        let asked = Attributes {
+        let requested = Attributes {
             subresource,
             name: ["", "x", "y"][name],
             ..Attributes::of_resource(&user, VERBS[verb], "", resource)
         };
-        prop_assert!(!wanted.allows(&asked) || held.iter().any(|rule| rule.allows(&asked)));
+        prop_assert!(!wanted.allows(&requested) || held.iter().any(|rule| rule.allows(&requested)));
     }
 }
 

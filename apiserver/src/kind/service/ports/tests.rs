@@ -22,15 +22,18 @@ fn ports_are_allocated_once() {
     );
     assert_eq!(
         one(&mut bitmap, &range, PortRequest::This(30001)),
-        Err(Taken::Already)
+        Err(PortError::Already)
     );
     assert_eq!(
         one(&mut bitmap, &range, PortRequest::This(1)),
-        Err(Taken::Outside(30000, 30019))
+        Err(PortError::Outside(30000, 30019))
     );
     for _ in 0..19 {
         assert!(seen.insert(one(&mut bitmap, &range, PortRequest::Any).unwrap()));
     }
     assert!(!seen.contains(&30001));
-    assert_eq!(one(&mut bitmap, &range, PortRequest::Any), Err(Taken::Full));
+    assert_eq!(
+        one(&mut bitmap, &range, PortRequest::Any),
+        Err(PortError::Full)
+    );
 }

@@ -1,7 +1,7 @@
 //! Mutation fuzzing of the parsers for URLs, headers and stored values, which must never panic. Each test runs briefly,
 //! or for `PINTLE_FUZZ_SECONDS`.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use apiserver::authn::impersonate::impersonation;
 use apiserver::authn::{bearer, websocket_token};
@@ -32,11 +32,11 @@ fn paths_do_not_panic() {
     nearly(&seeds, |bytes| {
         let path = String::from_utf8_lossy(bytes);
         for method in [Method::GET, Method::POST, Method::DELETE, Method::OPTIONS] {
-            let asked = ListQuery {
+            let list_query = ListQuery {
                 is_watch: bytes.len() % 2 == 0,
                 name: Some("x").filter(|_| bytes.len() % 3 == 0),
             };
-            let info = Info::read(&method, &path, asked);
+            let info = Info::read(&method, &path, list_query);
             // A request that is authorized as a non-resource URL must not be routed to a resource.
             assert!(info.is_resource || info.resource.is_empty());
         }
