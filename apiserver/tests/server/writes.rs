@@ -1,5 +1,6 @@
 //! The write verbs and the strategies of kinds. Each test runs the cases of one module on one server.
 
+mod concurrency;
 mod deletion;
 mod generic;
 mod kinds;
@@ -28,6 +29,8 @@ async fn generic_verbs() {
     deletion::custom_resources_go_before_their_crd(client).await;
     deletion::only_unreadable_objects_are_deleted_unsafely(&server).await;
     scale::apply_owns_the_replicas(client).await;
+    concurrency::conflicting_puts_each_write_their_own_body(client).await;
+    concurrency::node_leases_get_their_own_results_and_revisions(client).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,6 +43,7 @@ async fn strategies() {
     kinds::device_taints_record_when_their_effect_began(client).await;
     kinds::a_held_crd_reports_that_its_objects_are_gone(client).await;
     pods::binding_and_eviction(client).await;
+    pods::a_status_patch_defaults_the_status_and_keeps_the_spec(client).await;
     services::allocations_follow_the_service(client).await;
     services::a_rejected_service_is_not_charged(client).await;
 }

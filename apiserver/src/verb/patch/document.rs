@@ -243,3 +243,6 @@ fn status_of(error: &PatchError) -> Status {
         PatchError::Failed(_) => Status::failure(Reason::Unknown, text),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -70,3 +70,27 @@ pub(super) async fn binding_and_eviction(client: &Client) {
     );
     assert!(client.get(&status).await.ok()["status"]["disruptedPods"]["p"].is_string());
 }
+
+pub(super) async fn a_status_patch_defaults_the_status_and_keeps_the_spec(client: &Client) {
+    let accounts = format!("{CORE}/serviceaccounts");
+    client
+        .post(&accounts, &json!({"metadata": {"name": "status"}}))
+        .await
+        .ok();
+    let mut pod = super::template("status");
+    pod["metadata"]["generateName"] = "status-".into();
+    pod["spec"]["serviceAccountName"] = "status".into();
+    let pod = client.post(&format!("{CORE}/pods"), &pod).await.ok();
+    let path = format!(
+        "{CORE}/pods/{}/status",
+        pod["metadata"]["name"].as_str().unwrap()
+    );
+    for (kind, ip) in [("merge", "10.0.0.1"), ("strategic-merge", "10.0.0.2")] {
+        let patched = client
+            .patch(&path, kind, &json!({"status": {"podIP": ip}}))
+            .await
+            .ok();
+        assert_eq!(patched["status"]["podIPs"], json!([{"ip": ip}]));
+        assert_eq!(patched["spec"], pod["spec"]);
+    }
+}
