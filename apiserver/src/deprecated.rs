@@ -535,12 +535,6 @@ pub(crate) mod in_authz_rbac_covers {
     pub use crate::authz::rbac::covers::subrule_count as effort;
 }
 
-pub(crate) mod in_chain_budget {
-    /// Renamed to `Reservation`.
-    #[deprecated(note = "renamed to `Reservation`")]
-    pub type Held = crate::chain::budget::Reservation;
-}
-
 pub(crate) mod in_documents {
     /// Renamed to `respond`.
     #[deprecated(note = "renamed to `respond`")]

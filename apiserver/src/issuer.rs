@@ -45,7 +45,7 @@ impl Published {
     /// Serves the OpenID configuration or the JWKS; `None` for other paths.
     #[must_use]
     pub fn respond(&self, parts: &Parts) -> Option<Response<Body>> {
-        let (media, configuration) = match parts.uri.path() {
+        let (media, document) = match parts.uri.path() {
             discovery::CONFIGURATION => {
                 let here = format!("https://{}{}", host(parts), discovery::KEYS);
                 let keys = self.jwks_uri.as_deref().unwrap_or(&here);
@@ -55,7 +55,7 @@ impl Published {
             discovery::KEYS => ("application/jwk-set+json", discovery::keys(&self.keys)),
             _ => return None,
         };
-        let mut response = reply::bytes(200, media, Bytes::from(configuration.to_string()));
+        let mut response = reply::bytes(200, media, Bytes::from(document.to_string()));
         let age = format!("public, max-age={}", discovery::MAX_AGE);
         if let Ok(age) = HeaderValue::from_str(&age) {
             response.headers_mut().insert(CACHE_CONTROL, age);

@@ -204,7 +204,7 @@ pub async fn serve_on(
     let address = listener.local_addr()?;
     tracing::info!("Serving securely on {address}");
     // The cache is fed to the end: withdrawing this server's endpoint and the last requests read from it.
-    let (stop_feeding, reflector_stopped) = watch::channel(false);
+    let (stop_reflector, reflector_stopped) = watch::channel(false);
     let reflector = tokio::spawn(cache::run(cache.clone(), reflector_stopped));
     let server = Arc::new(server);
     let following = tokio::spawn(auth_chain.follow(cache.clone(), stop.clone()));
@@ -245,7 +245,7 @@ pub async fn serve_on(
     }
     looping.await?;
     publishing.await?;
-    stop_feeding.send_replace(true);
+    stop_reflector.send_replace(true);
     reflector.await?;
     starting.await?;
     compacting.await?;

@@ -170,7 +170,7 @@ async fn role(server: &Server, wanted: &Value) -> Result<(), Status> {
                 _ => Ok(()),
             }
         }
-        Some(Change::Update(desired)) => server.replace_own(resource, made).await,
+        Some(Change::Update(desired)) => server.replace_own(resource, desired).await,
         Some(Change::Recreate(desired)) => {
             server.delete_own(resource, namespace, name).await?;
             server.create_own(resource, desired).await.map(|_| ())

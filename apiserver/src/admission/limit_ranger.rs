@@ -226,11 +226,11 @@ impl Demand<'_> {
 
     fn below(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, limit) = self.of(name);
-        let [demand, most, least] = numbers([request, limit, Some(bound)]);
+        let [requested, most, least] = numbers([request, limit, Some(bound)]);
         let start = format!("minimum {name} usage per {} is {bound}", self.of);
         match (request, limit) {
             (None, _) => Some(format!("{start}.  No request is specified")),
-            (Some(request), _) if demand < least => {
+            (Some(request), _) if requested < least => {
                 Some(format!("{start}, but request is {request}"))
             }
             (_, Some(limit)) if most < least => Some(format!("{start}, but limit is {limit}")),
@@ -240,23 +240,23 @@ impl Demand<'_> {
 
     fn request_above(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, _) = self.of(name);
-        let [demand, most] = numbers([request, Some(bound)]);
+        let [requested, most] = numbers([request, Some(bound)]);
         let start = format!("maximum {name} usage per {} is {bound}", self.of);
         match request {
             None => Some(format!("{start}.  No request is specified")),
-            Some(request) if demand > most => Some(format!("{start}, but request is {request}")),
+            Some(request) if requested > most => Some(format!("{start}, but request is {request}")),
             Some(_) => None,
         }
     }
 
     fn above(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, limit) = self.of(name);
-        let [demand, own, most] = numbers([request, limit, Some(bound)]);
+        let [requested, own, most] = numbers([request, limit, Some(bound)]);
         let start = format!("maximum {name} usage per {} is {bound}", self.of);
         match (request, limit) {
             (_, None) => Some(format!("{start}.  No limit is specified")),
             (_, Some(limit)) if own > most => Some(format!("{start}, but limit is {limit}")),
-            (Some(request), _) if demand > most => {
+            (Some(request), _) if requested > most => {
                 Some(format!("{start}, but request is {request}"))
             }
             _ => None,
@@ -269,12 +269,12 @@ impl Demand<'_> {
     )]
     fn too_wide(&self, name: &str, bound: &Quantity) -> Option<String> {
         let (request, limit) = self.of(name);
-        let [demand, own, _] = numbers([request, limit, Some(bound)]);
+        let [requested, own, _] = numbers([request, limit, Some(bound)]);
         let start = format!(
             "{name} max limit to request ratio per {} is {bound}",
             self.of
         );
-        if demand == 0 {
+        if requested == 0 {
             return Some(format!(
                 "{start}, but no request is specified or request is 0"
             ));
@@ -282,7 +282,7 @@ impl Demand<'_> {
         if own == 0 {
             return Some(format!("{start}, but no limit is specified or limit is 0"));
         }
-        let ratio = own as f64 / demand as f64;
+        let ratio = own as f64 / requested as f64;
         let is_wide = if bound.value() <= MAX_MILLI {
             ratio * 1000.0 > bound.milli_value() as f64
         } else {

@@ -108,7 +108,7 @@ fn slice(ready: bool, port: &str) -> Value {
 
 #[test]
 fn resolves_services_to_addresses() {
-    assert_eq!(reference().authorities, b"abc");
+    assert_eq!(reference().ca_bundle, b"abc");
     assert_eq!(reference().host(), "s.n.svc");
     let address = |host: &str, port| Ok((host.to_owned(), port));
     assert_eq!(

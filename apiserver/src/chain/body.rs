@@ -8,7 +8,7 @@ use futures::Stream;
 use http_body::Frame;
 use http_body_util::{BodyExt as _, Full, StreamBody};
 
-use super::budget::Reservation;
+use super::budget::Held;
 use crate::fault::{Result, Status};
 use crate::serve::Body;
 
@@ -23,7 +23,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// The body is too large, exceeds the shared budget, or cannot be read.
-pub async fn read<B>(mut body: B, held: &mut Reservation) -> Result<Bytes>
+pub async fn read<B>(mut body: B, held: &mut Held) -> Result<Bytes>
 where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,

@@ -9,9 +9,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::fault::{Result, Status};
 
-#[allow(deprecated, reason = "alias of a released name")]
-pub use crate::deprecated::in_chain_budget::*;
-
 /// The budget for large bodies in flight: 32 of the maximum size. Decoded, they take several times as much.
 const TOTAL_BYTES: usize = 32 * super::body::BYTES_MAX;
 /// Bodies up to this many bytes are not counted, so that clients with large bodies cannot block other writes.
@@ -25,7 +22,7 @@ pub struct Budget(Arc<AtomicUsize>);
 
 /// One body's share of the budget, released on drop.
 #[derive(Debug)]
-pub struct Reservation {
+pub struct Held {
     all: Arc<AtomicUsize>,
     own: usize,
 }
@@ -33,15 +30,15 @@ pub struct Reservation {
 impl Budget {
     /// Returns an empty reservation for a new body.
     #[must_use]
-    pub fn held(&self) -> Reservation {
-        Reservation {
+    pub fn held(&self) -> Held {
+        Held {
             all: self.0.clone(),
             own: 0,
         }
     }
 }
 
-impl Reservation {
+impl Held {
     /// Grows the reservation to this many bytes.
     ///
     /// # Errors
@@ -85,7 +82,7 @@ impl Reservation {
     }
 }
 
-impl Drop for Reservation {
+impl Drop for Held {
     fn drop(&mut self) {
         self.all.fetch_sub(self.own, Ordering::Relaxed);
     }

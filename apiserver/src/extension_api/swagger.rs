@@ -44,7 +44,7 @@ async fn download_one(cache: &Cache, route: &Route) -> Result<Option<Contributio
             "failed to download an OpenAPI v2 document"
         );
     };
-    let request = async { remote.get(&remote.place(cache)?, "/openapi/v2").await };
+    let request = async { remote.get(&remote.address(cache)?, "/openapi/v2").await };
     let response = tokio::time::timeout(DOWNLOAD_TIMEOUT, request).await;
     let response = response.map_err(|error| failed(error.to_string()))?;
     let document = match response.map_err(|error| failed(error.to_string()))? {

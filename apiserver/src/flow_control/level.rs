@@ -57,7 +57,7 @@ pub(crate) struct Arrival<'a> {
     /// Its estimated width; 0 if it is not limited.
     pub(crate) seats: usize,
     /// How long it may wait in a queue.
-    pub(crate) patience: Duration,
+    pub(crate) max_wait: Duration,
 }
 
 /// A request's seats, or its place in a queue. Dropping it gives them up.
@@ -154,7 +154,7 @@ impl Level {
         let (mut seats, woken) = self.arrive(flow, series, arrival)?;
         let mut waited = Duration::ZERO;
         if let Some(woken) = woken {
-            let outcome = tokio::time::timeout(arrival.patience, woken).await;
+            let outcome = tokio::time::timeout(arrival.max_wait, woken).await;
             let now = Instant::now();
             if outcome.is_err() {
                 seats.phase = Phase::TimedOut;

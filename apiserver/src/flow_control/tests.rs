@@ -135,7 +135,7 @@ fn seats_are_neither_exceeded_nor_leaked() {
                 user: &users[random.random_range(0..4)],
                 info: &info,
                 seats: 1,
-                patience: Duration::from_secs(3600),
+                max_wait: Duration::from_secs(3600),
             }))),
             // A client disconnects, perhaps just after its request was dispatched.
             3 if !waiting.is_empty() => drop(waiting.remove(0)),
@@ -198,7 +198,7 @@ fn measured_demand_raises_a_limit() {
         user: &requester,
         info: &info,
         seats: 1,
-        patience: Duration::from_secs(3600),
+        max_wait: Duration::from_secs(3600),
     };
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_time().build().unwrap();

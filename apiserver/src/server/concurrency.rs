@@ -22,7 +22,7 @@ const BYTES_PER_SEAT: usize = 100_000;
 /// Lists are streamed, so beyond this their size does not add to their memory.
 const LIST_SEATS_MAX: usize = 10;
 /// A request waits for a quarter of its timeout, and no longer than this.
-const PATIENCE_MAX: Duration = Duration::from_secs(60);
+const MAX_QUEUE_WAIT: Duration = Duration::from_secs(60);
 
 /// The concurrency permit that a request holds until its response begins.
 #[derive(Default)]
@@ -50,7 +50,7 @@ impl Server {
             }
             _ => return Ok(RequestPermit::default()),
         };
-        let timeout = self.longest(info, query).ok().flatten();
+        let timeout = self.request_timeout(info, query).ok().flatten();
         let arrival = Arrival {
             user,
             info,
@@ -58,7 +58,7 @@ impl Server {
                 true => self.estimate_seats(info, query),
                 false => 0,
             },
-            patience: (timeout.unwrap_or(self.longest) / 4).min(PATIENCE_MAX),
+            max_wait: (timeout.unwrap_or(self.request_timeout) / 4).min(MAX_QUEUE_WAIT),
         };
         let schema: &'a Arc<Schema> = matched.insert(flow_control.classify(user, info));
         let queued = std::time::Instant::now();

@@ -12,7 +12,7 @@ use super::Server;
 use super::request::is_long;
 use crate::audit::{self, Auditor, Record, Source};
 use crate::chain::body;
-use crate::chain::budget::Reservation;
+use crate::chain::budget::Held;
 use crate::chain::delivery::Delivery;
 use crate::chain::info::Info;
 use crate::chain::query::Query;
@@ -88,7 +88,7 @@ impl Server {
 }
 
 /// Reads a request's body, and shows it to auditing.
-pub(super) async fn read_body<B>(body: B, held: &mut Reservation) -> Result<Bytes>
+pub(super) async fn read_body<B>(body: B, held: &mut Held) -> Result<Bytes>
 where
     B: http_body::Body<Data = Bytes> + Unpin,
     B::Error: std::fmt::Display,

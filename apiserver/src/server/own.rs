@@ -66,7 +66,7 @@ impl Server {
             query: Query::default(),
             user: Shared::own_user(),
             endpoint,
-            subresource: None,
+            part: None,
             accepted: Accepted {
                 encoding: Encoding::Json,
                 form: Form::Plain,

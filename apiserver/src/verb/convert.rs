@@ -13,7 +13,7 @@ use serde_json::Value;
 pub(super) use self::managers::across_versions;
 use super::list::Selector;
 use crate::cache::{Cache, Entry, Event};
-use crate::chain::budget::Reservation;
+use crate::chain::budget::Held;
 use crate::chain::media::Form;
 use crate::custom::Converter;
 use crate::fault::{Result, Status};
@@ -191,10 +191,10 @@ fn is_for_metadata(ctx: &RequestContext) -> bool {
 }
 
 /// Returns a copy of an entry that keeps a share of the budget for as long as it lives.
-fn holding(entry: &Entry, held: Reservation) -> Entry {
+fn holding(entry: &Entry, held: Held) -> Entry {
     struct Owner {
         bytes: Bytes,
-        _held: Reservation,
+        _held: Held,
     }
 
     impl AsRef<[u8]> for Owner {

@@ -82,7 +82,7 @@ impl Connector {
         let socket = match (&self.proxy, address.parse()) {
             (Some(proxy), Ok(address)) => {
                 let tunnel = proxy.connect(address).await;
-                tunnel.map_err(|error| ConnectError::Proxy(error.into()))?
+                tunnel.map_err(ConnectError::Proxy)?
             }
             _ => TcpStream::connect(&address)
                 .await

@@ -48,7 +48,7 @@ pub(super) enum ConnectError {
     #[error("dial tcp {address}: connect: {}", dial::os_error(.source))]
     Dial { address: String, source: io::Error },
     #[error(transparent)]
-    Proxy(BoxError),
+    Proxy(super::proxy::TunnelError),
     #[error(transparent)]
     Tls(tls::Rejected),
     #[error("i/o timeout")]
@@ -103,6 +103,7 @@ fn is_disconnect(error: &(dyn Error + 'static)) -> bool {
         Some(
             ConnectError::Dial { source, .. } | ConnectError::Tls(tls::Rejected::Handshake(source)),
         ) => Some(source),
+        Some(ConnectError::Proxy(error)) => return is_disconnect(error),
         _ => cause.downcast_ref::<io::Error>(),
     };
     is_incomplete(cause)
@@ -114,7 +115,8 @@ fn is_disconnect(error: &(dyn Error + 'static)) -> bool {
         })
 }
 
-fn describe(error: &(dyn Error + 'static)) -> String {
+/// Describes the root cause of a transport error as Go does.
+pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
     let cause = root_cause(error);
     match cause.downcast_ref::<io::Error>() {
         Some(io) if io.kind() == ErrorKind::UnexpectedEof => "unexpected EOF".to_owned(),

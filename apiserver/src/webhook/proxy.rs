@@ -1,7 +1,5 @@
 //! The HTTP proxy through which a webhook or an OIDC issuer is reached: a kubeconfig's `proxy-url`, or `HTTPS_PROXY`.
 
-use std::error::Error as _;
-
 use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
@@ -16,10 +14,10 @@ pub(super) struct Proxy(Intercept);
 
 /// The proxy was unreachable, or refused the tunnel. The prefix is Go's.
 #[derive(Debug, thiserror::Error)]
-#[error("proxyconnect tcp: {proxy}: {cause}")]
+#[error("proxyconnect tcp: {proxy}: {}", super::error::describe(.source.as_ref()))]
 pub(super) struct TunnelError {
     proxy: Uri,
-    cause: String,
+    source: tower::BoxError,
 }
 
 impl Proxy {
@@ -61,7 +59,7 @@ impl Proxy {
             Ok(stream) => Ok(stream.into_inner()),
             Err(error) => Err(TunnelError {
                 proxy: self.0.uri().clone(),
-                cause: error.source().map_or(error.to_string(), super::cause),
+                source: error.into(),
             }),
         }
     }

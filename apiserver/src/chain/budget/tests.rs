@@ -4,7 +4,7 @@ use super::*;
 fn budget_limits_only_large_bodies() {
     let budget = Budget::default();
     let largest = crate::chain::body::BYTES_MAX;
-    let mut all: Vec<Reservation> = (0..32).map(|_| budget.held()).collect();
+    let mut all: Vec<Held> = (0..32).map(|_| budget.held()).collect();
     for held in &mut all {
         held.grow(largest / 2).unwrap();
         held.grow(largest).unwrap();
