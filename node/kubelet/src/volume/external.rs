@@ -1,7 +1,6 @@
 //! The volumes of a pod that live outside its directory or belong to a driver: PVCs, and inline CSI and NFS volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ use reconcile::events::EventType;
 use tokio::sync::Notify;
 
 use super::host_path;
-use super::local::expand::{Expander, MountedDevice};
+use super::local::expand::{self, Expandable, Expander};
 use super::local::{self, LocalVolume};
 use super::nfs::NfsVolume;
 use crate::csi::{self, Mounter, Spec};
@@ -33,7 +32,6 @@ pub(super) struct ExternalVolumes {
     resolved: BTreeMap<String, Source>,
     /// By [`Spec::name`]: several volumes of a pod may use one PVC.
     mounters: BTreeMap<String, Mounter>,
-    /// By the name of the PersistentVolume.
     expanders: BTreeMap<String, Expander>,
     /// The [groups](GROUP) of the resolved volumes.
     pub(super) groups: BTreeSet<i64>,
@@ -43,8 +41,6 @@ pub(super) struct ExternalVolumes {
 enum Source {
     /// A mount point in the pod's directory.
     Mounted(PathBuf),
-    /// The same, of a writable block device.
-    Device(MountedDevice),
     /// A `hostPath`, or a block device.
     Plain(PathBuf),
     Csi(Box<Spec>),
@@ -53,10 +49,7 @@ enum Source {
 impl Source {
     /// Whether it has been unmounted since. Containers would get the empty directory below.
     fn is_lost(&self) -> bool {
-        let (Self::Mounted(target) | Self::Device(MountedDevice { target, .. })) = self else {
-            return false;
-        };
-        sys::fs::is_mount_point(target).is_ok_and(|it| !it)
+        matches!(self, Self::Mounted(path) if sys::fs::is_mount_point(path).is_ok_and(|it| !it))
     }
 }
 
@@ -94,18 +87,15 @@ impl ExternalVolumes {
             }
             (None, None, None) => {
                 let claim = claim_name(pod, volume).unwrap_or_default();
-                resolve(shared, pod, volume, &claim, fs_group, &mut self.groups).await?
+                resolve(shared, pod, volume, &claim, fs_group, self).await?
             }
         };
         self.resolved.insert(name.clone(), source.clone());
+        if let Some(expander) = self.expanders.get(name) {
+            expander.poll_soon();
+        }
         let spec = match source {
             Source::Mounted(path) | Source::Plain(path) => return Ok(Some(path)),
-            Source::Device(mounted) => {
-                let start = || Expander::start(shared.clone(), pod.clone(), mounted.clone());
-                let expander = self.expanders.entry(mounted.volume.clone());
-                expander.or_insert_with(start).poll_soon();
-                return Ok(Some(mounted.target));
-            }
             Source::Csi(spec) => spec,
         };
         let start = || Mounter::start(shared, pod, Spec::clone(&spec), fs_group, wake);
@@ -166,12 +156,12 @@ pub(super) fn mounted_claim(pod: &Pod, volume: &Volume, path: &Path) -> Option<M
 }
 
 async fn resolve(
-    shared: &Shared,
-    pod: &Pod,
+    shared: &Arc<Shared>,
+    pod: &Arc<Pod>,
     volume: &Volume,
     name: &str,
     fs_group: Option<FsGroup>,
-    groups: &mut BTreeSet<i64>,
+    state: &mut ExternalVolumes,
 ) -> Result<Source, String> {
     let (client, namespace) = (&shared.client, pod.namespace());
     let claims: Api<Lenient<PersistentVolumeClaim>> = Api::namespaced(client.clone(), namespace);
@@ -197,7 +187,9 @@ async fn resolve(
         return Err(unbound());
     }
     let annotations = found.0.metadata.annotations.as_ref();
-    groups.extend(annotations.and_then(|it| it.get(GROUP)?.parse::<i64>().ok()));
+    state
+        .groups
+        .extend(annotations.and_then(|it| it.get(GROUP)?.parse::<i64>().ok()));
     let is_block = spec.volume_mode.as_deref() == Some("Block");
     check_mode(pod, &volume.name, is_block)?;
     let volumes = pod.spec().volumes.iter().flatten();
@@ -229,6 +221,16 @@ async fn resolve(
         return host_path::set_up(host).await.map(Source::Plain);
     };
     let target = local::target(root, pod.uid(), &bound);
+    if !is_read_only && !expand::is_built_in(&found.0) {
+        let expandable = Expandable {
+            volume: bound.clone(),
+            claim: name.to_owned(),
+            source: PathBuf::from(&local.path),
+            target: (!is_block).then(|| target.clone()),
+        };
+        let expander = Expander::start(shared.clone(), pod.clone(), expandable);
+        state.expanders.insert(volume.name.clone(), expander);
+    }
     if !sys::fs::is_mount_point(&target).map_err(super::text)? {
         // Other mount namespaces may have copies of an earlier mount, which keep a device busy. This detaches them.
         _ = std::fs::remove_dir(&target);
@@ -252,17 +254,7 @@ async fn resolve(
         let applied = apply_fs_group(shared, pod, &bound, group).await;
         applied.map_err(|error| format!("failed to apply fsGroup: {error}"))?;
     }
-    let device = PathBuf::from(local.path);
-    let metadata = host_path::metadata(device.clone()).await;
-    if is_read_only || !metadata.is_ok_and(|it| it.file_type().is_block_device()) {
-        return Ok(Source::Mounted(target));
-    }
-    Ok(Source::Device(MountedDevice {
-        volume: bound,
-        claim: name.to_owned(),
-        device,
-        target,
-    }))
+    Ok(Source::Mounted(target))
 }
 
 /// Applies a pod's `fsGroup` to the mounted `local` PersistentVolume named `bound`.

@@ -1,12 +1,13 @@
-//! Expansion of a `local` PersistentVolume on a block device. An administrator grows the device and raises the PV's
-//! capacity; the kubelet then grows the mounted file system, and reports the capacity in the PVC.
+//! Expansion of a `local` PersistentVolume. An administrator grows its storage and raises its capacity. The kubelet then
+//! grows the file system if it mounted that from a device, and reports the capacity in the PVC.
 
 use std::io;
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use reconcile::call;
 use reconcile::events::EventType;
 use tokio::sync::mpsc;
@@ -15,6 +16,7 @@ use tokio::time::{sleep, timeout};
 use crate::csi::expand::{bytes, complete};
 use crate::pod::PodExt;
 use crate::shared::Shared;
+use crate::volume::host_path;
 use crate::volume::program::{command, run};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -34,13 +36,13 @@ enum Error {
     Unsupported,
 }
 
-/// A device that a pod has mounted.
-#[derive(Clone)]
-pub(in crate::volume) struct MountedDevice {
+/// A PersistentVolume that a pod may write to.
+pub(in crate::volume) struct Expandable {
     pub(in crate::volume) volume: String,
     pub(in crate::volume) claim: String,
-    pub(in crate::volume) device: PathBuf,
-    pub(in crate::volume) target: PathBuf,
+    pub(in crate::volume) source: PathBuf,
+    /// The mount point; `None` in `Block` mode.
+    pub(in crate::volume) target: Option<PathBuf>,
 }
 
 /// Polls one volume until it is dropped.
@@ -50,15 +52,18 @@ impl Expander {
     pub(in crate::volume) fn start(
         shared: Arc<Shared>,
         pod: Arc<Pod>,
-        mounted: MountedDevice,
+        expandable: Expandable,
     ) -> Self {
         let (sender, mut requests) = mpsc::channel(1);
         tokio::spawn(async move {
             while timeout(POLL_INTERVAL, requests.recv()).await != Ok(None) {
-                if let Err(error) = mounted.sync(&shared, &pod, || requests.is_closed()).await {
+                if let Err(error) = expandable
+                    .sync(&shared, &pod, || requests.is_closed())
+                    .await
+                {
                     shared
                         .failures
-                        .warn("expand the volume", &mounted.volume, error);
+                        .warn("expand the volume", &expandable.volume, error);
                 }
                 sleep(MIN_POLL_INTERVAL).await;
             }
@@ -72,7 +77,7 @@ impl Expander {
     }
 }
 
-impl MountedDevice {
+impl Expandable {
     async fn sync(
         &self,
         shared: &Shared,
@@ -97,7 +102,7 @@ impl MountedDevice {
             let message = format!("MountVolume.NodeExpandVolume {outcome}");
             shared.events.pod(pod, None, event_type, reason, message);
         };
-        grow(&self.device, &self.target)
+        grow(&self.source, self.target.as_deref())
             .await
             .inspect_err(|error| {
                 record(
@@ -121,8 +126,19 @@ impl MountedDevice {
     }
 }
 
-/// Grows a mounted file system to the size of its device.
-async fn grow(device: &Path, target: &Path) -> Result<(), Error> {
+/// Whether a volume belongs to the built-in provisioner, which expands its volumes itself.
+pub(in crate::volume) fn is_built_in(volume: &PersistentVolume) -> bool {
+    let annotations = volume.metadata.annotations.as_ref();
+    let provisioner = annotations.and_then(|it| it.get("pv.kubernetes.io/provisioned-by"));
+    provisioner.is_some_and(|it| it.starts_with("pintle.io/"))
+}
+
+/// Grows a mounted file system to the size of its device. A directory or a raw block volume needs no work.
+async fn grow(source: &Path, target: Option<&Path>) -> Result<(), Error> {
+    let file_type = host_path::metadata(source.to_owned()).await?.file_type();
+    let Some(target) = target.filter(|_| file_type.is_block_device()) else {
+        return Ok(());
+    };
     let path = target.to_owned();
     let probing = containment::detached(move || {
         // Otherwise the node's own file system would be grown.
@@ -132,7 +148,7 @@ async fn grow(device: &Path, target: &Path) -> Result<(), Error> {
         Ok(i128::from(rustix::fs::statfs(&path)?.f_type))
     });
     match probing.await?? {
-        EXT => run(command("resize2fs").arg(device)).await?,
+        EXT => run(command("resize2fs").arg(source)).await?,
         XFS => run(command("xfs_growfs").arg("-d").arg(target)).await?,
         BTRFS => {
             run(command("btrfs")
