@@ -1,4 +1,4 @@
-//! The watch cache: every object as serialized JSON, kept current by one watch of the whole store.
+//! The watch cache: every object in encoded form, kept current by one watch of the whole store.
 //!
 //! ```text
 //! store ─ one watch of /registry/ ─▶ reflector ─┬─▶ bucket (a resource): objects by key, a ring of events
@@ -14,12 +14,17 @@
 mod bucket;
 mod corrupt;
 pub(crate) mod custom_shapes;
+mod delta;
 pub(crate) mod encodings;
 mod entry;
 mod fresh;
 mod history;
 mod listing;
+mod object;
 mod own_writes;
+mod pack_queue;
+mod pod_row;
+pub(crate) mod protobuf;
 mod reflector;
 mod shape;
 mod trees;
@@ -28,13 +33,15 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 pub(crate) use bucket::FieldValue;
 pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, Snapshot, TAKEN_BYTES};
+pub(crate) use delta::Decompressor;
 pub use entry::{Entry, set_revision};
 pub use fresh::NotFresh;
+pub(crate) use object::{Object, View};
 pub use reflector::run;
 pub use shape::ObjectShape;
 
@@ -66,6 +73,7 @@ pub struct Cache {
     /// Set once an object could not be decrypted. Never unset.
     has_corrupt: AtomicBool,
     own_writes: own_writes::OwnWrites,
+    pack_queue: Mutex<pack_queue::PackQueue>,
     history: history::Limit,
     pub(crate) trees: trees::Trees,
     /// True from [`Cache::with_deferred_events`] until the Events are cached.
@@ -88,6 +96,7 @@ impl Cache {
             shapes: shape::ShapeTable::default(),
             has_corrupt: AtomicBool::new(false),
             own_writes: own_writes::OwnWrites::default(),
+            pack_queue: Mutex::default(),
             history: history::Limit::default(),
             trees: trees::Trees::default(),
             events_pending: watch::Sender::new(false),

@@ -9,12 +9,14 @@ use std::sync::Arc;
 
 use api::columns::{self, Include};
 use api::status::Reason;
+use api::wire::envelope;
 use bytes::Bytes;
 use http::Response;
 use serde_json::Value;
 
-use crate::cache::encodings::Framing;
-use crate::cache::{Cache, Entry};
+use crate::blocking;
+use crate::cache::encodings::{Encodings, Framing};
+use crate::cache::{Cache, Decompressor, Entry, Object};
 use crate::chain::joined;
 use crate::chain::media::{self, Accepted, Encoding, Form};
 use crate::chain::reply::with;
@@ -36,6 +38,28 @@ pub struct Listed {
     pub next: String,
     /// How many are missing, where that is known.
     pub remaining: Option<usize>,
+}
+
+/// As [`Listed`], with objects that are unpacked only when they are sent.
+#[derive(Debug, Default)]
+pub(crate) struct Page {
+    pub(crate) items: Vec<Object>,
+    pub(crate) revision: i64,
+    pub(crate) next: String,
+    pub(crate) remaining: Option<usize>,
+}
+
+impl Page {
+    pub(crate) fn unpack(self) -> Listed {
+        let mut decompressor = Decompressor::default();
+        let entries = self.items.iter().map(|it| it.entry(&mut decompressor));
+        Listed {
+            items: blocking::for_objects(self.items.len(), || entries.collect()),
+            revision: self.revision,
+            next: self.next,
+            remaining: self.remaining,
+        }
+    }
 }
 
 /// Builds a streaming response, for a watch.
@@ -110,7 +134,7 @@ pub(crate) fn written(
 /// # Errors
 /// It cannot be decoded, or has no such form.
 pub fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
-    check(ctx, entry)?;
+    check(&ctx.endpoint, ctx.accepted.form, entry)?;
     let is_plain = (ctx.accepted.encoding, ctx.accepted.form) == (Encoding::Json, Form::Plain);
     if is_plain && ctx.endpoint.shows_bytes() {
         let mut out = Vec::with_capacity(ctx.endpoint.head.len() + entry.size());
@@ -122,60 +146,70 @@ pub fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
     }
     if let (Encoding::Json, Form::Metadata(version)) = (ctx.accepted.encoding, ctx.accepted.form) {
         check_metadata_kind(ctx, false)?;
-        let mut out = Vec::new();
-        if copy_metadata(&ctx.endpoint, entry, version, &mut out).is_some() {
+        if can_copy_metadata(&ctx.endpoint) {
+            let mut out = Vec::new();
+            write_partial(version, &mut out, |out| entry.write_metadata(out));
             out.push(b'\n');
             return Ok(bytes(200, "application/json", out));
         }
     }
-    match cached_protobuf(ctx, entry) {
+    match cached_protobuf(&ctx.endpoint, ctx.accepted, &ctx.shared.encodings, entry) {
         Some(sealed) => Ok(bytes(200, Encoding::Protobuf.media_type(), sealed)),
         None => object(ctx, 200, &tree(&ctx.endpoint, entry)?),
     }
 }
 
 /// Whether a request accepts whole objects in protobuf, in the version that they are cached in.
-fn is_cached_protobuf(ctx: &RequestContext) -> bool {
-    (ctx.accepted.encoding, ctx.accepted.form) == (Encoding::Protobuf, Form::Plain)
-        && ctx.endpoint.custom.is_none()
-        && ctx.endpoint.shows_bytes()
+pub(crate) fn is_cached_protobuf(endpoint: &ServedResource, accepted: Accepted) -> bool {
+    (accepted.encoding, accepted.form) == (Encoding::Protobuf, Form::Plain)
+        && endpoint.custom.is_none()
+        && endpoint.shows_bytes()
 }
 
-/// An object in its protobuf envelope, if that is what the request accepts and can be shared with other requests.
-pub(crate) fn cached_protobuf(ctx: &RequestContext, entry: &Entry) -> Option<Bytes> {
-    if !is_cached_protobuf(ctx) {
+/// An object in its protobuf envelope, if the request accepts that and it can be shared with other requests.
+pub(crate) fn cached_protobuf(
+    endpoint: &ServedResource,
+    accepted: Accepted,
+    encodings: &Encodings,
+    entry: &Entry,
+) -> Option<Bytes> {
+    if !is_cached_protobuf(endpoint, accepted) {
         return None;
     }
-    let encode = || seal(&tree(&ctx.endpoint, entry).map_err(drop)?).map_err(drop);
-    let encodings = &ctx.shared.encodings;
+    let encode = || seal(&tree(endpoint, entry).map_err(drop)?).map_err(drop);
     encodings
-        .get_or_encode(entry, Framing::Envelope, encode)
+        .get_or_encode(entry.bare.as_ref().ok(), Framing::Envelope, encode)
         .ok()
 }
 
-/// Appends an object's PartialObjectMetadata in JSON, unless it differs from the cached metadata.
-pub(crate) fn copy_metadata(
-    endpoint: &ServedResource,
-    entry: &Entry,
-    version: &str,
-    out: &mut Vec<u8>,
-) -> Option<()> {
-    // `partial` removes annotations from these.
-    if !endpoint.shows_bytes() || matches!(&*endpoint.kind, "DaemonSet" | "HorizontalPodAutoscaler")
-    {
+/// Builds the response from the protobuf message that is cached with an object, if the request accepts that.
+pub(crate) fn from_message(ctx: &RequestContext, object: &Object) -> Option<Response<Body>> {
+    if !is_cached_protobuf(&ctx.endpoint, ctx.accepted) {
         return None;
     }
-    let parts = [
-        "{\"apiVersion\":\"meta.k8s.io/",
-        version,
-        "\",\"kind\":\"PartialObjectMetadata\",\"metadata\":",
-        entry.metadata_json()?,
-        "}",
-    ];
-    parts
-        .iter()
-        .for_each(|part| out.extend_from_slice(part.as_bytes()));
-    Some(())
+    let mut message = Vec::new();
+    object.write_protobuf(&mut Decompressor::default(), &mut message)?;
+    let body = envelope::join(&ctx.endpoint.api_version(), &ctx.endpoint.kind, &message);
+    Some(bytes(200, Encoding::Protobuf.media_type(), body))
+}
+
+/// Whether a resource's PartialObjectMetadata has exactly the cached metadata.
+pub(crate) fn can_copy_metadata(endpoint: &ServedResource) -> bool {
+    // `partial` removes annotations from these.
+    endpoint.shows_bytes() && !matches!(&*endpoint.kind, "DaemonSet" | "HorizontalPodAutoscaler")
+}
+
+/// Appends a PartialObjectMetadata in JSON.
+pub(crate) fn write_partial(
+    version: &str,
+    out: &mut Vec<u8>,
+    write_metadata: impl FnOnce(&mut Vec<u8>),
+) {
+    out.extend_from_slice(b"{\"apiVersion\":\"meta.k8s.io/");
+    out.extend_from_slice(version.as_bytes());
+    out.extend_from_slice(b"\",\"kind\":\"PartialObjectMetadata\",\"metadata\":");
+    write_metadata(out);
+    out.push(b'}');
 }
 
 /// Decodes a cached object and presents it as the given resource's version.
@@ -189,9 +223,9 @@ pub fn tree(endpoint: &ServedResource, entry: &Entry) -> Result<Value> {
 }
 
 /// Checks that an object of the cache can be shown in the version and form that a request asks for.
-pub(crate) fn check(ctx: &RequestContext, entry: &Entry) -> Result<()> {
+pub(crate) fn check(endpoint: &ServedResource, form: Form, entry: &Entry) -> Result<()> {
     entry.bare.as_ref().map_err(Status::internal)?;
-    match (&ctx.endpoint.custom, ctx.accepted.form) {
+    match (&endpoint.custom, form) {
         // Metadata is the same in every version.
         (None, _) | (_, Form::Metadata(_)) => Ok(()),
         (Some(custom), _) => custom
@@ -205,10 +239,21 @@ pub(crate) fn check(ctx: &RequestContext, entry: &Entry) -> Result<()> {
 /// # Errors
 /// An object cannot be decoded, or has no such form.
 pub fn list(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
+    let objects = Page {
+        items: listed.items.iter().cloned().map(Object::Plain).collect(),
+        revision: listed.revision,
+        next: listed.next.clone(),
+        remaining: listed.remaining,
+    };
+    page(ctx, objects)
+}
+
+/// As [`list()`], for objects that may be packed.
+pub(crate) fn page(ctx: &RequestContext, page: Page) -> Result<Response<Body>> {
     if matches!(ctx.accepted.form, Form::Metadata(_)) {
         check_metadata_kind(ctx, true)?;
     }
-    list::respond(ctx, listed)
+    list::respond(ctx, page)
 }
 
 /// Checks that a watch can be sent in the negotiated encoding and form.
@@ -269,7 +314,11 @@ pub fn table(
     Ok(ctx.endpoint.printer.table(objects, metadata, options))
 }
 
-fn table_options(ctx: &RequestContext, version: &str, headers: bool) -> Result<columns::Options> {
+pub(crate) fn table_options(
+    ctx: &RequestContext,
+    version: &str,
+    headers: bool,
+) -> Result<columns::Options> {
     let include = ctx.query.text("includeObject");
     Ok(columns::Options {
         include: Include::parse(include).ok_or_else(|| {

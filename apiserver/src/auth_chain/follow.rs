@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use crate::blocking;
-use crate::cache::{Bucket, Cache, Entry, EventKind};
+use crate::cache::{Bucket, Cache, Decompressor, Entry, EventKind};
 
 /// Events that are taken in at once.
 const BATCH: usize = 256;
@@ -144,11 +144,11 @@ pub(super) async fn follow_kind(
 ) {
     let bucket: Arc<Bucket> = cache.bucket(&folder);
     // The keys reported so far, so that a deletion missed between two snapshots is reported too.
-    let mut told: HashSet<Box<str>> = HashSet::new();
+    let mut told: HashSet<Arc<str>> = HashSet::new();
     loop {
         let snapshot = cache.snapshot(&folder);
         told.retain(|key| {
-            let is_there = snapshot.get(key).is_some();
+            let is_there = snapshot.object(key).is_some();
             if !is_there {
                 let (namespace, name) = key.split_once('/').unwrap_or(("", key));
                 on_change(namespace, name, None);
@@ -156,9 +156,11 @@ pub(super) async fn follow_kind(
             is_there
         });
         blocking::for_objects(snapshot.len(), || {
-            for entry in snapshot.from("", "") {
-                told.insert(entry.key.clone());
-                on_change(entry.namespace(), entry.name(), decode(entry));
+            let mut decompressor = Decompressor::default();
+            for object in snapshot.range("", "") {
+                told.insert(object.shared_key());
+                let entry = object.entry(&mut decompressor);
+                on_change(entry.namespace(), entry.name(), decode(&entry));
             }
         });
         let mut cursor = bucket.follow_on(&snapshot);
@@ -172,11 +174,11 @@ pub(super) async fn follow_kind(
                 let object = match event.kind {
                     EventKind::Modified if event.before.as_ref().is_some_and(is_same) => continue,
                     EventKind::Deleted => {
-                        told.remove(&entry.key);
+                        told.remove(&*entry.key);
                         None
                     }
                     EventKind::Added | EventKind::Modified => {
-                        told.insert(entry.key.clone());
+                        told.insert((*entry.key).into());
                         decode(entry)
                     }
                 };

@@ -5,25 +5,26 @@ mod cursor;
 mod index;
 mod ring;
 mod routes;
+mod snapshot;
+mod unpacked;
 
 use std::collections::VecDeque;
-use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use rpds::RedBlackTreeMapSync;
 use tokio::sync::watch;
 
-use super::{Entry, ObjectShape};
+use super::object::Recent;
+use super::{Decompressor, Entry, Object, ObjectShape};
 pub use cursor::Cursor;
 use index::FieldIndex;
 use ring::Ring;
 pub(crate) use routes::FieldValue;
 use routes::Routes;
-
-/// Objects by `<namespace>/<name>`. A copy shares all that has not changed since.
-type Objects = RedBlackTreeMapSync<Box<str>, Arc<Entry>>;
+use snapshot::Objects;
+pub use snapshot::Snapshot;
+use unpacked::Unpacked;
 
 /// Events this young are kept, for watches that resume (upstream's `eventFreshDuration`).
 const KEPT_FOR: Duration = Duration::from_secs(75);
@@ -46,6 +47,7 @@ pub struct Bucket {
     state: Mutex<State>,
     /// Publishes the total number of events, to wake watchers.
     count: watch::Sender<u64>,
+    unpacked: Unpacked,
 }
 
 #[derive(Debug, Default)]
@@ -90,18 +92,6 @@ pub struct Event {
     at: Instant,
 }
 
-/// The state of a bucket at one revision.
-#[derive(Clone, Debug)]
-pub struct Snapshot {
-    objects: Objects,
-    /// The revision of this state.
-    pub revision: i64,
-    /// The number of the first event that is not in it.
-    next: u64,
-    /// Nothing has changed since this revision, or one before it.
-    since: i64,
-}
-
 /// The requested events have left the ring buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("too old resource version: {asked} ({oldest})")]
@@ -113,6 +103,31 @@ pub struct Expired {
 }
 
 impl Event {
+    pub(super) fn put(object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
+        Self {
+            kind: match before {
+                Some(_) => EventKind::Modified,
+                None => EventKind::Added,
+            },
+            revision: object.revision,
+            object,
+            before,
+            at: Instant::now(),
+        }
+    }
+
+    pub(super) fn deletion(before: Arc<Entry>, revision: i64) -> Self {
+        Self {
+            kind: EventKind::Deleted,
+            ..Self::put(Arc::new(before.as_of(revision)), Some(before))
+        }
+    }
+
+    /// The object after the event, unless it was deleted.
+    pub(super) fn after(&self) -> Option<&Entry> {
+        (self.kind != EventKind::Deleted).then_some(&*self.object)
+    }
+
     /// Returns the same event with its objects in another form.
     pub(crate) fn with_objects(&self, object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
         Self {
@@ -157,10 +172,10 @@ impl Bucket {
     pub(super) fn snapshot_where(&self, taken_in: i64, field: &FieldValue) -> Snapshot {
         let state = &mut *self.state.lock();
         state.index.take_if(|it| it.position != field.position);
-        let build = || FieldIndex::new(field.position, state.objects.values().map(|it| &**it));
+        let build = || FieldIndex::new(field.position, state.objects.values());
         let keys = state.index.get_or_insert_with(build).keys(&field.value);
-        let entries = keys.filter_map(|key| state.objects.get(key));
-        let objects = entries.map(|it| (it.key.clone(), it.clone())).collect();
+        let objects = keys.filter_map(|key| state.objects.get_key_value(key));
+        let objects = objects.map(|(key, it)| (key.clone(), it.clone())).collect();
         state.snapshot(objects, taken_in)
     }
 
@@ -184,32 +199,30 @@ impl Bucket {
     /// Replaces the contents with the result of a relist. Changed objects become events at their own revisions, and
     /// missing ones become deletions at the list's. Objects created and deleted between the two lists are unknown, so
     /// no watch can start before this one.
-    pub(super) fn replace(&self, objects: Vec<Entry>, revision: i64) {
+    pub(super) fn replace(&self, objects: Vec<Object>, revision: i64) {
         let mut state = self.state.lock();
         let is_first = state.floor == 0 && state.objects.is_empty();
         state.floor = revision;
         state.index = None;
         if is_first {
-            for entry in objects {
-                state.objects.insert_mut(entry.key.clone(), Arc::new(entry));
-            }
+            state.objects = by_key(objects);
             return;
         }
         let mut old = state.objects.clone();
         let mut changed = Vec::new();
-        for entry in objects {
-            let known = old.get(&entry.key).map(|known| known.revision);
-            old.remove_mut(&entry.key);
-            if known != Some(entry.revision) {
-                changed.push(entry);
+        for object in objects {
+            let cached = old.get(object.key()).map(Object::revision);
+            old.remove_mut(object.key());
+            if cached != Some(object.revision()) {
+                changed.push(object);
             }
         }
-        changed.sort_by_key(|entry| entry.revision);
-        for entry in changed {
-            state.put(entry);
+        changed.sort_by_key(Object::revision);
+        for object in changed {
+            state.put(object, &self.unpacked);
         }
         for (key, _) in &old {
-            state.remove(key, revision);
+            state.remove(key, revision, &self.unpacked);
         }
         drop(state);
         self.notify_watchers();
@@ -217,24 +230,23 @@ impl Bucket {
 
     /// Whether a list can follow from the state that the bucket had at revision `known`: each object that differs
     /// was written after it. Otherwise the store has another history.
-    pub(super) fn is_continued_by(&self, objects: &[Entry], known: i64) -> bool {
+    pub(super) fn is_continued_by(&self, objects: &[Object], known: i64) -> bool {
         let state = self.state.lock();
-        objects.iter().all(|entry| {
-            let cached = state.objects.get(&entry.key);
+        objects.iter().all(|object| {
+            let cached = state.objects.get(object.key());
             // Other encryption keys can make the same revision readable or unreadable, without an event.
-            let is_same = |cached: &Arc<Entry>| {
-                cached.revision == entry.revision && cached.bare.is_ok() == entry.bare.is_ok()
+            let is_same = |cached: &Object| {
+                cached.revision() == object.revision()
+                    && cached.is_decodable() == object.is_decodable()
             };
-            entry.revision > known || cached.is_some_and(is_same)
+            object.revision() > known || cached.is_some_and(is_same)
         })
     }
 
     /// Replaces the contents with a list from a store that has another history. No events lead there, so all cursors
     /// expire.
-    pub(super) fn reset(&self, objects: Vec<Entry>, revision: i64) {
-        let objects = objects.into_iter();
-        let objects = objects.map(|entry| (entry.key.clone(), Arc::new(entry)));
-        let objects = objects.collect();
+    pub(super) fn reset(&self, objects: Vec<Object>, revision: i64) {
+        let objects = by_key(objects);
         let mut state = self.state.lock();
         state.routes.expire();
         *state = State {
@@ -252,22 +264,30 @@ impl Bucket {
         let mut state = self.state.lock();
         state.index = None;
         state.paged.clear();
-        let remade = state.objects.values().map(|entry| entry.remade(shape));
-        let remade: Vec<Entry> = remade.collect();
-        for entry in remade {
-            state.objects.insert_mut(entry.key.clone(), Arc::new(entry));
-        }
+        let mut decompressor = Decompressor::default();
+        let entries = state.objects.values().map(|it| it.entry(&mut decompressor));
+        state.objects = by_key(entries.map(|entry| entry.remade(shape).into()));
     }
 
     /// Applies a write.
-    pub(super) fn put(&self, entry: Entry) {
-        self.state.lock().put(entry);
+    pub(super) fn put(&self, object: impl Into<Object>) {
+        self.state.lock().put(object.into(), &self.unpacked);
         self.notify_watchers();
+    }
+
+    /// Replaces an object with its packed form, unless it has changed meanwhile.
+    pub(super) fn set_packed(&self, recent: &Arc<Recent>, packed: Object) {
+        let objects = &mut self.state.lock().objects;
+        if let Some(Object::Recent(current)) = objects.get(packed.key())
+            && Arc::ptr_eq(current, recent)
+        {
+            objects.insert_mut(packed.shared_key(), packed);
+        }
     }
 
     /// Applies a deletion.
     pub(super) fn remove(&self, key: &str, revision: i64) {
-        self.state.lock().remove(key, revision);
+        self.state.lock().remove(key, revision, &self.unpacked);
         self.notify_watchers();
     }
 
@@ -300,6 +320,16 @@ impl Bucket {
     /// Returns the object with this key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<Arc<Entry>> {
+        Some(self.unpack(&self.object(key)?))
+    }
+
+    /// As [`Object::entry`], and shares the entry with other recent readers.
+    pub(crate) fn unpack(&self, object: &Object) -> Arc<Entry> {
+        self.unpacked.entry(object)
+    }
+
+    /// As [`Bucket::get`], without unpacking.
+    pub(crate) fn object(&self, key: &str) -> Option<Object> {
         self.state.lock().objects.get(key).cloned()
     }
 
@@ -345,55 +375,35 @@ impl State {
             revision: taken_in.max(self.last),
             next: self.ring.end(),
             since: self.last.max(self.floor),
+            unpacked: OnceLock::new(),
         }
     }
 
-    fn put(&mut self, entry: Entry) {
-        let entry = Arc::new(entry);
-        let before = self.objects.get(&entry.key).cloned();
-        self.objects.insert_mut(entry.key.clone(), entry.clone());
-        let kind = match before {
-            Some(_) => EventKind::Modified,
-            None => EventKind::Added,
-        };
-        self.push(kind, entry.revision, entry, before);
+    fn put(&mut self, object: Object, unpacked: &Unpacked) {
+        let before = self.objects.get(object.key()).map(|it| unpacked.entry(it));
+        let entry = unpacked.entry(&object);
+        self.objects.insert_mut(object.shared_key(), object);
+        self.push(Event::put(entry, before));
     }
 
-    fn remove(&mut self, key: &str, revision: i64) {
-        let Some(before) = self.objects.get(key).cloned() else {
-            return;
-        };
-        self.objects.remove_mut(key);
-        // Watchers see the last state with the revision of the deletion.
-        let last = before.as_of(revision);
-        self.push(EventKind::Deleted, revision, Arc::new(last), Some(before));
+    fn remove(&mut self, key: &str, revision: i64, unpacked: &Unpacked) {
+        if let Some(before) = self.objects.get(key).map(|it| unpacked.entry(it)) {
+            self.objects.remove_mut(key);
+            self.push(Event::deletion(before, revision));
+        }
     }
 
-    fn push(
-        &mut self,
-        kind: EventKind,
-        revision: i64,
-        object: Arc<Entry>,
-        before: Option<Arc<Entry>>,
-    ) {
-        let at = Instant::now();
-        self.last = revision;
+    fn push(&mut self, event: Event) {
+        let (at, event) = (event.at, Arc::new(event));
+        self.last = event.revision;
         if let Some(index) = &mut self.index {
-            let current = (kind != EventKind::Deleted).then_some(&*object);
-            index.update(before.as_deref(), current);
+            index.update(event.before.as_deref(), event.after());
         }
         self.paged.retain(|(_, used)| at - *used < PAGED_FOR);
-        let event = Arc::new(Event {
-            kind,
-            revision,
-            object,
-            before,
-            at,
-        });
         let ring = &mut self.ring;
         self.routes.deliver(&event, ring.end(), ring.first());
         ring.push(event, |entry| {
-            let current = self.objects.get(&entry.key);
+            let current = self.objects.get(&*entry.key).and_then(Object::as_plain);
             current.is_some_and(|current| Arc::ptr_eq(current, entry))
         });
         while let Some(oldest) = ring.oldest() {
@@ -408,50 +418,11 @@ impl State {
     }
 }
 
-impl Snapshot {
-    /// Whether no object has changed between two snapshots of a bucket.
-    pub(crate) fn is_same(&self, other: &Self) -> bool {
-        self.objects.ptr_eq(&other.objects)
-    }
-
-    /// Returns this snapshot as of an earlier revision, or `None` if the objects may have differed then.
-    #[must_use]
-    pub fn as_of(mut self, revision: i64) -> Option<Self> {
-        let is_same = self.since <= revision && revision <= self.revision;
-        self.revision = revision;
-        is_same.then_some(self)
-    }
-
-    /// How many objects there are.
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.objects.size()
-    }
-
-    /// Whether there is none.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.objects.is_empty()
-    }
-
-    /// Returns the object with this key.
-    #[must_use]
-    pub fn get(&self, key: &str) -> Option<&Arc<Entry>> {
-        self.objects.get(key)
-    }
-
-    /// The objects whose keys begin with `prefix`, from `start` on, by ascending key.
-    pub fn from<'a>(
-        &'a self,
-        prefix: &'a str,
-        start: &'a str,
-    ) -> impl Iterator<Item = &'a Arc<Entry>> {
-        let first = if start > prefix { start } else { prefix };
-        self.objects
-            .range::<str, _>((Bound::Included(first), Bound::Unbounded))
-            .take_while(move |(key, _)| key.starts_with(prefix))
-            .map(|(_, entry)| entry)
-    }
+fn by_key(objects: impl IntoIterator<Item = Object>) -> Objects {
+    objects
+        .into_iter()
+        .map(|it| (it.shared_key(), it))
+        .collect()
 }
 
 #[cfg(test)]

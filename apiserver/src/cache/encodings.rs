@@ -6,8 +6,6 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::cache::Entry;
-
 /// There are two generations. The older one is dropped when the newer one reaches this size or age.
 const GENERATION_BYTES: usize = 32 << 20;
 const GENERATION_AGE: Duration = Duration::from_secs(30);
@@ -36,14 +34,14 @@ struct State {
 }
 
 impl Encodings {
-    /// The encoding of an entry, which must be served in the version that it is cached in.
+    /// Returns the encoding of the object with this cached JSON. It must be served in the version that it is cached in.
     pub(crate) fn get_or_encode<E>(
         &self,
-        entry: &Entry,
+        json: Option<&Bytes>,
         framing: Framing,
         encode: impl FnOnce() -> Result<Vec<u8>, E>,
     ) -> Result<Bytes, E> {
-        let Ok(json) = &entry.bare else {
+        let Some(json) = json else {
             return encode().map(Bytes::from);
         };
         let key = (json.as_ptr().addr(), framing);
@@ -76,7 +74,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::cache::ObjectShape;
+    use crate::cache::{Entry, ObjectShape};
 
     #[test]
     fn a_version_is_encoded_once_until_two_generations_have_filled() {
@@ -84,7 +82,9 @@ mod tests {
         let entry = |revision| Entry::new("a/b", revision, 0, Ok(json!({"metadata": {}})), &shape);
         let encodings = Encodings::default();
         let get = |entry: &Entry, framing, fresh: &[u8]| {
-            let encoded = encodings.get_or_encode(entry, framing, || Ok::<_, ()>(fresh.to_vec()));
+            let encoded = encodings.get_or_encode(entry.bare.as_ref().ok(), framing, || {
+                Ok::<_, ()>(fresh.to_vec())
+            });
             encoded.unwrap()
         };
         let first = entry(1);

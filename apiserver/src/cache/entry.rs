@@ -1,5 +1,7 @@
 //! A watch cache entry: one object's JSON, revision, labels and selectable fields.
 
+use std::hash::BuildHasher as _;
+
 use api::wire::json::span;
 use bytes::Bytes;
 use serde::Serializer as _;
@@ -171,6 +173,16 @@ impl Entry {
     pub(crate) fn metadata_json(&self) -> Option<&str> {
         let json = self.bare.as_ref().ok()?;
         std::str::from_utf8(&json[span::find(json, &["metadata"])?]).ok()
+    }
+
+    /// Appends the JSON of the object's metadata.
+    pub(crate) fn write_metadata(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(self.metadata_json().unwrap_or("{}").as_bytes());
+    }
+
+    /// A hash of the key, revision and content, which is the same on all servers of one build.
+    pub(super) fn fingerprint(&self) -> u64 {
+        foldhash::quality::FixedState::default().hash_one((&self.key, self.revision, &self.bare))
     }
 
     /// Appends the JSON of the object with what comes before it: `{"kind":…,"apiVersion":…,`.

@@ -6,8 +6,9 @@ use std::sync::atomic::Ordering;
 
 use tokio::task::JoinError;
 
+use super::object::{PackInput, Packer};
 use super::shape::Held;
-use super::{Cache, Entry};
+use super::{Cache, Entry, Object};
 use crate::storage::{StoreError, Stored, encoding};
 
 /// Keys of one page.
@@ -21,7 +22,7 @@ pub(super) struct Listing {
     /// The object that was written last.
     pub(super) newest: Option<Stored>,
     /// By resource prefix.
-    pub(super) entries: HashMap<String, Vec<Entry>>,
+    pub(super) entries: HashMap<String, Vec<Object>>,
 }
 
 impl Listing {
@@ -67,14 +68,22 @@ impl Listing {
     }
 }
 
-fn decode(cache: &Cache, values: &[Stored]) -> Vec<(String, Entry)> {
+/// Packs each object at once, so that a large store is never in memory uncompressed.
+fn decode(cache: &Cache, values: &[Stored]) -> Vec<(String, Object)> {
     let shapes = cache.shapes.hold();
-    let entries = values.iter().filter_map(|it| entry(cache, &shapes, it));
-    entries.collect()
+    let mut packer = Packer::default();
+    let objects = values
+        .iter()
+        .filter_map(|it| decode_one(cache, &shapes, it));
+    let objects = objects.map(|(folder, object)| match object {
+        Object::Recent(recent) => (folder, packer.pack(&recent)),
+        other => (folder, other),
+    });
+    objects.collect()
 }
 
 /// Decodes a page on all cores: nothing is served until the cache is filled.
-fn decode_in_parallel(cache: &Cache, page: &[Stored]) -> Vec<(String, Entry)> {
+fn decode_in_parallel(cache: &Cache, page: &[Stored]) -> Vec<(String, Object)> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
         let parts = page.chunks(page.len().div_ceil(cores));
@@ -88,7 +97,11 @@ fn decode_in_parallel(cache: &Cache, page: &[Stored]) -> Vec<(String, Entry)> {
 }
 
 /// Decodes a stored value, and returns it with its resource prefix.
-pub(super) fn entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, Entry)> {
+pub(super) fn decode_one(
+    cache: &Cache,
+    shapes: &Held<'_>,
+    stored: &Stored,
+) -> Option<(String, Object)> {
     let (folder, rest) = cache.split_key(&stored.key)?;
     let object = encoding::decode_stored(folder, stored);
     if let Err(error) = &object {
@@ -98,6 +111,10 @@ pub(super) fn entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option
         }
     }
     let shape = shapes.of(folder, object.as_ref().ok());
+    let input = object
+        .as_ref()
+        .ok()
+        .and_then(|it| PackInput::new(folder, it, None));
     let entry = Entry::new(rest, stored.revision, stored.lease, object, &shape);
-    Some((folder.to_owned(), entry))
+    Some((folder.to_owned(), Object::new(entry, input)))
 }

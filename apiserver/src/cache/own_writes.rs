@@ -6,7 +6,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::{Cache, Entry};
+use super::object::PackInput;
+use super::{Cache, Entry, Object};
 use crate::storage::Stored;
 
 /// The resources that are written most. Their objects are read back as they were written; debug builds check that.
@@ -24,22 +25,25 @@ struct Write {
     key: Box<str>,
     value: Bytes,
     entry: Entry,
+    input: Option<PackInput>,
 }
 
 impl OwnWrites {
-    fn remove(&self, key: &[u8], value: &Bytes) -> Option<Entry> {
+    fn remove(&self, key: &[u8], value: &Bytes) -> Option<Write> {
         let mut writes = self.0.lock();
         let is_same = |write: &Write| write.key.as_bytes() == key && write.value == *value;
         let position = writes.iter().position(is_same)?;
-        writes.remove(position).map(|write| write.entry)
+        writes.remove(position)
     }
 
     /// The entry for a stored value, if this server has written it.
-    pub(super) fn take(&self, stored: &Stored) -> Option<Entry> {
-        let mut entry = self.remove(&stored.key, &stored.value)?;
+    pub(super) fn take(&self, stored: &Stored) -> Option<Object> {
+        let Write {
+            mut entry, input, ..
+        } = self.remove(&stored.key, &stored.value)?;
         entry.lease = stored.lease;
         entry.set_revision(stored.revision);
-        Some(entry)
+        Some(Object::new(entry, input))
     }
 }
 
@@ -57,6 +61,7 @@ impl Cache {
             key: key.into(),
             value: value.clone(),
             entry: Entry::unwritten(rest, object, &shape),
+            input: PackInput::new(folder, object, Some(value)),
         };
         let mut writes = self.own_writes.0.lock();
         if writes.len() == MAX_WRITES {

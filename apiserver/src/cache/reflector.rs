@@ -13,9 +13,9 @@ use failures::FailureLog;
 use futures::future::{BoxFuture, Either, select};
 use tokio::sync::watch;
 
-use super::listing::{Listing, entry};
+use super::listing::{Listing, decode_one};
 use super::shape::Held;
-use super::{Cache, EVENTS, Entry};
+use super::{Cache, Decompressor, EVENTS, Object};
 use crate::blocking;
 use crate::storage::keys::after_prefix;
 use crate::storage::{Change, StoreError, Stored, WatchBatch};
@@ -132,7 +132,7 @@ async fn follow(cache: &Arc<Cache>, position: &mut Position) -> Result<Infallibl
 
 /// Events are listed while everything else is served; their changes are held back until then.
 struct DeferredEvents<'a> {
-    listing: BoxFuture<'a, Result<Vec<Entry>, StoreError>>,
+    listing: BoxFuture<'a, Result<Vec<Object>, StoreError>>,
     changes: Vec<Change>,
 }
 
@@ -140,7 +140,7 @@ fn events_prefix(cache: &Cache) -> Vec<u8> {
     format!("{}{EVENTS}/", cache.prefix).into_bytes()
 }
 
-async fn list_events(cache: &Arc<Cache>, revision: i64) -> Result<Vec<Entry>, StoreError> {
+async fn list_events(cache: &Arc<Cache>, revision: i64) -> Result<Vec<Object>, StoreError> {
     let start = events_prefix(cache);
     let mut listing = Listing {
         revision,
@@ -180,7 +180,12 @@ async fn fill(
         let shape = shapes.of(&folder, None);
         if shape.shapes.is_some() {
             // It may have come to be known between two pages.
-            entries = entries.iter().map(|entry| entry.remade(&shape)).collect();
+            for object in &mut entries {
+                *object = object
+                    .entry(&mut Decompressor::default())
+                    .remade(&shape)
+                    .into();
+            }
         }
         let bucket = cache.bucket(&folder);
         let is_continued = !position.is_restored
@@ -227,12 +232,16 @@ fn take_in(
 
 fn apply(cache: &Cache, changes: Vec<Change>) {
     let shapes = cache.shapes.hold();
+    let mut pack_queue = cache.pack_queue.lock();
     for change in changes {
         match change {
             Change::Put(stored) => {
-                if let Some((folder, entry)) = event_entry(cache, &shapes, &stored) {
-                    let memory = entry.memory();
-                    cache.bucket(&folder).put(entry);
+                if let Some((folder, object)) = written_object(cache, &shapes, &stored) {
+                    let memory = object.entry(&mut Decompressor::default()).memory();
+                    if let Object::Recent(recent) = &object {
+                        pack_queue.push(recent);
+                    }
+                    cache.bucket(&folder).put(object);
                     cache.limit_history(memory);
                 }
             }
@@ -245,17 +254,18 @@ fn apply(cache: &Cache, changes: Vec<Change>) {
                 }
             }
         }
+        pack_queue.pack_due(cache);
     }
 }
 
-/// As [`entry`], without decoding a value that this server has written.
-fn event_entry(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, Entry)> {
+/// As [`decode_one`], without decoding a value that this server has written.
+fn written_object(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, Object)> {
     let Some(own) = cache.own_writes.take(stored) else {
-        return entry(cache, shapes, stored);
+        return decode_one(cache, shapes, stored);
     };
     debug_assert_eq!(
-        entry(cache, shapes, stored).map(|(_, decoded)| decoded.bare),
-        Some(own.bare.clone()),
+        decode_one(cache, shapes, stored).and_then(|(_, it)| it.identity().cloned()),
+        own.identity().cloned(),
         "an object is not read back as it was written"
     );
     Some((cache.split_key(&stored.key)?.0.to_owned(), own))

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use api::columns::Options;
+use api::columns::{Include, Options};
 use serde_json::{Map, Value, json};
 
-use super::Listed;
-use super::{partial, table_options, tree};
-use crate::cache::Entry;
+use super::Page;
+use super::{can_copy_metadata, partial, table_options, tree, write_partial};
+use crate::cache::{Decompressor, Entry, Object};
 use crate::chain::media::Form;
 use crate::fault::Result;
 use crate::registry::ServedResource;
@@ -29,14 +29,15 @@ enum Shape {
 }
 
 impl Items {
-    pub(super) fn new(ctx: &RequestContext, listed: &Listed) -> Result<Self> {
+    pub(super) fn new(ctx: &RequestContext, page: &Page) -> Result<Self> {
         let endpoint = ctx.endpoint.clone();
         let shape = match ctx.accepted.form {
             Form::Plain => Shape::Objects,
             Form::Metadata(version) => Shape::Metadata(version),
             Form::Table(version) => {
                 let options = table_options(ctx, version, true)?;
-                let objects = listed.items.iter().filter_map(|entry| entry.tree().ok());
+                let decode = |it: &Object| it.entry(&mut Decompressor::default()).tree().ok();
+                let objects = page.items.iter().filter_map(decode);
                 let default = endpoint.printer.default_of(objects, options);
                 Shape::Rows { options, default }
             }
@@ -59,6 +60,43 @@ impl Items {
         };
         let list = json!({"kind": kind, "apiVersion": version, "metadata": metadata, "items": []});
         (list, "items")
+    }
+
+    /// Appends an item's JSON if it can be assembled from cached bytes, without decoding the object.
+    pub(super) fn copy_json(
+        &self,
+        object: &Object,
+        decompressor: &mut Decompressor,
+        out: &mut Vec<u8>,
+    ) -> Option<()> {
+        let endpoint = &self.endpoint;
+        match &self.shape {
+            Shape::Objects if endpoint.shows_bytes() => {
+                // Built-in objects do not repeat their kind within a list, custom ones do.
+                let head: &[u8] = match endpoint.custom {
+                    Some(_) => &endpoint.head,
+                    None => b"{",
+                };
+                object.write_json(head, decompressor, out);
+            }
+            Shape::Metadata(version) if can_copy_metadata(endpoint) => {
+                write_partial(version, out, |out| object.write_metadata(decompressor, out));
+            }
+            Shape::Rows { options, .. } => {
+                object.row()?.write(options.now, out);
+                match options.include {
+                    Include::None => out.extend_from_slice(b"null"),
+                    Include::Object => object.write_json(&endpoint.head, decompressor, out),
+                    Include::Metadata => {
+                        let version = if options.beta { "v1beta1" } else { "v1" };
+                        write_partial(version, out, |out| object.write_metadata(decompressor, out));
+                    }
+                }
+                out.push(b'}');
+            }
+            _ => return None,
+        }
+        Some(())
     }
 
     pub(super) fn item(&self, entry: &Entry) -> Result<Value> {

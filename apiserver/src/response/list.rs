@@ -1,8 +1,8 @@
 //! List responses, encoded in chunks as the client reads them. In every encoding and form a response holds one decoded
 //! object at a time, so a client that requests a large list and reads nothing costs one chunk.
 //!
-//! Protobuf puts the length of a list before its items, so they are first encoded to be measured. Those chunks are
-//! kept while the list memory budget allows; the rest is encoded a second time when it is sent.
+//! Protobuf puts the length of a list before its items. The cache knows the lengths of pods. Other objects are first
+//! encoded to be measured; those chunks are kept while the list memory budget allows, and the rest is encoded again.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,13 +13,13 @@ use bytes::Bytes;
 use http::Response;
 use serde_json::{Map, Value};
 
-use super::Listed;
+use super::Page;
 use super::items::Items;
 use super::layout::{self, Around};
-use super::{bytes, check, copy_metadata, is_cached_protobuf, with};
+use super::{bytes, check, is_cached_protobuf, with};
 use crate::blocking;
-use crate::cache::Entry;
 use crate::cache::encodings::{Encodings, Framing};
+use crate::cache::{Decompressor, Object, protobuf};
 use crate::chain::body;
 use crate::chain::budget::Held;
 use crate::chain::media::{Encoding, Form};
@@ -30,28 +30,25 @@ use crate::storage::encoding::protobuf_type;
 
 /// Bytes of a list that are sent at once.
 const PIECE: usize = 256 * 1024;
+/// The number of the field `items` in the protobuf of a list.
+const ITEMS_FIELD: u8 = 2;
 
 /// How an item is written.
 #[derive(Clone, Copy)]
 enum Format {
-    /// JSON, copied from the cache.
-    Cached,
-    /// PartialObjectMetadata of this version in JSON, copied from the cache where possible.
-    Metadata(&'static str),
     Json,
     Yaml,
     /// Within a list of this type.
     Protobuf(TypeId),
 }
 
-pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<Body>> {
+pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<Body>> {
     // Once the response has begun, its status cannot change.
-    listed
-        .items
-        .iter()
-        .try_for_each(|entry| check(ctx, entry))?;
-    let items = Items::new(ctx, listed)?;
-    let mut metadata = metadata(listed);
+    for entry in page.items.iter().filter_map(Object::as_plain) {
+        check(&ctx.endpoint, ctx.accepted.form, entry)?;
+    }
+    let items = Items::new(ctx, &page)?;
+    let mut metadata = metadata(&page);
     if ctx.endpoint.custom.is_some() && ctx.accepted.form == Form::Plain {
         metadata.entry("continue").or_insert("".into());
     }
@@ -64,15 +61,18 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
                 || &*ctx.endpoint.plural == "customresourcedefinitions"
         }
     };
-    if listed.items.is_empty() && is_null_if_empty {
+    if page.items.is_empty() && is_null_if_empty {
         empty[key] = Value::Null;
         return Ok(super::encoded(200, ctx.accepted.encoding, &empty));
     }
+    sort(ctx, &mut page.items);
+    let count = page.items.len();
     let mut pieces = Pieces {
         items,
-        encodings: is_cached_protobuf(ctx).then(|| ctx.shared.encodings.clone()),
+        encodings: is_cached_protobuf(&ctx.endpoint, ctx.accepted)
+            .then(|| ctx.shared.encodings.clone()),
         format: Format::Json,
-        entries: in_order(ctx, listed),
+        objects: page.items,
         next: 0,
         ready: VecDeque::new(),
         held: ctx.shared.lists.held(),
@@ -81,19 +81,14 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
     let list_type = protobuf_type(&empty).ok();
     let (encoding, format, around) = match (ctx.accepted.encoding, ctx.accepted.form, list_type) {
         (Encoding::Json, Form::Plain, _) if ctx.endpoint.shows_bytes() => {
-            (Encoding::Json, Format::Cached, cached_around(ctx, &empty))
+            (Encoding::Json, Format::Json, cached_around(ctx, &empty))
         }
-        (Encoding::Json, Form::Metadata(version), _) => (
-            Encoding::Json,
-            Format::Metadata(version),
-            layout::json_around(&empty, key),
-        ),
         (Encoding::Yaml, ..) => {
-            let around = layout::yaml_around(&empty, key, !listed.items.is_empty());
+            let around = layout::yaml_around(&empty, key, count > 0);
             (Encoding::Yaml, Format::Yaml, around)
         }
         (Encoding::Protobuf, _, Some(id)) => {
-            let length = blocking::for_objects(listed.items.len(), || pieces.measure(id))?;
+            let length = blocking::for_objects(count, || pieces.measure(id))?;
             let around = envelope::around_items(builtin(), id, &empty, length);
             let (before, after) = around.map_err(Status::internal)?;
             (
@@ -119,26 +114,25 @@ pub(super) fn respond(ctx: &RequestContext, listed: &Listed) -> Result<Response<
 }
 
 /// Lists are ordered by key, but a table shows FlowSchemas in the order in which they are matched.
-fn in_order(ctx: &RequestContext, listed: &Listed) -> Vec<Arc<Entry>> {
-    let mut entries = listed.items.clone();
+fn sort(ctx: &RequestContext, objects: &mut [Object]) {
     let resource = (&*ctx.endpoint.group, &*ctx.endpoint.plural);
     if matches!(ctx.accepted.form, Form::Table(_))
         && resource == ("flowcontrol.apiserver.k8s.io", "flowschemas")
     {
-        entries
-            .sort_by_cached_key(|entry| entry.tree().ok()?["spec"]["matchingPrecedence"].as_i64());
+        objects.sort_by_cached_key(|it| {
+            it.as_plain()?.tree().ok()?["spec"]["matchingPrecedence"].as_i64()
+        });
     }
-    entries
 }
 
-fn metadata(listed: &Listed) -> Map<String, Value> {
+fn metadata(page: &Page) -> Map<String, Value> {
     let mut metadata = Map::new();
-    let revision = listed.revision.to_string();
+    let revision = page.revision.to_string();
     metadata.insert("resourceVersion".to_owned(), revision.into());
-    if !listed.next.is_empty() {
-        metadata.insert("continue".to_owned(), listed.next.clone().into());
+    if !page.next.is_empty() {
+        metadata.insert("continue".to_owned(), page.next.clone().into());
     }
-    if let Some(remaining) = listed.remaining {
+    if let Some(remaining) = page.remaining {
         metadata.insert("remainingItemCount".to_owned(), remaining.into());
     }
     metadata
@@ -159,9 +153,10 @@ fn cached_around(ctx: &RequestContext, empty: &Value) -> Around {
 /// What has not been sent yet.
 struct Pieces {
     items: Items,
+    /// Set if the items are whole objects in protobuf, in their cached version.
     encodings: Option<Arc<Encodings>>,
     format: Format,
-    entries: Vec<Arc<Entry>>,
+    objects: Vec<Object>,
     /// The first entry that is neither sent nor in `ready`.
     next: usize,
     /// Pieces that were kept when the list was measured, and their share of the budget.
@@ -175,8 +170,17 @@ impl Pieces {
     /// The length of all items in protobuf.
     fn measure(&mut self, list: TypeId) -> Result<usize> {
         self.format = Format::Protobuf(list);
+        if self.objects.iter().any(|it| self.cached_len(it).is_some()) {
+            let length = |object| match self.cached_len(object) {
+                Some(length) => Ok(protobuf::field_len(length)),
+                None => Ok(self
+                    .encode_protobuf(list, object, &mut Decompressor::default())?
+                    .len()),
+            };
+            return self.objects.iter().map(length).sum();
+        }
         let (mut length, mut at, mut piece) = (0, 0, Vec::new());
-        while at < self.entries.len() {
+        while at < self.objects.len() {
             let is_keeping = self.next == at;
             piece.clear();
             at = self.encode(at, &mut piece)?;
@@ -195,56 +199,71 @@ impl Pieces {
             Some(piece) => out.extend_from_slice(&piece),
             None => self.next = self.encode(self.next, out)?,
         }
-        if self.ready.is_empty() && self.next == self.entries.len() {
+        if self.ready.is_empty() && self.next == self.objects.len() {
             out.append(&mut self.after);
         }
         Ok(())
     }
 
     fn is_done(&self) -> bool {
-        self.ready.is_empty() && self.next == self.entries.len()
+        self.ready.is_empty() && self.next == self.objects.len()
     }
 
     /// Appends the items from `from` on until they fill a piece; returns where the next piece begins.
     fn encode(&self, from: usize, out: &mut Vec<u8>) -> Result<usize> {
-        let endpoint = &self.items.endpoint;
-        for (at, entry) in self.entries.iter().enumerate().skip(from) {
-            if at > 0 && !matches!(self.format, Format::Yaml | Format::Protobuf(_)) {
-                out.push(b',');
-            }
-            let item = || self.items.item(entry);
+        let decompressor = &mut Decompressor::default();
+        for (at, object) in self.objects.iter().enumerate().skip(from) {
             match self.format {
-                Format::Cached => {
-                    // Built-in objects do not repeat their kind within a list, custom ones do.
-                    let head: &[u8] = match endpoint.custom {
-                        Some(_) => &endpoint.head,
-                        None => b"{",
-                    };
-                    entry.shown(head, out).map_err(Status::internal)?;
+                Format::Json => {
+                    if at > 0 {
+                        out.push(b',');
+                    }
+                    if self.items.copy_json(object, decompressor, out).is_none() {
+                        let item = self.items.item(&object.entry(decompressor))?;
+                        serde_json::to_writer(&mut *out, &item).map_err(Status::internal)?;
+                    }
                 }
-                Format::Metadata(version)
-                    if copy_metadata(endpoint, entry, version, out).is_some() => {}
-                Format::Json | Format::Metadata(_) => {
-                    serde_json::to_writer(&mut *out, &item()?).map_err(Status::internal)?
+                Format::Yaml => {
+                    let item = self.items.item(&object.entry(decompressor))?;
+                    out.extend_from_slice(layout::yaml_item(item).as_bytes());
                 }
-                Format::Yaml => out.extend_from_slice(layout::yaml_item(item()?).as_bytes()),
-                Format::Protobuf(list) => {
-                    let encode = || {
-                        let mut encoded = Vec::new();
-                        let written = envelope::list_item(builtin(), list, &item()?, &mut encoded);
-                        written.map(|()| encoded).map_err(Status::internal)
-                    };
-                    out.extend_from_slice(&match &self.encodings {
-                        Some(cached) => cached.get_or_encode(entry, Framing::Item, encode)?,
-                        None => encode()?.into(),
-                    });
-                }
+                Format::Protobuf(list) => match self.cached_len(object) {
+                    Some(length) => {
+                        protobuf::begin_field(ITEMS_FIELD, length, out);
+                        object.write_protobuf(decompressor, out);
+                    }
+                    None => {
+                        out.extend_from_slice(&self.encode_protobuf(list, object, decompressor)?)
+                    }
+                },
             }
             if out.len() >= PIECE {
                 return Ok(at + 1);
             }
         }
-        Ok(self.entries.len())
+        Ok(self.objects.len())
+    }
+
+    /// The length of an object's cached protobuf message, if this list can use it.
+    fn cached_len(&self, object: &Object) -> Option<usize> {
+        self.encodings.as_ref().and(object.protobuf_len())
+    }
+
+    fn encode_protobuf(
+        &self,
+        list: TypeId,
+        object: &Object,
+        decompressor: &mut Decompressor,
+    ) -> Result<Bytes> {
+        let mut encode = || {
+            let (item, mut encoded) = (self.items.item(&object.entry(decompressor))?, Vec::new());
+            let written = envelope::list_item(builtin(), list, &item, &mut encoded);
+            written.map(|()| encoded).map_err(Status::internal)
+        };
+        match &self.encodings {
+            Some(cached) => cached.get_or_encode(object.identity(), Framing::Item, encode),
+            None => encode().map(Bytes::from),
+        }
     }
 }
 
@@ -258,7 +277,7 @@ impl Iterator for Pieces {
         let mut piece = Vec::with_capacity(PIECE + PIECE / 4);
         if let Err(error) = self.append(&mut piece) {
             tracing::error!(resource = %self.items.endpoint.plural, %error, "failed to encode a list, ending the response early");
-            self.next = self.entries.len();
+            self.next = self.objects.len();
             return None;
         }
         Some(piece.into())

@@ -2,24 +2,32 @@
 
 use std::sync::Arc;
 
+use api::columns::Options;
 use api::wire::envelope;
 use bytes::Bytes;
+use jiff::Timestamp;
 use prometheus::IntCounter;
 use serde_json::{Value, json};
 
 use super::watch::{Content, Framer, Kind};
 use crate::cache::Entry;
-use crate::chain::media::{Encoding, Form};
+use crate::cache::encodings::Encodings;
+use crate::chain::media::{Accepted, Encoding, Form};
+use crate::fault::Result;
+use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 use crate::response;
 use crate::storage::encoding::seal;
 
-/// Encodes watch frames in the form that a request accepts.
+/// Encodes watch frames in the form that a request accepts. It does not keep the request, whose headers would pin the
+/// connection's read buffer for as long as the watch is open.
 #[derive(Debug)]
 pub struct Frames {
-    ctx: Arc<RequestContext>,
-    /// The columns of a table have been described.
-    has_headers: bool,
+    endpoint: Arc<ServedResource>,
+    accepted: Accepted,
+    encodings: Arc<Encodings>,
+    /// The options of the next `Table`, if the client accepts tables.
+    table: Option<Box<Result<Options>>>,
     /// The counter of events sent by all watches of the resource.
     count: IntCounter,
 }
@@ -30,14 +38,21 @@ impl Frames {
     pub fn new(ctx: Arc<RequestContext>) -> Self {
         Self {
             count: ctx.shared.metrics.requests.events(&ctx.info),
-            ctx,
-            has_headers: false,
+            endpoint: ctx.endpoint.clone(),
+            accepted: ctx.accepted,
+            encodings: ctx.shared.encodings.clone(),
+            table: match ctx.accepted.form {
+                Form::Table(version) => {
+                    Some(Box::new(response::table_options(&ctx, version, true)))
+                }
+                _ => None,
+            },
         }
     }
 
     /// What a frame holds, as a tree.
     fn tree(&mut self, content: &Content<'_>) -> Value {
-        let endpoint = &self.ctx.endpoint;
+        let endpoint = &self.endpoint;
         let object = match content {
             Content::Object(entry) => match response::tree(endpoint, entry) {
                 Ok(object) => object,
@@ -49,23 +64,24 @@ impl Frames {
             } => self.bookmark(*revision, *is_initial_end),
             Content::Fault(status) => return status.to_value(),
         };
-        match self.ctx.accepted.form {
-            Form::Plain => object,
-            Form::Metadata(version) => response::partial(&object, version),
-            Form::Table(version) => {
-                let is_first = !std::mem::replace(&mut self.has_headers, true);
-                // The printer of APIServices describes its columns in every event.
-                let headers = is_first || &*endpoint.group == "apiregistration.k8s.io";
+        match (self.accepted.form, self.table.as_deref_mut()) {
+            (Form::Metadata(version), _) => response::partial(&object, version),
+            (_, None) => object,
+            (_, Some(Err(status))) => status.to_value(),
+            (_, Some(Ok(options))) => {
+                options.now = Timestamp::now();
                 let rows = std::slice::from_ref(&object);
-                response::table(&self.ctx, rows, version, &object["metadata"], headers)
-                    .unwrap_or_else(|status| status.to_value())
+                let table = endpoint.printer.table(rows, &object["metadata"], *options);
+                // Only the printer of APIServices describes its columns in every event.
+                options.headers = &*endpoint.group == "apiregistration.k8s.io";
+                table
             }
         }
     }
 
     /// Builds a bookmark object, which holds only a resource version.
     fn bookmark(&self, revision: i64, is_initial_end: bool) -> Value {
-        let endpoint = &self.ctx.endpoint;
+        let endpoint = &self.endpoint;
         let mut object = json!({"metadata": {"resourceVersion": revision.to_string()}});
         if is_initial_end {
             object["metadata"]["annotations"] = json!({"k8s.io/initial-events-end": "true"});
@@ -96,20 +112,21 @@ impl Frames {
 
     /// Builds a frame from cached bytes, if there are any in the accepted encoding and form.
     fn copy(&self, kind: Kind, entry: &Entry) -> Option<Vec<u8>> {
-        let (ctx, endpoint) = (&self.ctx, &self.ctx.endpoint);
-        if ctx.accepted.encoding != Encoding::Json {
-            let sealed = response::cached_protobuf(ctx, entry)?;
+        let endpoint = &self.endpoint;
+        if self.accepted.encoding != Encoding::Json {
+            let sealed =
+                response::cached_protobuf(endpoint, self.accepted, &self.encodings, entry)?;
             return Some(envelope::watch_frame(kind.name(), &sealed));
         }
         let mut out = Vec::with_capacity(entry.size() + 128);
-        out.extend(
-            ["{\"type\":\"", kind.name(), "\",\"object\":"]
-                .concat()
-                .bytes(),
-        );
-        match ctx.accepted.form {
+        for text in ["{\"type\":\"", kind.name(), "\",\"object\":"] {
+            out.extend_from_slice(text.as_bytes());
+        }
+        match self.accepted.form {
             Form::Plain if endpoint.shows_bytes() => entry.shown(&endpoint.head, &mut out).ok()?,
-            Form::Metadata(version) => response::copy_metadata(endpoint, entry, version, &mut out)?,
+            Form::Metadata(version) if response::can_copy_metadata(endpoint) => {
+                response::write_partial(version, &mut out, |out| entry.write_metadata(out));
+            }
             _ => return None,
         }
         out.extend_from_slice(b"}\n");
@@ -117,7 +134,7 @@ impl Frames {
     }
 
     fn encode(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
-        let accepted = self.ctx.accepted;
+        let accepted = self.accepted;
         if let Content::Object(entry) = content
             && let Some(frame) = self.copy(kind, entry)
         {
@@ -148,10 +165,18 @@ impl Framer for Frames {
     fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes {
         self.count.inc();
         if let Content::Object(entry) = content
-            && let Err(status) = response::check(&self.ctx, entry)
+            && let Err(status) = response::check(&self.endpoint, self.accepted.form, entry)
         {
             return self.encode(Kind::Error, &Content::Fault(&status));
         }
         self.encode(kind, content)
+    }
+
+    fn frame_message(&mut self, kind: Kind, message: &[u8]) -> Option<Bytes> {
+        response::is_cached_protobuf(&self.endpoint, self.accepted).then(|| {
+            self.count.inc();
+            let object = envelope::join(&self.endpoint.api_version(), &self.endpoint.kind, message);
+            envelope::watch_frame(kind.name(), &object).into()
+        })
     }
 }

@@ -27,8 +27,12 @@ pub async fn get(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> 
         stored_version(&ctx.query)
     };
     freshen(cache, version?).await?;
-    let entry = cache.bucket(&ctx.endpoint.folder).get(&ctx.rest());
-    let entry = entry.ok_or_else(|| ctx.not_found())?;
+    let bucket = cache.bucket(&ctx.endpoint.folder);
+    let object = bucket.object(&ctx.rest()).ok_or_else(|| ctx.not_found())?;
+    if let Some(response) = response::from_message(ctx, &object) {
+        return Ok(response);
+    }
+    let entry = bucket.unpack(&object);
     let entry = convert::entry(cache, ctx, entry).await?;
     response::entry(ctx, &entry)
 }

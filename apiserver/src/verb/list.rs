@@ -4,16 +4,19 @@ mod past;
 mod token;
 
 use api::selector::{FieldSelector, LabelSelector};
+use http::Response;
 
 use self::past::past;
 use self::token::Token;
 use super::convert;
 use super::options::{ListOptions, Version};
-use crate::cache::{Cache, Entry, FieldValue, Snapshot};
+use crate::cache::{Cache, Entry, FieldValue, Object, Snapshot, View};
 use crate::custom::Converter;
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 pub use crate::response::Listed;
+use crate::response::{self, Page};
+use crate::serve::Body;
 
 /// The namespace, label selector and field selector of a list or watch.
 #[derive(Debug)]
@@ -112,6 +115,17 @@ impl Selector {
             && self.labels.matches(|key| entry.label(key))
             && self.fields.matches(&entry.fields)
     }
+
+    /// As [`Selector::matches`], without unpacking the object.
+    pub(super) fn matches_object(&self, object: &Object) -> bool {
+        let packed = match object.view() {
+            View::Entry(entry) => return self.matches(entry),
+            View::Packed(packed) => packed,
+        };
+        object.key().starts_with(&self.prefix)
+            && self.labels.matches(|key| packed.label(key))
+            && (self.fields.is_empty() || self.fields.matches(&Vec::from_iter(packed.fields())))
+    }
 }
 
 /// Parses the options and selectors of a list or watch, reporting errors in Kubernetes' order.
@@ -200,6 +214,32 @@ pub async fn list(
     options: &ListOptions,
     selector: &Selector,
 ) -> Result<Listed> {
+    Ok(read_page(cache, ctx, options, selector).await?.unpack())
+}
+
+/// Serves a LIST request.
+pub(crate) async fn respond(cache: &Cache, ctx: &RequestContext) -> Result<Response<Body>> {
+    let (options, selector) = options(ctx)?;
+    let page = read_page(cache, ctx, &options, &selector).await?;
+    let undecodable = Page {
+        items: page
+            .items
+            .iter()
+            .filter(|it| !it.is_decodable())
+            .cloned()
+            .collect(),
+        ..Page::default()
+    };
+    super::corrupt::check(cache, ctx, &undecodable.unpack())?;
+    response::page(ctx, page)
+}
+
+async fn read_page(
+    cache: &Cache,
+    ctx: &RequestContext,
+    options: &ListOptions,
+    selector: &Selector,
+) -> Result<Page> {
     match convert::converter(ctx) {
         Some(converter) => Box::pin(converted(cache, ctx, converter, options, selector)).await,
         None => stored(cache, ctx, options, selector).await,
@@ -213,7 +253,7 @@ async fn converted(
     converter: &Converter,
     options: &ListOptions,
     selector: &Selector,
-) -> Result<Listed> {
+) -> Result<Page> {
     // Which objects fill a page is known only after their conversion.
     let (limit, stored_limit) = match (options.limit, selector.is_everything()) {
         (0, _) | (_, true) => (usize::MAX, options.limit),
@@ -230,11 +270,18 @@ async fn converted(
     };
     let mut listed = stored(cache, ctx, &options, &all).await?;
     let more = limit.saturating_add(1);
-    listed.items = convert::matching(cache, ctx, converter, selector, listed.items, more).await?;
+    let entries = listed
+        .items
+        .iter()
+        .filter_map(Object::as_plain)
+        .cloned()
+        .collect();
+    let entries = convert::matching(cache, ctx, converter, selector, entries, more).await?;
+    listed.items = entries.into_iter().map(Object::Plain).collect();
     if listed.items.len() > limit
         && let Some(next) = listed.items.pop()
     {
-        listed.next = Token::write(listed.revision, &next.key[all.prefix.len()..]);
+        listed.next = Token::write(listed.revision, &next.key()[all.prefix.len()..]);
     }
     Ok(listed)
 }
@@ -245,7 +292,7 @@ async fn stored(
     ctx: &RequestContext,
     options: &ListOptions,
     selector: &Selector,
-) -> Result<Listed> {
+) -> Result<Page> {
     let folder = &ctx.endpoint.folder;
     let token = match options.next.as_str() {
         "" => None,
@@ -325,16 +372,18 @@ fn pick(
     options: &ListOptions,
     selector: &Selector,
     start: &str,
-) -> Listed {
+) -> Page {
     let start = format!("{}{start}", selector.prefix);
-    let mut listed = Listed {
+    let mut listed = Page {
         items: Vec::new(),
         revision: snapshot.revision,
         next: String::new(),
         remaining: None,
     };
     if let Some(only) = selector.only(ctx.endpoint.namespaced) {
-        let found = snapshot.get(&only).filter(|entry| selector.matches(entry));
+        let found = snapshot
+            .object(&only)
+            .filter(|entry| selector.matches_object(entry));
         listed.items.extend(found.cloned());
         return listed;
     }
@@ -344,9 +393,9 @@ fn pick(
         options.limit
     };
     let is_everything = selector.is_everything();
-    let mut entries = snapshot.from(&selector.prefix, &start);
+    let mut entries = snapshot.range(&selector.prefix, &start);
     for entry in entries.by_ref() {
-        if !is_everything && !selector.matches(entry) {
+        if !is_everything && !selector.matches_object(entry) {
             continue;
         }
         listed.items.push(entry.clone());
@@ -356,7 +405,7 @@ fn pick(
     }
     // As in Kubernetes, the next page may turn out to be empty: finding out could take a scan of all keys.
     if let (Some(last), Some(_)) = (listed.items.last(), entries.next()) {
-        listed.next = Token::after(snapshot.revision, &last.key[selector.prefix.len()..]);
+        listed.next = Token::after(snapshot.revision, &last.key()[selector.prefix.len()..]);
         listed.remaining = is_everything.then(|| 1 + entries.count());
     }
     listed

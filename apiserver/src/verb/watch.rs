@@ -17,9 +17,12 @@ use self::pacing::Pacer;
 use super::convert::{self, EventConverter};
 use super::list::{Selector, freshen};
 use super::options::{ListOptions, Version};
-use crate::cache::{Cache, Cursor, Entry, Event, EventKind, Expired, TAKEN_BYTES};
+use crate::cache::{
+    Cache, Cursor, Decompressor, Entry, Event, EventKind, Expired, Object, TAKEN_BYTES,
+};
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
+use crate::response;
 
 /// Events that are made into frames at once.
 const BATCH: usize = 64;
@@ -77,6 +80,12 @@ pub enum Content<'a> {
 pub trait Framer: Send + 'static {
     /// Encodes one event as a frame.
     fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes;
+
+    /// Encodes an event from its object's protobuf message. After `None`, [`Framer::frame`] is called instead.
+    #[doc(hidden)]
+    fn frame_message(&mut self, _kind: Kind, _message: &[u8]) -> Option<Bytes> {
+        None
+    }
 }
 
 /// The state of an active watch.
@@ -88,12 +97,11 @@ struct Watch<F> {
     cursor: Cursor,
     pacer: Pacer,
     /// Initial objects that have not been sent yet.
-    initial: VecDeque<Arc<Entry>>,
+    initial: VecDeque<Object>,
+    is_protobuf: bool,
     /// The bookmark at their end is still to come, of this revision.
     initial_end: Option<i64>,
     bookmarks: bool,
-    /// The revision of the last bookmark or event.
-    told: i64,
     next_bookmark: Instant,
     end: Instant,
     stop: signal::Receiver<bool>,
@@ -133,13 +141,13 @@ pub async fn watch<F: Framer>(
             None => cache.snapshot(&ctx.endpoint.folder),
         };
         let only = selector.only(ctx.endpoint.namespaced);
-        let all = snapshot.from(only.as_ref().unwrap_or(&selector.prefix), "");
+        let all = snapshot.range(only.as_ref().unwrap_or(&selector.prefix), "");
         if let Some(converter) = convert::converter(ctx) {
-            let all = all.cloned().collect();
+            let all = all.filter_map(Object::as_plain).cloned().collect();
             let meant = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
-            initial.extend(Box::pin(meant).await?);
+            initial.extend(Box::pin(meant).await?.into_iter().map(Object::Plain));
         } else {
-            initial.extend(all.filter(|entry| selector.matches(entry)).cloned());
+            initial.extend(all.filter(|it| selector.matches_object(it)).cloned());
         }
         if options.initial == Some(true) && options.bookmarks {
             initial_end = Some(snapshot.revision);
@@ -163,7 +171,8 @@ pub async fn watch<F: Framer>(
     if let Some(field) = node.or_else(|| selector.required(ctx, "metadata.name")) {
         cursor.narrow(field);
     }
-    let watch = Watch {
+    // Boxed, since the stream would otherwise have space for two copies.
+    let watch = Box::new(Watch {
         cache: cache.clone(),
         selector,
         converter: EventConverter::of(ctx),
@@ -171,15 +180,15 @@ pub async fn watch<F: Framer>(
         cursor,
         pacer: Pacer::default(),
         initial,
+        is_protobuf: response::is_cached_protobuf(&ctx.endpoint, ctx.accepted),
         initial_end,
         bookmarks: options.bookmarks,
-        told: 0,
         next_bookmark: Instant::now() + BOOKMARK_INTERVAL,
         end: Instant::now() + lasts.min(LASTS_MAX),
         stop,
         too_old,
         is_over: false,
-    };
+    });
     Ok(futures::stream::unfold(watch, |mut watch| async {
         let frames = watch.next().await?;
         Some((frames, watch))
@@ -209,7 +218,8 @@ impl<F: Framer> Watch<F> {
                     let is_behind = events.len() >= BATCH || bytes >= TAKEN_BYTES;
                     self.pacer.record(events.len(), is_behind, Instant::now());
                     if let Some(converter) = &self.converter {
-                        match converter.convert(&self.cache, &self.selector, events).await {
+                        match Box::pin(converter.convert(&self.cache, &self.selector, events)).await
+                        {
                             Ok(converted) => events = converted,
                             Err(fault) => {
                                 self.is_over = true;
@@ -252,22 +262,22 @@ impl<F: Framer> Watch<F> {
 
     fn initial_frames(&mut self) -> Option<Bytes> {
         if self.initial.is_empty() && self.initial_end.is_none() {
+            self.initial.shrink_to_fit();
             return None;
         }
         let mut frames = Vec::new();
-        let mut bytes = 0;
+        let (mut bytes, mut decompressor) = (0, Decompressor::default());
         while frames.len() < BATCH
             && bytes < TAKEN_BYTES
-            && let Some(entry) = self.initial.pop_front()
+            && let Some(object) = self.initial.pop_front()
         {
-            let frame = self.framer.frame(Kind::Added, &Content::Object(&entry));
+            let frame = self.initial_frame(&object, &mut decompressor);
             bytes += frame.len();
             frames.push(frame);
         }
         if self.initial.is_empty()
             && let Some(revision) = self.initial_end.take()
         {
-            self.told = revision;
             let content = Content::Bookmark {
                 revision,
                 is_initial_end: true,
@@ -277,13 +287,24 @@ impl<F: Framer> Watch<F> {
         Some(joined(frames))
     }
 
+    fn initial_frame(&mut self, object: &Object, decompressor: &mut Decompressor) -> Bytes {
+        let mut message = Vec::new();
+        if self.is_protobuf
+            && object.write_protobuf(decompressor, &mut message).is_some()
+            && let Some(frame) = self.framer.frame_message(Kind::Added, &message)
+        {
+            return frame;
+        }
+        self.framer
+            .frame(Kind::Added, &Content::Object(&object.entry(decompressor)))
+    }
+
     fn event_frames(&mut self, events: &[Arc<Event>]) -> Bytes {
         let mut frames = Vec::new();
         for event in events {
             let Some(kind) = self.kind(event) else {
                 continue;
             };
-            self.told = event.revision;
             let left = (kind == Kind::Deleted && event.kind != EventKind::Deleted)
                 .then(|| event.before_as_of());
             let object = left.flatten();
@@ -312,7 +333,6 @@ impl<F: Framer> Watch<F> {
     fn bookmark(&mut self) -> Bytes {
         // Nothing of this bucket is missing up to here: the cursor was at its end after that was read.
         let revision = self.cursor.reached(self.cache.revision());
-        self.told = revision;
         let content = Content::Bookmark {
             revision,
             is_initial_end: false,

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::cache::Entry;
+use crate::cache::{Entry, Object};
 
 #[derive(Debug)]
 pub(super) struct FieldIndex {
@@ -14,13 +14,13 @@ pub(super) struct FieldIndex {
 }
 
 impl FieldIndex {
-    pub(super) fn new<'a>(position: usize, entries: impl Iterator<Item = &'a Entry>) -> Self {
+    pub(super) fn new<'a>(position: usize, objects: impl Iterator<Item = &'a Object>) -> Self {
         let mut index = Self {
             position,
             by_value: HashMap::new(),
             unknown: HashSet::new(),
         };
-        entries.for_each(|entry| index.update(None, Some(entry)));
+        objects.for_each(|it| index.insert(it.key(), it.field(position)));
         index
     }
 
@@ -41,12 +41,16 @@ impl FieldIndex {
             }
         }
         if let Some(new) = new {
-            let keys = match new.fields.get(position) {
-                Some(value) => self.by_value.entry(value.clone()).or_default(),
-                None => &mut self.unknown,
-            };
-            keys.insert(new.key.clone());
+            self.insert(&new.key, new.fields.get(position).map(|it| &**it));
         }
+    }
+
+    fn insert(&mut self, key: &str, value: Option<&str>) {
+        let keys = match value {
+            Some(value) => self.by_value.entry(value.into()).or_default(),
+            None => &mut self.unknown,
+        };
+        keys.insert(key.into());
     }
 
     /// The keys of the objects that may have this value.

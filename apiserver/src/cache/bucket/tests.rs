@@ -15,9 +15,16 @@ fn entry(key: &str, revision: i64) -> Entry {
     )
 }
 
+fn object(key: &str, revision: i64) -> Object {
+    entry(key, revision).into()
+}
+
 fn filled() -> Arc<Bucket> {
     let bucket = Arc::new(Bucket::default());
-    bucket.replace(vec![entry("a/x", 3), entry("a/y", 5), entry("b/x", 4)], 10);
+    bucket.replace(
+        vec![object("a/x", 3), object("a/y", 5), object("b/x", 4)],
+        10,
+    );
     bucket
 }
 
@@ -148,7 +155,7 @@ fn a_list_taken_again_becomes_events() {
     let bucket = filled();
     let mut cursor = bucket.follow(10).unwrap();
     bucket.replace(
-        vec![entry("a/x", 15), entry("a/y", 5), entry("d/x", 14)],
+        vec![object("a/x", 15), object("a/y", 5), object("d/x", 14)],
         20,
     );
     let seen = cursor.take(9).unwrap();
@@ -168,7 +175,7 @@ fn a_list_taken_again_becomes_events() {
 fn nothing_is_known_of_what_was_between_two_lists() {
     let bucket = filled();
     bucket.put(entry("a/x", 12));
-    bucket.replace(vec![entry("a/x", 12)], 20);
+    bucket.replace(vec![object("a/x", 12)], 20);
     let too_old = |asked| Expired { asked, oldest: 20 };
     assert_eq!(bucket.follow(15).unwrap_err(), too_old(15));
     assert_eq!(bucket.follow(12).unwrap_err(), too_old(12));
@@ -207,9 +214,9 @@ fn another_history_expires_all_cursors() {
     let bucket = filled();
     bucket.put(entry("a/x", 11));
     let mut cursor = bucket.follow(11).unwrap();
-    assert!(bucket.is_continued_by(&[entry("a/x", 11), entry("n/x", 12)], 11));
-    assert!(!bucket.is_continued_by(&[entry("a/x", 4)], 11));
-    bucket.reset(vec![entry("a/x", 4)], 5);
+    assert!(bucket.is_continued_by(&[object("a/x", 11), object("n/x", 12)], 11));
+    assert!(!bucket.is_continued_by(&[object("a/x", 4)], 11));
+    bucket.reset(vec![object("a/x", 4)], 5);
     assert!(cursor.take(9).is_err());
     assert_eq!((bucket.len(), bucket.snapshot(5).revision), (1, 5));
     let mut cursor = bucket.follow(5).unwrap();

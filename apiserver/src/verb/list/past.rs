@@ -7,7 +7,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::token::Token;
-use super::{Listed, Selector};
+use super::{Page, Selector};
 use crate::cache::{Cache, Entry};
 use crate::chain::budget::Held;
 use crate::fault::{Result, Status};
@@ -29,7 +29,7 @@ pub(super) async fn past(
     selector: &Selector,
     revision: i64,
     start: &str,
-) -> Result<Listed> {
+) -> Result<Page> {
     let folder = format!("{}{}/", cache.prefix(), ctx.endpoint.folder);
     let end = after_prefix(format!("{folder}{}", selector.prefix).as_bytes());
     let start = if start.is_empty() {
@@ -46,7 +46,7 @@ pub(super) async fn past(
         held: Arc::new(Mutex::new(ctx.shared.lists.held())),
         bytes: 0,
     };
-    let mut listed = Listed {
+    let mut listed = Page {
         items: Vec::new(),
         revision,
         next: String::new(),
@@ -56,8 +56,8 @@ pub(super) async fn past(
         let page = cache.store().list_keys(&from, &end, KEYS, revision).await?;
         for (at, key) in page.items.iter().enumerate() {
             let rest = String::from_utf8_lossy(key.key.get(folder.len()..).unwrap_or_default());
-            let entry = match now.get(&rest).filter(|it| it.revision == key.revision) {
-                Some(same) if selector.matches(same) => same.clone(),
+            let entry = match now.object(&rest).filter(|it| it.revision() == key.revision) {
+                Some(same) if selector.matches_object(same) => same.clone(),
                 Some(_) => continue,
                 None => {
                     let stored = changed.read(cache, &key.key).await?;
@@ -67,7 +67,7 @@ pub(super) async fn past(
                     if !selector.matches(&entry) {
                         continue;
                     }
-                    Arc::new(changed.charge(entry)?)
+                    changed.charge(entry)?.into()
                 }
             };
             listed.items.push(entry);

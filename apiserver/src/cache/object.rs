@@ -1,0 +1,178 @@
+//! An object as a bucket holds it. Objects of the most numerous resources are packed (compressed) soon after their last
+//! write. Selectors are evaluated without unpacking, and an [`Entry`] is rebuilt on demand.
+
+mod packed;
+mod recent;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::Entry;
+use super::delta::Decompressor;
+use super::pod_row::PodRow;
+pub(super) use packed::{Packed, Packer};
+pub(super) use recent::{PackInput, Recent};
+
+/// One version of an object. Cheap to clone.
+#[derive(Clone, Debug)]
+pub(crate) enum Object {
+    /// Is never packed.
+    Plain(Arc<Entry>),
+    /// Will be packed, unless it is overwritten first.
+    Recent(Arc<Recent>),
+    Packed(Arc<Packed>),
+}
+
+/// An [`Object`], for readers that treat both uncompressed variants alike.
+pub(crate) enum View<'a> {
+    Entry(&'a Arc<Entry>),
+    Packed(&'a Arc<Packed>),
+}
+
+impl From<Entry> for Object {
+    fn from(entry: Entry) -> Self {
+        Self::Plain(Arc::new(entry))
+    }
+}
+
+impl Object {
+    pub(super) fn new(entry: Entry, input: Option<PackInput>) -> Self {
+        match input.filter(|_| Packed::can_hold(&entry)) {
+            Some(input) => Self::Recent(Arc::new(Recent::new(entry, input))),
+            None => entry.into(),
+        }
+    }
+
+    pub(crate) fn view(&self) -> View<'_> {
+        match self {
+            Self::Plain(entry) => View::Entry(entry),
+            Self::Recent(recent) => View::Entry(&recent.entry),
+            Self::Packed(packed) => View::Packed(packed),
+        }
+    }
+
+    /// Returns the entry if it is never packed, as those of custom resources and undecodable objects are.
+    pub(crate) fn as_plain(&self) -> Option<&Arc<Entry>> {
+        match self {
+            Self::Plain(entry) => Some(entry),
+            _ => None,
+        }
+    }
+
+    /// Returns the entry, unpacking it if necessary.
+    pub(crate) fn entry(&self, decompressor: &mut Decompressor) -> Arc<Entry> {
+        match self.view() {
+            View::Entry(entry) => entry.clone(),
+            View::Packed(packed) => Arc::new(packed.unpack(decompressor)),
+        }
+    }
+
+    /// See [`Entry::key`].
+    pub(crate) fn key(&self) -> &str {
+        match self.view() {
+            View::Entry(entry) => &entry.key,
+            View::Packed(packed) => &packed.key,
+        }
+    }
+
+    /// The key for use in a collection. A packed object shares its allocation.
+    pub(crate) fn shared_key(&self) -> Arc<str> {
+        match self {
+            Self::Packed(packed) => packed.key.clone(),
+            _ => self.key().into(),
+        }
+    }
+
+    pub(crate) fn revision(&self) -> i64 {
+        match self.view() {
+            View::Entry(entry) => entry.revision,
+            View::Packed(packed) => packed.revision,
+        }
+    }
+
+    /// See [`Entry::fingerprint`].
+    pub(super) fn fingerprint(&self) -> u64 {
+        match self.view() {
+            View::Entry(entry) => entry.fingerprint(),
+            View::Packed(packed) => packed.fingerprint,
+        }
+    }
+
+    /// The value at a position of [`Entry::fields`].
+    pub(super) fn field(&self, position: usize) -> Option<&str> {
+        match self.view() {
+            View::Entry(entry) => entry.fields.get(position).map(|it| &**it),
+            View::Packed(packed) => packed.fields().nth(position),
+        }
+    }
+
+    pub(crate) fn is_decodable(&self) -> bool {
+        self.as_plain().is_none_or(|entry| entry.bare.is_ok())
+    }
+
+    /// The JSON, compressed or not. Its address identifies this version.
+    pub(crate) fn identity(&self) -> Option<&Bytes> {
+        match self.view() {
+            View::Entry(entry) => entry.bare.as_ref().ok(),
+            View::Packed(packed) => Some(&packed.json.compressed),
+        }
+    }
+
+    /// Appends the JSON with `head` in place of its opening brace. The object must be decodable.
+    pub(crate) fn write_json(
+        &self,
+        head: &[u8],
+        decompressor: &mut Decompressor,
+        out: &mut Vec<u8>,
+    ) {
+        let start = out.len();
+        match self.view() {
+            View::Entry(entry) => out.extend_from_slice(entry.bare.as_deref().unwrap_or(b"{}")),
+            View::Packed(packed) => decompressor.append(&packed.json, out),
+        }
+        out.splice(start..=start, head.iter().copied());
+    }
+
+    /// Appends the JSON of the metadata.
+    pub(crate) fn write_metadata(&self, decompressor: &mut Decompressor, out: &mut Vec<u8>) {
+        match self.view() {
+            View::Entry(entry) => entry.write_metadata(out),
+            View::Packed(packed) => packed.write_metadata(decompressor, out),
+        }
+    }
+
+    /// The length of the protobuf message, if that is cached.
+    pub(crate) fn protobuf_len(&self) -> Option<usize> {
+        match self {
+            Self::Plain(_) => None,
+            Self::Recent(recent) => recent.protobuf.as_ref().map(Vec::len),
+            Self::Packed(packed) => packed.protobuf.as_ref().map(|it| it.len),
+        }
+    }
+
+    /// Appends the protobuf message, if that is cached.
+    pub(crate) fn write_protobuf(
+        &self,
+        decompressor: &mut Decompressor,
+        out: &mut Vec<u8>,
+    ) -> Option<()> {
+        match self {
+            Self::Plain(_) => return None,
+            Self::Recent(recent) => out.extend_from_slice(recent.protobuf.as_ref()?),
+            Self::Packed(packed) => decompressor.append(packed.protobuf.as_ref()?, out),
+        }
+        Some(())
+    }
+
+    /// The `Table` row, if that is cached.
+    pub(crate) fn row(&self) -> Option<&PodRow> {
+        match self {
+            Self::Plain(_) => None,
+            Self::Recent(recent) => recent.row.as_ref(),
+            Self::Packed(packed) => packed.row.as_ref(),
+        }
+    }
+}
