@@ -447,12 +447,7 @@ impl Server {
                 component_status::read(cache, ctx).await
             }
             "get" if has(Verb::Get) => get::get(cache, ctx).await,
-            "list" if has(Verb::List) => {
-                let (options, selector) = list::options(ctx)?;
-                let listed = list::list(cache, ctx, &options, &selector).await?;
-                crate::verb::corrupt::check(cache, ctx, &listed)?;
-                response::list(ctx, &listed)
-            }
+            "list" if has(Verb::List) => list::respond(cache, ctx).await,
             "watch" if has(Verb::Watch) => self.watch(ctx).await,
             "create" if has(Verb::Create) => create::create(cache, ctx, &read.await?).await,
             "update" if has(Verb::Update) => update::update(cache, ctx, &read.await?).await,
