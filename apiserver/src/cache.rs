@@ -11,6 +11,7 @@
 //! snapshot shows exactly the state of its bucket at the snapshot's revision. A cursor that falls off the ring ends
 //! its watch with "too old resource version", never silently.
 
+mod backfill;
 mod bucket;
 mod corrupt;
 pub(crate) mod custom_shapes;

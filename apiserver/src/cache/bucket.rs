@@ -2,6 +2,8 @@
 
 mod block;
 mod cursor;
+mod digests;
+mod event;
 mod index;
 mod ring;
 mod routes;
@@ -18,8 +20,9 @@ use tokio::sync::watch;
 use super::object::Recent;
 use super::{Decompressor, Entry, Object, ObjectShape};
 pub use cursor::Cursor;
+pub use event::{Event, EventKind};
 use index::FieldIndex;
-use ring::Ring;
+use ring::{Open, Ring};
 pub(crate) use routes::FieldValue;
 use routes::Routes;
 use snapshot::Objects;
@@ -48,6 +51,8 @@ pub struct Bucket {
     /// Publishes the total number of events, to wake watchers.
     count: watch::Sender<u64>,
     unpacked: Unpacked,
+    pub(super) backfill: super::backfill::Slot,
+    pub(crate) digests: digests::Digests,
 }
 
 #[derive(Debug, Default)]
@@ -59,37 +64,13 @@ struct State {
     floor: i64,
     /// The revision of the last event.
     last: i64,
+    /// See [`Bucket::epoch`]. Chosen on first use.
+    epoch: Option<u64>,
     routes: Routes,
     /// Built by the first list that needs it.
     index: Option<FieldIndex>,
     /// The snapshots of paginated lists with the time of their last use, oldest first.
     paged: VecDeque<(Snapshot, Instant)>,
-}
-
-/// What happened to an object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EventKind {
-    /// The object was created.
-    Added,
-    /// The object was modified.
-    Modified,
-    /// The object was deleted.
-    Deleted,
-}
-
-/// An event of one object.
-#[derive(Debug)]
-pub struct Event {
-    /// The event type.
-    pub kind: EventKind,
-    /// The revision of the event.
-    pub revision: i64,
-    /// The object after it; of a deletion its last state with the revision of the deletion.
-    pub object: Arc<Entry>,
-    /// The object before it.
-    pub before: Option<Arc<Entry>>,
-    /// When it was taken in.
-    at: Instant,
 }
 
 /// The requested events have left the ring buffer.
@@ -100,54 +81,6 @@ pub struct Expired {
     pub asked: i64,
     /// The oldest revision that can still be watched from.
     pub oldest: i64,
-}
-
-impl Event {
-    pub(super) fn put(object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
-        Self {
-            kind: match before {
-                Some(_) => EventKind::Modified,
-                None => EventKind::Added,
-            },
-            revision: object.revision,
-            object,
-            before,
-            at: Instant::now(),
-        }
-    }
-
-    pub(super) fn deletion(before: Arc<Entry>, revision: i64) -> Self {
-        Self {
-            kind: EventKind::Deleted,
-            ..Self::put(Arc::new(before.as_of(revision)), Some(before))
-        }
-    }
-
-    /// The object after the event, unless it was deleted.
-    pub(super) fn after(&self) -> Option<&Entry> {
-        (self.kind != EventKind::Deleted).then_some(&*self.object)
-    }
-
-    /// Returns the same event with its objects in another form.
-    pub(crate) fn with_objects(&self, object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
-        Self {
-            object,
-            before,
-            ..*self
-        }
-    }
-
-    fn memory(&self) -> usize {
-        self.object.memory() + self.before.as_ref().map_or(0, |before| before.memory())
-    }
-
-    /// Returns the previous object with the event's revision, which a watcher receives when the object stops matching
-    /// its selector.
-    #[must_use]
-    pub fn before_as_of(&self) -> Option<Arc<Entry>> {
-        let before = self.before.as_ref()?;
-        Some(Arc::new(before.as_of(self.revision)))
-    }
 }
 
 impl Bucket {
@@ -203,7 +136,7 @@ impl Bucket {
         let mut state = self.state.lock();
         let is_first = state.floor == 0 && state.objects.is_empty();
         state.floor = revision;
-        state.index = None;
+        (state.index, state.epoch) = (None, None);
         if is_first {
             state.objects = by_key(objects);
             return;
@@ -262,7 +195,7 @@ impl Bucket {
     /// Rebuilds the cached objects for a new shape. This emits no event, because nothing was written.
     pub(super) fn remake(&self, shape: &ObjectShape) {
         let mut state = self.state.lock();
-        state.index = None;
+        (state.index, state.epoch) = (None, None);
         state.paged.clear();
         let mut decompressor = Decompressor::default();
         let entries = state.objects.values().map(|it| it.entry(&mut decompressor));
@@ -315,6 +248,30 @@ impl Bucket {
     /// The [position](Cursor::position) of a cursor that has taken all events so far.
     pub(crate) fn event_count(&self) -> u64 {
         self.state.lock().ring.end()
+    }
+
+    /// A random number that changes whenever the objects change other than by a watch event of the store.
+    pub(crate) fn epoch(&self) -> u64 {
+        *self.state.lock().epoch.get_or_insert_with(rand::random)
+    }
+
+    /// The events from the number `start` up to a snapshot; with a `field`, only those that concern it. `None`, also as
+    /// an item, means that they have left the ring.
+    pub(crate) fn events_until(
+        &self,
+        start: u64,
+        snapshot: &Snapshot,
+        field: Option<&FieldValue>,
+    ) -> Option<impl Iterator<Item = Option<Arc<Event>>>> {
+        let state = self.state.lock();
+        let numbers = match field {
+            _ if start < state.ring.first() => return None,
+            Some(field) => state.ring.concerning(start, field),
+            None => (start..snapshot.next).collect(),
+        };
+        let numbers = numbers.into_iter().take_while(|it| *it < snapshot.next);
+        let mut open = Open::default();
+        Some(numbers.map(move |number| self.state.lock().ring.get(number, &mut open)))
     }
 
     /// Returns the object with this key.

@@ -94,7 +94,7 @@ impl Object {
     }
 
     /// See [`Entry::fingerprint`].
-    pub(super) fn fingerprint(&self) -> u64 {
+    pub(crate) fn fingerprint(&self) -> u64 {
         match self.view() {
             View::Entry(entry) => entry.fingerprint(),
             View::Packed(packed) => packed.fingerprint,

@@ -90,6 +90,22 @@ impl Selector {
         node.filter(|it| ctx.endpoint.folder == "pods" && !it.value.is_empty())
     }
 
+    /// Returns the field by which a watcher with this selector is indexed.
+    pub(super) fn indexed_field(&self, ctx: &RequestContext) -> Option<FieldValue> {
+        self.node(ctx)
+            .or_else(|| self.required(ctx, "metadata.name"))
+    }
+
+    /// Returns a current snapshot with at least the matching objects, and the prefix of their keys.
+    pub(super) fn candidates(&self, cache: &Cache, ctx: &RequestContext) -> (Snapshot, String) {
+        let snapshot = match self.node(ctx) {
+            Some(node) => cache.snapshot_where(&ctx.endpoint.folder, &node),
+            None => cache.snapshot(&ctx.endpoint.folder),
+        };
+        let only = self.only(ctx.endpoint.namespaced);
+        (snapshot, only.unwrap_or_else(|| self.prefix.clone()))
+    }
+
     /// Returns the value that the selector requires of a field.
     pub(super) fn required(&self, ctx: &RequestContext, field: &str) -> Option<FieldValue> {
         Some(FieldValue {
@@ -354,7 +370,7 @@ async fn stored(
             // Also for a page from the cache, the store decides whether the revision has expired.
             let kept = cache.bucket(folder).kept_for_paging(token.rv);
             if let Some(same) = kept.or_else(|| cache.snapshot(folder).as_of(token.rv)) {
-                still_there(cache, token.rv).await.map_err(gone)?;
+                check_not_compacted(cache, token.rv).await.map_err(gone)?;
                 return Ok(page(same, &token.start));
             }
             let start = format!("{}{}", selector.prefix, token.start);
@@ -415,7 +431,7 @@ fn pick(
 ///
 /// # Errors
 /// It cannot: the revision is compacted, or lies ahead; or the store cannot be reached.
-async fn still_there(cache: &Cache, revision: i64) -> Result<()> {
+pub(super) async fn check_not_compacted(cache: &Cache, revision: i64) -> Result<()> {
     let prefix = cache.prefix().as_bytes();
     cache.store().list(prefix, &[], 1, revision).await?;
     Ok(())

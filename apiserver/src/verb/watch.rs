@@ -3,17 +3,19 @@
 //! A watcher is a cursor into its bucket's ring buffer; frames are encoded only as the connection accepts them.
 
 mod pacing;
+mod resume;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::Stream;
+use futures::{Stream, StreamExt as _, stream};
 use tokio::sync::watch as signal;
 use tokio::time::Instant;
 
 use self::pacing::Pacer;
+use self::resume::Resumable;
 use super::convert::{self, EventConverter};
 use super::list::{Selector, freshen};
 use super::options::{ListOptions, Version};
@@ -47,6 +49,22 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// Returns an event's type for a watcher: an object that starts to match is added, and one that stops matching
+    /// is deleted.
+    fn of(event: &Event, selector: &Selector) -> Option<Self> {
+        let was = event
+            .before
+            .as_ref()
+            .is_some_and(|before| selector.matches(before));
+        let is = event.kind != EventKind::Deleted && selector.matches(&event.object);
+        match (was, is) {
+            (false, false) => None,
+            (false, true) => Some(Self::Added),
+            (true, true) => Some(Self::Modified),
+            (true, false) => Some(Self::Deleted),
+        }
+    }
+
     /// As events write it.
     #[must_use]
     pub fn name(self) -> &'static str {
@@ -95,6 +113,7 @@ struct Watch<F> {
     converter: Option<EventConverter>,
     framer: F,
     cursor: Cursor,
+    resumable: Option<Resumable>,
     pacer: Pacer,
     /// Initial objects that have not been sent yet.
     initial: VecDeque<Object>,
@@ -133,15 +152,11 @@ pub async fn watch<F: Framer>(
     let mut initial = VecDeque::new();
     let mut initial_end = None;
     let mut too_old = None;
-    let node = selector.node(ctx);
+    let mut resumable = None;
     let mut cursor = if wants_initial {
         freshen(cache, options.version).await?;
-        let snapshot = match &node {
-            Some(node) => cache.snapshot_where(&ctx.endpoint.folder, node),
-            None => cache.snapshot(&ctx.endpoint.folder),
-        };
-        let only = selector.only(ctx.endpoint.namespaced);
-        let all = snapshot.range(only.as_ref().unwrap_or(&selector.prefix), "");
+        let (snapshot, prefix) = selector.candidates(cache, ctx);
+        let all = snapshot.range(&prefix, "");
         if let Some(converter) = convert::converter(ctx) {
             let all = all.filter_map(Object::as_plain).cloned().collect();
             let meant = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
@@ -162,13 +177,20 @@ pub async fn watch<F: Framer>(
             }
         };
         cache.filled().await;
-        // An ERROR event and not an HTTP status, as in Kubernetes: some clients list again only after the event.
-        bucket.follow(from).unwrap_or_else(|expired| {
-            too_old = Some(expired);
-            bucket.follow_on(&cache.snapshot(&ctx.endpoint.folder))
-        })
+        if let Some(request) = resume::Request::parse(ctx)? {
+            let started = Resumable::start(cache, ctx, options, &selector, request, from);
+            let (state, cursor) = Box::pin(started).await?;
+            resumable = Some(state);
+            cursor
+        } else {
+            // An ERROR event and not an HTTP status, as in Kubernetes: some clients list again only after the event.
+            bucket.follow(from).unwrap_or_else(|expired| {
+                too_old = Some(expired);
+                bucket.follow_on(&cache.snapshot(&ctx.endpoint.folder))
+            })
+        }
     };
-    if let Some(field) = node.or_else(|| selector.required(ctx, "metadata.name")) {
+    if let Some(field) = selector.indexed_field(ctx) {
         cursor.narrow(field);
     }
     // Boxed, since the stream would otherwise have space for two copies.
@@ -178,6 +200,7 @@ pub async fn watch<F: Framer>(
         converter: EventConverter::of(ctx),
         framer,
         cursor,
+        resumable,
         pacer: Pacer::default(),
         initial,
         is_protobuf: response::is_cached_protobuf(&ctx.endpoint, ctx.accepted),
@@ -189,10 +212,12 @@ pub async fn watch<F: Framer>(
         too_old,
         is_over: false,
     });
-    Ok(futures::stream::unfold(watch, |mut watch| async {
+    let confirmation = watch.resumable.as_ref().map(Resumable::frame);
+    let frames = stream::unfold(watch, |mut watch| async {
         let frames = watch.next().await?;
         Some((frames, watch))
-    }))
+    });
+    Ok(stream::iter(confirmation).chain(frames))
 }
 
 impl<F: Framer> Watch<F> {
@@ -208,14 +233,18 @@ impl<F: Framer> Watch<F> {
             if let Some(delay) = self.pacer.delay() {
                 tokio::time::sleep(delay).await;
             }
-            match self.too_old.map_or_else(|| self.cursor.take(BATCH), Err) {
+            match self.next_events() {
                 Err(expired) => {
                     self.is_over = true;
                     return Some(self.expired(expired));
                 }
                 Ok(mut events) if !events.is_empty() => {
                     let bytes: usize = events.iter().map(|event| event.object.size()).sum();
-                    let is_behind = events.len() >= BATCH || bytes >= TAKEN_BYTES;
+                    let has_missed = self
+                        .resumable
+                        .as_ref()
+                        .is_some_and(|it| !it.missed.is_empty());
+                    let is_behind = has_missed || events.len() >= BATCH || bytes >= TAKEN_BYTES;
                     self.pacer.record(events.len(), is_behind, Instant::now());
                     if let Some(converter) = &self.converter {
                         match Box::pin(converter.convert(&self.cache, &self.selector, events)).await
@@ -240,8 +269,7 @@ impl<F: Framer> Watch<F> {
             let now = Instant::now();
             if now >= self.end {
                 self.is_over = true;
-                // Whoever comes again begins from here.
-                return self.bookmarks.then(|| self.bookmark());
+                return self.last_frames();
             }
             if self.bookmarks && now >= self.next_bookmark {
                 self.next_bookmark = now + BOOKMARK_INTERVAL;
@@ -258,6 +286,20 @@ impl<F: Framer> Watch<F> {
                 _ = self.stop.wait_for(|stopped| *stopped) => self.is_over = true,
             }
         }
+    }
+
+    fn next_events(&mut self) -> std::result::Result<Vec<Arc<Event>>, Expired> {
+        match self.resumable.as_mut().and_then(|it| it.missed.pop_front()) {
+            Some(missed) => Ok(vec![missed]),
+            None => self.too_old.map_or_else(|| self.cursor.take(BATCH), Err),
+        }
+    }
+
+    /// The frames that end a watch at its timeout. The client's next watch starts from them.
+    fn last_frames(&mut self) -> Option<Bytes> {
+        let mut frames = Vec::from_iter(self.bookmarks.then(|| self.bookmark()));
+        frames.extend(self.resumable.as_ref().map(Resumable::last_frame));
+        (!frames.is_empty()).then(|| joined(frames))
     }
 
     fn initial_frames(&mut self) -> Option<Bytes> {
@@ -302,32 +344,22 @@ impl<F: Framer> Watch<F> {
     fn event_frames(&mut self, events: &[Arc<Event>]) -> Bytes {
         let mut frames = Vec::new();
         for event in events {
-            let Some(kind) = self.kind(event) else {
+            let Some(kind) = Kind::of(event, &self.selector) else {
                 continue;
             };
+            if let Some(resumable) = &mut self.resumable {
+                resumable.record(event, kind);
+            }
             let left = (kind == Kind::Deleted && event.kind != EventKind::Deleted)
                 .then(|| event.before_as_of());
             let object = left.flatten();
             let object = object.as_ref().unwrap_or(&event.object);
             frames.push(self.framer.frame(kind, &Content::Object(object)));
         }
-        joined(frames)
-    }
-
-    /// Returns an event's type for this watcher: an object that starts to match is added, and one that stops matching
-    /// is deleted.
-    fn kind(&self, event: &Event) -> Option<Kind> {
-        let was = event
-            .before
-            .as_ref()
-            .is_some_and(|before| self.selector.matches(before));
-        let is = event.kind != EventKind::Deleted && self.selector.matches(&event.object);
-        match (was, is) {
-            (false, false) => None,
-            (false, true) => Some(Kind::Added),
-            (true, true) => Some(Kind::Modified),
-            (true, false) => Some(Kind::Deleted),
+        if !frames.is_empty() {
+            frames.extend(self.resumable.as_ref().map(Resumable::frame));
         }
+        joined(frames)
     }
 
     fn bookmark(&mut self) -> Bytes {

@@ -1,9 +1,10 @@
 //! The list-watch loop behind every informer, including the controllers' shared informers.
 //!
-//! A watch is resumed from its last resource version only if the server ended it at the requested timeout. Any
-//! other end starts a new list: the server may have restarted on a restored store, where the old version is
-//! expired, lies in the future or belongs to another history, and a watch from a future version is accepted
-//! and stays empty. A watch that outlasts its timeout has a dead connection.
+//! After an interruption the server may run on a restored store, where the last resource version lies in the future or
+//! belongs to another history; Kubernetes accepts a watch from it all the same. So an interrupted watch is resumed only
+//! with a resume token, which Pintle's API server sends and verifies (`docs/watches.md`). Without a token, a watch is
+//! continued only if the server ended it at the requested timeout, and any other end starts a new list. A watch that
+//! outlasts its timeout has a dead connection.
 //!
 //! Objects are decoded one by one, so one that cannot be decoded does not affect the others.
 

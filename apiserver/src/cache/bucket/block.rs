@@ -2,7 +2,7 @@
 //! block compresses to about a tenth.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 
 use bytes::{Buf as _, BufMut as _, Bytes};
@@ -125,6 +125,7 @@ impl Compressed {
                 kind,
                 revision,
                 at,
+                fingerprints: OnceLock::new(),
                 object: read_entry(&mut rest),
                 before: has_before.then(|| read_entry(&mut rest)),
             })

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! Start ─▶ List, page by page ─▶ Watch, line by line and one after the other
-//!   ▲          ▼                   ▼
-//!   └───────── Failed, after a backoff
+//!   ▲          ▼                   ▼   ▲ with a resume token
+//!   └───────── Failed, after a backoff ┘
 //! ```
 
 use std::convert::Infallible;
@@ -14,6 +14,7 @@ use containment::Unit;
 use failures::FailureLog;
 use futures::future::BoxFuture;
 use futures::{AsyncBufRead, AsyncBufReadExt as _};
+use http::HeaderValue;
 use kube::Client;
 use kube::api::{ListParams, WatchParams};
 use kube::core::{Request, Status};
@@ -41,6 +42,11 @@ const MIN_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF_UNREACHABLE: Duration = Duration::from_secs(5);
 /// The longest backoff otherwise.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
+/// A server loses all its watches at once, so their first reconnects are spread over this time.
+const RECONNECT_JITTER: Duration = Duration::from_millis(500);
+/// The request header and the event type that carry resume tokens.
+const RESUME_HEADER: &str = "pintle-resume";
+const RESUME_EVENT: &str = "RESUME";
 const ACTION: &str = "list and watch";
 
 /// Receives what a [`Source`] has read.
@@ -70,6 +76,10 @@ pub(super) struct Source {
     state: State,
     /// The resource version that has been reported; `None` until the list is complete.
     version: Option<String>,
+    /// The server's resume token, if it covers all events that have been reported.
+    resume_token: Option<HeaderValue>,
+    /// Whether the server has accepted the current watch.
+    is_accepted: bool,
     /// When the current watch was requested.
     watch_started: Option<Instant>,
 }
@@ -87,6 +97,8 @@ struct Watch {
     duration: Duration,
     /// When the server should end it.
     end: Instant,
+    /// It was requested with a resume token, which the first event must confirm.
+    needs_confirmation: bool,
 }
 
 impl Source {
@@ -109,6 +121,8 @@ impl Source {
             backoff: MIN_BACKOFF,
             state: State::Start,
             version: None,
+            resume_token: None,
+            is_accepted: false,
             watch_started: None,
         }
     }
@@ -148,6 +162,11 @@ impl Source {
             // Boxed, since the future of each line would otherwise be as large as that of a request.
             State::List(token) => return Ok(Some(Input::Page(Box::pin(self.list(token)).await?))),
             State::Watch(None) => self.state = State::Watch(Some(Box::pin(self.watch()).await?)),
+            State::Watch(Some(mut watch)) if watch.needs_confirmation => {
+                let line = Box::pin(watch.read_confirmation()).await?;
+                self.state = State::Watch(Some(watch));
+                return Ok(Some(Input::Line(line)));
+            }
             State::Watch(Some(mut watch)) => {
                 if let Some(line) = watch.read_line().await? {
                     self.state = State::Watch(Some(watch));
@@ -161,14 +180,22 @@ impl Source {
                 self.end_watch(None);
                 self.state = State::Watch(None);
             }
-            State::Failed(error) => tokio::time::sleep(self.record_failure(&error)).await,
+            State::Failed(error) => {
+                self.resume_token.take_if(|_| !is_interruption(&error));
+                tokio::time::sleep(self.record_failure(&error)).await;
+                if self.resume_token.is_some() {
+                    self.state = State::Watch(None);
+                }
+            }
         }
         Ok(None)
     }
 
     fn end_watch(&mut self, error: Option<&Error>) {
         let started = self.watch_started.take();
-        if started.is_some_and(|it| it.elapsed() >= HEALTHY_AFTER) {
+        if std::mem::take(&mut self.is_accepted)
+            && started.is_some_and(|it| it.elapsed() >= HEALTHY_AFTER)
+        {
             self.backoff = MIN_BACKOFF;
             if !error.is_some_and(Error::is_timeout) {
                 self.failures.clear(ACTION, &self.name);
@@ -176,8 +203,9 @@ impl Source {
         }
     }
 
-    /// Returns the time until the next list.
+    /// Returns the time until the next request.
     fn record_failure(&mut self, error: &Error) -> Duration {
+        let was_accepted = self.is_accepted;
         self.end_watch(Some(error));
         if error.is_timeout() {
             self.failures.warn(ACTION, &self.name, error);
@@ -185,14 +213,18 @@ impl Source {
             self.failures.transient(ACTION, &self.name, error);
         }
         let is_unreachable =
-            self.version.is_none() && matches!(error, Error::Call(_)) && error.code().is_none();
+            !was_accepted && matches!(error, Error::Call(_)) && error.code().is_none();
         let backoff = self.backoff.min(if is_unreachable {
             MAX_BACKOFF_UNREACHABLE
         } else {
             MAX_BACKOFF
         });
         self.backoff = backoff * 2;
-        backoff.mul_f64(rand::random_range(0.5..1.0))
+        let mut delay = backoff.mul_f64(rand::random_range(0.5..1.0));
+        if was_accepted {
+            delay += RECONNECT_JITTER.mul_f64(rand::random());
+        }
+        delay
     }
 
     async fn list(&mut self, continue_token: Option<String>) -> Result<String, Error> {
@@ -230,13 +262,21 @@ impl Source {
         } else {
             self.requests.watch(&params, version)
         };
-        let request = request.map_err(kube::Error::BuildRequest)?;
+        let mut request = request.map_err(kube::Error::BuildRequest)?;
+        let token = self
+            .resume_token
+            .clone()
+            .unwrap_or(HeaderValue::from_static("new"));
+        request.headers_mut().insert(RESUME_HEADER, token);
         let body = timeout(ACCEPT_TIMEOUT, self.client.request_stream(request)).await;
+        let body = body.map_err(|_| Error::timeout(ACCEPT_TIMEOUT))??;
+        self.is_accepted = true;
         let duration = Duration::from_secs(seconds.into());
         Ok(Watch {
-            body: Box::pin(body.map_err(|_| Error::timeout(ACCEPT_TIMEOUT))??),
+            body: Box::pin(body),
             duration,
             end: Instant::now() + duration,
+            needs_confirmation: self.resume_token.is_some(),
         })
     }
 
@@ -260,7 +300,19 @@ impl Source {
     fn report_frame(&mut self, line: &str, sink: &mut dyn Sink) -> Result<(), Error> {
         let (kind, object) = split_frame(line)?;
         let identity = || decode::identity(object).map_err(malformed);
+        if kind != "BOOKMARK" {
+            self.resume_token = None;
+        }
         let reached = match kind {
+            RESUME_EVENT => {
+                #[derive(Deserialize)]
+                struct Resume<'a> {
+                    token: &'a str,
+                }
+                let Resume { token } = serde_json::from_str(object).map_err(malformed)?;
+                self.resume_token = token.parse().ok();
+                None
+            }
             "ADDED" | "MODIFIED" => self.apply(object, sink)?,
             "DELETED" => {
                 let identity = identity()?;
@@ -325,6 +377,18 @@ impl std::fmt::Display for ObjectName<'_> {
 }
 
 impl Watch {
+    /// Reads the first line, which must have a resume token. A server that ignores tokens sends something else, or nothing.
+    async fn read_confirmation(&mut self) -> Result<String, Error> {
+        self.needs_confirmation = false;
+        let line = timeout(TOLERANCE, self.read_line())
+            .await
+            .unwrap_or(Ok(None))?;
+        line.filter(|line| matches!(split_frame(line), Ok((RESUME_EVENT, _))))
+            .ok_or_else(|| {
+                Error::Malformed("the server did not confirm the resume token".to_owned())
+            })
+    }
+
     /// Returns `None` at the end of the response.
     async fn read_line(&mut self) -> Result<Option<String>, Error> {
         // A backlog of events may delay the end.
@@ -335,6 +399,11 @@ impl Watch {
         let read = read.map_err(|_| Error::timeout(waiting.elapsed()))?;
         Ok((read.map_err(kube::Error::ReadEvents)? > 0).then_some(line))
     }
+}
+
+/// Whether the server was unreachable or busy, so that the same watch may succeed later.
+fn is_interruption(error: &Error) -> bool {
+    matches!(error, Error::Call(_)) && matches!(error.code(), None | Some(429 | 502..=504))
 }
 
 /// Splits a line of a watch into the event's type and object.

@@ -39,7 +39,7 @@ fn event(kind: &str, object: &Value) -> String {
 }
 
 struct Outcome {
-    /// As `list` and `watch VERSION`.
+    /// As `list`, `watch VERSION` and `watch VERSION TOKEN`.
     requests: Vec<String>,
     /// As `+name version`, `-name` and `=`.
     changes: Vec<String>,
@@ -56,7 +56,12 @@ async fn follow(replies: impl IntoIterator<Item = Reply>) -> Outcome {
     let client = mock::client(move |request| {
         let mut query = request.uri().query().unwrap_or_default().split('&');
         let version = query.find_map(|pair| pair.strip_prefix("resourceVersion="));
-        let request = version.map_or("list".to_owned(), |version| format!("watch {version}"));
+        let token = request.headers().get("pintle-resume");
+        let request = match version.zip(token.map(|it| it.to_str().unwrap())) {
+            None => "list".to_owned(),
+            Some((version, "new")) => format!("watch {version}"),
+            Some((version, token)) => format!("watch {version} {token}"),
+        };
         seen.lock().push(request);
         replies.pop_front().unwrap_or_else(|| {
             finish.notify_one();
@@ -236,4 +241,52 @@ async fn the_deletion_of_an_undecodable_object_is_reported() {
     assert_eq!(outcome.changes, ["+a 8", "=", "-a"]);
     assert_eq!(outcome.requests.last().unwrap(), "watch 12");
     assert!(!outcome.store.has_undecodable("uid-bad"));
+}
+
+fn token(token: &str) -> String {
+    event("RESUME", &json!({"token": token}))
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_watch_is_resumed_with_its_token() {
+    let bookmark = json!({"metadata": {"resourceVersion": "30"}});
+    let outcome = follow([
+        list(10, &[]),
+        Reply::Reset(token("a") + &event("ADDED", &pod("a", 11)) + &token("b")),
+        Reply::Refused,
+        Reply::status(503),
+        Reply::status(429),
+        Reply::Silence,
+        Reply::Reset(String::new()),
+        Reply::Stalled(token("b")),
+        Reply::Body(200, token("b") + &event("BOOKMARK", &bookmark)),
+    ])
+    .await;
+    assert_eq!(outcome.requests[2..9], ["watch 11 b"; 7]);
+    assert_eq!(outcome.requests[9..], ["watch 30 b"]);
+    assert_eq!(outcome.changes, ["=", "+a 11"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rejected_or_ignored_token_causes_a_relist() {
+    for reply in [
+        Reply::status(410),
+        Reply::status(400),
+        Reply::Stalled(token("a") + &event("ERROR", &mock::status(410))),
+        Reply::Stalled(String::new()),
+        Reply::Body(200, String::new()),
+        Reply::Stalled(event("ADDED", &pod("of-another-history", 11))),
+    ] {
+        let first = list(10, &[pod("a", 9)]);
+        let outcome = follow([first, Reply::Reset(token("a")), reply, list(5, &[])]).await;
+        assert_eq!(outcome.requests[2..], ["watch 10 a", "list", "watch 5"]);
+        assert_eq!(outcome.changes, ["+a 9", "=", "-a", "="]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_does_not_cover_later_events() {
+    let cut = Reply::Reset(token("a") + &event("ADDED", &pod("a", 11)));
+    let outcome = follow([list(10, &[]), cut]).await;
+    assert_eq!(outcome.requests, ["list", "watch 10", "list"]);
 }

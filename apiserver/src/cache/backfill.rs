@@ -1,0 +1,134 @@
+//! A resource's last events before the cache was filled, read from the store when a watch is resumed after a restart.
+//! The previous server may not have delivered them.
+
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::{sleep, timeout};
+
+use super::listing::decode_one;
+use super::{Cache, Decompressor, Event};
+use crate::storage::keys::after_prefix;
+use crate::storage::{Change, StoreError, Stored, WatchBatch, Watching};
+
+/// The limits of one backfill. Beyond them, a list is cheaper.
+const MAX_REVISIONS: i64 = 2000;
+const MAX_MEMORY: usize = 16 << 20;
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a backfill is kept for other clients, which all reconnect at about the same time.
+const KEPT_FOR: Duration = Duration::from_secs(30);
+const PROGRESS_REQUEST_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A bucket's latest backfill. The lock is held while one is read.
+pub(super) type Slot = Mutex<Option<Arc<Backfill>>>;
+
+#[derive(Debug)]
+pub(crate) struct Backfill {
+    epoch: u64,
+    /// The events follow this revision.
+    since: i64,
+    /// In revision order, up to the revision of the cache's list.
+    pub(crate) events: Vec<Arc<Event>>,
+}
+
+impl Cache {
+    /// The revision at which the cache was filled.
+    pub(crate) fn listed_revision(&self) -> i64 {
+        self.listed.load(Ordering::SeqCst)
+    }
+
+    /// Returns the events after `since` that precede the cache's list. It may also return older ones, and only the
+    /// newest or none if they exceed the limits, so the caller must verify the state that they start from.
+    pub(crate) async fn backfill(&self, resource_prefix: &str, since: i64) -> Arc<Backfill> {
+        let bucket = self.bucket(resource_prefix);
+        let mut slot = bucket.backfill.lock().await;
+        let (epoch, until) = (bucket.epoch(), self.listed_revision());
+        let since = since.max(until - MAX_REVISIONS);
+        if let Some(kept) = slot
+            .clone()
+            .filter(|it| it.epoch == epoch && it.since <= since)
+        {
+            return kept;
+        }
+        let events = timeout(TIMEOUT, self.read_events(resource_prefix, since, until)).await;
+        let events = events.unwrap_or_else(|error| Err(StoreError::Unavailable(error.to_string())));
+        let events = events.unwrap_or_else(|error| {
+            tracing::debug!(resource = resource_prefix, %error, "failed to read past events");
+            Vec::new()
+        });
+        let backfill = Arc::new(Backfill {
+            epoch,
+            since,
+            events,
+        });
+        if slot.replace(backfill.clone()).is_none() {
+            let bucket = bucket.clone();
+            tokio::spawn(async move {
+                sleep(KEPT_FOR).await;
+                *bucket.backfill.lock().await = None;
+            });
+        }
+        backfill
+    }
+
+    async fn read_events(
+        &self,
+        resource_prefix: &str,
+        since: i64,
+        until: i64,
+    ) -> Result<Vec<Arc<Event>>, StoreError> {
+        let start = format!("{}{resource_prefix}/", self.prefix).into_bytes();
+        let mut watch = self
+            .store
+            .watch(&start, &after_prefix(&start), since + 1)
+            .await?;
+        let (mut events, mut memory, mut reached) = (VecDeque::new(), 0, since);
+        while reached < until {
+            let batch = next_batch(&mut watch).await?;
+            for change in batch.changes.iter().filter(|it| it.revision() <= until) {
+                if let Some(event) = self.read_event(change).await? {
+                    memory += event.memory();
+                    events.push_back(Arc::new(event));
+                }
+                while memory > MAX_MEMORY
+                    && let Some(oldest) = events.pop_front()
+                {
+                    memory -= oldest.memory();
+                }
+            }
+            reached = batch.revision;
+        }
+        Ok(events.into())
+    }
+
+    /// Completes a change with the previous state of its object.
+    async fn read_event(&self, change: &Change) -> Result<Option<Event>, StoreError> {
+        let (Change::Put(Stored { key, revision, .. }) | Change::Delete { key, revision }) = change;
+        let before = self.store.list(key, &[], 1, revision - 1).await?.items;
+        let decode = |stored| {
+            let (_, object) = decode_one(self, &self.shapes.hold(), stored)?;
+            Some(object.entry(&mut Decompressor::default()))
+        };
+        let before = before.first().and_then(decode);
+        Ok(match change {
+            Change::Put(stored) => decode(stored).map(|object| Event::put(object, before)),
+            Change::Delete { .. } => before.map(|before| Event::deletion(before, *revision)),
+        })
+    }
+}
+
+/// Only a progress notification shows that no more events exist, and the store ignores requests for one until then.
+async fn next_batch(watch: &mut Watching) -> Result<WatchBatch, StoreError> {
+    let requester = watch.progress_requester();
+    let mut next = pin!(watch.next());
+    loop {
+        match timeout(PROGRESS_REQUEST_INTERVAL, &mut next).await {
+            Ok(batch) => return batch,
+            Err(_) => requester.request_progress(),
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! A change to one cached object.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Instant;
+
+use crate::cache::Entry;
+
+/// What happened to an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EventKind {
+    /// The object was created.
+    Added,
+    /// The object was modified.
+    Modified,
+    /// The object was deleted.
+    Deleted,
+}
+
+/// An event of one object.
+#[derive(Debug)]
+pub struct Event {
+    /// The event type.
+    pub kind: EventKind,
+    /// The revision of the event.
+    pub revision: i64,
+    /// The object after it; of a deletion its last state with the revision of the deletion.
+    pub object: Arc<Entry>,
+    /// The object before it.
+    pub before: Option<Arc<Entry>>,
+    /// When it was taken in.
+    pub(super) at: Instant,
+    pub(super) fingerprints: OnceLock<(u64, u64)>,
+}
+
+impl Event {
+    pub(in crate::cache) fn put(object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
+        Self {
+            kind: match before {
+                Some(_) => EventKind::Modified,
+                None => EventKind::Added,
+            },
+            revision: object.revision,
+            object,
+            before,
+            at: Instant::now(),
+            fingerprints: OnceLock::new(),
+        }
+    }
+
+    pub(in crate::cache) fn deletion(before: Arc<Entry>, revision: i64) -> Self {
+        Self {
+            kind: EventKind::Deleted,
+            ..Self::put(Arc::new(before.as_of(revision)), Some(before))
+        }
+    }
+
+    /// The object after the event, unless it was deleted.
+    pub(in crate::cache) fn after(&self) -> Option<&Entry> {
+        (self.kind != EventKind::Deleted).then_some(&*self.object)
+    }
+
+    /// Returns the same event with its objects in another form.
+    pub(crate) fn with_objects(&self, object: Arc<Entry>, before: Option<Arc<Entry>>) -> Self {
+        Self {
+            object,
+            before,
+            fingerprints: OnceLock::new(),
+            ..*self
+        }
+    }
+
+    /// The [fingerprints](Entry::fingerprint) of the object before and after the event, computed once for all watchers.
+    pub(crate) fn fingerprints(&self) -> (u64, u64) {
+        let of = |entry: Option<&Entry>| entry.map_or(0, Entry::fingerprint);
+        *self
+            .fingerprints
+            .get_or_init(|| (of(self.before.as_deref()), of(self.after())))
+    }
+
+    pub(in crate::cache) fn memory(&self) -> usize {
+        self.object.memory() + self.before.as_ref().map_or(0, |before| before.memory())
+    }
+
+    /// Returns the previous object with the event's revision, which a watcher receives when the object stops matching
+    /// its selector.
+    #[must_use]
+    pub fn before_as_of(&self) -> Option<Arc<Entry>> {
+        let before = self.before.as_ref()?;
+        Some(Arc::new(before.as_of(self.revision)))
+    }
+}
