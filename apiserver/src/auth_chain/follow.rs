@@ -44,6 +44,25 @@ impl Progress {
     }
 }
 
+/// The number of resources whose initial objects an authorizer has yet to receive. Until then its denials mean nothing.
+#[derive(Clone)]
+pub(super) struct InitialSync(watch::Sender<usize>);
+
+impl InitialSync {
+    pub(super) fn new(resources: usize) -> Self {
+        Self(watch::Sender::new(resources))
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        *self.0.borrow() == 0
+    }
+
+    pub(super) async fn done(&self) {
+        // `self` holds the sender.
+        let _ = self.0.subscribe().wait_for(|pending| *pending == 0).await;
+    }
+}
+
 /// How the objects of a resource are read.
 #[derive(Clone, Copy)]
 pub(super) struct Reader {
@@ -140,11 +159,13 @@ pub(super) async fn follow_kind(
     folder: String,
     Reader { decode, is_same }: Reader,
     progress: Option<Progress>,
+    sync: InitialSync,
     on_change: impl Fn(&str, &str, Option<Value>),
 ) {
     let bucket: Arc<Bucket> = cache.bucket(&folder);
     // The keys reported so far, so that a deletion missed between two snapshots is reported too.
     let mut told: HashSet<Arc<str>> = HashSet::new();
+    let mut sync = Some(sync);
     loop {
         let snapshot = cache.snapshot(&folder);
         told.retain(|key| {
@@ -165,6 +186,9 @@ pub(super) async fn follow_kind(
         });
         let mut cursor = bucket.follow_on(&snapshot);
         drop(snapshot);
+        if let Some(InitialSync(pending)) = sync.take() {
+            pending.send_modify(|pending| *pending = pending.saturating_sub(1));
+        }
         // A cursor that was left behind begins anew.
         while let Ok(events) = cursor.take(BATCH) {
             let is_idle = events.is_empty();
