@@ -237,6 +237,7 @@ impl AuthChain {
                 prefix,
                 follow::WHOLE,
                 None,
+                self.authorizers.rules_sync.clone(),
                 move |namespace, name, object| {
                     let mut rules = rules.write();
                     match object {
@@ -263,6 +264,7 @@ impl AuthChain {
                     prefix,
                     reader,
                     progress,
+                    self.authorizers.nodes_sync.clone(),
                     move |namespace, name, object| {
                         let graph = &mut nodes.write().graph;
                         match object {

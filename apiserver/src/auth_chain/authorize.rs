@@ -9,7 +9,7 @@ use http::HeaderMap;
 use lru::LruCache;
 use parking_lot::{Mutex, RwLock};
 
-use super::follow::Progress;
+use super::follow::{InitialSync, Progress};
 use super::{AuthChain, Failure, read};
 use crate::authn::User;
 use crate::authn::impersonate::Impersonation;
@@ -36,6 +36,8 @@ pub(super) struct Authorizers {
     pub(super) nodes: Arc<RwLock<NodeAuthorizer>>,
     /// How far `nodes` has followed the pods.
     pub(super) pod_progress: OnceLock<Progress>,
+    pub(super) rules_sync: InitialSync,
+    pub(super) nodes_sync: InitialSync,
     abac: Option<Arc<Abac>>,
     /// The modes other than `Webhook`. A reload cannot change them.
     modes: BTreeSet<String>,
@@ -88,6 +90,8 @@ impl Authorizers {
             chain: None,
             file,
             pod_progress: OnceLock::new(),
+            rules_sync: InitialSync::new(super::RBAC.len()),
+            nodes_sync: InitialSync::new(super::NODES.len()),
             impersonators: Mutex::default(),
         };
         let mut union = Union::new();
@@ -156,6 +160,21 @@ impl AuthChain {
         attributes: &Attributes<'_>,
         labels: &[Requirement],
     ) -> Verdict {
+        // After a start, a request waits for the authorizers' initial sync instead of being denied.
+        let authorizers = &self.authorizers;
+        let nodes_sync = node_of(attributes.user).map(|_| ("Node", &authorizers.nodes_sync));
+        for (mode, sync) in [("RBAC", &authorizers.rules_sync)]
+            .into_iter()
+            .chain(nodes_sync)
+        {
+            if !sync.is_done() && authorizers.has(mode) {
+                let verdict = self.decide_now(attributes, labels).await;
+                if verdict.decision.is_allowed() {
+                    return verdict;
+                }
+                Box::pin(sync.done()).await;
+            }
+        }
         let progress = node_of(attributes.user).and(self.authorizers.pod_progress.get());
         let backlog = progress.and_then(Progress::backlog);
         let verdict = self.decide_now(attributes, labels).await;
