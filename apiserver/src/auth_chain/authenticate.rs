@@ -269,6 +269,10 @@ impl AuthChain {
         let may_be_new = outcome.as_ref().map_or(true, |found| {
             found.is_none() && more.bootstrap_secret(token).is_some()
         });
+        if may_be_new {
+            // Filling the cache of a large cluster takes longer than `catch_up` waits.
+            more.cache.filled().await;
+        }
         // The Secret, or the object that the token is bound to, may be newer than the cache.
         if may_be_new && more.cache.catch_up().await.is_ok() {
             outcome = self.local_token(token, audiences, warnings);
