@@ -16,6 +16,7 @@ mod bucket;
 mod corrupt;
 pub(crate) mod custom_shapes;
 mod delta;
+mod deprecated;
 pub(crate) mod encodings;
 mod entry;
 mod fresh;
@@ -38,7 +39,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 pub(crate) use bucket::FieldValue;
-pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, Snapshot, TAKEN_BYTES};
+pub use bucket::{Bucket, Cursor, Event, EventKind, Expired, MAX_BATCH_BYTES, Snapshot};
 pub(crate) use delta::Decompressor;
 pub use entry::{Entry, set_revision};
 pub use fresh::NotFresh;
@@ -50,6 +51,8 @@ use crate::storage::{Leases, Store, StoreError};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_cache::*;
+#[allow(deprecated, reason = "alias of a released name")]
+pub use deprecated::TAKEN_BYTES;
 
 /// The resource prefix of Events.
 const EVENTS: &str = "events";
@@ -57,7 +60,7 @@ const EVENTS: &str = "events";
 /// The watch cache: one bucket per resource, and the revision they have reached.
 #[derive(Debug)]
 pub struct Cache {
-    /// What all keys begin with, with a slash at its end.
+    /// The prefix of all keys, with a trailing slash.
     prefix: String,
     store: Store,
     buckets: RwLock<HashMap<Box<str>, Arc<Bucket>>>,
@@ -68,7 +71,7 @@ pub struct Cache {
     fresh: fresh::Fresh,
     leases: Leases,
     /// The TTL of Events, in seconds.
-    events_last: i64,
+    event_ttl: i64,
     /// The shape of each resource's objects, by resource prefix.
     shapes: shape::ShapeTable,
     /// Set once an object could not be decrypted. Never unset.
@@ -84,7 +87,7 @@ pub struct Cache {
 impl Cache {
     /// Creates a cache that is empty until [`run`] fills it.
     #[must_use]
-    pub fn new(store: Store, prefix: &str, events_last: i64) -> Self {
+    pub fn new(store: Store, prefix: &str, event_ttl: i64) -> Self {
         Self {
             prefix: format!("{}/", prefix.trim_end_matches('/')),
             store,
@@ -93,7 +96,7 @@ impl Cache {
             listed: AtomicI64::new(0),
             fresh: fresh::Fresh::default(),
             leases: Leases::default(),
-            events_last,
+            event_ttl,
             shapes: shape::ShapeTable::default(),
             has_corrupt: AtomicBool::new(false),
             own_writes: own_writes::OwnWrites::default(),
@@ -112,14 +115,14 @@ impl Cache {
     }
 
     /// Waits until a resource is no longer deferred.
-    pub(crate) async fn has_resource(&self, folder: &str) {
-        if folder == EVENTS {
+    pub(crate) async fn has_resource(&self, resource_prefix: &str) {
+        if resource_prefix == EVENTS {
             // The sender lives as long as this cache does.
             let _ = self.events_pending.subscribe().wait_for(|it| !it).await;
         }
     }
 
-    /// What all keys begin with, with a slash at its end.
+    /// The prefix of all keys, with a trailing slash.
     #[must_use]
     pub fn prefix(&self) -> &str {
         &self.prefix
@@ -131,7 +134,7 @@ impl Cache {
         crate::storage::keys::split(key.strip_prefix(&*self.prefix)?)
     }
 
-    /// The store that this is a copy of.
+    /// The store that is cached.
     #[must_use]
     pub fn store(&self) -> &Store {
         &self.store
@@ -139,30 +142,36 @@ impl Cache {
 
     /// Returns the bucket of a resource prefix (see [`crate::storage::keys`]), creating it on first use.
     #[must_use]
-    pub fn bucket(&self, folder: &str) -> Arc<Bucket> {
-        if let Some(found) = self.buckets.read().get(folder) {
+    pub fn bucket(&self, resource_prefix: &str) -> Arc<Bucket> {
+        if let Some(found) = self.buckets.read().get(resource_prefix) {
             return found.clone();
         }
         let mut buckets = self.buckets.write();
-        let made = || Arc::new(Bucket::since(self.listed.load(Ordering::SeqCst)));
-        buckets.entry(folder.into()).or_insert_with(made).clone()
+        let create = || Arc::new(Bucket::since(self.listed.load(Ordering::SeqCst)));
+        buckets
+            .entry(resource_prefix.into())
+            .or_insert_with(create)
+            .clone()
     }
 
     /// Sets the shape of a resource's objects, and rebuilds those already cached.
-    pub fn set_shape(&self, folder: &str, shape: ObjectShape) {
-        let bucket = self.bucket(folder);
-        containment::fatal(|| self.shapes.set(folder, shape, |shape| bucket.remake(shape)));
+    pub fn set_shape(&self, resource_prefix: &str, shape: ObjectShape) {
+        let bucket = self.bucket(resource_prefix);
+        containment::fatal(|| {
+            self.shapes
+                .set(resource_prefix, shape, |shape| bucket.reshape(shape))
+        });
     }
 
     /// Returns the lease for new objects of a resource; 0 if they do not expire.
     ///
     /// # Errors
     /// The store cannot be written.
-    pub async fn lease(&self, folder: &str) -> Result<i64, StoreError> {
-        if folder != EVENTS || self.events_last <= 0 {
+    pub async fn lease(&self, resource_prefix: &str) -> Result<i64, StoreError> {
+        if resource_prefix != EVENTS || self.event_ttl <= 0 {
             return Ok(0);
         }
-        self.leases.of(&self.store, self.events_last).await
+        self.leases.of(&self.store, self.event_ttl).await
     }
 
     /// Returns the revision that the cache has reached.
@@ -192,16 +201,16 @@ impl Cache {
 
     /// Returns a resource's objects and their revision, no older than the cache was when the call began.
     #[must_use]
-    pub fn snapshot(&self, folder: &str) -> Snapshot {
-        let bucket = self.bucket(folder);
-        // Read before the bucket is: what the cache says to have taken in is in the bucket then.
+    pub fn snapshot(&self, resource_prefix: &str) -> Snapshot {
+        let bucket = self.bucket(resource_prefix);
+        // Read first, so that the bucket has all changes up to this revision.
         let revision = self.revision();
         bucket.snapshot(revision)
     }
 
     /// As [`Cache::snapshot`], with only the objects that may have a field's value.
-    pub(crate) fn snapshot_where(&self, folder: &str, field: &FieldValue) -> Snapshot {
-        let bucket = self.bucket(folder);
+    pub(crate) fn snapshot_where(&self, resource_prefix: &str, field: &FieldValue) -> Snapshot {
+        let bucket = self.bucket(resource_prefix);
         bucket.snapshot_where(self.revision(), field)
     }
 

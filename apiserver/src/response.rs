@@ -32,11 +32,11 @@ use crate::storage::encoding::seal;
 pub struct Listed {
     /// The objects, by ascending key.
     pub items: Vec<Arc<Entry>>,
-    /// The revision that they are of.
+    /// The revision of the list.
     pub revision: i64,
     /// The continue token; empty if the list is complete.
     pub next: String,
-    /// How many are missing, where that is known.
+    /// The `remainingItemCount`, if it is known.
     pub remaining: Option<usize>,
 }
 
@@ -139,7 +139,7 @@ pub fn entry(ctx: &RequestContext, entry: &Entry) -> Result<Response<Body>> {
     if is_plain && ctx.endpoint.shows_bytes() {
         let mut out = Vec::with_capacity(ctx.endpoint.head.len() + entry.size());
         entry
-            .shown(&ctx.endpoint.head, &mut out)
+            .write_json(&ctx.endpoint.head, &mut out)
             .map_err(Status::internal)?;
         out.push(b'\n');
         return Ok(bytes(200, "application/json", out));
@@ -222,7 +222,7 @@ pub fn tree(endpoint: &ServedResource, entry: &Entry) -> Result<Value> {
     Ok(object)
 }
 
-/// Checks that an object of the cache can be shown in the version and form that a request asks for.
+/// Checks that an object of the cache can be served in the requested version and form.
 pub(crate) fn check(endpoint: &ServedResource, form: Form, entry: &Entry) -> Result<()> {
     entry.bare.as_ref().map_err(Status::internal)?;
     match (&endpoint.custom, form) {
@@ -267,7 +267,7 @@ pub(crate) fn check_stream(ctx: &RequestContext) -> Result<()> {
     }
 }
 
-/// Checks that the client asked for `PartialObjectMetadataList` if the response is a list, and only then.
+/// Checks that the client requested `PartialObjectMetadataList` if the response is a list, and only then.
 fn check_metadata_kind(ctx: &RequestContext, is_list: bool) -> Result<()> {
     if media::wants_metadata_list(&joined(&ctx.headers, http::header::ACCEPT)) == is_list {
         return Ok(());

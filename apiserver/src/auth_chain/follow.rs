@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use crate::blocking;
 use crate::cache::{Bucket, Cache, Decompressor, Entry, EventKind};
 
-/// Events that are taken in at once.
+/// The number of events applied in one batch.
 const BATCH: usize = 256;
 /// How long a request waits for an authorizer that is behind the watch cache.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -38,7 +38,7 @@ impl Progress {
         let mut applied = is_behind.then(|| self.applied.subscribe())?;
         Some(async move {
             let caught_up = applied.wait_for(|applied| *applied >= count);
-            // After a timeout the request is decided with what is known.
+            // After a timeout the request is decided on the stale state.
             let _ = tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await;
         })
     }
@@ -111,7 +111,7 @@ fn has_same_references(old: &Entry, new: &Entry) -> bool {
     node_name(old) == node_name(new) && fixed(new).is_some_and(|new| Some(new) == fixed(old))
 }
 
-/// What the Node authorizer reads of a pod, which is a quarter of it.
+/// Decodes the fields that the Node authorizer reads, which are a quarter of a pod.
 fn pod_references(entry: &Entry) -> Option<Value> {
     #[derive(Deserialize)]
     struct Pod {
@@ -156,30 +156,30 @@ fn pod_references(entry: &Entry) -> Option<Value> {
 /// Calls `on_change` for each object of a resource: with its current state, and again when it changes or is deleted.
 pub(super) async fn follow_kind(
     cache: Arc<Cache>,
-    folder: String,
+    resource_prefix: String,
     Reader { decode, is_same }: Reader,
     progress: Option<Progress>,
     sync: InitialSync,
     on_change: impl Fn(&str, &str, Option<Value>),
 ) {
-    let bucket: Arc<Bucket> = cache.bucket(&folder);
+    let bucket: Arc<Bucket> = cache.bucket(&resource_prefix);
     // The keys reported so far, so that a deletion missed between two snapshots is reported too.
-    let mut told: HashSet<Arc<str>> = HashSet::new();
+    let mut reported: HashSet<Arc<str>> = HashSet::new();
     let mut sync = Some(sync);
     loop {
-        let snapshot = cache.snapshot(&folder);
-        told.retain(|key| {
-            let is_there = snapshot.object(key).is_some();
-            if !is_there {
+        let snapshot = cache.snapshot(&resource_prefix);
+        reported.retain(|key| {
+            let exists = snapshot.object(key).is_some();
+            if !exists {
                 let (namespace, name) = key.split_once('/').unwrap_or(("", key));
                 on_change(namespace, name, None);
             }
-            is_there
+            exists
         });
         blocking::for_objects(snapshot.len(), || {
             let mut decompressor = Decompressor::default();
             for object in snapshot.range("", "") {
-                told.insert(object.shared_key());
+                reported.insert(object.shared_key());
                 let entry = object.entry(&mut decompressor);
                 on_change(entry.namespace(), entry.name(), decode(&entry));
             }
@@ -189,7 +189,7 @@ pub(super) async fn follow_kind(
         if let Some(InitialSync(pending)) = sync.take() {
             pending.send_modify(|pending| *pending = pending.saturating_sub(1));
         }
-        // A cursor that was left behind begins anew.
+        // If the cursor expires, start over from a snapshot.
         while let Ok(events) = cursor.take(BATCH) {
             let is_idle = events.is_empty();
             for event in events {
@@ -198,11 +198,11 @@ pub(super) async fn follow_kind(
                 let object = match event.kind {
                     EventKind::Modified if event.before.as_ref().is_some_and(is_same) => continue,
                     EventKind::Deleted => {
-                        told.remove(&*entry.key);
+                        reported.remove(&*entry.key);
                         None
                     }
                     EventKind::Added | EventKind::Modified => {
-                        told.insert((*entry.key).into());
+                        reported.insert((*entry.key).into());
                         decode(entry)
                     }
                 };

@@ -29,7 +29,7 @@ use snapshot::Objects;
 pub use snapshot::Snapshot;
 use unpacked::Unpacked;
 
-/// Events this young are kept, for watches that resume (upstream's `eventFreshDuration`).
+/// Events this young are kept, for watches that resume (Kubernetes' `eventFreshDuration`).
 const KEPT_FOR: Duration = Duration::from_secs(75);
 /// The minimum and maximum number of events kept, whatever their age.
 const KEPT_MIN: usize = 100;
@@ -42,7 +42,7 @@ const PAGED_MAX: usize = 8;
 const PAGED_FOR: Duration = Duration::from_secs(30);
 
 /// A batch taken from the ring ends with the event that brings it to this many bytes.
-pub const TAKEN_BYTES: usize = 256 * 1024;
+pub const MAX_BATCH_BYTES: usize = 256 * 1024;
 
 /// The cached objects and recent events of one resource.
 #[derive(Debug, Default)]
@@ -59,7 +59,7 @@ pub struct Bucket {
 struct State {
     objects: Objects,
     ring: Ring,
-    /// The revision of the last event that left the ring, or that the first list was of: a watch cannot
+    /// The revision of the last event that left the ring, or of the last list: a watch cannot
     /// begin before it.
     floor: i64,
     /// The revision of the last event.
@@ -95,21 +95,21 @@ impl Bucket {
         }
     }
 
-    /// Returns the current objects. `taken_in` is the cache's revision, read before this call.
-    pub(super) fn snapshot(&self, taken_in: i64) -> Snapshot {
+    /// Returns the current objects. `cache_revision` is the cache's revision, read before this call.
+    pub(super) fn snapshot(&self, cache_revision: i64) -> Snapshot {
         let state = self.state.lock();
-        state.snapshot(state.objects.clone(), taken_in)
+        state.snapshot(state.objects.clone(), cache_revision)
     }
 
     /// As [`Bucket::snapshot`], with only the objects that may have a field's value. A bucket indexes one field.
-    pub(super) fn snapshot_where(&self, taken_in: i64, field: &FieldValue) -> Snapshot {
+    pub(super) fn snapshot_where(&self, cache_revision: i64, field: &FieldValue) -> Snapshot {
         let state = &mut *self.state.lock();
         state.index.take_if(|it| it.position != field.position);
         let build = || FieldIndex::new(field.position, state.objects.values());
         let keys = state.index.get_or_insert_with(build).keys(&field.value);
         let objects = keys.filter_map(|key| state.objects.get_key_value(key));
         let objects = objects.map(|(key, it)| (key.clone(), it.clone())).collect();
-        state.snapshot(objects, taken_in)
+        state.snapshot(objects, cache_revision)
     }
 
     /// Keeps a whole snapshot for a while, so that the next page of its list does not have to be read from the store.
@@ -193,13 +193,13 @@ impl Bucket {
     }
 
     /// Rebuilds the cached objects for a new shape. This emits no event, because nothing was written.
-    pub(super) fn remake(&self, shape: &ObjectShape) {
+    pub(super) fn reshape(&self, shape: &ObjectShape) {
         let mut state = self.state.lock();
         (state.index, state.epoch) = (None, None);
         state.paged.clear();
         let mut decompressor = Decompressor::default();
         let entries = state.objects.values().map(|it| it.entry(&mut decompressor));
-        state.objects = by_key(entries.map(|entry| entry.remade(shape).into()));
+        state.objects = by_key(entries.map(|entry| entry.with_shape(shape).into()));
     }
 
     /// Applies a write.
@@ -290,13 +290,13 @@ impl Bucket {
         self.state.lock().objects.get(key).cloned()
     }
 
-    /// How many objects there are.
+    /// The number of objects.
     #[must_use]
     pub fn len(&self) -> usize {
         self.state.lock().objects.size()
     }
 
-    /// Whether there is none.
+    /// Whether there are no objects.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -326,10 +326,10 @@ impl Bucket {
 }
 
 impl State {
-    fn snapshot(&self, objects: Objects, taken_in: i64) -> Snapshot {
+    fn snapshot(&self, objects: Objects, cache_revision: i64) -> Snapshot {
         Snapshot {
             objects,
-            revision: taken_in.max(self.last),
+            revision: cache_revision.max(self.last),
             next: self.ring.end(),
             since: self.last.max(self.floor),
             unpacked: OnceLock::new(),

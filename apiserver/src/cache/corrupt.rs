@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use super::Cache;
 use crate::storage::encoding::CORRUPT;
 
-/// The resource prefixes of what restricts writes everywhere, and in one namespace.
+/// The prefixes of the resources that restrict writes everywhere, and in one namespace.
 const CLUSTER_WIDE: [&str; 6] = [
     "mutatingadmissionpolicies",
     "mutatingadmissionpolicybindings",
@@ -23,10 +23,10 @@ impl Cache {
             return Ok(());
         }
         let namespace = format!("{namespace}/");
-        let cluster_wide = CLUSTER_WIDE.map(|folder| (folder, ""));
-        let namespaced = NAMESPACED.map(|folder| (folder, namespace.as_str()));
-        for (folder, prefix) in cluster_wide.into_iter().chain(namespaced) {
-            let snapshot = self.snapshot(folder);
+        let cluster_wide = CLUSTER_WIDE.map(|resource_prefix| (resource_prefix, ""));
+        let namespaced = NAMESPACED.map(|resource_prefix| (resource_prefix, namespace.as_str()));
+        for (resource_prefix, prefix) in cluster_wide.into_iter().chain(namespaced) {
+            let snapshot = self.snapshot(resource_prefix);
             let entries = snapshot.from(prefix, "");
             let mut errors = entries.filter_map(|entry| entry.bare.as_ref().err());
             if let Some(error) = errors.find(|error| error.starts_with(CORRUPT)) {

@@ -11,7 +11,7 @@ use serde_json::Value;
 /// The schemas of all versions of a CRD, and its storage version.
 #[derive(Debug)]
 pub struct Shapes {
-    /// Group and version that are stored.
+    /// The `apiVersion` of the storage version.
     pub stored: String,
     /// By group and version.
     schemas: HashMap<String, (Schema, TypeId)>,
@@ -22,26 +22,23 @@ impl Shapes {
     ///
     /// # Errors
     /// A schema nests too deeply.
-    pub fn new(definition: &Value) -> Result<Self, SchemaError> {
-        let group = definition["spec"]["group"].as_str().unwrap_or_default();
-        let mut made = Self {
+    pub fn new(crd: &Value) -> Result<Self, SchemaError> {
+        let group = crd["spec"]["group"].as_str().unwrap_or_default();
+        let mut result = Self {
             stored: String::new(),
             schemas: HashMap::new(),
         };
-        for version in definition["spec"]["versions"]
-            .as_array()
-            .into_iter()
-            .flatten()
-        {
+        for version in crd["spec"]["versions"].as_array().into_iter().flatten() {
             let name = version["name"].as_str().unwrap_or_default();
-            let whole = format!("{group}/{name}");
+            let api_version = format!("{group}/{name}");
             if version["storage"] == true {
-                made.stored.clone_from(&whole);
+                result.stored.clone_from(&api_version);
             }
-            made.schemas
-                .insert(whole, crd::structure(definition, name)?);
+            result
+                .schemas
+                .insert(api_version, crd::structure(crd, name)?);
         }
-        Ok(made)
+        Ok(result)
     }
 
     /// The name of the version that is stored.
@@ -59,10 +56,9 @@ impl Shapes {
         let Some((schema, id)) = found.or_else(|| self.schemas.get(&self.stored)) else {
             return;
         };
-        // What an older schema let in and this one cannot read stays as it is: whoever looks after it
-        // shall see it.
-        if let Ok(made) = pruned(schema, *id, object) {
-            *object = made;
+        // An object that only an older schema accepted stays unpruned, so that its owner can still read and repair it.
+        if let Ok(result) = pruned(schema, *id, object) {
+            *object = result;
         }
         crd::defaults(schema, *id, object);
     }
@@ -78,18 +74,18 @@ impl Shapes {
     pub(crate) fn prune_by_own_version(&self, object: &mut Value) {
         let version = object["apiVersion"].as_str().unwrap_or_default();
         if let Some((schema, id)) = self.schemas.get(version)
-            && let Ok(made) = pruned(schema, *id, object)
+            && let Ok(result) = pruned(schema, *id, object)
         {
-            *object = made;
+            *object = result;
         }
     }
 
     /// Prunes the fields that the storage version does not define.
     pub fn prune(&self, object: &mut Value) {
         if let Some((schema, id)) = self.schemas.get(&self.stored)
-            && let Ok(made) = pruned(schema, *id, object)
+            && let Ok(result) = pruned(schema, *id, object)
         {
-            *object = made;
+            *object = result;
         }
     }
 }
@@ -99,7 +95,7 @@ impl Shapes {
 /// # Errors
 /// A value is not of its field's type.
 pub(crate) fn pruned(schema: &Schema, id: TypeId, object: &Value) -> Result<Value, DecodeError> {
-    let mut made = object.clone();
-    wire::normalize(schema, id, &mut made)?;
-    Ok(made)
+    let mut result = object.clone();
+    wire::normalize(schema, id, &mut result)?;
+    Ok(result)
 }

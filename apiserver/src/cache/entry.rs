@@ -18,15 +18,14 @@ pub struct Entry {
     pub revision: i64,
     /// The lease attached to the key; 0 for none.
     pub lease: i64,
-    /// The version that a custom object was stored in; empty of built-in kinds.
+    /// The version that a custom object was stored in; empty for built-in kinds.
     pub version: Box<str>,
-    /// The JSON of the object without `apiVersion` and `kind`, which stand before it where it is shown by
-    /// itself (see [`Entry::shown`]), and not at all where upstream leaves them out. If it cannot be
-    /// decoded, the reason.
+    /// The JSON of the object without `apiVersion` and `kind`, which lists of built-in kinds omit and
+    /// [`Entry::write_json`] prepends. For a stored value that cannot be decoded, the error message.
     pub bare: Result<Bytes, String>,
     /// Its labels, by ascending key.
     pub labels: Box<[(Box<str>, Box<str>)]>,
-    /// What field selectors of its kind can ask for, in the order of the kind's [`Selectable`](api::selector::Selectable).
+    /// The values for field selectors, in the order of the kind's [`Selectable`](api::selector::Selectable).
     pub fields: Box<[Box<str>]>,
 }
 
@@ -88,7 +87,7 @@ impl Entry {
         }
     }
 
-    /// The namespace; empty if the object lies in none.
+    /// The namespace; empty for a cluster-scoped object.
     #[must_use]
     pub fn namespace(&self) -> &str {
         self.key
@@ -111,13 +110,13 @@ impl Entry {
         found.ok().map(|at| &*self.labels[at].1)
     }
 
-    /// The bytes it takes, without what is the same for all.
+    /// The length of its JSON.
     #[must_use]
     pub fn size(&self) -> usize {
         self.bare.as_ref().map_or(0, Bytes::len)
     }
 
-    /// About the memory that it holds. Labels are kept a second time, each in two allocations.
+    /// The approximate memory that it holds. Labels are kept a second time, each in two allocations.
     pub(super) fn memory(&self) -> usize {
         const PER_LABEL: usize = 64;
         let labels = self.labels.iter();
@@ -152,7 +151,7 @@ impl Entry {
 
     /// Rebuilds the entry for another shape of its resource.
     #[must_use]
-    pub fn remade(&self, shape: &ObjectShape) -> Self {
+    pub fn with_shape(&self, shape: &ObjectShape) -> Self {
         let object = self.tree().map(|mut object| {
             object["apiVersion"] = (*self.version).into();
             object
@@ -185,11 +184,11 @@ impl Entry {
         foldhash::quality::FixedState::default().hash_one((&self.key, self.revision, &self.bare))
     }
 
-    /// Appends the JSON of the object with what comes before it: `{"kind":…,"apiVersion":…,`.
+    /// Appends the JSON of the object with `head` in place of its opening brace: `{"kind":…,"apiVersion":…,`.
     ///
     /// # Errors
     /// It cannot be decoded.
-    pub fn shown(&self, head: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+    pub fn write_json(&self, head: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         let bare = self.bare.as_ref().map_err(Clone::clone)?;
         out.extend_from_slice(head);
         // Every object has metadata, so something follows.

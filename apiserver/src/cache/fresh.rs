@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Cache;
 use crate::storage::{ProgressRequester, StoreError};
 
-/// How long a read waits for a revision to be reached (upstream's `blockTimeout`).
+/// How long a read waits for a revision to be reached (Kubernetes' `blockTimeout`).
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the cache waits for a revision before it requests a progress notification. Changes arrive unprompted; only
 /// revisions that touched no key of the cache need one.
@@ -26,7 +26,7 @@ const PROGRESS_REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Fresh {
     next: Mutex<Option<Shared>>,
     /// Allows only one revision request in flight.
-    asking: tokio::sync::Mutex<()>,
+    in_flight: tokio::sync::Mutex<()>,
     progress_requester: Mutex<Option<ProgressRequester>>,
 }
 
@@ -59,9 +59,9 @@ pub(super) async fn catch_up(cache: &Cache) -> Result<i64, StoreError> {
     let revision = store_revision(cache).await?;
     match reach(cache, revision).await {
         Ok(()) => Ok(revision),
-        Err(late) => Err(StoreError::Unavailable(format!(
+        Err(error) => Err(StoreError::Unavailable(format!(
             "timed out waiting for the watch cache: at revision {}, need {}",
-            late.current, late.asked
+            error.current, error.asked
         ))),
     }
 }
@@ -80,24 +80,24 @@ async fn store_revision(cache: &Cache) -> Result<i64, StoreError> {
         }
     };
     if !is_first {
-        let mut answer = shared.subscribe();
+        let mut response = shared.subscribe();
         drop(shared);
-        let Ok(told) = answer.wait_for(Option::is_some).await else {
-            // Who was to ask has gone: the next in line does.
+        let Ok(result) = response.wait_for(Option::is_some).await else {
+            // The read that was to send the request was cancelled.
             return Box::pin(store_revision(cache)).await;
         };
-        return told.clone().unwrap_or(Ok(0));
+        return result.clone().unwrap_or(Ok(0));
     }
-    let _leave = InFlightGuard {
+    let _guard = InFlightGuard {
         cache,
         shared: &shared,
     };
-    let _turn = cache.fresh.asking.lock().await;
-    // From here on nobody joins: whoever comes later needs a later answer.
-    leave(cache, &shared);
-    let answer = cache.store.revision(cache.prefix.as_bytes()).await;
-    shared.send_replace(Some(answer.clone()));
-    answer
+    let _in_flight = cache.fresh.in_flight.lock().await;
+    // Reads that arrive from now on need a later revision.
+    close_to_joiners(cache, &shared);
+    let response = cache.store.revision(cache.prefix.as_bytes()).await;
+    shared.send_replace(Some(response.clone()));
+    response
 }
 
 /// Closes an in-flight revision request to new joiners, even if the future that was to send it is dropped.
@@ -108,11 +108,11 @@ struct InFlightGuard<'a> {
 
 impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
-        leave(self.cache, self.shared);
+        close_to_joiners(self.cache, self.shared);
     }
 }
 
-fn leave(cache: &Cache, shared: &Shared) {
+fn close_to_joiners(cache: &Cache, shared: &Shared) {
     let mut next = cache.fresh.next.lock();
     if next.as_ref().is_some_and(|next| Arc::ptr_eq(next, shared)) {
         *next = None;

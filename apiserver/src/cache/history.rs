@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::{Bucket, Cache};
 
 const MAX_MEMORY: usize = 128 << 20;
-/// The limit is checked whenever objects of this size have been taken in.
+/// The limit is checked whenever objects of this size have been applied.
 const CHECK_INTERVAL: usize = 4 << 20;
 
 /// The size of the objects since the last check.
@@ -26,7 +26,7 @@ impl Cache {
     }
 }
 
-/// Gives each bucket an equal share of `left`, and what the smaller ones do not use to the larger ones.
+/// Gives each bucket an equal share of `left`, and the unused shares of the smaller ones to the larger ones.
 fn shrink(buckets: &[Arc<Bucket>], mut left: usize) {
     let mut buckets: Vec<_> = buckets.iter().map(|it| (it.history_memory(), it)).collect();
     buckets.sort_unstable_by_key(|(memory, _)| *memory);

@@ -7,11 +7,11 @@ use std::sync::atomic::Ordering;
 use tokio::task::JoinError;
 
 use super::object::{PackInput, Packer};
-use super::shape::Held;
+use super::shape::ShapesGuard;
 use super::{Cache, Entry, Object};
 use crate::storage::{StoreError, Stored, encoding};
 
-/// Keys of one page.
+/// The number of keys in a page.
 const PAGE: i64 = 1000;
 
 /// The objects of one or more ranges at one revision.
@@ -60,8 +60,8 @@ impl Listing {
                     Err(Err(_)) => std::future::pending().await,
                 }
             };
-            for (folder, entry) in entries {
-                self.entries.entry(folder).or_default().push(entry);
+            for (resource_prefix, entry) in entries {
+                self.entries.entry(resource_prefix).or_default().push(entry);
             }
         }
         Ok(())
@@ -75,9 +75,9 @@ fn decode(cache: &Cache, values: &[Stored]) -> Vec<(String, Object)> {
     let objects = values
         .iter()
         .filter_map(|it| decode_one(cache, &shapes, it));
-    let objects = objects.map(|(folder, object)| match object {
-        Object::Recent(recent) => (folder, packer.pack(&recent)),
-        other => (folder, other),
+    let objects = objects.map(|(resource_prefix, object)| match object {
+        Object::Recent(recent) => (resource_prefix, packer.pack(&recent)),
+        other => (resource_prefix, other),
     });
     objects.collect()
 }
@@ -99,22 +99,22 @@ fn decode_in_parallel(cache: &Cache, page: &[Stored]) -> Vec<(String, Object)> {
 /// Decodes a stored value, and returns it with its resource prefix.
 pub(super) fn decode_one(
     cache: &Cache,
-    shapes: &Held<'_>,
+    shapes: &ShapesGuard<'_>,
     stored: &Stored,
 ) -> Option<(String, Object)> {
-    let (folder, rest) = cache.split_key(&stored.key)?;
-    let object = encoding::decode_stored(folder, stored);
+    let (resource_prefix, rest) = cache.split_key(&stored.key)?;
+    let object = encoding::decode_stored(resource_prefix, stored);
     if let Err(error) = &object {
         tracing::warn!(%error, "failed to decode stored object");
         if error.starts_with(encoding::CORRUPT) {
             cache.has_corrupt.store(true, Ordering::SeqCst);
         }
     }
-    let shape = shapes.of(folder, object.as_ref().ok());
+    let shape = shapes.of(resource_prefix, object.as_ref().ok());
     let input = object
         .as_ref()
         .ok()
-        .and_then(|it| PackInput::new(folder, it, None));
+        .and_then(|it| PackInput::new(resource_prefix, it, None));
     let entry = Entry::new(rest, stored.revision, stored.lease, object, &shape);
-    Some((folder.to_owned(), Object::new(entry, input)))
+    Some((resource_prefix.to_owned(), Object::new(entry, input)))
 }

@@ -12,7 +12,7 @@ use crate::storage::Stored;
 
 /// The resources that are written most. Their objects are read back as they were written; debug builds check that.
 const RESOURCES: [&str; 3] = ["pods", "leases", "events"];
-/// Bounds on what writes can leave behind whose outcome never became known.
+/// Limits the memory left behind by writes whose outcome is never known.
 const MAX_WRITES: usize = 256;
 const MAX_BYTES: usize = 32 << 10;
 
@@ -50,18 +50,18 @@ impl OwnWrites {
 impl Cache {
     /// Announces that `value`, the encoding of `object`, is about to be written. `object` is left as it was.
     pub(crate) fn expect_write(&self, key: &str, value: &Bytes, object: &mut Value) {
-        let Some((folder, rest)) = self.split_key(key.as_bytes()) else {
+        let Some((resource_prefix, rest)) = self.split_key(key.as_bytes()) else {
             return;
         };
-        if !RESOURCES.contains(&folder) || value.len() > MAX_BYTES {
+        if !RESOURCES.contains(&resource_prefix) || value.len() > MAX_BYTES {
             return;
         }
-        let shape = self.shapes.hold().of(folder, Some(object));
+        let shape = self.shapes.hold().of(resource_prefix, Some(object));
         let write = Write {
             key: key.into(),
             value: value.clone(),
             entry: Entry::unwritten(rest, object, &shape),
-            input: PackInput::new(folder, object, Some(value)),
+            input: PackInput::new(resource_prefix, object, Some(value)),
         };
         let mut writes = self.own_writes.0.lock();
         if writes.len() == MAX_WRITES {
@@ -79,14 +79,19 @@ impl Cache {
         }
     }
 
-    /// The JSON that a write has stored, as in [`Entry::bare`], if it is at hand.
-    pub(crate) fn written_json(&self, folder: &str, rest: &str, revision: i64) -> Option<Bytes> {
-        if !RESOURCES.contains(&folder) {
+    /// The JSON that a write has stored, as in [`Entry::bare`], if it is still cached.
+    pub(crate) fn written_json(
+        &self,
+        resource_prefix: &str,
+        rest: &str,
+        revision: i64,
+    ) -> Option<Bytes> {
+        if !RESOURCES.contains(&resource_prefix) {
             return None;
         }
         let json = |entry: &Entry| {
-            let is_it = entry.revision == revision && *entry.key == *rest;
-            entry.bare.as_ref().ok().filter(|_| is_it).cloned()
+            let is_same = entry.revision == revision && *entry.key == *rest;
+            entry.bare.as_ref().ok().filter(|_| is_same).cloned()
         };
         let pending = self
             .own_writes
@@ -94,7 +99,7 @@ impl Cache {
             .lock()
             .iter()
             .find_map(|it| json(&it.entry));
-        pending.or_else(|| json(&*self.bucket(folder).get(rest)?))
+        pending.or_else(|| json(&*self.bucket(resource_prefix).get(rest)?))
     }
 
     /// Withdraws [`Cache::expect_write`] for a write that has failed.

@@ -14,7 +14,7 @@ use futures::future::{BoxFuture, Either, select};
 use tokio::sync::watch;
 
 use super::listing::{Listing, decode_one};
-use super::shape::Held;
+use super::shape::ShapesGuard;
 use super::{Cache, Decompressor, EVENTS, Object};
 use crate::blocking;
 use crate::storage::keys::after_prefix;
@@ -26,8 +26,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// Runs until `stop` turns true.
 pub async fn run(cache: Arc<Cache>, mut stop: watch::Receiver<bool>) {
     tokio::select! {
-        () = keep(&cache) => (),
-        // Whoever held the sender has gone, or says so: both mean the end.
+        () = run_with_retries(&cache) => (),
+        // A dropped sender also stops the reflector.
         _ = stop.wait_for(|stopped| *stopped) => (),
     }
 }
@@ -35,19 +35,19 @@ pub async fn run(cache: Arc<Cache>, mut stop: watch::Receiver<bool>) {
 /// Where in the store's history the cache is.
 #[derive(Default)]
 struct Position {
-    /// The latest write taken in. A store with another history does not have it.
+    /// The latest write applied. A store with another history does not have it.
     last_put: Option<Stored>,
-    /// The revision at which the cache could not go on, until the next list is taken in.
+    /// The revision at which the watch was lost, until the next list is applied.
     lost: i64,
     /// The store is known to have another history.
     is_restored: bool,
 }
 
-async fn keep(cache: &Arc<Cache>) {
+async fn run_with_retries(cache: &Arc<Cache>) {
     let (mut position, failures) = (Position::default(), FailureLog::default());
     loop {
         let error = tokio::select! {
-            Err(error) = follow(cache, &mut position) => Some(error),
+            Err(error) = list_and_watch(cache, &mut position) => Some(error),
             () = cache.store.keys_changed() => None,
         };
         match error {
@@ -72,7 +72,7 @@ async fn keep(cache: &Arc<Cache>) {
     }
 }
 
-/// Fails with [`StoreError::Future`] if the store has not been through what the cache has taken in.
+/// Fails with [`StoreError::Future`] if the store's history lacks changes that the cache has applied.
 async fn check_history(cache: &Cache, position: &Position) -> Result<(), StoreError> {
     if cache.store.revision(cache.prefix.as_bytes()).await? < cache.revision() {
         return Err(StoreError::Future);
@@ -89,8 +89,11 @@ async fn check_history(cache: &Cache, position: &Position) -> Result<(), StoreEr
     }
 }
 
-/// Lists if need be, then watches until that fails.
-async fn follow(cache: &Arc<Cache>, position: &mut Position) -> Result<Infallible, StoreError> {
+/// Lists if necessary, then watches until that fails.
+async fn list_and_watch(
+    cache: &Arc<Cache>,
+    position: &mut Position,
+) -> Result<Infallible, StoreError> {
     if cache.is_filled() {
         check_history(cache, position).await?;
     } else {
@@ -120,13 +123,13 @@ async fn follow(cache: &Arc<Cache>, position: &mut Position) -> Result<Infallibl
                     cache.events_pending.send_replace(false);
                 }
                 Either::Right((batch, _)) => {
-                    take_in(cache, position, batch?, Some(&mut events.changes));
+                    apply_batch(cache, position, batch?, Some(&mut events.changes));
                     continue;
                 }
             }
         }
         deferred = None;
-        take_in(cache, position, next.await?, None);
+        apply_batch(cache, position, next.await?, None);
     }
 }
 
@@ -169,25 +172,25 @@ async fn fill(
         newest,
         entries: mut found,
     } = listing;
-    // Before it is asked which buckets there are: those that are made later know of it.
+    // Set before the buckets are enumerated, so that any bucket created later starts at this revision.
     cache.listed.store(revision, Ordering::SeqCst);
     let known: Vec<Box<str>> = cache.buckets.read().keys().cloned().collect();
-    for folder in known {
-        found.entry(folder.into()).or_default();
+    for resource_prefix in known {
+        found.entry(resource_prefix.into()).or_default();
     }
     let shapes = cache.shapes.hold();
-    for (folder, mut entries) in found {
-        let shape = shapes.of(&folder, None);
+    for (resource_prefix, mut entries) in found {
+        let shape = shapes.of(&resource_prefix, None);
         if shape.shapes.is_some() {
-            // It may have come to be known between two pages.
+            // The CRD's schemas may have been set between two pages.
             for object in &mut entries {
                 *object = object
                     .entry(&mut Decompressor::default())
-                    .remade(&shape)
+                    .with_shape(&shape)
                     .into();
             }
         }
-        let bucket = cache.bucket(&folder);
+        let bucket = cache.bucket(&resource_prefix);
         let is_continued = !position.is_restored
             && revision >= position.lost
             && bucket.is_continued_by(&entries, position.lost);
@@ -205,7 +208,7 @@ async fn fill(
 }
 
 /// Applies a batch. Changes of Events are put into `held_back`, if that is given.
-fn take_in(
+fn apply_batch(
     cache: &Cache,
     position: &mut Position,
     mut batch: WatchBatch,
@@ -236,18 +239,18 @@ fn apply(cache: &Cache, changes: Vec<Change>) {
     for change in changes {
         match change {
             Change::Put(stored) => {
-                if let Some((folder, object)) = written_object(cache, &shapes, &stored) {
+                if let Some((resource_prefix, object)) = written_object(cache, &shapes, &stored) {
                     let memory = object.entry(&mut Decompressor::default()).memory();
                     if let Object::Recent(recent) = &object {
                         pack_queue.push(recent);
                     }
-                    cache.bucket(&folder).put(object);
+                    cache.bucket(&resource_prefix).put(object);
                     cache.limit_history(memory);
                 }
             }
             Change::Delete { key, revision } => {
-                if let Some((folder, rest)) = cache.split_key(&key) {
-                    let bucket = cache.bucket(folder);
+                if let Some((resource_prefix, rest)) = cache.split_key(&key) {
+                    let bucket = cache.bucket(resource_prefix);
                     let memory = bucket.get(rest).map_or(0, |entry| entry.memory());
                     bucket.remove(rest, revision);
                     cache.limit_history(memory);
@@ -259,7 +262,11 @@ fn apply(cache: &Cache, changes: Vec<Change>) {
 }
 
 /// As [`decode_one`], without decoding a value that this server has written.
-fn written_object(cache: &Cache, shapes: &Held<'_>, stored: &Stored) -> Option<(String, Object)> {
+fn written_object(
+    cache: &Cache,
+    shapes: &ShapesGuard<'_>,
+    stored: &Stored,
+) -> Option<(String, Object)> {
     let Some(own) = cache.own_writes.take(stored) else {
         return decode_one(cache, shapes, stored);
     };

@@ -45,40 +45,47 @@ pub(super) struct ShapeTable {
 }
 
 /// A lock on the shapes, held while objects are added, so that none is built with a shape that is being replaced.
-pub(super) struct Held<'a> {
+pub(super) struct ShapesGuard<'a> {
     set: RwLockReadGuard<'a, Table>,
     learned: &'a RwLock<Table>,
 }
 
 impl ShapeTable {
-    pub(super) fn hold(&self) -> Held<'_> {
-        Held {
+    pub(super) fn hold(&self) -> ShapesGuard<'_> {
+        ShapesGuard {
             set: self.set.read(),
             learned: &self.learned,
         }
     }
 
     /// Sets a resource's shape. `then` rebuilds the objects already cached.
-    pub(super) fn set(&self, folder: &str, shape: ObjectShape, then: impl FnOnce(&ObjectShape)) {
+    pub(super) fn set(
+        &self,
+        resource_prefix: &str,
+        shape: ObjectShape,
+        then: impl FnOnce(&ObjectShape),
+    ) {
         let mut set = self.set.write();
         then(&shape);
-        set.insert(folder.into(), shape);
+        set.insert(resource_prefix.into(), shape);
     }
 }
 
-impl Held<'_> {
+impl ShapesGuard<'_> {
     /// Returns the shape of the resource that this object belongs to.
-    pub(super) fn of(&self, folder: &str, object: Option<&Value>) -> ObjectShape {
-        if let Some(known) = self.set.get(folder) {
+    pub(super) fn of(&self, resource_prefix: &str, object: Option<&Value>) -> ObjectShape {
+        if let Some(known) = self.set.get(resource_prefix) {
             return known.clone();
         }
-        if let Some(known) = self.learned.read().get(folder) {
+        if let Some(known) = self.learned.read().get(resource_prefix) {
             return known.clone();
         }
         let text = |key: &str| object.and_then(|it| it[key].as_str()).unwrap_or_default();
         let shape = ObjectShape::of(&Gvk::parse(text("apiVersion"), text("kind")));
         if object.is_some() {
-            self.learned.write().insert(folder.into(), shape.clone());
+            self.learned
+                .write()
+                .insert(resource_prefix.into(), shape.clone());
         }
         shape
     }

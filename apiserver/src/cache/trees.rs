@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::Entry;
 
 const MAX_TREES: NonZeroUsize = NonZeroUsize::new(64).expect("it is not zero");
-/// Of an object's JSON. Its tree is about ten times as large.
+/// The size limit of an object's JSON. Its tree is about ten times as large.
 const MAX_BYTES: usize = 8 << 10;
 
 /// The key is the address of the entry. The value holds the entry, so the address is not reused.

@@ -13,7 +13,7 @@ use crate::fault::Result;
 use crate::registry::ServedResource;
 use crate::request_context::RequestContext;
 
-/// Makes the items of one list, one at a time.
+/// Builds the items of one list, one at a time.
 pub(super) struct Items {
     pub(super) endpoint: Arc<ServedResource>,
     shape: Shape,

@@ -10,7 +10,7 @@ pub(super) struct Around {
     pub(super) after: Vec<u8>,
 }
 
-/// Of a list whose field `key` is an empty array, in JSON.
+/// Returns the text around the items in JSON. In `empty`, the field `key` is an empty array.
 pub(super) fn json_around(empty: &Value, key: &str) -> Around {
     let (mut before, mut after) = ("{".to_owned(), "]".to_owned());
     for (name, value) in empty.as_object().into_iter().flatten() {

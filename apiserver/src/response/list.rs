@@ -28,8 +28,8 @@ use crate::request_context::RequestContext;
 use crate::serve::Body;
 use crate::storage::encoding::protobuf_type;
 
-/// Bytes of a list that are sent at once.
-const PIECE: usize = 256 * 1024;
+/// The approximate size of a chunk of the response.
+const CHUNK_BYTES: usize = 256 * 1024;
 /// The number of the field `items` in the protobuf of a list.
 const ITEMS_FIELD: u8 = 2;
 
@@ -67,7 +67,7 @@ pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<B
     }
     sort(ctx, &mut page.items);
     let count = page.items.len();
-    let mut pieces = Pieces {
+    let mut chunks = Chunks {
         items,
         encodings: is_cached_protobuf(&ctx.endpoint, ctx.accepted)
             .then(|| ctx.shared.encodings.clone()),
@@ -88,7 +88,7 @@ pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<B
             (Encoding::Yaml, Format::Yaml, around)
         }
         (Encoding::Protobuf, _, Some(id)) => {
-            let length = blocking::for_objects(count, || pieces.measure(id))?;
+            let length = blocking::for_objects(count, || chunks.measure(id))?;
             let around = envelope::around_items(builtin(), id, &empty, length);
             let (before, after) = around.map_err(Status::internal)?;
             (
@@ -103,13 +103,13 @@ pub(super) fn respond(ctx: &RequestContext, mut page: Page) -> Result<Response<B
             layout::json_around(&empty, key),
         ),
     };
-    (pieces.format, pieces.after) = (format, around.after);
+    (chunks.format, chunks.after) = (format, around.after);
     let mut first = around.before;
-    pieces.append(&mut first)?;
-    if pieces.is_done() {
+    chunks.append(&mut first)?;
+    if chunks.is_done() {
         return Ok(bytes(200, encoding.media_type(), first));
     }
-    let stream = futures::stream::iter(std::iter::once(first.into()).chain(pieces));
+    let stream = futures::stream::iter(std::iter::once(first.into()).chain(chunks));
     Ok(with(200, encoding.media_type(), body::stream(stream)))
 }
 
@@ -150,8 +150,8 @@ fn cached_around(ctx: &RequestContext, empty: &Value) -> Around {
     }
 }
 
-/// What has not been sent yet.
-struct Pieces {
+/// The unsent remainder of a list.
+struct Chunks {
     items: Items,
     /// Set if the items are whole objects in protobuf, in their cached version.
     encodings: Option<Arc<Encodings>>,
@@ -159,14 +159,14 @@ struct Pieces {
     objects: Vec<Object>,
     /// The first entry that is neither sent nor in `ready`.
     next: usize,
-    /// Pieces that were kept when the list was measured, and their share of the budget.
+    /// Chunks that were kept when the list was measured, and their share of the budget.
     ready: VecDeque<Box<[u8]>>,
     held: Held,
-    /// What ends the list; empty once it is sent.
+    /// The bytes after the items; empty once they are sent.
     after: Vec<u8>,
 }
 
-impl Pieces {
+impl Chunks {
     /// The length of all items in protobuf.
     fn measure(&mut self, list: TypeId) -> Result<usize> {
         self.format = Format::Protobuf(list);
@@ -179,24 +179,24 @@ impl Pieces {
             };
             return self.objects.iter().map(length).sum();
         }
-        let (mut length, mut at, mut piece) = (0, 0, Vec::new());
+        let (mut length, mut at, mut chunk) = (0, 0, Vec::new());
         while at < self.objects.len() {
             let is_keeping = self.next == at;
-            piece.clear();
-            at = self.encode(at, &mut piece)?;
-            length += piece.len();
+            chunk.clear();
+            at = self.encode(at, &mut chunk)?;
+            length += chunk.len();
             if is_keeping && self.held.grow_optional(length) {
-                self.ready.push_back(piece.as_slice().into());
+                self.ready.push_back(chunk.as_slice().into());
                 self.next = at;
             }
         }
         Ok(length)
     }
 
-    /// Appends the next piece.
+    /// Appends the next chunk.
     fn append(&mut self, out: &mut Vec<u8>) -> Result<()> {
         match self.ready.pop_front() {
-            Some(piece) => out.extend_from_slice(&piece),
+            Some(chunk) => out.extend_from_slice(&chunk),
             None => self.next = self.encode(self.next, out)?,
         }
         if self.ready.is_empty() && self.next == self.objects.len() {
@@ -209,7 +209,7 @@ impl Pieces {
         self.ready.is_empty() && self.next == self.objects.len()
     }
 
-    /// Appends the items from `from` on until they fill a piece; returns where the next piece begins.
+    /// Appends the items from `from` on until they fill a chunk; returns where the next chunk begins.
     fn encode(&self, from: usize, out: &mut Vec<u8>) -> Result<usize> {
         let decompressor = &mut Decompressor::default();
         for (at, object) in self.objects.iter().enumerate().skip(from) {
@@ -237,7 +237,7 @@ impl Pieces {
                     }
                 },
             }
-            if out.len() >= PIECE {
+            if out.len() >= CHUNK_BYTES {
                 return Ok(at + 1);
             }
         }
@@ -267,19 +267,19 @@ impl Pieces {
     }
 }
 
-impl Iterator for Pieces {
+impl Iterator for Chunks {
     type Item = Bytes;
 
     fn next(&mut self) -> Option<Bytes> {
         if self.is_done() {
             return None;
         }
-        let mut piece = Vec::with_capacity(PIECE + PIECE / 4);
-        if let Err(error) = self.append(&mut piece) {
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4);
+        if let Err(error) = self.append(&mut chunk) {
             tracing::error!(resource = %self.items.endpoint.plural, %error, "failed to encode a list, ending the response early");
             self.next = self.objects.len();
             return None;
         }
-        Some(piece.into())
+        Some(chunk.into())
     }
 }

@@ -50,7 +50,7 @@ impl Frames {
         }
     }
 
-    /// What a frame holds, as a tree.
+    /// Returns a frame's object as a JSON value.
     fn tree(&mut self, content: &Content<'_>) -> Value {
         let endpoint = &self.endpoint;
         let object = match content {
@@ -100,7 +100,7 @@ impl Frames {
         if endpoint.custom.is_none()
             && let Some((schema, id)) = endpoint.schema()
         {
-            // Nothing in it could be wrong.
+            // This object is always valid.
             let _ = api::wire::normalize(schema, id, &mut object);
         }
         if let Some(object) = object.as_object_mut() {
@@ -123,7 +123,9 @@ impl Frames {
             out.extend_from_slice(text.as_bytes());
         }
         match self.accepted.form {
-            Form::Plain if endpoint.shows_bytes() => entry.shown(&endpoint.head, &mut out).ok()?,
+            Form::Plain if endpoint.shows_bytes() => {
+                entry.write_json(&endpoint.head, &mut out).ok()?
+            }
             Form::Metadata(version) if response::can_copy_metadata(endpoint) => {
                 response::write_partial(version, &mut out, |out| entry.write_metadata(out));
             }

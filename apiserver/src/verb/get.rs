@@ -11,7 +11,7 @@ use crate::request_context::RequestContext;
 use crate::response;
 use crate::serve::Body;
 
-/// The object that the path names.
+/// Serves a GET request.
 ///
 /// # Errors
 /// The object does not exist, or the store is unreachable.

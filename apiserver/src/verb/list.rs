@@ -23,7 +23,7 @@ use crate::serve::Body;
 pub struct Selector {
     labels: LabelSelector,
     fields: FieldSelector,
-    /// What the keys begin with: the namespace and a slash, or nothing.
+    /// The key prefix: the namespace and a slash, or nothing.
     pub prefix: String,
 }
 
@@ -31,7 +31,7 @@ impl Selector {
     /// Parses the selectors of a collection request.
     ///
     /// # Errors
-    /// A selector cannot be read, or asks for a field that the kind does not offer.
+    /// A selector is malformed, or uses a field that the kind does not support.
     pub fn of(ctx: &RequestContext, options: &ListOptions) -> Result<Self> {
         let bad = |error: api::selector::SelectorError| Status::bad_request(error.to_string());
         let labels = LabelSelector::parse(&options.labels).map_err(bad)?;
@@ -39,7 +39,7 @@ impl Selector {
             FieldSelector::parse(&options.fields, &ctx.endpoint.selectable).map_err(bad)?;
         check_version_fields(ctx, &options.fields)?;
         if !ctx.info.name.is_empty() {
-            // A watch of one object by its path; who may see it was decided by its name.
+            // A watch of one object by its path; it was authorized for that name only.
             if fields.is_empty() {
                 let name = ctx.info.name.replace('\\', "\\\\");
                 let name = name.replace(',', "\\,").replace('=', "\\=");
@@ -189,7 +189,7 @@ fn check_version_fields(ctx: &RequestContext, selector: &str) -> Result<()> {
     Ok(())
 }
 
-/// Waits until the cache is as fresh as a version asks for.
+/// Waits until the cache is as fresh as the requested resource version requires.
 ///
 /// # Errors
 /// The store is unreachable, or the resource version is in the future.
@@ -220,7 +220,7 @@ async fn freshen_for(cache: &Cache, version: Version, is_direct: bool) -> Result
     })
 }
 
-/// The objects of a collection.
+/// Lists the objects of a collection.
 ///
 /// # Errors
 /// The options are invalid, the revision is compacted or in the future, or the store is unreachable.
@@ -309,15 +309,15 @@ async fn stored(
     options: &ListOptions,
     selector: &Selector,
 ) -> Result<Page> {
-    let folder = &ctx.endpoint.folder;
+    let resource_prefix = &ctx.endpoint.folder;
     let token = match options.next.as_str() {
         "" => None,
         text => Some(Token::read(text)?),
     };
     let page = |snapshot: Snapshot, start: &str| {
-        let listed = pick(&snapshot, ctx, options, selector, start);
+        let listed = select_page(&snapshot, ctx, options, selector, start);
         if !listed.next.is_empty() {
-            cache.bucket(folder).keep_for_paging(snapshot);
+            cache.bucket(resource_prefix).keep_for_paging(snapshot);
         }
         listed
     };
@@ -336,16 +336,16 @@ async fn stored(
             freshen_for(cache, version, !is_cached_upstream(ctx)).await?;
             // A full page has a continue token whenever further keys exist, which the index does not show.
             if let Some(node) = selector.node(ctx)
-                && let of_node = cache.snapshot_where(folder, &node)
+                && let of_node = cache.snapshot_where(resource_prefix, &node)
                 && (options.limit == 0 || of_node.len() < options.limit)
             {
-                return Ok(pick(&of_node, ctx, options, selector, ""));
+                return Ok(select_page(&of_node, ctx, options, selector, ""));
             }
-            Ok(page(cache.snapshot(folder), ""))
+            Ok(page(cache.snapshot(resource_prefix), ""))
         }
         (Some(token), _) if token.rv < 0 => {
             freshen(cache, Version::Latest).await?;
-            Ok(page(cache.snapshot(folder), &token.start))
+            Ok(page(cache.snapshot(resource_prefix), &token.start))
         }
         (Some(token), _) => {
             if ctx
@@ -368,8 +368,8 @@ async fn stored(
                 gone
             };
             // Also for a page from the cache, the store decides whether the revision has expired.
-            let kept = cache.bucket(folder).kept_for_paging(token.rv);
-            if let Some(same) = kept.or_else(|| cache.snapshot(folder).as_of(token.rv)) {
+            let kept = cache.bucket(resource_prefix).kept_for_paging(token.rv);
+            if let Some(same) = kept.or_else(|| cache.snapshot(resource_prefix).as_of(token.rv)) {
                 check_not_compacted(cache, token.rv).await.map_err(gone)?;
                 return Ok(page(same, &token.start));
             }
@@ -382,7 +382,7 @@ async fn stored(
 }
 
 /// Picks a page of a snapshot, from `start` (a key within the prefix) on.
-fn pick(
+fn select_page(
     snapshot: &Snapshot,
     ctx: &RequestContext,
     options: &ListOptions,
@@ -427,10 +427,10 @@ fn pick(
     listed
 }
 
-/// Whether the store could still show its state at a revision.
+/// Checks that the store can still be read at a revision.
 ///
 /// # Errors
-/// It cannot: the revision is compacted, or lies ahead; or the store cannot be reached.
+/// The revision is compacted or in the future, or the store is unreachable.
 pub(super) async fn check_not_compacted(cache: &Cache, revision: i64) -> Result<()> {
     let prefix = cache.prefix().as_bytes();
     cache.store().list(prefix, &[], 1, revision).await?;

@@ -20,18 +20,18 @@ use super::convert::{self, EventConverter};
 use super::list::{Selector, freshen};
 use super::options::{ListOptions, Version};
 use crate::cache::{
-    Cache, Cursor, Decompressor, Entry, Event, EventKind, Expired, Object, TAKEN_BYTES,
+    Cache, Cursor, Decompressor, Entry, Event, EventKind, Expired, MAX_BATCH_BYTES, Object,
 };
 use crate::fault::{Result, Status};
 use crate::request_context::RequestContext;
 use crate::response;
 
-/// Events that are made into frames at once.
+/// The most events in one chunk of the response.
 const BATCH: usize = 64;
 /// The interval between bookmarks for an idle watcher.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// Caps `timeoutSeconds`, which could otherwise overflow an `Instant`.
-const LASTS_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+const MAX_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// The type of a watch event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl Kind {
         }
     }
 
-    /// As events write it.
+    /// The value of an event's `type`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -78,7 +78,7 @@ impl Kind {
     }
 }
 
-/// What a frame is made of.
+/// The payload of a frame.
 #[derive(Debug)]
 pub enum Content<'a> {
     /// An object of the cache.
@@ -87,14 +87,14 @@ pub enum Content<'a> {
     Bookmark {
         /// The revision that the bookmark reports.
         revision: i64,
-        /// The end of the objects that were there at first.
+        /// Whether it marks the end of the initial events.
         is_initial_end: bool,
     },
     /// The error that ends the watch.
     Fault(&'a Status),
 }
 
-/// Makes frames in the form that the client wants.
+/// Encodes frames in the form that the client accepts.
 pub trait Framer: Send + 'static {
     /// Encodes one event as a frame.
     fn frame(&mut self, kind: Kind, content: &Content<'_>) -> Bytes;
@@ -118,7 +118,7 @@ struct Watch<F> {
     /// Initial objects that have not been sent yet.
     initial: VecDeque<Object>,
     is_protobuf: bool,
-    /// The bookmark at their end is still to come, of this revision.
+    /// The revision of the bookmark that ends them, until it is sent.
     initial_end: Option<i64>,
     bookmarks: bool,
     next_bookmark: Instant,
@@ -139,13 +139,13 @@ pub async fn watch<F: Framer>(
     options: &ListOptions,
     selector: Selector,
     framer: F,
-    lasts: Duration,
+    timeout: Duration,
     stop: signal::Receiver<bool>,
 ) -> Result<impl Stream<Item = Bytes> + Send + use<F>> {
     let bucket = cache.bucket(&ctx.endpoint.folder);
     let wants_initial = match (options.initial, options.version) {
         (Some(initial), _) => initial,
-        // Without a version all that is there comes first.
+        // Without a resource version, the watch starts with the existing objects.
         (None, Version::Latest | Version::Any) => true,
         (None, _) => false,
     };
@@ -159,8 +159,8 @@ pub async fn watch<F: Framer>(
         let all = snapshot.range(&prefix, "");
         if let Some(converter) = convert::converter(ctx) {
             let all = all.filter_map(Object::as_plain).cloned().collect();
-            let meant = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
-            initial.extend(Box::pin(meant).await?.into_iter().map(Object::Plain));
+            let matching = convert::matching(cache, ctx, converter, &selector, all, usize::MAX);
+            initial.extend(Box::pin(matching).await?.into_iter().map(Object::Plain));
         } else {
             initial.extend(all.filter(|it| selector.matches_object(it)).cloned());
         }
@@ -207,7 +207,7 @@ pub async fn watch<F: Framer>(
         initial_end,
         bookmarks: options.bookmarks,
         next_bookmark: Instant::now() + BOOKMARK_INTERVAL,
-        end: Instant::now() + lasts.min(LASTS_MAX),
+        end: Instant::now() + timeout.min(MAX_TIMEOUT),
         stop,
         too_old,
         is_over: false,
@@ -244,7 +244,7 @@ impl<F: Framer> Watch<F> {
                         .resumable
                         .as_ref()
                         .is_some_and(|it| !it.missed.is_empty());
-                    let is_behind = has_missed || events.len() >= BATCH || bytes >= TAKEN_BYTES;
+                    let is_behind = has_missed || events.len() >= BATCH || bytes >= MAX_BATCH_BYTES;
                     self.pacer.record(events.len(), is_behind, Instant::now());
                     if let Some(converter) = &self.converter {
                         match Box::pin(converter.convert(&self.cache, &self.selector, events)).await
@@ -310,7 +310,7 @@ impl<F: Framer> Watch<F> {
         let mut frames = Vec::new();
         let (mut bytes, mut decompressor) = (0, Decompressor::default());
         while frames.len() < BATCH
-            && bytes < TAKEN_BYTES
+            && bytes < MAX_BATCH_BYTES
             && let Some(object) = self.initial.pop_front()
         {
             let frame = self.initial_frame(&object, &mut decompressor);
@@ -363,7 +363,7 @@ impl<F: Framer> Watch<F> {
     }
 
     fn bookmark(&mut self) -> Bytes {
-        // Nothing of this bucket is missing up to here: the cursor was at its end after that was read.
+        // The cache's revision is read before the cursor's position, so no event up to it can be pending.
         let revision = self.cursor.reached(self.cache.revision());
         let content = Content::Bookmark {
             revision,

@@ -25,7 +25,7 @@ pub(super) enum Block {
 
 #[derive(Debug)]
 pub(super) struct Compressed {
-    /// Of each event: its kind, revision and time, and whether it has a previous object.
+    /// For each event: its kind, revision and time, and whether it has a previous object.
     headers: Box<[(EventKind, i64, Instant, bool)]>,
     objects: Box<[u8]>,
     /// The sorted hashes of the objects' selectable fields.

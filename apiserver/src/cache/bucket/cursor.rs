@@ -7,11 +7,11 @@ use tokio::sync::{Notify, watch};
 
 use super::ring::Open;
 use super::routes::{FieldValue, Route};
-use super::{Bucket, Event, Expired, TAKEN_BYTES};
+use super::{Bucket, Event, Expired, MAX_BATCH_BYTES};
 use crate::cache::Entry;
 
-/// Events that [`Cursor::more_of`] looks at together.
-const PASSED_AT_ONCE: usize = 64;
+/// The batch size of [`Cursor::more_of`].
+const SKIP_BATCH: usize = 64;
 
 /// A watcher's position in a bucket's ring buffer.
 #[derive(Debug)]
@@ -65,16 +65,15 @@ impl Cursor {
         self.route = Some(route);
     }
 
-    /// The events that are there now, at most `limit` and at most so many that they come to [`TAKEN_BYTES`];
-    /// empty if there are none.
+    /// Returns the pending events without waiting, up to `limit` events or about [`MAX_BATCH_BYTES`].
     ///
     /// # Errors
-    /// The watcher was too slow: the ring has left it behind.
+    /// The watcher was too slow: its next event has left the ring.
     pub fn take(&mut self, limit: usize) -> Result<Vec<Arc<Event>>, Expired> {
         let state = self.bucket.state.lock();
         let mut pending = self.route.as_ref().map(|route| route.pending.lock());
         let (mut events, mut bytes) = (Vec::new(), 0);
-        while events.len() < limit && bytes < TAKEN_BYTES {
+        while events.len() < limit && bytes < MAX_BATCH_BYTES {
             let number = match &pending {
                 Some(pending) => pending.front().copied(),
                 None => Some(self.next).filter(|next| *next < state.ring.end()),
@@ -103,7 +102,7 @@ impl Cursor {
     /// Returns the revision that this cursor has reached: the cache's if no event is pending, and otherwise that of the
     /// last event it passed.
     #[must_use]
-    pub fn reached(&self, taken_in: i64) -> i64 {
+    pub fn reached(&self, cache_revision: i64) -> i64 {
         let state = self.bucket.state.lock();
         let is_at_end = match &self.route {
             Some(route) => route.pending.lock().is_empty(),
@@ -111,18 +110,18 @@ impl Cursor {
         };
         drop(state);
         if is_at_end {
-            taken_in.max(self.passed)
+            cache_revision.max(self.passed)
         } else {
             self.passed
         }
     }
 
     /// Waits for an event of a matching object, skipping others. A cursor that fell off the ring may have missed one.
-    pub async fn more_of(&mut self, is_meant: impl Fn(&Entry) -> bool) {
+    pub async fn more_of(&mut self, matches: impl Fn(&Entry) -> bool) {
         loop {
             self.more().await;
-            match self.take(PASSED_AT_ONCE) {
-                Ok(events) if events.iter().all(|event| !is_meant(&event.object)) => {}
+            match self.take(SKIP_BATCH) {
+                Ok(events) if events.iter().all(|event| !matches(&event.object)) => {}
                 _ => return,
             }
         }

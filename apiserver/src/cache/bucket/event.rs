@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use crate::cache::Entry;
 
-/// What happened to an object.
+/// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventKind {
     /// The object was created.
@@ -23,11 +23,11 @@ pub struct Event {
     pub kind: EventKind,
     /// The revision of the event.
     pub revision: i64,
-    /// The object after it; of a deletion its last state with the revision of the deletion.
+    /// The object after it; for a deletion, its last state with the revision of the deletion.
     pub object: Arc<Entry>,
     /// The object before it.
     pub before: Option<Arc<Entry>>,
-    /// When it was taken in.
+    /// When the cache applied it.
     pub(super) at: Instant,
     pub(super) fingerprints: OnceLock<(u64, u64)>,
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! front                                                   back
-//! | block | block | block | tail: what watchers read as it comes |
+//! | block | block | block | tail: the newest events, uncompressed |
 //! ```
 
 use std::collections::VecDeque;
@@ -21,7 +21,7 @@ const TAIL_BYTES: usize = 512 << 10;
 pub(super) struct Ring {
     /// The number of the oldest event.
     first: u64,
-    /// Of each event, what can be known without its objects.
+    /// The revision, time and size of each event, readable without decompression.
     headers: VecDeque<Header>,
     /// The first one may begin with events that have been dropped.
     blocks: VecDeque<Block>,

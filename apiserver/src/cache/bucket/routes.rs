@@ -37,11 +37,11 @@ pub(super) struct Route {
 }
 
 impl Route {
-    /// `gone` is the number of the oldest event in the ring.
-    fn push(&self, number: u64, gone: u64) {
+    /// `oldest` is the number of the oldest event in the ring.
+    fn push(&self, number: u64, oldest: u64) {
         let mut pending = self.pending.lock();
         // An expired watcher's queue does not grow.
-        if pending.front().is_none_or(|first| *first >= gone) && pending.back() != Some(&number) {
+        if pending.front().is_none_or(|first| *first >= oldest) && pending.back() != Some(&number) {
             pending.push_back(number);
         }
         self.wake.notify_one();
@@ -74,8 +74,8 @@ impl Routes {
     }
 
     /// Queues an event for the watchers that it [concerns](FieldValue::concerns).
-    pub(super) fn deliver(&self, event: &Event, number: u64, gone: u64) {
-        let push = |route: &Arc<Route>| route.push(number, gone);
+    pub(super) fn deliver(&self, event: &Event, number: u64, oldest: u64) {
+        let push = |route: &Arc<Route>| route.push(number, oldest);
         for (position, by_value) in &self.0 {
             for entry in std::iter::once(&event.object).chain(&event.before) {
                 match entry.fields.get(*position) {

@@ -33,7 +33,7 @@ fn keys<'a>(entries: impl Iterator<Item = &'a Arc<Entry>>) -> Vec<&'a str> {
 }
 
 #[test]
-fn a_snapshot_stays_what_it_is() {
+fn a_snapshot_is_immutable() {
     let bucket = filled();
     let before = bucket.snapshot(10);
     bucket.put(entry("a/z", 11));
@@ -48,14 +48,14 @@ fn a_snapshot_stays_what_it_is() {
 }
 
 #[test]
-fn a_snapshot_is_that_of_the_past_only_while_nothing_has_changed() {
+fn a_snapshot_serves_a_past_revision_only_if_nothing_has_changed() {
     let bucket = filled();
-    let at = |taken_in: i64, revision| bucket.snapshot(taken_in).as_of(revision);
-    // What was before the first list nobody knows.
+    let at = |cache_revision: i64, revision| bucket.snapshot(cache_revision).as_of(revision);
+    // The state before the first list is unknown.
     assert!(at(20, 9).is_none());
     assert_eq!(at(20, 10).unwrap().revision, 10);
     assert!(at(20, 20).is_some());
-    // The cache is not there yet.
+    // The cache has not reached this revision.
     assert!(at(20, 21).is_none());
     bucket.remove("b/x", 25);
     assert!(at(30, 24).is_none());
@@ -95,7 +95,7 @@ fn a_cursor_reads_every_event_once() {
 }
 
 #[test]
-fn who_comes_too_late_is_told() {
+fn a_cursor_before_the_ring_is_expired() {
     let bucket = filled();
     assert_eq!(
         bucket.follow(9).unwrap_err(),
@@ -129,14 +129,14 @@ fn large_objects_are_not_kept_for_long() {
     for revision in 11..=20 {
         bucket.put(large(revision));
     }
-    // Not shown if it is otherwise: that would be a lot.
+    // Not `unwrap_err`, which would print megabytes on failure.
     assert!(slow.take(1).is_err());
     assert!(bucket.follow(15).is_err());
     let all = |from| {
         let mut cursor = bucket.follow(from).unwrap();
         let mut count = 0;
         loop {
-            // Each is as much as is taken at once.
+            // Each event fills a batch.
             let taken = cursor.take(9).unwrap();
             if taken.is_empty() {
                 return count;
@@ -151,7 +151,7 @@ fn large_objects_are_not_kept_for_long() {
 }
 
 #[test]
-fn a_list_taken_again_becomes_events() {
+fn a_relist_becomes_events() {
     let bucket = filled();
     let mut cursor = bucket.follow(10).unwrap();
     bucket.replace(
@@ -172,7 +172,7 @@ fn a_list_taken_again_becomes_events() {
 }
 
 #[test]
-fn nothing_is_known_of_what_was_between_two_lists() {
+fn a_watch_cannot_start_before_a_relist() {
     let bucket = filled();
     bucket.put(entry("a/x", 12));
     bucket.replace(vec![object("a/x", 12)], 20);
@@ -180,15 +180,15 @@ fn nothing_is_known_of_what_was_between_two_lists() {
     assert_eq!(bucket.follow(15).unwrap_err(), too_old(15));
     assert_eq!(bucket.follow(12).unwrap_err(), too_old(12));
     bucket.follow(20).unwrap();
-    // Of a folder that was empty then, neither.
+    // The same holds for a resource that was empty in the list.
     let empty = Arc::new(Bucket::since(20));
     assert_eq!(empty.follow(19).unwrap_err(), too_old(19));
     empty.follow(20).unwrap();
 }
 
-/// A client that comes from a server which is further is not told what it knows.
+/// A client from a server that is further ahead gets no event twice.
 #[test]
-fn who_is_ahead_is_told_nothing_of_the_past() {
+fn a_cursor_from_a_future_revision_skips_older_events() {
     let bucket = filled();
     let mut cursor = bucket.follow(14).unwrap();
     for revision in 11..=14 {

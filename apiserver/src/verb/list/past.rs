@@ -30,15 +30,15 @@ pub(super) async fn past(
     revision: i64,
     start: &str,
 ) -> Result<Page> {
-    let folder = format!("{}{}/", cache.prefix(), ctx.endpoint.folder);
-    let end = after_prefix(format!("{folder}{}", selector.prefix).as_bytes());
+    let prefix = format!("{}{}/", cache.prefix(), ctx.endpoint.folder);
+    let end = after_prefix(format!("{prefix}{}", selector.prefix).as_bytes());
     let start = if start.is_empty() {
         &selector.prefix
     } else {
         start
     };
-    let mut from = format!("{folder}{start}").into_bytes();
-    let now = cache.snapshot(&ctx.endpoint.folder);
+    let mut from = format!("{prefix}{start}").into_bytes();
+    let current = cache.snapshot(&ctx.endpoint.folder);
     let mut changed = Changed {
         end: &end,
         revision,
@@ -55,8 +55,11 @@ pub(super) async fn past(
     loop {
         let page = cache.store().list_keys(&from, &end, KEYS, revision).await?;
         for (at, key) in page.items.iter().enumerate() {
-            let rest = String::from_utf8_lossy(key.key.get(folder.len()..).unwrap_or_default());
-            let entry = match now.object(&rest).filter(|it| it.revision() == key.revision) {
+            let rest = String::from_utf8_lossy(key.key.get(prefix.len()..).unwrap_or_default());
+            let entry = match current
+                .object(&rest)
+                .filter(|it| it.revision() == key.revision)
+            {
                 Some(same) if selector.matches_object(same) => same.clone(),
                 Some(_) => continue,
                 None => {
