@@ -12,6 +12,7 @@ mod fuzz;
 mod go;
 mod health;
 mod hostile;
+mod initial_sync;
 mod issuer;
 mod kills;
 mod kubectl;

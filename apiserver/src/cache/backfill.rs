@@ -47,7 +47,7 @@ impl Cache {
         let bucket = self.bucket(resource_prefix);
         let mut slot = bucket.backfill.lock().await;
         let (epoch, until) = (bucket.epoch(), self.listed_revision());
-        let since = since.max(until - MAX_REVISIONS);
+        let mut since = since.max(until - MAX_REVISIONS);
         if let Some(kept) = slot
             .clone()
             .filter(|it| it.epoch == epoch && it.since <= since)
@@ -58,6 +58,8 @@ impl Cache {
         let events = events.unwrap_or_else(|error| Err(StoreError::Unavailable(error.to_string())));
         let events = events.unwrap_or_else(|error| {
             tracing::debug!(resource = resource_prefix, %error, "failed to read past events");
+            // Other clients must not each wait for another attempt.
+            since = 0;
             Vec::new()
         });
         let backfill = Arc::new(Backfill {

@@ -18,6 +18,8 @@ mod encryption;
 mod flow_control;
 mod health;
 mod negotiation;
+mod packed;
+mod resume;
 mod switches;
 mod validation;
 mod websocket;
