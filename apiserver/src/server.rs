@@ -494,7 +494,8 @@ impl Server {
 impl Handler for Server {
     async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Response<Body> {
         let (parts, body) = request.into_parts();
-        self.handle(parts, body).await
+        // Boxed, because hyper keeps the memory of this future until the response has ended, which for a watch is long.
+        Box::pin(self.handle(parts, body)).await
     }
 }
 
