@@ -4,8 +4,10 @@
 //!   of type `Time` and `MicroTime` are affected, not strings that look like dates.
 //! - serde_json reads 127 levels of nesting. `metadata.managedFields` is deeper than the object it describes and
 //!   no component reads it, so it is dropped from an object that is too deep.
+//! - Go writes a zero time and a nil slice as `null`, also where k8s-openapi requires a value: in a condition's
+//!   `lastTransitionTime`, or as the value of a map. Such a `null` is read as Go's zero value.
 //!
-//! Both apply only after plain decoding has failed.
+//! These apply only after plain decoding has failed.
 
 mod clamp;
 #[cfg(not(test))]

@@ -1,5 +1,8 @@
+use k8s_openapi::api::certificates::v1::CertificateSigningRequestSpec;
 use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Pod, Secret, Service};
+use k8s_openapi::api::events::v1::EventSeries;
+use k8s_openapi::api::policy::v1::PodDisruptionBudgetStatus;
 use kube::api::DynamicObject;
 
 use super::*;
@@ -81,4 +84,31 @@ fn only_the_managed_fields_of_the_metadata_are_dropped() {
         assert_eq!(map.metadata.name.unwrap(), "a");
         assert_eq!(map.data.unwrap()["managedFields"], "ä");
     }
+}
+
+#[test]
+fn null_is_the_zero_value_where_a_value_is_required() {
+    fn decoded<K: DeserializeOwned>(json: &Value) -> K {
+        object(&json.to_string()).unwrap()
+    }
+    let zero: jiff::Timestamp = "0001-01-01T00:00:00Z".parse().unwrap();
+    for condition in [
+        json!({"type": "A", "lastTransitionTime": null}),
+        json!({"type": "A"}),
+    ] {
+        let service =
+            json!({"metadata": {"deletionTimestamp": null}, "status": {"conditions": [condition]}});
+        let service: Service = decoded(&service);
+        assert_eq!(service.metadata.deletion_timestamp, None);
+        let conditions = service.status.unwrap().conditions.unwrap();
+        assert_eq!(conditions[0].last_transition_time.0, zero);
+    }
+    let series: EventSeries = decoded(&json!({"count": 2, "lastObservedTime": null}));
+    assert_eq!(series.last_observed_time.0, zero);
+    let budget: PodDisruptionBudgetStatus = decoded(&json!({"disruptedPods": {"a": null}}));
+    assert_eq!(budget.disrupted_pods.unwrap()["a"].0, zero);
+    let secret: Secret = decoded(&json!({"data": {"a": null}}));
+    assert!(secret.data.unwrap()["a"].0.is_empty());
+    let request: CertificateSigningRequestSpec = decoded(&json!({"extra": {"a": null}}));
+    assert!(request.extra.unwrap()["a"].is_empty());
 }
