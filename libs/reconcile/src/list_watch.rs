@@ -8,6 +8,7 @@
 //!
 //! Objects are decoded one by one, so one that cannot be decoded does not affect the others.
 
+pub mod json;
 mod source;
 #[cfg(test)]
 mod tests;
