@@ -4,57 +4,28 @@
 //! deleted; one that was deleted and recreated under its name is reported as both. An object that cannot be decoded
 //! keeps its last decoded state, if it has one.
 
+pub mod cache;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
 
 use kube::Client;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind};
-use kube::core::{ObjectMeta, PartialObjectMeta};
+use kube::core::PartialObjectMeta;
 use kube::runtime::watcher;
 use parking_lot::RwLock;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
-use crate::KeyMap;
 use crate::decode::Lenient;
 use crate::discovery::Resource;
+pub use crate::key::Key;
 use crate::list_watch::{self, Event};
+use cache::{Cache, ObjectVersion, Origin};
 
-/// The namespace and name of an object.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Key {
-    /// Its namespace; empty for objects of the cluster.
-    pub namespace: String,
-    /// The object's name.
-    pub name: String,
-}
-
-impl Key {
-    /// The key of the object with this metadata.
-    #[must_use]
-    pub fn of(metadata: &ObjectMeta) -> Self {
-        Self {
-            namespace: metadata.namespace.clone().unwrap_or_default(),
-            name: metadata.name.clone().unwrap_or_default(),
-        }
-    }
-}
-
-/// As `namespace/name`, or `name` for a cluster-scoped object.
-impl std::fmt::Display for Key {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.namespace.as_str() {
-            "" => out.write_str(&self.name),
-            namespace => write!(out, "{namespace}/{}", self.name),
-        }
-    }
-}
-
-/// What happened to an object.
+/// A change of a [`Store`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change<T> {
     /// The object was added or updated.
@@ -68,23 +39,14 @@ pub enum Change<T> {
 /// An informer's cache of one resource. Clones share the same store.
 #[derive(Debug)]
 pub struct Store<T> {
-    entries: Arc<RwLock<KeyMap<Entry<T>>>>,
-    /// The UIDs of objects whose latest state cannot be decoded.
-    undecodable: Arc<RwLock<KeyMap<String>>>,
+    cache: Arc<RwLock<Cache<T>>>,
     synced: watch::Sender<bool>,
-}
-
-#[derive(Debug)]
-struct Entry<T> {
-    uid: String,
-    object: Arc<T>,
 }
 
 impl<T> Clone for Store<T> {
     fn clone(&self) -> Self {
         Self {
-            entries: self.entries.clone(),
-            undecodable: self.undecodable.clone(),
+            cache: self.cache.clone(),
             synced: self.synced.clone(),
         }
     }
@@ -93,50 +55,45 @@ impl<T> Clone for Store<T> {
 impl<T> Default for Store<T> {
     fn default() -> Self {
         Self {
-            entries: Arc::default(),
-            undecodable: Arc::default(),
+            cache: Arc::default(),
             synced: watch::Sender::new(false),
         }
     }
 }
 
 impl<T> Store<T> {
-    /// What is known of one object.
+    /// The cached object with this key.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<Arc<T>> {
-        let entries = self.entries.read();
-        entries.get(key).map(|entry| entry.object.clone())
+        self.cache.read().get(key).cloned()
     }
 
     /// All objects, by namespace and name.
     #[must_use]
     pub fn all(&self) -> Vec<(Key, Arc<T>)> {
-        let entries = self.entries.read();
-        let copy = |(key, entry): (&Key, &Entry<T>)| (key.clone(), entry.object.clone());
-        entries.iter().map(copy).collect()
+        self.cache.read().iter().map(cloned).collect()
     }
 
     /// The objects of a namespace, by name.
     #[must_use]
     pub fn within(&self, namespace: &str) -> Vec<(Key, Arc<T>)> {
-        let entries = self.entries.read();
-        entries
-            .within(namespace)
-            .map(|(key, entry)| (key.clone(), entry.object.clone()))
-            .collect()
+        self.cache.read().within(namespace).map(cloned).collect()
     }
 
     /// Whether no object is known.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.entries.read().is_empty()
+        self.cache.read().is_empty()
     }
 
     /// Whether an object with this UID exists but cannot be decoded. Check this before cleaning up after an object
     /// that the store does not have.
     #[must_use]
     pub fn has_undecodable(&self, uid: &str) -> bool {
-        self.undecodable.read().iter().any(|(_, it)| it == uid)
+        let cache = self.cache.read();
+        cache
+            .undecodable()
+            .any(|(_, it)| it.uid.as_deref().unwrap_or_default() == uid)
     }
 
     /// Whether the initial list is complete.
@@ -152,64 +109,53 @@ impl<T> Store<T> {
         let _ = synced.wait_for(|synced| *synced).await;
     }
 
-    fn apply(&self, key: Key, uid: String, object: T, tell: &mut impl FnMut(Change<T>)) {
-        let object = Arc::new(object);
-        let entry = Entry {
-            uid: uid.clone(),
-            object: object.clone(),
+    /// Applies an event, and then reports the changes without holding the lock.
+    fn handle<K: kube::Resource>(
+        &self,
+        event: Event<K>,
+        extract: &dyn Fn(K) -> T,
+        on_change: &mut dyn FnMut(Change<T>),
+    ) {
+        let is_synced = matches!(event, Event::ListDone(_));
+        let updates = match event {
+            Event::Applied(object) => {
+                let version = ObjectVersion::of(object.meta());
+                let object = Arc::new(extract(object));
+                self.cache.write().insert(version, Origin::Watch, object)
+            }
+            Event::Undecodable(metadata) => self
+                .cache
+                .write()
+                .insert_undecodable(metadata, Origin::Watch),
+            Event::Deleted(metadata) => self.cache.write().remove(&metadata),
+            Event::ListStarted => return self.cache.write().start_list(),
+            Event::ListDone(version) => self.cache.write().finish_list(&version),
         };
-        let old = self.entries.write().insert(key.clone(), entry);
-        self.undecodable.write().remove(&key);
-        if let Some(old) = old
-            && old.uid != uid
-        {
-            tell(Change::Deleted(key.clone(), old.object));
+        for update in updates {
+            match (update.old, update.new) {
+                (_, Some(new)) => on_change(Change::Applied(update.key, new)),
+                (Some(old), None) => on_change(Change::Deleted(update.key, old)),
+                (None, None) => {}
+            }
         }
-        tell(Change::Applied(key, object));
-    }
-
-    fn mark_undecodable(&self, key: Key, uid: String, tell: &mut impl FnMut(Change<T>)) {
-        let is_replaced = self
-            .entries
-            .read()
-            .get(&key)
-            .is_some_and(|old| old.uid != uid);
-        if is_replaced {
-            self.delete(&key, tell);
+        if is_synced {
+            self.synced.send_replace(true);
+            on_change(Change::Synced);
         }
-        self.undecodable.write().insert(key, uid);
-    }
-
-    fn delete(&self, key: &Key, tell: &mut impl FnMut(Change<T>)) {
-        self.undecodable.write().remove(key);
-        let old = self.entries.write().remove(key);
-        if let Some(old) = old {
-            tell(Change::Deleted(key.clone(), old.object));
-        }
-    }
-
-    fn retain(&self, seen: &BTreeSet<Key>, tell: &mut impl FnMut(Change<T>)) {
-        let mut gone = missing_from(seen, &mut self.entries.read().keys());
-        gone.extend(missing_from(seen, &mut self.undecodable.read().keys()));
-        for key in gone {
-            self.delete(&key, tell);
-        }
-        self.synced.send_replace(true);
-        tell(Change::Synced);
     }
 }
 
-fn missing_from(seen: &BTreeSet<Key>, keys: &mut dyn Iterator<Item = &Key>) -> Vec<Key> {
-    keys.filter(|key| !seen.contains(*key)).cloned().collect()
+fn cloned<T>((key, object): (&Key, &Arc<T>)) -> (Key, Arc<T>) {
+    (key.clone(), object.clone())
 }
 
-/// How the loops watch: pages of 500 objects, with bookmarks.
+/// The default list-watch options: pages of 500 objects, with bookmarks.
 #[must_use]
 pub fn config() -> watcher::Config {
     watcher::Config::default()
 }
 
-/// The objects of a resource, as they come; all namespaces if `namespace` is empty.
+/// The untyped API of a resource; all namespaces if `namespace` is empty.
 #[must_use]
 pub fn object_api(client: &Client, resource: &Resource, namespace: &str) -> Api<DynamicObject> {
     let resource_type = api_resource(resource);
@@ -262,11 +208,11 @@ pub async fn follow<K, T>(
     config: watcher::Config,
     store: Store<T>,
     extract: impl Fn(K) -> T,
-    tell: impl FnMut(Change<T>),
+    on_change: impl FnMut(Change<T>),
 ) where
     K: kube::Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    list_watch::run(api, config, handler(store, extract, tell)).await;
+    list_watch::run(api, config, handler(store, extract, on_change)).await;
 }
 
 /// As [`follow`], without the cost of decoding `metadata.managedFields`.
@@ -288,8 +234,7 @@ fn handler<K: kube::Resource, T>(
     extract: impl Fn(K) -> T,
     mut on_change: impl FnMut(Change<T>),
 ) -> impl FnMut(Event<K>) {
-    let mut listed = None;
-    move |event| digest(event, &store, &mut listed, &extract, &mut on_change)
+    move |event| store.handle(event, &extract, &mut on_change)
 }
 
 /// Waits until `check` returns a value for the object `name`, which it is given as `None` while there is none.
@@ -316,35 +261,5 @@ where
         if let Some(value) = check(object.as_deref()) {
             return value;
         }
-    }
-}
-
-/// Applies an event to the store. During a list, `listed` holds the keys that it has reported so far.
-fn digest<K: kube::Resource, T>(
-    event: Event<K>,
-    store: &Store<T>,
-    listed: &mut Option<BTreeSet<Key>>,
-    extract: &impl Fn(K) -> T,
-    tell: &mut impl FnMut(Change<T>),
-) {
-    let mut identify = |metadata: &ObjectMeta| {
-        let key = Key::of(metadata);
-        if let Some(listed) = listed.as_mut() {
-            listed.insert(key.clone());
-        }
-        (key, metadata.uid.clone().unwrap_or_default())
-    };
-    match event {
-        Event::Applied(object) => {
-            let (key, uid) = identify(object.meta());
-            store.apply(key, uid, extract(object), tell);
-        }
-        Event::Undecodable(metadata) => {
-            let (key, uid) = identify(&metadata);
-            store.mark_undecodable(key, uid, tell);
-        }
-        Event::Deleted(metadata) => store.delete(&Key::of(&metadata), tell),
-        Event::ListStarted => *listed = Some(BTreeSet::new()),
-        Event::ListDone(_) => store.retain(&listed.take().unwrap_or_default(), tell),
     }
 }

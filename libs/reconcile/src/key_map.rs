@@ -8,7 +8,7 @@ use std::fmt;
 
 use slab::Slab;
 
-use crate::informer::Key;
+use crate::key::Key;
 
 /// Values ordered by the namespace and name of their objects.
 pub struct KeyMap<V> {
@@ -48,6 +48,26 @@ impl<V> KeyMap<V> {
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&V> {
         self.values.get(self.positions.get(key)?)
+    }
+
+    /// The position of a key's value, which is stable until the key is removed.
+    pub(crate) fn position(&self, key: &Key) -> Option<usize> {
+        self.positions.get(key)
+    }
+
+    /// The position that the next new key gets.
+    pub(crate) fn next_position(&self) -> usize {
+        self.values.vacant_key()
+    }
+
+    pub(crate) fn at(&self, position: usize) -> Option<&V> {
+        self.values.get(position)
+    }
+
+    /// The position and the value of a key.
+    pub(crate) fn get_mut(&mut self, key: &Key) -> Option<(usize, &mut V)> {
+        let position = self.position(key)?;
+        Some((position, &mut self.values[position]))
     }
 
     /// Sets the value of a key, and returns the previous one.

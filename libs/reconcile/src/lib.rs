@@ -19,6 +19,7 @@ pub mod election;
 mod error;
 pub mod events;
 pub mod informer;
+mod key;
 mod key_map;
 pub mod limiter;
 pub mod list_watch;

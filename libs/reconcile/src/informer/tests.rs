@@ -1,3 +1,5 @@
+use kube::core::ObjectMeta;
+
 use super::*;
 
 fn object(namespace: &str, name: &str, uid: &str) -> PartialObjectMeta<DynamicObject> {
@@ -14,20 +16,18 @@ fn object(namespace: &str, name: &str, uid: &str) -> PartialObjectMeta<DynamicOb
 }
 
 /// The changes that events make, as `+name uid`, `-name uid` and `=`.
-fn told(
+fn changes(
     store: &Store<String>,
     events: Vec<Event<PartialObjectMeta<DynamicObject>>>,
 ) -> Vec<String> {
-    let mut told = Vec::new();
-    let mut seen = None;
+    let mut changes = Vec::new();
+
     for event in events {
-        digest(
+        store.handle(
             event,
-            store,
-            &mut seen,
             &|object: PartialObjectMeta<DynamicObject>| object.metadata.uid.unwrap_or_default(),
             &mut |change| {
-                told.push(match change {
+                changes.push(match change {
                     Change::Applied(key, uid) => format!("+{} {uid}", key.name),
                     Change::Deleted(key, uid) => format!("-{} {uid}", key.name),
                     Change::Synced => "=".to_owned(),
@@ -35,14 +35,14 @@ fn told(
             },
         );
     }
-    told
+    changes
 }
 
 #[test]
-fn what_vanished_in_between_is_told_as_deleted() {
+fn a_relist_reports_missing_objects_as_deleted() {
     let store = Store::default();
     assert!(!store.is_synced());
-    let first = told(
+    let first = changes(
         &store,
         vec![
             Event::ListStarted,
@@ -53,7 +53,7 @@ fn what_vanished_in_between_is_told_as_deleted() {
     );
     assert_eq!(first, ["+a 1", "+b 2", "="]);
     assert!(store.is_synced());
-    let second = told(
+    let second = changes(
         &store,
         vec![
             Event::ListStarted,
@@ -65,9 +65,9 @@ fn what_vanished_in_between_is_told_as_deleted() {
 }
 
 #[test]
-fn an_object_made_anew_is_told_as_deleted_first() {
+fn a_recreated_object_is_reported_as_deleted_first() {
     let store = Store::default();
-    let all = told(
+    let all = changes(
         &store,
         vec![
             Event::Applied(object("n", "a", "1")),
@@ -80,13 +80,13 @@ fn an_object_made_anew_is_told_as_deleted_first() {
 }
 
 #[test]
-fn a_namespace_is_a_range() {
+fn within_returns_exactly_one_namespace() {
     let store = Store::default();
     let events = [("a", "x"), ("b", "x"), ("b", "y"), ("ba", "z")];
     let events = events
         .iter()
         .map(|(namespace, name)| Event::Applied(object(namespace, name, "1")));
-    told(&store, events.collect());
+    changes(&store, events.collect());
     let names: Vec<String> = store
         .within("b")
         .into_iter()
