@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::cycle::Turn;
 use crate::snapshot::Snapshot;
+use crate::view::partial::PartialPod;
 use crate::view::{Node, Pod};
 
 /// An object as its type.
@@ -25,7 +26,7 @@ pub(crate) fn labelled(name: &str, labels: &Value, mut spec: Value) -> Pod {
         spec["containers"] = json!([{"name": "c"}]);
     }
     let metadata = json!({"name": name, "namespace": "n", "uid": name, "labels": labels});
-    let pod: k8s_openapi::api::core::v1::Pod = read(json!({"metadata": metadata, "spec": spec}));
+    let pod: PartialPod = read(json!({"metadata": metadata, "spec": spec}));
     pod.into()
 }
 

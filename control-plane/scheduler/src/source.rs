@@ -1,7 +1,6 @@
 //! The scheduler's informers and event handlers: watches each kind that decisions depend on, and updates the state.
 
 use std::collections::HashMap;
-use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::Arc;
 
@@ -9,7 +8,7 @@ use api::selector::LabelSelector;
 use futures::FutureExt as _;
 use k8s_openapi::api::apps::v1::{ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{
-    Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReplicationController, Service,
+    Namespace, Node, PersistentVolume, PersistentVolumeClaim, ReplicationController, Service,
 };
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, StorageClass};
@@ -29,6 +28,7 @@ use crate::state::State;
 use crate::view::budget::Budget;
 use crate::view::compact::Compactor;
 use crate::view::csi::{self, Capacity, Driver, Handle};
+use crate::view::partial::PartialPod;
 use crate::view::storage::{Claim, Class, Volume};
 use crate::view::{self, Labels};
 
@@ -67,7 +67,7 @@ impl Following<'_> {
         read: impl Fn(K) -> T + Send + 'static,
         apply: impl Fn(&mut State, Key, Option<Arc<T>>, &Arc<T>) + Send + 'static,
     ) where
-        K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
+        K: Resource<DynamicType = ()> + DeserializeOwned + Send + 'static,
         T: Send + Sync + 'static,
     {
         let api: Api<K> = Api::all(self.client.clone());
@@ -97,7 +97,7 @@ impl Following<'_> {
 
     fn pods(&mut self) {
         let compactor = Mutex::new(Compactor::default());
-        let read = move |pod: Pod| compactor.lock().compact(pod.into());
+        let read = move |pod: PartialPod| compactor.lock().compact(pod.into());
         self.one(LIVING, read, |state, _, pod, old| match pod {
             Some(pod) => state.set_pod(pod, Instant::now()),
             None => state.remove_pod(old, Instant::now()),

@@ -7,6 +7,7 @@ pub(crate) mod compact;
 pub(crate) mod csi;
 pub mod node;
 pub mod node_affinity;
+pub(crate) mod partial;
 pub mod pod;
 pub mod requests;
 pub mod resources;

@@ -92,6 +92,7 @@ pub struct Pod {
     pub owner: Option<OwnerReference>,
 }
 
+// The informer decodes only the fields that `partial` lists.
 impl From<Written> for Pod {
     fn from(mut pod: Written) -> Self {
         let requests = requests::of(&pod);
