@@ -19,7 +19,7 @@ use crate::endpoint_slice::EndpointSlices;
 use crate::endpoint_slice_mirroring::EndpointSliceMirroring;
 use crate::endpoints::EndpointsController;
 use crate::ephemeral_volume::EphemeralVolumes;
-use crate::garbage::GarbageCollector;
+use crate::garbage::SharedGarbageCollector;
 use crate::job::Jobs;
 use crate::namespace::Namespaces;
 use crate::node_ipam::{NodeIpam, Range};
@@ -31,7 +31,6 @@ use crate::resource_quota::ResourceQuotas;
 use crate::root_ca::RootCa;
 use crate::service_account::ServiceAccounts;
 use crate::service_cidr::ServiceCidrs;
-use crate::shared_informer::SharedInformer;
 use crate::shared_informers::SharedInformers;
 use crate::stateful_set::StatefulSets;
 use crate::taint_eviction::TaintEviction;
@@ -81,14 +80,14 @@ pub(crate) fn all_with(
     settings: Settings,
     approves: bool,
 ) -> Vec<(&'static str, Arc<dyn Controller>)> {
-    let informers = &SharedInformers {
-        pods: SharedInformer::trimming(crate::pods::trim),
-        ..SharedInformers::default()
-    };
+    let informers = &SharedInformers::default();
     let grace = settings.namespace_grace;
     let mut all: Vec<(&'static str, Arc<dyn Controller>)> = vec![
         ("namespace-controller", Arc::new(Namespaces { grace })),
-        ("generic-garbage-collector", Arc::new(GarbageCollector)),
+        (
+            "generic-garbage-collector",
+            Arc::new(SharedGarbageCollector::new(informers)),
+        ),
         ("service-account-controller", Arc::new(ServiceAccounts)),
         (
             "clusterrole-aggregation-controller",

@@ -15,7 +15,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::future::{BoxFuture, FutureExt as _};
 use futures::stream::{self, StreamExt as _};
-use k8s_openapi::api::core::v1::{Node, PersistentVolume, Pod};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use k8s_openapi::api::storage::v1::{CSIDriver, VolumeAttachment};
 use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
@@ -27,7 +27,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::shared_informer::{Change, Grace, Kind, SharedInformer};
+use crate::pod_summary::PodSummary;
+use crate::shared_informer::{Change, Grace, SharedInformer};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
 use plan::{Action, Cluster, NodeState, Notice};
@@ -89,12 +90,12 @@ impl AttachDetach {
     fn decide(&self, events: &Recorder, memory: &mut Memory) -> (Vec<Action>, Next) {
         let now = Instant::now();
         let cluster = Cluster {
-            pods: objects(&self.informers.pods),
-            claims: objects(&self.informers.claims),
-            volumes: objects(&self.informers.volumes),
-            nodes: objects(&self.informers.nodes),
-            attachments: objects(&self.attachments),
-            drivers: objects(&self.drivers),
+            pods: self.informers.pod_summaries().values(),
+            claims: self.informers.claims.values(),
+            volumes: self.informers.volumes.values(),
+            nodes: self.informers.nodes.values(),
+            attachments: self.attachments.values(),
+            drivers: self.drivers.values(),
         };
         let since = |name: &str| memory.waiting.get(name).copied().unwrap_or(now);
         let plan = plan::plan(&cluster, |name| now - since(name) >= MAX_WAIT_FOR_UNMOUNT);
@@ -107,13 +108,13 @@ impl AttachDetach {
             message,
         } in plan.notices
         {
-            let key = (pod.uid().unwrap_or_default(), message.clone());
+            let key = (pod.uid.clone(), message.clone());
             if !earlier.contains(&key) {
                 let (event_type, reason) = match is_failure {
                     true => (EventType::Warning, "FailedAttachVolume"),
                     false => (EventType::Normal, "SuccessfulAttachVolume"),
                 };
-                events.record(&*pod, event_type, reason, message);
+                events.record_ref(pod.object_ref(), event_type, reason, message);
             }
             memory.recorded.insert(key);
         }
@@ -154,12 +155,12 @@ impl Controller for AttachDetach {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers {
-            pods,
             claims,
             volumes,
             nodes,
             ..
         } = &self.informers;
+        let pods = self.informers.pod_summaries();
         // A cluster without CSI volumes needs nothing else.
         let needed = Arc::new(Notify::new());
         let is_csi = |it: &PersistentVolume| it.spec.as_ref().is_some_and(|it| it.csi.is_some());
@@ -174,7 +175,7 @@ impl Controller for AttachDetach {
             return Ok(());
         }
         let queue = Arc::new(Queue::default().named("attach_detach"));
-        let has_claims = |pod: &Pod| plan::claims(pod).next().map(drop);
+        let has_claims = |pod: &PodSummary| plan::claims(pod).next().map(drop);
         let _subscriptions = [
             pods.listen(&client, on_change(&queue, has_claims)),
             nodes.listen(
@@ -203,10 +204,6 @@ impl Controller for AttachDetach {
         })
         .await
     }
-}
-
-fn objects<K: Kind>(informer: &SharedInformer<K>) -> Vec<Arc<K>> {
-    informer.all().into_iter().map(|(_, it)| it).collect()
 }
 
 fn notify_if<K>(notify: &Arc<Notify>, wanted: fn(&K) -> bool) -> impl Fn(&Change<K>) + use<K> {

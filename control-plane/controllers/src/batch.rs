@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use crate::pod_summary::PodSummary;
 use crate::pods;
 use crate::shared_informer::Change;
 
@@ -29,9 +29,9 @@ struct Counts {
 
 impl Batcher {
     /// How long the reconcile of a change may wait. That of a pod which stops serving does not.
-    pub(crate) fn delay(&self, change: &Change<Pod>, now: Instant) -> Duration {
+    pub(crate) fn delay(&self, change: &Change<PodSummary>, now: Instant) -> Duration {
         let was_ready = change.old.as_deref().is_some_and(pods::is_ready);
-        let is_starting = |new: &Pod| pods::is_active(new) && !was_ready;
+        let is_starting = |new: &PodSummary| pods::is_active(new) && !was_ready;
         if !change.new.as_deref().is_some_and(is_starting) {
             return Duration::ZERO;
         }
@@ -59,10 +59,10 @@ mod tests {
 
     use super::*;
 
-    fn change(was_ready: Option<&str>, is_ready: Option<&str>) -> Change<Pod> {
+    fn change(was_ready: Option<&str>, is_ready: Option<&str>) -> Change<PodSummary> {
         let pod = |ready| {
             let pod = json!({"status": {"conditions": [{"type": "Ready", "status": ready}]}});
-            Arc::new(serde_json::from_value(pod).unwrap())
+            Arc::new(PodSummary::from_json(&pod))
         };
         Change {
             key: Default::default(),

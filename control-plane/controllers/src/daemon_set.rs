@@ -18,7 +18,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, DaemonSetSpec};
-use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::core::v1::Node;
 use kube::core::ObjectMeta;
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
@@ -30,12 +30,14 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::history::{self, History};
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::selector::Selector;
 use crate::shared_informer::{self, Change};
 use crate::shared_informers::SharedInformers;
 use crate::work::work;
-use crate::{owner, pods};
-use plan::{DaemonSetState, Plan};
+use crate::{adoption, owner, pods};
+use plan::{DaemonSetView, PodActions};
 
 const NAME: &str = "daemonset-controller";
 /// Upstream's default of `--concurrent-daemonset-syncs`.
@@ -71,23 +73,23 @@ impl Controller for DaemonSets {
             daemon_sets,
             revisions,
             nodes,
-            pods,
             ..
         } = &self.informers;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("daemonset"));
         let add = queue.clone();
         let _sets = daemon_sets.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), daemon_sets.clone());
-        let _pods = pods.listen(&client, move |change: &Change<Pod>| {
+        let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
             for pod in change.states() {
-                if let Some(key) = owner::controller_key::<DaemonSet>(&pod.metadata) {
+                if let Some(key) = owner::controller_key::<DaemonSet>(pod.metadata()) {
                     add.add(key);
                 }
             }
             let orphan = change
                 .new
                 .as_ref()
-                .filter(|pod| owner::controller(&pod.metadata).is_none());
+                .filter(|pod| owner::controller(pod.metadata()).is_none());
             let Some(pod) = orphan else { return };
             for set in all.within(&change.key.namespace, |_| true) {
                 if Selector::new(Some(&set.spec.selector)).matches(&**pod) {
@@ -159,15 +161,9 @@ impl Sync<'_> {
         let history = self.history(&set, &spec, &selector).await?;
         let hash = history::hash(&history.current).to_owned();
         let pods = self.claim(&set, &selector).await?;
-        let nodes: Vec<Arc<Node>> = self
-            .informers
-            .nodes
-            .all()
-            .into_iter()
-            .map(|(_, node)| node)
-            .collect();
+        let nodes = self.informers.nodes.values();
         let now = Timestamp::now();
-        let state = DaemonSetState::new(&spec, &nodes, &pods, &hash, now);
+        let state = DaemonSetView::new(&spec, &nodes, &pods, &hash, now);
         let mut plan = state.missing_and_surplus();
         let waits = self.hold_failed(&set, &mut plan);
         if plan.is_empty() && plan::is_rolling(&spec) {
@@ -176,9 +172,9 @@ impl Sync<'_> {
         let done = self.apply(&set, &spec, &hash, plan).await;
         let pods = self
             .informers
-            .pods
+            .pod_summaries()
             .controlled_by(&key.namespace, set.metadata.uid.as_deref());
-        let state = DaemonSetState::new(&spec, &nodes, &pods, &hash, now);
+        let state = DaemonSetView::new(&spec, &nodes, &pods, &hash, now);
         let status = state.status(set.status.as_ref(), set.metadata.generation);
         if Some(&status) != set.status.as_ref() {
             let mut changed = DaemonSet::clone(&set);
@@ -197,7 +193,7 @@ impl Sync<'_> {
         let is_used = |revision: &ControllerRevision| {
             let hash = history::hash(revision);
             pods.iter()
-                .any(|pod| pod.labels().get(history::HASH).is_some_and(|it| it == hash))
+                .any(|pod| pod.labels.get(history::HASH).is_some_and(|it| it == hash))
         };
         let limit = spec.revision_history_limit;
         history::trim(
@@ -228,7 +224,7 @@ impl Sync<'_> {
             owner::controller(&revision.metadata).is_none() || owner::controls(set, revision)
         });
         let matches = |revision: &ControllerRevision| selector.matches(revision);
-        let all = owner::claim_all(&self.client, set, informer, all, matches).await?;
+        let all = adoption::claim_all(&self.client, set, informer, all, matches).await?;
         let collisions = set
             .status
             .as_ref()
@@ -258,25 +254,29 @@ impl Sync<'_> {
         }
     }
 
-    async fn claim(&self, set: &DaemonSet, selector: &Selector) -> Result<Vec<Arc<Pod>>, Error> {
-        let informer = &self.informers.pods;
+    async fn claim(
+        &self,
+        set: &DaemonSet,
+        selector: &Selector,
+    ) -> Result<Vec<Arc<PodSummary>>, Error> {
+        let informer = &self.informers.pod_summaries();
         let namespace = set.namespace().unwrap_or_default();
         let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref());
-        let matches = |pod: &Pod| selector.matches(pod);
-        owner::claim_all(&self.client, set, informer, all, matches).await
+        let matches = |pod: &PodSummary| selector.matches(pod);
+        adoption::claim_all(&self.client, set, informer, all, matches).await
     }
 
     /// Delays replacing failed pods with exponential backoff, so that a pod that always fails causes no hot loop.
     /// Returns the remaining delays.
-    fn hold_failed(&self, set: &DaemonSet, plan: &mut Plan) -> Vec<Duration> {
+    fn hold_failed(&self, set: &DaemonSet, plan: &mut PodActions) -> Vec<Duration> {
         let uid = set.uid().unwrap_or_default();
         let (mut waits, now) = (Vec::new(), Instant::now());
         let mut failures = self.failures.lock();
         // Whoever has been well for long enough begins anew.
         failures.retain(|_, (until, pause)| now < *until + *pause * 2);
         plan.delete.retain(|pod| {
-            let name = format!("{}/{}", pod.namespace().unwrap_or_default(), pod.name_any());
-            let node = plan::target(pod).unwrap_or_default();
+            let name = pod.metadata().key();
+            let node = plan::target_node(pod).unwrap_or_default();
             match pods::phase(pod) {
                 "Failed" => {
                     let (until, pause) = failures
@@ -313,9 +313,10 @@ impl Sync<'_> {
         set: &DaemonSet,
         spec: &DaemonSetSpec,
         hash: &str,
-        plan: Plan,
+        plan: PodActions,
     ) -> Result<(), Error> {
-        let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
+        let (client, informer, events) =
+            (&self.client, &self.informers.pod_summaries(), &self.events);
         let template = fit::template(set, spec, hash);
         let nodes: Vec<String> = plan.create.into_iter().take(BURST).collect();
         let made = pods::slow_start(nodes.len(), async |at| {
@@ -327,7 +328,7 @@ impl Sync<'_> {
         })
         .await;
         // A node that cannot be decoded is not gone.
-        let is_node_known = |pod: &&Arc<Pod>| {
+        let is_node_known = |pod: &&Arc<PodSummary>| {
             let is_its_node = |node: &ObjectMeta| node.name.as_deref() == Some(pods::node(pod));
             self.informers.nodes.check_decodable(is_its_node).is_ok()
         };
@@ -342,4 +343,4 @@ impl Sync<'_> {
 }
 
 /// Pods by the node that they are or will be on.
-type ByNode<'a> = BTreeMap<String, Vec<&'a Arc<Pod>>>;
+type ByNode<'a> = BTreeMap<String, Vec<&'a Arc<PodSummary>>>;

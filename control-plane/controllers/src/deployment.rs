@@ -24,7 +24,6 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
-use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
 use reconcile::events::Recorder;
 use reconcile::informer::Key;
@@ -32,6 +31,8 @@ use reconcile::queue::Queue;
 use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::selector::Selector;
 use crate::shared_informer::{self, Change, SharedInformer};
 use crate::shared_informers::SharedInformers;
@@ -65,9 +66,9 @@ impl Controller for Deployments {
         let SharedInformers {
             deployments,
             replica_sets,
-            pods,
             ..
         } = &self.informers;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("deployment"));
         let add = queue.clone();
         let _deployments = deployments.listen(&client, move |change| add.add(change.key.clone()));
@@ -109,7 +110,7 @@ fn wake(change: &Change<ReplicaSet>, deployments: &SharedInformer<Deployment>, q
 
 /// Enqueues a `Recreate` Deployment when one of its old pods terminates.
 fn ended(
-    change: &Change<Pod>,
+    change: &Change<PodSummary>,
     sets: &SharedInformer<ReplicaSet>,
     deployments: &SharedInformer<Deployment>,
     queue: &Queue<Key>,
@@ -122,7 +123,7 @@ fn ended(
         return;
     }
     let pod = change.states().next();
-    let set = pod.and_then(|pod| owner::controller_key::<ReplicaSet>(&pod.metadata));
+    let set = pod.and_then(|pod| owner::controller_key::<ReplicaSet>(pod.metadata()));
     let set = set.and_then(|key| sets.get(&key));
     let key = set.and_then(|set| owner::controller_key::<Deployment>(&set.metadata));
     let Some(key) = key else { return };

@@ -2,6 +2,8 @@
 
 #![allow(deprecated, reason = "aliases refer to each other")]
 
+pub(crate) mod whole_pods;
+
 pub(crate) mod in_cron_job_schedule {
     /// Moved to [`api::cron`].
     #[deprecated(note = "moved to `api::cron`")]

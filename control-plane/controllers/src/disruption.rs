@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::{Client, ResourceExt};
@@ -20,6 +19,8 @@ use reconcile::queue::{Next, Queue};
 use reconcile::{Controller, Error, call};
 use tokio_util::sync::CancellationToken;
 
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::selector::Selector;
 use crate::shared_informer::{self, Change};
 use crate::shared_informers::SharedInformers;
@@ -63,21 +64,24 @@ impl Controller for Disruption {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers {
             disruption_budgets: budgets,
-            pods,
+
             replica_sets,
             replication_controllers,
             stateful_sets,
             deployments,
             ..
         } = &self.informers;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("disruption"));
         let add = queue.clone();
         let _budgets = budgets.listen(&client, move |change| {
             add.add(Work::Budget(change.key.clone()))
         });
         let (add, all) = (queue.clone(), budgets.clone());
-        let _pods = pods.listen(&client, move |change: &Change<Pod>| {
-            for budget in all.within(&change.key.namespace, |_| true) {
+        let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
+            let is_candidate =
+                |it: &PodDisruptionBudget| change.states().any(|pod| has_match_labels(it, pod));
+            for budget in all.within(&change.key.namespace, is_candidate) {
                 let selector = selector(&budget);
                 if change.states().any(|pod| selector.matches(&**pod)) {
                     add.add(Work::Budget(shared_informer::key(&*budget)));
@@ -128,16 +132,18 @@ fn selector(budget: &PodDisruptionBudget) -> Selector {
     Selector::new(spec.and_then(|spec| spec.selector.as_ref()))
 }
 
+/// Rules out most PDBs without parsing their selectors, which every pod event would otherwise do.
+fn has_match_labels(budget: &PodDisruptionBudget, pod: &PodSummary) -> bool {
+    let selector = budget.spec.as_ref().and_then(|it| it.selector.as_ref());
+    let mut required = selector.iter().flat_map(|it| &it.match_labels).flatten();
+    required.all(|(key, value)| pod.labels.get(key) == Some(value))
+}
+
 /// How long the mark of a pod that does not go is still believed.
-fn stale_in(pod: &Pod, now: Timestamp) -> Option<Duration> {
-    let condition = pods::condition(pod, "DisruptionTarget")?;
-    let is_marked = condition.status == "True"
-        && condition.reason.as_deref() != Some("TerminationByKubelet")
-        && pods::is_active(pod);
-    let since = condition
-        .last_transition_time
-        .as_ref()
-        .map_or(now, |time| time.0);
+fn stale_in(pod: &PodSummary, now: Timestamp) -> Option<Duration> {
+    let disruption = pod.disruption.as_ref()?;
+    let is_marked = *disruption.reason != "TerminationByKubelet" && pods::is_active(pod);
+    let since = disruption.since.unwrap_or(now);
     let passed = Duration::try_from(since.duration_until(now)).unwrap_or_default();
     is_marked.then(|| STALE.saturating_sub(passed))
 }
@@ -154,7 +160,10 @@ impl Sync<'_> {
             return Ok(Next::Done);
         };
         let selector = selector(&budget);
-        let pods = self.informers.pods.matching(&key.namespace, &selector.0);
+        let pods = self
+            .informers
+            .pod_summaries()
+            .matching(&key.namespace, &selector.0);
         if pods.is_empty() {
             self.events.record(
                 &*budget,
@@ -174,7 +183,7 @@ impl Sync<'_> {
         };
         let has_failed = expected.is_err();
         let (status, next) = match expected {
-            Ok(expected) => budget::status(&budget, &pods, expected, now),
+            Ok(expected) => budget::compute_status(&budget, &pods, expected, now),
             Err(error) => {
                 let message = format!("Failed to calculate the number of expected pods: {error}");
                 let reason = "CalculateExpectedPodCountFailed";
@@ -206,18 +215,16 @@ impl Sync<'_> {
     async fn expected(
         &self,
         budget: &PodDisruptionBudget,
-        pods: &[Arc<Pod>],
+        pods: &[Arc<PodSummary>],
     ) -> Result<i32, Error> {
         let mut scales: BTreeMap<String, i32> = BTreeMap::new();
         let mut is_unmanaged = false;
         for pod in pods {
-            let Some(owner) = owner::controller(&pod.metadata) else {
+            let Some(owner) = owner::controller(pod.metadata()) else {
                 is_unmanaged = true;
                 continue;
             };
-            let (uid, scale) = self
-                .scale(&pod.namespace().unwrap_or_default(), owner)
-                .await?;
+            let (uid, scale) = self.scale(&pod.namespace, owner).await?;
             scales.insert(uid, scale);
         }
         if is_unmanaged {
@@ -286,7 +293,7 @@ impl Sync<'_> {
 
     /// Takes back the mark of a pod that was about to go, and has not.
     async fn unmark(&self, key: Key) -> Result<Next, Error> {
-        let Some(pod) = self.informers.pods.get(&key) else {
+        let Some(pod) = self.informers.pod_summaries().get(&key) else {
             return Ok(Next::Done);
         };
         match stale_in(&pod, Timestamp::now()) {
@@ -295,7 +302,15 @@ impl Sync<'_> {
             Some(_) => {}
         }
         let condition = Some(("DisruptionTarget", "False", "", ""));
-        match pods::set_condition(&self.client, &self.informers.pods, &pod, condition, None).await {
+        match pods::set_condition(
+            &self.client,
+            self.informers.pod_summaries(),
+            &pod,
+            condition,
+            None,
+        )
+        .await
+        {
             Err(error) if !error.is_not_found() => Err(error),
             Ok(_) | Err(_) => Ok(Next::Done),
         }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use k8s_openapi::api::core::v1::{Node, Pod, Service};
+use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
@@ -26,6 +26,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::batch::Batcher;
+use crate::pod_summary::PodSummary;
 use crate::shared_informer::{self, Change, SharedInformer};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
@@ -52,11 +53,12 @@ impl EndpointSlices {
     async fn sync(&self, client: &Client, events: &Recorder, key: Key) -> Result<Next, Error> {
         let SharedInformers {
             services,
-            pods,
+
             nodes,
             slices,
             ..
         } = &self.informers;
+        let pods = self.informers.pod_summaries();
         // The slices of a service that is gone are collected as its dependents.
         let Some(service) = services.get(&key) else {
             return Ok(Next::Done);
@@ -120,11 +122,12 @@ impl Controller for EndpointSlices {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers {
             services,
-            pods,
+
             nodes,
             slices,
             ..
         } = &self.informers;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("endpoint_slice"));
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
@@ -175,14 +178,15 @@ impl Controller for EndpointSlices {
 
 /// Enqueues the Services that select or selected a pod, if the change affects their endpoints.
 pub(crate) fn wake(
-    change: &Change<Pod>,
+    change: &Change<PodSummary>,
     services: &SharedInformer<Service>,
     batcher: &Batcher,
     queue: &Queue<Key>,
 ) {
     let delay = batcher.delay(change, Instant::now());
-    let told = |pod: &Arc<Pod>| endpoint::relevant_fields(pod);
-    if change.old.as_ref().map(told) == change.new.as_ref().map(told) {
+    let [old, new] =
+        [&change.old, &change.new].map(|pod| pod.as_deref().map(endpoint::relevant_fields));
+    if old == new {
         return;
     }
     for pod in change.states() {
@@ -191,7 +195,7 @@ pub(crate) fn wake(
 }
 
 fn enqueue_selecting(
-    pod: &Pod,
+    pod: &PodSummary,
     services: &SharedInformer<Service>,
     queue: &Queue<Key>,
     delay: Duration,

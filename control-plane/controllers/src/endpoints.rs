@@ -68,8 +68,11 @@ impl EndpointsController {
         else {
             return Ok(Next::Done);
         };
-        let pods = self.informers.pods.selected_by(&key.namespace, &selector);
-        let wanted = endpoints(&service, known.as_deref(), subsets::of(&service, &pods));
+        let pods = self
+            .informers
+            .pod_summaries()
+            .selected_by(&key.namespace, &selector);
+        let wanted = endpoints(&service, known.as_deref(), subsets::build(&service, &pods));
         let (written, reason, what) = match &known {
             Some(known) if **known == wanted => return Ok(Next::Done),
             Some(_) => {
@@ -107,10 +110,11 @@ impl Controller for EndpointsController {
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let SharedInformers {
             services,
-            pods,
+
             endpoints,
             ..
         } = &self.informers;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("endpoint"));
         let add = queue.clone();
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));

@@ -8,7 +8,7 @@ mod tests;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Volume};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::core::ObjectMeta;
 use kube::{Client, ResourceExt};
 use reconcile::events::{EventType, Recorder};
@@ -18,6 +18,7 @@ use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::owner;
+use crate::pod_summary::{ClaimVolume, PodSummary};
 use crate::shared_informer::Change;
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
@@ -39,8 +40,8 @@ impl EphemeralVolumes {
     }
 
     async fn sync(&self, client: &Client, events: &Recorder, key: Key) -> Result<Next, Error> {
-        let pod = self.informers.pods.get(&key);
-        let Some(pod) = pod.filter(|pod| pod.metadata.deletion_timestamp.is_none()) else {
+        let pod = self.informers.pod_summaries().get(&key);
+        let Some(pod) = pod.filter(|pod| pod.deletion_timestamp.is_none()) else {
             return Ok(Next::Done);
         };
         for volume in volumes(&pod) {
@@ -55,9 +56,14 @@ impl EphemeralVolumes {
                     Err(error) => {
                         let message = format!(
                             "ephemeral volume {}: create PVC {name}: {error}",
-                            volume.name
+                            *volume.name
                         );
-                        events.record(&*pod, EventType::Warning, "FailedBinding", message);
+                        events.record_ref(
+                            pod.object_ref(),
+                            EventType::Warning,
+                            "FailedBinding",
+                            message,
+                        );
                         return Err(error);
                     }
                 },
@@ -67,8 +73,8 @@ impl EphemeralVolumes {
                         "PVC {}/{name} was not created for pod {}/{} (pod is not owner)",
                         key.namespace, key.namespace, key.name
                     );
-                    let note = format!("ephemeral volume {}: {message}", volume.name);
-                    events.record(&*pod, EventType::Warning, "FailedBinding", note);
+                    let note = format!("ephemeral volume {}: {message}", *volume.name);
+                    events.record_ref(pod.object_ref(), EventType::Warning, "FailedBinding", note);
                     return Err(Error::Malformed(message));
                 }
             }
@@ -77,21 +83,19 @@ impl EphemeralVolumes {
     }
 }
 
-fn volumes(pod: &Pod) -> impl Iterator<Item = &Volume> {
-    let volumes = pod.spec.as_ref().and_then(|spec| spec.volumes.as_ref());
-    volumes
-        .into_iter()
-        .flatten()
+fn volumes(pod: &PodSummary) -> impl Iterator<Item = &ClaimVolume> {
+    pod.claims
+        .iter()
         .filter(|volume| volume.ephemeral.is_some())
 }
 
-fn claim(pod: &Pod, volume: &Volume) -> Option<PersistentVolumeClaim> {
+fn claim(pod: &PodSummary, volume: &ClaimVolume) -> Option<PersistentVolumeClaim> {
     let template = volume.ephemeral.as_ref()?.volume_claim_template.clone()?;
     let of = template.metadata.unwrap_or_default();
     Some(PersistentVolumeClaim {
         metadata: ObjectMeta {
-            name: Some(format!("{}-{}", pod.name_any(), volume.name)),
-            namespace: pod.namespace(),
+            name: Some(volume.claim_name.clone()),
+            namespace: Some(pod.namespace.to_string()),
             labels: of.labels,
             annotations: of.annotations,
             owner_references: Some(vec![owner::reference(pod)]),
@@ -109,11 +113,12 @@ impl Controller for EphemeralVolumes {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let SharedInformers { pods, claims, .. } = &self.informers;
+        let claims = &self.informers.claims;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("ephemeral_volume"));
         let add = queue.clone();
-        let _pods = pods.listen(&client, move |change: &Change<Pod>| {
-            let needs = |pod: &Arc<Pod>| volumes(pod).next().is_some();
+        let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
+            let needs = |pod: &Arc<PodSummary>| volumes(pod).next().is_some();
             if change.old.is_none() && change.new.as_ref().is_some_and(needs) {
                 add.add(change.key.clone());
             }

@@ -1,6 +1,6 @@
 //! Garbage collector: cascading deletion by `ownerReferences`, with background, foreground and orphan propagation.
 //!
-//! One metadata informer per resource feeds the dependency [graph](graph::Graph), which returns the objects to
+//! One informer per resource feeds the dependency [graph](graph::Graph), which returns the objects to
 //! examine. Whether an object is deleted is decided by live reads from the API server, never by the graph alone: an
 //! owner is absent only if no object with its UID exists under its name.
 //!
@@ -24,6 +24,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::resync;
+use crate::shared_informers::SharedInformers;
 use absent::AbsentOwners;
 use graph::{Effect, Graph};
 use identity::{Identity, Uid};
@@ -37,7 +38,7 @@ const WORKERS: usize = 20;
 /// The capacity of the queue of invalid ownerReferences to report; further ones are dropped.
 const REPORTS: usize = 100;
 
-/// The garbage collector controller.
+/// The garbage collector controller, with informers of its own.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct GarbageCollector;
 
@@ -48,9 +49,34 @@ impl Controller for GarbageCollector {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
+        let collector = SharedGarbageCollector::new(&SharedInformers::default());
+        collector.run(client, stop).await
+    }
+}
+
+/// The garbage collector on the informers of the other controllers.
+pub(crate) struct SharedGarbageCollector {
+    informers: SharedInformers,
+}
+
+impl SharedGarbageCollector {
+    pub(crate) fn new(informers: &SharedInformers) -> Self {
+        let informers = informers.clone();
+        Self { informers }
+    }
+}
+
+#[async_trait]
+impl Controller for SharedGarbageCollector {
+    fn name(&self) -> &'static str {
+        GarbageCollector.name()
+    }
+
+    async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let (reports, told) = tokio::sync::mpsc::channel(REPORTS);
         let collector = Arc::new(Collector {
             client: client.clone(),
+            informers: self.informers.clone(),
             catalog: watch::Sender::new(Arc::default()),
             graph: Mutex::new(Graph::default()),
             absent: AbsentOwners::default(),
@@ -102,6 +128,7 @@ async fn gate(mut ready: watch::Receiver<bool>, work: impl Future<Output = Next>
 /// What the parts of the loop share.
 struct Collector {
     client: Client,
+    informers: SharedInformers,
     catalog: watch::Sender<Arc<Catalog>>,
     graph: Mutex<Graph>,
     absent: AbsentOwners,

@@ -18,7 +18,6 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{Job, JobStatus};
-use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use reconcile::events::{EventType, Recorder};
@@ -28,13 +27,15 @@ use reconcile::{Controller, Error};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::selector::Selector;
 use crate::shared_informer::{self, Change};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
-use crate::{owner, pods};
+use crate::{adoption, owner, pods};
 use failures::Failures;
-use state::{Actions, JobState};
+use state::{JobView, PodActions};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_job::*;
@@ -73,7 +74,8 @@ impl Controller for Jobs {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let SharedInformers { jobs, pods, .. } = &self.informers;
+        let jobs = &self.informers.jobs;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("job"));
         let (add, all) = (queue.clone(), pods.clone());
         let _jobs = jobs.listen(&client, move |change: &Change<Job>| {
@@ -83,19 +85,19 @@ impl Controller for Jobs {
             if is_over && let Some(job) = change.states().next() {
                 let left = all.controlled_by(&change.key.namespace, job.metadata.uid.as_deref());
                 left.iter()
-                    .filter(|it| pod::is_tracked(it))
-                    .for_each(|pod| add.add(Work::Pod(shared_informer::key(&**pod))));
+                    .filter(|it| pod::has_tracking_finalizer(it))
+                    .for_each(|pod| add.add(Work::Pod(pod.metadata().key())));
             }
         });
         let (add, all) = (queue.clone(), jobs.clone());
-        let _pods = pods.listen(&client, move |change: &Change<Pod>| {
+        let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
             for pod in change.states() {
-                if let Some(key) = owner::controller_key::<Job>(&pod.metadata) {
+                if let Some(key) = owner::controller_key::<Job>(pod.metadata()) {
                     add.add(Work::Job(key));
                 }
             }
             let Some(pod) = &change.new else { return };
-            if owner::controller(&pod.metadata).is_none() {
+            if owner::controller(pod.metadata()).is_none() {
                 for job in all.within(&change.key.namespace, |_| true) {
                     let selector = job.spec.as_ref().and_then(|spec| spec.selector.as_ref());
                     if Selector::new(selector).matches(&**pod) {
@@ -103,7 +105,7 @@ impl Controller for Jobs {
                     }
                 }
             }
-            if pod::is_tracked(pod) {
+            if pod::has_tracking_finalizer(pod) {
                 add.add(Work::Pod(change.key.clone()));
             }
         });
@@ -117,7 +119,7 @@ impl Controller for Jobs {
         let keys = || {
             let jobs = jobs.keys_where(|job| !is_finished(job)).into_iter();
             let pods = pods
-                .keys_where(|it| pod::is_tracked(it) && !pods::is_active(it))
+                .keys_where(|it| pod::has_tracking_finalizer(it) && !pods::is_active(it))
                 .into_iter();
             jobs.map(Work::Job).chain(pods.map(Work::Pod)).collect()
         };
@@ -163,14 +165,14 @@ impl Sync<'_> {
             return Ok(Next::Done);
         };
         let (pods, now) = (self.claim(&job).await?, Timestamp::now());
-        let backoff = |pods: &[Arc<Pod>]| {
+        let backoff = |pods: &[Arc<PodSummary>]| {
             let mut failures = self.failures.lock();
             failures
                 .entry(key.clone())
                 .or_default()
                 .observe(&job, pods, now)
         };
-        let state = JobState::new(&job, &pods, now);
+        let state = JobView::new(&job, &pods, now);
         let mut actions = state.actions();
         let wait = backoff(&pods);
         if wait.is_some() {
@@ -180,14 +182,14 @@ impl Sync<'_> {
         let done = self.apply(&job, actions).await;
         let pods = self
             .informers
-            .pods
+            .pod_summaries()
             .controlled_by(&key.namespace, job.metadata.uid.as_deref());
         // A pod that has failed meanwhile is released below.
         backoff(&pods);
         let (status, counted) = match state.verdict() {
             // The pods that were just deleted count as failed, and must not change why the Job fails.
             Some(verdict) if !verdict.is_success => state.status(),
-            _ => JobState::new(&job, &pods, Timestamp::now()).status(),
+            _ => JobView::new(&job, &pods, Timestamp::now()).status(),
         };
         if Some(&status) != job.status.as_ref() {
             let mut changed = Job::clone(&job);
@@ -211,18 +213,19 @@ impl Sync<'_> {
         Ok(next.map_or(Next::Done, Next::After))
     }
 
-    async fn claim(&self, job: &Job) -> Result<Vec<Arc<Pod>>, Error> {
+    async fn claim(&self, job: &Job) -> Result<Vec<Arc<PodSummary>>, Error> {
         let selector = Selector::new(job.spec.as_ref().and_then(|spec| spec.selector.as_ref()));
-        let informer = &self.informers.pods;
+        let informer = &self.informers.pod_summaries();
         let namespace = job.namespace().unwrap_or_default();
         let all = informer.claimable_by(&namespace, job.metadata.uid.as_deref());
-        let matches = |pod: &Pod| selector.matches(pod);
+        let matches = |pod: &PodSummary| selector.matches(pod);
         let finalizer = Some(pod::FINALIZER);
-        owner::claim_with_finalizer(&self.client, job, informer, all, finalizer, matches).await
+        adoption::claim_with_finalizer(&self.client, job, informer, all, finalizer, matches).await
     }
 
-    async fn apply(&self, job: &Job, actions: Actions) -> Result<(), Error> {
-        let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
+    async fn apply(&self, job: &Job, actions: PodActions) -> Result<(), Error> {
+        let (client, informer, events) =
+            (&self.client, &self.informers.pod_summaries(), &self.events);
         let ending = actions.delete.iter().map(|pod| async {
             if actions.is_uncounted {
                 self.release(pod).await?;
@@ -244,10 +247,10 @@ impl Sync<'_> {
 
     /// Removes the tracking finalizer from a pod whose Job is finished, deleted, or no longer tracks it.
     async fn release_orphan(&self, key: Key) -> Result<Next, Error> {
-        let Some(pod) = self.informers.pods.get(&key) else {
+        let Some(pod) = self.informers.pod_summaries().get(&key) else {
             return Ok(Next::Done);
         };
-        let of = owner::controller_key::<Job>(&pod.metadata);
+        let of = owner::controller_key::<Job>(pod.metadata());
         let job = of.and_then(|key| self.informers.jobs.get(&key));
         let is_wanted = job.filter(|job| owner::controls(&**job, &*pod));
         if is_wanted.is_some_and(|job| !is_finished(&job) || is_foreign(&job)) {
@@ -257,18 +260,23 @@ impl Sync<'_> {
         Ok(Next::Done)
     }
 
-    async fn release(&self, pod: &Pod) -> Result<(), Error> {
+    async fn release(&self, pod: &PodSummary) -> Result<(), Error> {
         let mut patch = json!({"metadata": {
-            "uid": pod.uid(), "$deleteFromPrimitiveList/finalizers": [pod::FINALIZER],
+            "uid": pod.uid, "$deleteFromPrimitiveList/finalizers": [pod::FINALIZER],
         }});
-        if !pod::is_tracked(pod) {
+        if !pod::has_tracking_finalizer(pod) {
             return Ok(());
         }
         // A Job may have adopted it meanwhile.
-        if owner::controller(&pod.metadata).is_none() {
-            patch["metadata"]["resourceVersion"] = pod.resource_version().into();
+        if owner::controller(pod.metadata()).is_none() {
+            patch["metadata"]["resourceVersion"] = pod.resource_version.as_str().into();
         }
-        match self.informers.pods.patch(&self.client, pod, &patch).await {
+        match self
+            .informers
+            .pod_summaries()
+            .patch(&self.client, pod, &patch)
+            .await
+        {
             Err(error) if !error.is_not_found() => Err(error),
             Ok(_) | Err(_) => Ok(()),
         }

@@ -30,6 +30,7 @@
 //! | [`volume_binder`], [`volume_protection`], [`ephemeral_volume`] | PVCs and PVs |
 //! | [`certificates`] | CertificateSigningRequests |
 
+mod adoption;
 pub mod all;
 mod amount;
 mod attach_detach;
@@ -50,15 +51,18 @@ pub mod ephemeral_volume;
 pub mod flags;
 pub mod garbage;
 mod history;
+mod intern;
 pub mod job;
 mod live;
 pub mod namespace;
 pub mod node_ipam;
 pub mod node_lifecycle;
 mod nodes;
+mod object;
 mod owner;
 mod pod_certificate_cleaner;
 pub mod pod_gc;
+mod pod_summary;
 mod pods;
 pub mod replica_set;
 pub mod resource_quota;

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
+use crate::object::now;
 use crate::resync;
 use conditions::Outcome;
 use content::Left;
@@ -233,12 +234,6 @@ fn aggregate(errors: &[String]) -> String {
         [one] => one.clone(),
         several => format!("[{}]", several.join(", ")),
     }
-}
-
-/// The time in the form of objects: whole seconds, UTC.
-pub(crate) fn now() -> String {
-    let now = jiff::Timestamp::now();
-    now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
 pub(crate) fn namespaces() -> Resource {

@@ -11,13 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use k8s_openapi::api::core::v1::{Node, Pod};
-use kube::{Client, ResourceExt};
+use k8s_openapi::api::core::v1::Node;
+use kube::Client;
 use reconcile::run::until;
 use reconcile::{Controller, Error, FailureLog, call, discovery};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::shared_informer::Grace;
 use crate::shared_informers::SharedInformers;
 use crate::{nodes, pods};
@@ -65,8 +67,11 @@ impl Controller for PodGc {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let _nodes = self.informers.nodes.keep(&client);
-        let _pods = self.informers.pods.keep(&client);
-        tokio::join!(self.informers.nodes.synced(), self.informers.pods.synced());
+        let _pods = self.informers.pod_summaries().keep(&client);
+        tokio::join!(
+            self.informers.nodes.synced(),
+            self.informers.pod_summaries().synced()
+        );
         let failures = FailureLog::default();
         let mut missing: HashMap<String, Instant> = HashMap::new();
         until(&stop, async {
@@ -87,19 +92,10 @@ impl PodGc {
         missing: &mut HashMap<String, Instant>,
         failures: &FailureLog,
     ) {
-        let all: Vec<Arc<Pod>> = self
-            .informers
-            .pods
-            .all()
-            .into_iter()
-            .map(|(_, pod)| pod)
-            .collect();
+        let all = self.informers.pod_summaries().values();
         let node = |name: &str| self.informers.nodes.find("", name);
-        let lost: HashSet<&str> = all
-            .iter()
-            .map(|pod| pods::node(pod))
-            .filter(|name| !name.is_empty() && node(name).is_none())
-            .collect();
+        let mut lost: HashSet<&str> = all.iter().map(|pod| pods::node(pod)).collect();
+        lost.retain(|name| !name.is_empty() && node(name).is_none());
         missing.retain(|name, _| lost.contains(name.as_str()));
         let mut gone = HashSet::new();
         for name in lost {
@@ -112,14 +108,14 @@ impl PodGc {
             if let Err(error) = self.end(client, &pod, why).await
                 && !error.is_not_found()
             {
-                failures.warn("delete a pod", crate::shared_informer::key(&*pod), error);
+                failures.warn("delete a pod", pod.metadata().key(), error);
             }
         }
     }
 
     /// Marks a pod as failed, since nobody else will, and deletes it at once.
-    async fn end(&self, client: &Client, pod: &Pod, why: Why) -> Result<(), Error> {
-        let informer = &self.informers.pods;
+    async fn end(&self, client: &Client, pod: &PodSummary, why: Why) -> Result<(), Error> {
+        let informer = &self.informers.pod_summaries();
         if !pods::is_finished(pod) {
             let message = "PodGC: node no longer exists";
             let condition = ("DisruptionTarget", "True", "DeletionByPodGC", message);
@@ -138,15 +134,15 @@ async fn is_gone(client: &Client, name: &str) -> bool {
 
 /// The pods that are to end.
 fn useless(
-    all: &[Arc<Pod>],
+    all: &[Arc<PodSummary>],
     node: impl Fn(&str) -> Option<Arc<Node>>,
     gone: &HashSet<&str>,
     threshold: usize,
-) -> Vec<(Arc<Pod>, Why)> {
+) -> Vec<(Arc<PodSummary>, Why)> {
     let mut ending = Vec::new();
     let mut finished = Vec::new();
     for pod in all {
-        let (on, is_deleted) = (pods::node(pod), pod.metadata.deletion_timestamp.is_some());
+        let (on, is_deleted) = (pods::node(pod), pod.deletion_timestamp.is_some());
         let is_out_of_service = || {
             node(on).is_some_and(|node| {
                 let mut taints = nodes::taints(&node).iter();
@@ -162,14 +158,9 @@ fn useless(
         }
     }
     if threshold > 0 && finished.len() > threshold {
-        let is_evicted = |pod: &Pod| {
-            let reason = pod
-                .status
-                .as_ref()
-                .and_then(|status| status.reason.as_deref());
-            pods::phase(pod) == "Failed" && reason == Some("Evicted")
-        };
-        finished.sort_by_key(|pod| (!is_evicted(pod), pod.creation_timestamp(), pod.name_any()));
+        let is_evicted = |pod: &PodSummary| pods::phase(pod) == "Failed" && pod.is_evicted;
+        finished
+            .sort_by_cached_key(|pod| (!is_evicted(pod), pod.creation_timestamp, pod.name.clone()));
         finished.truncate(finished.len() - threshold);
         ending.extend(finished.into_iter().map(|pod| (pod, Why::Useless)));
     }

@@ -8,7 +8,7 @@ mod tests;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{Container, Pod, PodCondition, PodTemplateSpec};
+use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, ResourceExt};
 use reconcile::Error;
@@ -16,58 +16,59 @@ use reconcile::events::{EventType, Recorder};
 use serde_json::json;
 
 use crate::owner;
+use crate::pod_summary::PodSummary;
 use crate::shared_informer::{Grace, Kind, SharedInformer};
 
 /// The longest name that a generated one may start with: five characters and the 63 of a label are left.
 const LONGEST_PREFIX: usize = 253;
 
 /// The phase of a pod; empty if it has none.
-pub(crate) fn phase(pod: &Pod) -> &str {
-    let status = pod.status.as_ref();
-    status
-        .and_then(|it| it.phase.as_deref())
-        .unwrap_or_default()
+pub(crate) fn phase(pod: &PodSummary) -> &str {
+    &pod.phase
 }
 
 /// Whether all its containers have ended for good.
-pub(crate) fn is_finished(pod: &Pod) -> bool {
+pub(crate) fn is_finished(pod: &PodSummary) -> bool {
     matches!(phase(pod), "Succeeded" | "Failed")
 }
 
 /// Whether it runs or will, and is not being deleted.
-pub(crate) fn is_active(pod: &Pod) -> bool {
-    !is_finished(pod) && pod.metadata.deletion_timestamp.is_none()
+pub(crate) fn is_active(pod: &PodSummary) -> bool {
+    !is_finished(pod) && pod.deletion_timestamp.is_none()
 }
 
 /// Whether it is being deleted and may still run.
-pub(crate) fn is_terminating(pod: &Pod) -> bool {
-    !is_finished(pod) && pod.metadata.deletion_timestamp.is_some()
+pub(crate) fn is_terminating(pod: &PodSummary) -> bool {
+    !is_finished(pod) && pod.deletion_timestamp.is_some()
 }
 
-/// The condition of this type.
-pub(crate) fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition> {
-    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
-    conditions.iter().find(|condition| condition.type_ == kind)
+/// The status of the condition `Ready`.
+pub(crate) fn readiness(pod: &PodSummary) -> Option<&str> {
+    let ready = pod.conditions.iter().find(|it| *it.type_ == "Ready")?;
+    Some(&ready.status)
 }
 
 /// Whether its condition `Ready` is true.
-pub(crate) fn is_ready(pod: &Pod) -> bool {
-    condition(pod, "Ready").is_some_and(|ready| ready.status == "True")
+pub(crate) fn is_ready(pod: &PodSummary) -> bool {
+    readiness(pod) == Some("True")
 }
 
 /// Since when it has been ready.
-pub(crate) fn ready_since(pod: &Pod) -> Option<Timestamp> {
-    let ready = condition(pod, "Ready").filter(|ready| ready.status == "True")?;
-    ready.last_transition_time.as_ref().map(|time| time.0)
+pub(crate) fn ready_since(pod: &PodSummary) -> Option<Timestamp> {
+    pod.readiness_changed.filter(|_| is_ready(pod))
 }
 
 /// Whether it has been ready for so many seconds.
-pub(crate) fn is_available(pod: &Pod, min_ready_seconds: i32, now: Timestamp) -> bool {
+pub(crate) fn is_available(pod: &PodSummary, min_ready_seconds: i32, now: Timestamp) -> bool {
     is_ready(pod) && available_in(pod, min_ready_seconds, now).is_none_or(|left| left.is_zero())
 }
 
 /// How long it takes until a ready pod is available; `None` if that is not known, or not needed.
-pub(crate) fn available_in(pod: &Pod, min_ready_seconds: i32, now: Timestamp) -> Option<Duration> {
+pub(crate) fn available_in(
+    pod: &PodSummary,
+    min_ready_seconds: i32,
+    now: Timestamp,
+) -> Option<Duration> {
     if min_ready_seconds <= 0 {
         return None;
     }
@@ -79,57 +80,13 @@ pub(crate) fn available_in(pod: &Pod, min_ready_seconds: i32, now: Timestamp) ->
 }
 
 /// The node that a pod is on; empty if it has none yet.
-pub(crate) fn node(pod: &Pod) -> &str {
-    let spec = pod.spec.as_ref();
-    spec.and_then(|it| it.node_name.as_deref())
-        .unwrap_or_default()
+pub(crate) fn node(pod: &PodSummary) -> &str {
+    &pod.node
 }
 
 /// The names of the PVCs that a pod's volumes refer to.
-pub(crate) fn claim_names(pod: &Pod) -> impl Iterator<Item = String> {
-    let volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
-    volumes.filter_map(
-        |volume| match (&volume.persistent_volume_claim, &volume.ephemeral) {
-            (Some(claim), _) => Some(claim.claim_name.clone()),
-            (None, Some(_)) => Some(format!("{}-{}", pod.name_any(), volume.name)),
-            (None, None) => None,
-        },
-    )
-}
-
-/// Removes the large parts of a pod that no controller reads. The pods of StatefulSets stay whole: theirs is the only
-/// controller that writes a cached pod back.
-pub(crate) fn trim(pod: &mut Pod) {
-    let is_stateful = owner::controller(&pod.metadata).is_some_and(|it| it.kind == "StatefulSet");
-    let Some(spec) = pod.spec.as_mut().filter(|_| !is_stateful) else {
-        return;
-    };
-    if let Some(volumes) = &mut spec.volumes {
-        volumes.retain(|it| it.persistent_volume_claim.is_some() || it.ephemeral.is_some());
-    }
-    // Services refer to ports by name.
-    let has_named_port = |it: &Container| it.ports.iter().flatten().any(|port| port.name.is_some());
-    spec.containers.retain(has_named_port);
-    let init_containers = spec.init_containers.iter_mut().flatten();
-    for container in spec.containers.iter_mut().chain(init_containers) {
-        (container.command, container.args) = (None, None);
-        (container.env, container.volume_mounts) = (None, None);
-        container.resources = None;
-    }
-    // A Job's failure policy may refer to any condition or container of a pod that has failed or is terminating.
-    if !is_active(pod) {
-        return;
-    }
-    let Some(status) = &mut pod.status else {
-        return;
-    };
-    if let Some(conditions) = &mut status.conditions {
-        conditions.retain(|it| matches!(&*it.type_, "Ready" | "DisruptionTarget"));
-    }
-    if let Some(containers) = &mut status.container_statuses {
-        containers.retain(|it| it.restart_count > 0);
-    }
-    (status.allocated_resources, status.resources) = (None, None);
+pub(crate) fn claim_names(pod: &PodSummary) -> impl Iterator<Item = String> {
+    pod.claims.iter().map(|it| it.claim_name.clone())
 }
 
 /// The pod that `parent` makes from a template; the server finds the end of its name.
@@ -161,14 +118,14 @@ pub(crate) fn from_template<O: Kind>(template: &PodTemplateSpec, parent: &O) -> 
 /// If the creation fails, except in a terminating namespace, which yields `None`.
 pub(crate) async fn create<O: Kind>(
     client: &Client,
-    informer: &SharedInformer<Pod>,
+    informer: &SharedInformer<PodSummary>,
     events: &Recorder,
     parent: &O,
     pod: &Pod,
-) -> Result<Option<Pod>, Error> {
+) -> Result<Option<PodSummary>, Error> {
     match informer.create(client, pod).await {
         Ok(made) => {
-            let message = format!("Created pod: {}", made.name_any());
+            let message = format!("Created pod: {}", made.name);
             events.record(parent, EventType::Normal, "SuccessfulCreate", message);
             Ok(Some(made))
         }
@@ -188,14 +145,14 @@ pub(crate) async fn create<O: Kind>(
 /// If it cannot be deleted.
 pub(crate) async fn delete<O: Kind>(
     client: &Client,
-    informer: &SharedInformer<Pod>,
+    informer: &SharedInformer<PodSummary>,
     events: &Recorder,
     parent: &O,
-    pod: &Pod,
+    pod: &PodSummary,
 ) -> Result<(), Error> {
     match informer.delete(client, pod, Grace::Own).await {
         Ok(()) => {
-            let message = format!("Deleted pod: {}", pod.name_any());
+            let message = format!("Deleted pod: {}", pod.name);
             events.record(parent, EventType::Normal, "SuccessfulDelete", message);
             Ok(())
         }
@@ -245,18 +202,18 @@ pub(crate) fn burst(template: &PodTemplateSpec, most: usize) -> usize {
 /// If the server refuses or cannot be reached.
 pub(crate) async fn set_condition(
     client: &Client,
-    informer: &SharedInformer<Pod>,
-    pod: &Pod,
+    informer: &SharedInformer<PodSummary>,
+    pod: &PodSummary,
     condition: Option<(&str, &str, &str, &str)>,
     phase: Option<&str>,
-) -> Result<Pod, Error> {
-    let mut patch = json!({"metadata": {"uid": pod.uid()}, "status": {}});
+) -> Result<PodSummary, Error> {
+    let mut patch = json!({"metadata": {"uid": pod.uid}, "status": {}});
     if let Some((kind, status, reason, message)) = condition {
         let mut told = json!({
             "type": kind,
             "status": status,
-            "observedGeneration": pod.metadata.generation,
-            "lastTransitionTime": crate::namespace::now(),
+            "observedGeneration": pod.generation,
+            "lastTransitionTime": crate::object::now(),
         });
         if !reason.is_empty() {
             told["reason"] = reason.into();
@@ -266,7 +223,7 @@ pub(crate) async fn set_condition(
     }
     if let Some(phase) = phase {
         patch["status"]["phase"] = phase.into();
-        patch["status"]["observedGeneration"] = pod.metadata.generation.into();
+        patch["status"]["observedGeneration"] = pod.generation.into();
     }
     informer.patch_status(client, pod, &patch).await
 }

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ReplicaSet;
-use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use reconcile::events::Recorder;
@@ -23,11 +22,13 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::batch::Batcher;
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::selector::Selector;
 use crate::shared_informer::{self, Change, SharedInformer};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
-use crate::{owner, pods};
+use crate::{adoption, owner, pods};
 pub use kind::Replicated;
 
 /// Pods that are created or deleted at the same time.
@@ -66,7 +67,7 @@ impl<K: Replicated> Controller for Replicas<K> {
         let (add, owners, batcher) = (queue.clone(), self.owners.clone(), Batcher::default());
         let _pods = self
             .informers
-            .pods
+            .pod_summaries()
             .listen(&client, move |change| wake(change, &owners, &batcher, &add));
         let sync = Sync {
             events: Recorder::new(&client, K::SOURCE),
@@ -75,7 +76,10 @@ impl<K: Replicated> Controller for Replicas<K> {
             terminating: Mutex::default(),
             client,
         };
-        tokio::join!(self.owners.synced(), self.informers.pods.synced());
+        tokio::join!(
+            self.owners.synced(),
+            self.informers.pod_summaries().synced()
+        );
         let keys = || self.owners.keys();
         work(&stop, &queue, WORKERS, K::LOOP, keys, |key: Key| {
             sync.sync(key)
@@ -86,19 +90,19 @@ impl<K: Replicated> Controller for Replicas<K> {
 
 /// Enqueues a pod's owner, or for an orphan the owners that may adopt it.
 fn wake<K: Replicated>(
-    change: &Change<Pod>,
+    change: &Change<PodSummary>,
     owners: &SharedInformer<K>,
     batcher: &Batcher,
     queue: &Queue<Key>,
 ) {
     let delay = batcher.delay(change, Instant::now());
     for pod in change.states() {
-        if let Some(key) = owner::controller_key::<K>(&pod.metadata) {
+        if let Some(key) = owner::controller_key::<K>(pod.metadata()) {
             queue.add_after(key, delay);
         }
     }
     let Some(pod) = &change.new else { return };
-    if owner::controller(&pod.metadata).is_some() || pod.metadata.deletion_timestamp.is_some() {
+    if owner::controller(pod.metadata()).is_some() || pod.deletion_timestamp.is_some() {
         return;
     }
     for owner in owners.within(&change.key.namespace, |_| true) {
@@ -127,14 +131,14 @@ impl<K: Replicated> Sync<'_, K> {
         let set = owner.as_set();
         let spec = set.spec.clone();
         let selector = Selector::new(Some(&spec.selector));
-        let informer = &self.informers.pods;
+        let informer = &self.informers.pod_summaries();
         let all = informer.claimable_by(&key.namespace, owner.meta().uid.as_deref());
         let (active, others): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|pod| pods::is_active(pod));
-        let matches = |pod: &Pod| selector.matches(pod);
-        let active = owner::claim_all(&self.client, &*owner, informer, active, matches).await?;
+        let matches = |pod: &PodSummary| selector.matches(pod);
+        let active = adoption::claim_all(&self.client, &*owner, informer, active, matches).await?;
         let is_own =
-            |pod: &&Arc<Pod>| pods::is_terminating(pod) && owner::controls(&*owner, &***pod);
+            |pod: &&Arc<PodSummary>| pods::is_terminating(pod) && owner::controls(&*owner, &***pod);
         let terminating = others
             .iter()
             .filter(is_own)
@@ -149,7 +153,7 @@ impl<K: Replicated> Sync<'_, K> {
         let now = Timestamp::now();
         let failure = managed.as_ref().err().map(ToString::to_string);
         let terminating = K::TELLS_TERMINATING.then_some(terminating);
-        let status = status::status(&set, &active, terminating, failure.as_deref(), now);
+        let status = status::compute(&set, &active, terminating, failure.as_deref(), now);
         if Some(&status) != set.status.as_ref() {
             let changed = owner.with_status(status);
             match self.owners.replace_status(&self.client, &changed).await {
@@ -167,8 +171,14 @@ impl<K: Replicated> Sync<'_, K> {
     }
 
     /// Creates or deletes pods to reach the desired count.
-    async fn manage(&self, owner: &K, set: &ReplicaSet, active: &[Arc<Pod>]) -> Result<(), Error> {
-        let (client, informer, events) = (&self.client, &self.informers.pods, &self.events);
+    async fn manage(
+        &self,
+        owner: &K,
+        set: &ReplicaSet,
+        active: &[Arc<PodSummary>],
+    ) -> Result<(), Error> {
+        let (client, informer, events) =
+            (&self.client, &self.informers.pod_summaries(), &self.events);
         let wanted = set.spec.replicas.unwrap_or(1);
         let wanted = usize::try_from(wanted).unwrap_or_default();
         if active.len() < wanted {
@@ -193,7 +203,7 @@ impl<K: Replicated> Sync<'_, K> {
             return Ok(());
         }
         let related = self.related(owner, set);
-        let victims = victims::choose(active, &related, surplus, Timestamp::now());
+        let victims = victims::select(active, &related, surplus, Timestamp::now());
         let ending = victims
             .iter()
             .map(|pod| pods::delete(client, informer, events, owner, pod));
@@ -205,7 +215,7 @@ impl<K: Replicated> Sync<'_, K> {
 
     /// The active pods of all sets that have the same controller as this one, such as a Deployment: of two
     /// on one node the first to go is the one that others of them are beside.
-    fn related(&self, owner: &K, set: &ReplicaSet) -> Vec<Arc<Pod>> {
+    fn related(&self, owner: &K, set: &ReplicaSet) -> Vec<Arc<PodSummary>> {
         let namespace = set.namespace().unwrap_or_default();
         let above = owner::controller(&set.metadata).map(|above| above.uid.clone());
         let siblings = self.owners.controlled_by(&namespace, above.as_deref());
@@ -213,7 +223,7 @@ impl<K: Replicated> Sync<'_, K> {
         let uids = uids.chain(above.is_none().then(|| owner.uid()));
         let all = uids.flat_map(|uid| {
             self.informers
-                .pods
+                .pod_summaries()
                 .controlled_by(&namespace, uid.as_deref())
         });
         all.filter(|pod| pods::is_active(pod)).collect()

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use kube::Resource;
+
+use crate::object::Object;
 
 /// What the labels of an object must be.
 #[derive(Clone, Debug)]
@@ -27,8 +28,8 @@ impl Selector {
         self.0.is_empty()
     }
 
-    pub(crate) fn matches<K: Resource>(&self, object: &K) -> bool {
-        self.matches_labels(object.meta().labels.as_ref())
+    pub(crate) fn matches<K: Object>(&self, object: &K) -> bool {
+        self.matches_labels(Some(object.metadata().labels))
     }
 
     pub(crate) fn matches_labels(&self, labels: Option<&BTreeMap<String, String>>) -> bool {

@@ -6,8 +6,8 @@
 //! ```
 //!
 //! A controller decides from the cache. The cache holds the response to a write before the watch event arrives, so no
-//! controller repeats a write, and none needs client-go's expectations. Resource versions of one server are growing
-//! numbers, which orders responses and watch events.
+//! controller repeats a write, and none needs client-go's expectations. The [`Cache`] is that of every informer; this module
+//! adds listeners, indexes and writes.
 //!
 //! One list-watch runs from the first listener on, until the last one is dropped.
 //!
@@ -19,54 +19,30 @@ mod index;
 mod tests;
 mod write;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
+use std::convert::Infallible;
 use std::fmt::Debug;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use containment::Unit;
-use futures::FutureExt as _;
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::api::core::v1::Pod;
 use kube::core::ObjectMeta;
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{Client, Resource};
 use parking_lot::{Mutex, RwLock};
 use reconcile::Error;
+use reconcile::informer::cache::{Cache, Freshness, ObjectVersion, Origin, Update};
 use reconcile::informer::{self, Key};
-use reconcile::list_watch::{self, Event, ManagedFields};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use reconcile::list_watch::{self, Event};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use index::Indexed;
+use crate::intern::Interner;
+pub use crate::object::Kind;
+use crate::object::Object;
+use crate::pod_summary::PodSummary;
+use index::Index;
 pub use write::Grace;
-
-/// A built-in kind that an informer can cache.
-pub trait Kind:
-    Resource<DynamicType = ()>
-    + Clone
-    + Debug
-    + Serialize
-    + DeserializeOwned
-    + Send
-    + Sync
-    + Unpin
-    + 'static
-{
-}
-
-impl<K> Kind for K where
-    K: Resource<DynamicType = ()>
-        + Clone
-        + Debug
-        + Serialize
-        + DeserializeOwned
-        + Send
-        + Sync
-        + Unpin
-        + 'static
-{
-}
 
 /// A change of an object. At least one of the two states is set.
 #[derive(Clone, Debug)]
@@ -96,23 +72,26 @@ struct Inner<K> {
     /// Held while a change is applied and delivered, so that listeners see changes in order.
     listeners: Mutex<Listeners<K>>,
     synced: watch::Sender<bool>,
-    /// Removes what no controller reads from an object before it is cached.
-    trim: fn(&mut K),
+    interner: Interner,
+    /// Only for pods. It is here because the public fields of `SharedInformers` cannot be added to.
+    summaries: OnceLock<SharedInformer<PodSummary>>,
 }
 
 struct Objects<K> {
-    all: Indexed<K>,
-    /// The newest resource version that a list or watch has reported.
-    seen: u64,
+    cache: Cache<K>,
+    index: Index,
     /// The UIDs of objects that were deleted here, until the watch reports it.
     deleting: HashSet<String>,
-    /// During a list, the objects known before it that it has not reported yet. The list supersedes them even with
-    /// a lower version, since the store may have been restored.
-    stale: HashSet<Key>,
-    /// During a list, the objects written meanwhile that it has not reported, with their versions.
-    written: Option<BTreeMap<Key, u64>>,
-    /// Objects that exist but are not in `all`, since no state of them could be decoded.
-    undecodable: BTreeMap<Key, ObjectMeta>,
+}
+
+impl<K> Default for Objects<K> {
+    fn default() -> Self {
+        Self {
+            cache: Cache::default(),
+            index: Index::default(),
+            deleting: HashSet::new(),
+        }
+    }
 }
 
 struct Listeners<K> {
@@ -141,43 +120,37 @@ impl<K> Clone for SharedInformer<K> {
 
 impl<K> Default for SharedInformer<K> {
     fn default() -> Self {
-        Self::trimming(|_| {})
-    }
-}
-
-impl<K> SharedInformer<K> {
-    /// An informer that caches objects as `trim` leaves them.
-    pub(crate) fn trimming(trim: fn(&mut K)) -> Self {
         Self(Arc::new(Inner {
-            trim,
-            objects: RwLock::new(Objects {
-                all: Indexed::default(),
-                seen: 0,
-                deleting: HashSet::new(),
-                stale: HashSet::new(),
-                written: None,
-                undecodable: BTreeMap::new(),
-            }),
+            objects: RwLock::default(),
             listeners: Mutex::new(Listeners {
                 next: 0,
                 all: Vec::new(),
                 list_watch_task: None,
             }),
             synced: watch::Sender::new(false),
+            interner: Interner::default(),
+            summaries: OnceLock::new(),
         }))
     }
 }
 
 impl<K> Debug for SharedInformer<K> {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let objects = self.0.objects.read().all.len();
+        let objects = self.0.objects.read().cache.len();
         out.debug_struct("SharedInformer")
             .field("objects", &objects)
             .finish()
     }
 }
 
-impl<K: Kind> SharedInformer<K> {
+impl SharedInformer<Pod> {
+    /// The informer of pod summaries, which has a list-watch of its own.
+    pub(crate) fn summaries(&self) -> &SharedInformer<PodSummary> {
+        self.0.summaries.get_or_init(SharedInformer::default)
+    }
+}
+
+impl<K: Object> SharedInformer<K> {
     /// Calls `listener` for every cached object, and then for each change. It must not block, nor
     /// write to the informer. The list-watch uses the client of the first listener.
     pub fn listen(
@@ -186,19 +159,18 @@ impl<K: Kind> SharedInformer<K> {
         listener: impl Fn(&Change<K>) + Send + Sync + 'static,
     ) -> Subscription {
         let mut listeners = self.0.listeners.lock();
-        for (key, object) in self.all() {
-            let (old, new) = (None, Some(object));
+        for object in self.values() {
+            let (key, old, new) = (object.metadata().key(), None, Some(object));
             listener(&Change { key, old, new });
         }
         let number = listeners.next;
         listeners.next += 1;
         listeners.all.push((number, Arc::new(listener)));
         if listeners.list_watch_task.is_none() {
-            let (informer, api) = (self.clone(), Api::all(client.clone()));
-            let handle = move |event| informer.handle(event);
+            let (path, handler) = (K::Kind::url_path(&(), None), self.0.clone());
             let list_watch =
-                list_watch::run_with(api, informer::config(), ManagedFields::Drop, handle);
-            let list_watch_task = tokio::spawn(list_watch.boxed());
+                list_watch::json::run(client.clone(), path, informer::config(), handler);
+            let list_watch_task = tokio::spawn(list_watch);
             listeners.list_watch_task = Some(list_watch_task.abort_handle());
         }
         let informer = self.clone();
@@ -218,12 +190,7 @@ impl<K: Kind> SharedInformer<K> {
         {
             list_watch_task.abort();
             self.0.synced.send_replace(false);
-            let mut objects = self.0.objects.write();
-            objects.all = Indexed::default();
-            objects.deleting.clear();
-            objects.stale.clear();
-            objects.undecodable.clear();
-            objects.seen = 0;
+            *self.0.objects.write() = Objects::default();
         }
     }
 
@@ -237,7 +204,7 @@ impl<K: Kind> SharedInformer<K> {
     /// The cached object with this key.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<Arc<K>> {
-        self.0.objects.read().all.get(key).cloned()
+        self.0.objects.read().cache.get(key).cloned()
     }
 
     /// One object by namespace and name.
@@ -254,7 +221,13 @@ impl<K: Kind> SharedInformer<K> {
     pub fn all(&self) -> Vec<(Key, Arc<K>)> {
         let objects = self.0.objects.read();
         let copy = |(key, object): (&Key, &Arc<K>)| (key.clone(), object.clone());
-        objects.all.iter().map(copy).collect()
+        objects.cache.iter().map(copy).collect()
+    }
+
+    /// As [`Self::all`], without the keys.
+    pub(crate) fn values(&self) -> Vec<Arc<K>> {
+        let objects = self.0.objects.read();
+        objects.cache.iter().map(|it| it.1.clone()).collect()
     }
 
     /// The keys of all objects.
@@ -265,7 +238,7 @@ impl<K: Kind> SharedInformer<K> {
     /// The keys of the objects that `wanted` accepts.
     pub(crate) fn keys_where(&self, wanted: impl Fn(&K) -> bool) -> Vec<Key> {
         let objects = self.0.objects.read();
-        let found = objects.all.iter().filter(|(_, object)| wanted(object));
+        let found = objects.cache.iter().filter(|(_, object)| wanted(object));
         found.map(|(key, _)| key.clone()).collect()
     }
 
@@ -273,7 +246,7 @@ impl<K: Kind> SharedInformer<K> {
     pub fn within(&self, namespace: &str, wanted: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
         let objects = self.0.objects.read();
         objects
-            .all
+            .cache
             .within(namespace)
             .map(|(_, object)| object)
             .filter(|object| wanted(object))
@@ -289,190 +262,122 @@ impl<K: Kind> SharedInformer<K> {
     /// Names such an object.
     pub fn check_decodable(&self, wanted: impl Fn(&ObjectMeta) -> bool) -> Result<(), Error> {
         let objects = self.0.objects.read();
-        let mut undecodable = objects.undecodable.iter();
-        match undecodable.find(|(_, metadata)| wanted(metadata)) {
+        let mut undecodable = objects.cache.undecodable();
+        match undecodable
+            .find(|(key, metadata)| objects.cache.get(key).is_none() && wanted(metadata))
+        {
             None => Ok(()),
             Some((key, _)) => {
-                let kind = K::kind(&());
+                let kind = K::Kind::kind(&());
                 Err(Error::Malformed(format!("{kind} {key} cannot be decoded")))
             }
         }
     }
+}
 
-    fn handle(&self, event: Event<K>) {
-        match event {
-            Event::ListStarted => self.list_started(),
-            Event::ListDone(version) => self.list_done(version.parse().unwrap_or_default()),
-            Event::Applied(object) => self.put(object, true),
-            Event::Undecodable(metadata) => self.put_undecodable(metadata, true),
-            Event::Deleted(metadata) => self.remove(&metadata),
+impl<K: Object> list_watch::json::Handler for Inner<K> {
+    fn apply(&self, json: &str) -> serde_json::Result<String> {
+        if let Some(version) = self.objects.write().cache.skip_known(json) {
+            return Ok(version.to_owned());
         }
+        let object = K::decode(json, &self.interner)?;
+        let version = object.metadata().resource_version.to_owned();
+        self.put(version_of(&object), Origin::Watch, || object.shrink());
+        Ok(version)
     }
 
-    /// As [`SharedInformer::put`], for an object that cannot be decoded.
-    fn put_undecodable(&self, metadata: ObjectMeta, is_watched: bool) {
-        let listeners = self.0.listeners.lock();
-        let mut objects = self.0.objects.write();
-        let (key, version) = (Key::of(&metadata), version(&metadata));
-        if !is_watched && (version <= objects.seen || listeners.list_watch_task.is_none()) {
-            return;
-        }
-        objects.note(&key, (!is_watched).then_some(version));
-        let known = objects.all.get(&key);
-        if known.is_some_and(|known| known.meta().uid == metadata.uid) {
-            return;
-        }
-        let old = objects.all.remove(&key);
-        objects.undecodable.insert(key.clone(), metadata);
-        drop(objects);
-        if old.is_some() {
-            listeners.notify(key, old, None);
-        }
-    }
-
-    /// Caches an object. `is_watched` is set if a list or watch reported it, and unset for the response to a write.
-    fn put(&self, mut object: K, is_watched: bool) {
-        object.meta_mut().managed_fields = None;
-        let (key, version) = (key(&object), version(object.meta()));
-        let uid = object.uid().unwrap_or_default();
-        let listeners = self.0.listeners.lock();
-        let mut objects = self.0.objects.write();
-        if is_watched {
-            objects.seen = objects.seen.max(version);
-        } else if version <= objects.seen || listeners.list_watch_task.is_none() {
-            // The watch has already passed this version, or the informer has stopped.
-            return;
-        }
-        if objects.deleting.contains(&uid) && object.meta().deletion_timestamp.is_none() {
-            object.meta_mut().deletion_timestamp = Some(Time(Timestamp::now()));
-        }
-        let is_listed = is_watched && objects.note(&key, None);
-        let is_known = objects.all.get(&key).is_some_and(|known| {
-            if is_listed {
-                known.meta() == object.meta()
-            } else {
-                self::version(known.meta()) >= version
+    fn notify(&self, event: Event<Infallible>) {
+        let is_synced = matches!(event, Event::ListDone(_));
+        self.update(|objects| match event {
+            Event::ListStarted => {
+                objects.deleting.clear();
+                objects.cache.start_list();
+                Vec::new()
             }
+            Event::ListDone(version) => objects.cache.finish_list(&version),
+            Event::Undecodable(metadata) => {
+                objects.cache.insert_undecodable(metadata, Origin::Watch)
+            }
+            Event::Deleted(metadata) => objects.cache.remove(&metadata),
         });
-        if is_known {
-            return;
-        }
-        if !is_watched {
-            objects.note(&key, Some(version));
-        }
-        objects.undecodable.remove(&key);
-        (self.0.trim)(&mut object);
-        // Decoding leaves room for four elements in each list, some of them kilobytes large. A clone has none.
-        let new = Arc::new(object.clone());
-        let mut old = objects.all.insert(key.clone(), new.clone());
-        drop(objects);
-        if let Some(other) = old.take_if(|old| old.uid().unwrap_or_default() != uid) {
-            listeners.notify(key.clone(), Some(other), None);
-        }
-        listeners.notify(key, old, Some(new));
-    }
-
-    /// Removes an object whose deletion the watch reported.
-    fn remove(&self, object: &ObjectMeta) {
-        let listeners = self.0.listeners.lock();
-        let mut objects = self.0.objects.write();
-        let (key, version) = (Key::of(object), version(object));
-        objects.seen = objects.seen.max(version);
-        objects
-            .deleting
-            .remove(object.uid.as_deref().unwrap_or_default());
-        let is_it = |known: &ObjectMeta| known.uid == object.uid || self::version(known) <= version;
-        if objects.undecodable.get(&key).is_some_and(is_it) {
-            objects.undecodable.remove(&key);
-        }
-        let is_it = objects
-            .all
-            .get(&key)
-            .is_some_and(|known| is_it(known.meta()));
-        if is_it {
-            let old = objects.all.remove(&key);
-            drop(objects);
-            listeners.notify(key, old, None);
+        if is_synced && self.listeners.lock().list_watch_task.is_some() {
+            self.synced.send_replace(true);
         }
     }
+}
 
-    /// A list is about to be requested. It reflects all writes so far, and its versions may be lower than before.
-    fn list_started(&self) {
-        let mut objects = self.0.objects.write();
-        let known = objects.all.keys().chain(objects.undecodable.keys());
-        objects.stale = known.cloned().collect();
-        objects.written = Some(BTreeMap::new());
-        objects.deleting.clear();
-        objects.seen = 0;
-    }
-
-    /// The list is complete at `version`. An object that it lacks is deleted, unless it was written after that version.
-    fn list_done(&self, version: u64) {
-        let listeners = self.0.listeners.lock();
-        let mut objects = self.0.objects.write();
-        objects.seen = objects.seen.max(version);
-        let mut missing = std::mem::take(&mut objects.stale);
-        let written = objects.written.take().unwrap_or_default().into_iter();
-        missing.extend(written.filter_map(|(key, at)| (at <= version).then_some(key)));
-        let mut gone = Vec::new();
-        for key in missing {
-            objects.undecodable.remove(&key);
-            gone.extend(objects.all.remove(&key).map(|old| (key, old)));
-        }
-        if !objects.deleting.is_empty() {
-            let uids: HashSet<String> = objects.all.iter().filter_map(|(_, it)| it.uid()).collect();
-            objects.deleting.retain(|uid| uids.contains(uid));
-        }
-        drop(objects);
-        for (key, old) in gone {
-            listeners.notify(key, Some(old), None);
-        }
-        self.0.synced.send_replace(true);
+impl<K: Object> Inner<K> {
+    /// Caches a version unless it is known. `object` is called only then.
+    fn put(&self, version: ObjectVersion, origin: Origin, object: impl FnOnce() -> K) {
+        self.update(|objects| {
+            let relisted = match objects.cache.observe(&version, origin) {
+                Freshness::Known => return Vec::new(),
+                Freshness::Relisted(known) => Some(known),
+                Freshness::New => None,
+            };
+            let mut object = object();
+            let metadata = object.metadata();
+            if !metadata.is_deleting && objects.deleting.contains(metadata.uid) {
+                object.assume_deleting(Timestamp::now());
+            }
+            if relisted.is_some_and(|known| known.is_same_version(&object)) {
+                return Vec::new();
+            }
+            objects.cache.insert(version, origin, Arc::new(object))
+        });
     }
 
     /// Marks an object as terminating after a delete request, until the watch reports the outcome.
     fn mark_deleting(&self, object: &K) {
-        let listeners = self.0.listeners.lock();
-        let mut objects = self.0.objects.write();
-        let (key, uid) = (key(object), object.uid());
-        let Some(known) = objects.all.get(&key).filter(|known| known.uid() == uid) else {
-            return;
-        };
-        if known.meta().deletion_timestamp.is_some() {
+        let (key, uid) = (object.metadata().key(), object.metadata().uid);
+        self.update(|objects| {
+            let known = objects
+                .cache
+                .get(&key)
+                .filter(|it| it.metadata().uid == uid);
+            let Some(known) = known.filter(|it| !it.metadata().is_deleting) else {
+                return Vec::new();
+            };
+            let mut marked = K::clone(known);
+            marked.assume_deleting(Timestamp::now());
+            objects.deleting.insert(uid.to_owned());
+            Vec::from_iter(objects.cache.amend(key, Arc::new(marked)))
+        });
+    }
+
+    /// Changes the cache and its indexes, and then calls the listeners. An informer that has stopped stays empty.
+    fn update(&self, change: impl FnOnce(&mut Objects<K>) -> Vec<Update<K>>) {
+        let listeners = self.listeners.lock();
+        if listeners.list_watch_task.is_none() {
             return;
         }
-        let old = known.clone();
-        let mut new = K::clone(&old);
-        new.meta_mut().deletion_timestamp = Some(Time(Timestamp::now()));
-        let new = Arc::new(new);
-        objects.all.insert(key.clone(), new.clone());
-        objects.deleting.extend(uid);
+        let mut objects = self.objects.write();
+        let updates = change(&mut objects);
+        objects.track(&updates);
         drop(objects);
-        listeners.notify(key, Some(old), Some(new));
+        listeners.notify(updates);
     }
 }
 
-impl<K> Objects<K> {
-    /// Notes for a running list that an object was listed, or `written` at a version. Returns whether its state in
-    /// the informer is from before the list.
-    fn note(&mut self, key: &Key, written: Option<u64>) -> bool {
-        let Some(all) = &mut self.written else {
-            return false;
-        };
-        match written {
-            Some(version) => all.insert(key.clone(), version),
-            None => all.remove(key),
-        };
-        self.stale.remove(key)
+impl<K: Object> Objects<K> {
+    fn track(&mut self, updates: &[Update<K>]) {
+        for update in updates {
+            self.index.update(update);
+            if let (Some(deleted), None) = (&update.old, &update.new) {
+                self.deleting.remove(deleted.metadata().uid);
+            }
+        }
     }
 }
 
 impl<K> Listeners<K> {
-    fn notify(&self, key: Key, old: Option<Arc<K>>, new: Option<Arc<K>>) {
-        let change = Change { key, old, new };
-        for (_, listener) in &self.all {
-            // The other controllers still need the change.
-            let _ = containment::catch(Unit::Informer, &change.key, || listener(&change));
+    fn notify(&self, updates: Vec<Update<K>>) {
+        for Update { key, old, new, .. } in updates {
+            let change = Change { key, old, new };
+            for (_, listener) in &self.all {
+                // The other controllers still need the change.
+                let _ = containment::catch(Unit::Informer, &change.key, || listener(&change));
+            }
         }
     }
 }
@@ -483,8 +388,7 @@ pub fn key<K: Resource>(object: &K) -> Key {
     Key::of(object.meta())
 }
 
-/// The resource version of an object as a number; 0 if it has none.
-fn version(metadata: &ObjectMeta) -> u64 {
-    let version = metadata.resource_version.as_deref();
-    version.and_then(|it| it.parse().ok()).unwrap_or_default()
+fn version_of(object: &impl Object) -> ObjectVersion {
+    let metadata = object.metadata();
+    ObjectVersion::new(metadata.key(), metadata.uid, metadata.resource_version)
 }

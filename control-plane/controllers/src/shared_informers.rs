@@ -14,6 +14,7 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::StorageClass;
 
+use crate::pod_summary::PodSummary;
 use crate::shared_informer::SharedInformer;
 
 /// One informer for each kind. Clones share them. An informer costs nothing until it has a listener.
@@ -31,6 +32,7 @@ pub struct SharedInformers {
     pub jobs: SharedInformer<Job>,
     pub leases: SharedInformer<Lease>,
     pub nodes: SharedInformer<Node>,
+    /// Whole pods. No built-in controller listens to it: they share compact summaries.
     pub pods: SharedInformer<Pod>,
     pub replica_sets: SharedInformer<ReplicaSet>,
     pub replication_controllers: SharedInformer<ReplicationController>,
@@ -40,4 +42,10 @@ pub struct SharedInformers {
     pub slices: SharedInformer<EndpointSlice>,
     pub stateful_sets: SharedInformer<StatefulSet>,
     pub volumes: SharedInformer<PersistentVolume>,
+}
+
+impl SharedInformers {
+    pub(crate) fn pod_summaries(&self) -> &SharedInformer<PodSummary> {
+        self.pods.summaries()
+    }
 }

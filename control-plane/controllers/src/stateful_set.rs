@@ -18,7 +18,8 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
-use kube::{Client, ResourceExt};
+use kube::{Api, Client, ResourceExt};
+use reconcile::decode::Lenient;
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
@@ -26,12 +27,14 @@ use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::history::{self, History};
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::selector::Selector;
 use crate::shared_informer::{self, Change, Grace};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
-use crate::{owner, pods};
-use plan::{StatefulSetState, Step};
+use crate::{adoption, owner, pods};
+use plan::{PodAction, StatefulSetView};
 
 const NAME: &str = "statefulset-controller";
 
@@ -61,25 +64,27 @@ impl Controller for StatefulSets {
             stateful_sets,
             revisions,
             claims,
-            pods,
             ..
         } = &self.informers;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("statefulset"));
         let add = queue.clone();
         let _sets = stateful_sets.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), stateful_sets.clone());
-        let _pods = pods.listen(&client, move |change: &Change<Pod>| {
+        let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
             for pod in change.states() {
-                if let Some(key) = owner::controller_key::<StatefulSet>(&pod.metadata) {
+                if let Some(key) = owner::controller_key::<StatefulSet>(pod.metadata()) {
                     add.add(key);
                 }
             }
             // An orphan may be adopted, and its deletion may free a name.
             let orphan = change
                 .states()
-                .find(|pod| owner::controller(&pod.metadata).is_none());
+                .find(|pod| owner::controller(pod.metadata()).is_none());
             let Some(pod) = orphan else { return };
-            for set in all.within(&change.key.namespace, |set| pod::is_member(set, pod)) {
+            for set in all.within(&change.key.namespace, |set| {
+                pod::parse_ordinal(set, &pod.name).is_some()
+            }) {
                 add.add(shared_informer::key(&*set));
             }
         });
@@ -140,16 +145,16 @@ impl Sync<'_> {
         let now = Timestamp::now();
         let revisions = [&current, &history.current].map(|revision| &**revision);
         let steps = if set.metadata.deletion_timestamp.is_none() {
-            StatefulSetState::new(&set, revisions, &pods, now).steps()
+            StatefulSetView::new(&set, revisions, &pods, now).steps()
         } else {
             Vec::new()
         };
         let done = self.apply(&set, steps).await;
         let pods = self
             .informers
-            .pods
+            .pod_summaries()
             .controlled_by(&key.namespace, set.metadata.uid.as_deref());
-        let status = StatefulSetState::new(&set, revisions, &pods, now).status();
+        let status = StatefulSetView::new(&set, revisions, &pods, now).status();
         if Some(&status) != set.status.as_ref() {
             let mut changed = StatefulSet::clone(&set);
             changed.status = Some(status);
@@ -166,7 +171,7 @@ impl Sync<'_> {
         done.and(retained)?;
         let is_used = |revision: &ControllerRevision| {
             let name = revision.name_any();
-            let is_it = |pod: &Arc<Pod>| pod::revision(pod) == name;
+            let is_it = |pod: &Arc<PodSummary>| pod::revision_name(pod) == name;
             name == current.name_any() || pods.iter().any(is_it)
         };
         let limit = spec.revision_history_limit;
@@ -192,7 +197,7 @@ impl Sync<'_> {
             owner::controller(&revision.metadata).is_none() || owner::controls(set, revision)
         });
         let matches = |revision: &ControllerRevision| selector.matches(revision);
-        let all = owner::claim_all(&self.client, set, informer, all, matches).await?;
+        let all = adoption::claim_all(&self.client, set, informer, all, matches).await?;
         let collisions = set
             .status
             .as_ref()
@@ -215,19 +220,25 @@ impl Sync<'_> {
         }
     }
 
-    async fn claim(&self, set: &StatefulSet, selector: &Selector) -> Result<Vec<Arc<Pod>>, Error> {
-        let informer = &self.informers.pods;
+    async fn claim(
+        &self,
+        set: &StatefulSet,
+        selector: &Selector,
+    ) -> Result<Vec<Arc<PodSummary>>, Error> {
+        let informer = &self.informers.pod_summaries();
         let namespace = set.namespace().unwrap_or_default();
         let all = informer.claimable_by(&namespace, set.metadata.uid.as_deref());
-        let matches = |pod: &Pod| selector.matches(pod) && pod::is_member(set, pod);
-        owner::claim_all(&self.client, set, informer, all, matches).await
+        let matches = |pod: &PodSummary| {
+            selector.matches(pod) && pod::parse_ordinal(set, &pod.name).is_some()
+        };
+        adoption::claim_all(&self.client, set, informer, all, matches).await
     }
 
-    async fn apply(&self, set: &StatefulSet, steps: Vec<Step>) -> Result<(), Error> {
+    async fn apply(&self, set: &StatefulSet, steps: Vec<PodAction>) -> Result<(), Error> {
         let steps = &steps;
         let templates = set.spec.volume_claim_templates.as_ref().map_or(0, Vec::len);
         pods::slow_start(steps.len(), async |at| match &steps[at] {
-            Step::Create(_) if templates > MAX_CLAIM_TEMPLATES => {
+            PodAction::Create(_) if templates > MAX_CLAIM_TEMPLATES => {
                 let message = format!(
                     "failed to create a pod: {templates} volumeClaimTemplates exceed the limit of {MAX_CLAIM_TEMPLATES}"
                 );
@@ -235,32 +246,41 @@ impl Sync<'_> {
                     .record(set, EventType::Warning, "FailedCreate", message);
                 Ok(())
             }
-            Step::Create(pod) => {
-                if !self.prepare_claims(set, pod).await? {
+            PodAction::Create(pod) => {
+                if !self.prepare_claims(set, pod.metadata()).await? {
                     return Ok(());
                 }
-                let made = self.informers.pods.create(&self.client, pod).await;
+                let made = self.informers.pod_summaries().create(&self.client, pod).await;
                 self.record_event(set, "create", &pod.name_any(), made.map(drop))
             }
-            Step::Delete(pod) => {
-                if !self.may_delete(set, pod).await? {
+            PodAction::Delete(pod) => {
+                if !self.may_delete(set, pod.metadata()).await? {
                     return Ok(());
                 }
                 let ended = self
-                    .informers
-                    .pods
+                    .informers.pod_summaries()
                     .delete(&self.client, &**pod, Grace::Own)
                     .await;
-                self.record_event(set, "delete", &pod.name_any(), ended)
+                self.record_event(set, "delete", &pod.name, ended)
             }
-            Step::Correct(pod) => {
-                self.create_claims(set, pod).await?;
-                let written = self.informers.pods.replace(&self.client, pod).await;
-                self.record_event(set, "update", &pod.name_any(), written.map(drop))
+            PodAction::Correct(pod) => {
+                self.create_claims(set, pod.metadata()).await?;
+                self.record_event(set, "update", &pod.name, self.correct(set, pod).await)
             }
-            Step::Claims(pod) => self.create_claims(set, pod).await,
+            PodAction::Claims(pod) => self.create_claims(set, pod.metadata()).await,
         })
         .await
+    }
+
+    /// Updates a pod's identity labels and volumes. It fails with a conflict if the cached version is stale.
+    async fn correct(&self, set: &StatefulSet, cached: &PodSummary) -> Result<(), Error> {
+        let api = Api::<Lenient<Pod>>::namespaced(self.client.clone(), &cached.namespace);
+        let Lenient(mut pod) = api.get(&cached.name).await?;
+        pod.metadata.resource_version = Some(cached.resource_version.clone());
+        pod.metadata.managed_fields = None;
+        pod::correct(set, &mut pod);
+        let informer = self.informers.pod_summaries();
+        informer.replace(&self.client, &pod).await.map(drop)
     }
 
     fn record_event(

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Node, Pod, Taint, Toleration};
-use kube::{Client, ResourceExt};
+use k8s_openapi::api::core::v1::{Node, Taint, Toleration};
+use kube::Client;
 use parking_lot::Mutex;
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::Key;
@@ -24,6 +24,8 @@ use reconcile::{Controller, Error};
 use tokio_util::sync::CancellationToken;
 
 use crate::nodes::{self, NO_EXECUTE};
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::pods;
 use crate::shared_informer::{Change, Grace};
 use crate::shared_informers::SharedInformers;
@@ -54,13 +56,19 @@ impl Controller for TaintEviction {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let SharedInformers { nodes, pods, .. } = &self.informers;
+        let nodes = &self.informers.nodes;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("noexec_taint_pod"));
-        let add = queue.clone();
-        let _pods = pods.listen(&client, move |change: &Change<Pod>| {
+        let (add, all) = (queue.clone(), nodes.clone());
+        let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
             let [old, new] = [&change.old, &change.new]
-                .map(|pod| pod.as_ref().map(|pod| (pods::node(pod), tolerations(pod))));
-            if old != new {
+                .map(|pod| pod.as_ref().map(|pod| (pods::node(pod), &pod.tolerations)));
+            // The pods of a node are enqueued when it is first seen with a taint.
+            let is_tainted = |name| {
+                all.find("", name)
+                    .is_some_and(|it| !no_execute_taints(&it).is_empty())
+            };
+            if old != new && new.is_none_or(|(node, _)| is_tainted(node)) {
                 add.add(change.key.clone());
             }
         });
@@ -72,7 +80,7 @@ impl Controller for TaintEviction {
                 return;
             }
             for pod in all.on_node(&change.key.name) {
-                add.add(Key::of(&pod.metadata));
+                add.add(pod.metadata().key());
             }
         });
         tokio::join!(nodes.synced(), pods.synced());
@@ -85,7 +93,7 @@ impl Controller for TaintEviction {
         let keys = || {
             let tainted = nodes.keys_where(|node| !no_execute_taints(node).is_empty());
             let affected = tainted.iter().flat_map(|node| pods.on_node(&node.name));
-            affected.map(|pod| Key::of(&pod.metadata)).collect()
+            affected.map(|pod| pod.metadata().key()).collect()
         };
         work(&stop, &queue, WORKERS, NAME, keys, |key: Key| {
             eviction.sync(key)
@@ -106,9 +114,9 @@ impl Eviction<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
         let pod = self
             .informers
-            .pods
+            .pod_summaries()
             .get(&key)
-            .filter(|pod| pod.metadata.deletion_timestamp.is_none());
+            .filter(|pod| pod.deletion_timestamp.is_none());
         let node = pod
             .as_ref()
             .and_then(|pod| self.informers.nodes.find("", pods::node(pod)));
@@ -117,17 +125,21 @@ impl Eviction<'_> {
             return Ok(Next::Done);
         };
         let name = format!("{}/{}", key.namespace, key.name);
-        let Some(toleration_time) = toleration_time(&no_execute_taints(&node), tolerations(&pod))
+        let Some(toleration_time) = toleration_time(&no_execute_taints(&node), &pod.tolerations)
         else {
             if self.since.lock().remove(&key).is_some() {
                 let message = format!("Cancelling deletion of Pod {name}");
-                self.events
-                    .record(&*pod, EventType::Normal, "TaintManagerEviction", message);
+                self.events.record_ref(
+                    pod.object_ref(),
+                    EventType::Normal,
+                    "TaintManagerEviction",
+                    message,
+                );
             }
             return Ok(Next::Done);
         };
         let now = Timestamp::now();
-        let uid = pod.uid().unwrap_or_default();
+        let uid = pod.uid.clone();
         let since = {
             let mut all = self.since.lock();
             let entry = all.entry(key.clone()).or_insert_with(|| (uid.clone(), now));
@@ -144,12 +156,16 @@ impl Eviction<'_> {
             return Ok(Next::After(left));
         }
         let message = format!("Marking for deletion Pod {name}");
-        self.events
-            .record(&*pod, EventType::Normal, "TaintManagerEviction", message);
+        self.events.record_ref(
+            pod.object_ref(),
+            EventType::Normal,
+            "TaintManagerEviction",
+            message,
+        );
         let reason = "DeletionByTaintManager";
         let message = "Taint manager: deleting due to NoExecute taint";
         let condition = Some(("DisruptionTarget", "True", reason, message));
-        let informer = &self.informers.pods;
+        let informer = &self.informers.pod_summaries();
         let ended = match pods::set_condition(&self.client, informer, &pod, condition, None).await {
             Ok(pod) => informer.delete(&self.client, &pod, Grace::Own).await,
             Err(error) => Err(error),
@@ -162,12 +178,6 @@ impl Eviction<'_> {
             }
         }
     }
-}
-
-fn tolerations(pod: &Pod) -> &[Toleration] {
-    let spec = pod.spec.as_ref();
-    spec.and_then(|spec| spec.tolerations.as_deref())
-        .unwrap_or_default()
 }
 
 /// The `NoExecute` taints of a node.

@@ -10,7 +10,7 @@ mod tests;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Client, ResourceExt};
 use reconcile::informer::Key;
 use reconcile::queue::{Next, Queue};
@@ -18,6 +18,9 @@ use reconcile::{Controller, Error, call};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
+use crate::intern::Interner;
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::resync;
 use crate::shared_informer::{Change, Kind, SharedInformer};
 use crate::shared_informers::SharedInformers;
@@ -53,7 +56,7 @@ impl ClaimProtection {
         };
         let is_protected = claim.finalizers().iter().any(|it| it == CLAIM);
         if is_protected && claim.metadata.deletion_timestamp.is_some() {
-            let pods = &self.informers.pods;
+            let pods = &self.informers.pod_summaries();
             pods.check_decodable(|it| it.namespace == claim.metadata.namespace)?;
             if !pods
                 .within(&key.namespace, |pod| uses(pod, &claim))
@@ -116,14 +119,13 @@ async fn protect<K: Kind>(
 
 /// Whether a pod needs a claim. One without a node does not: it can still be kept from starting. Nor does an ephemeral
 /// volume use a claim that merely has its name.
-fn uses(pod: &Pod, claim: &PersistentVolumeClaim) -> bool {
-    let name = claim.metadata.name.as_ref();
-    let volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
-    let mut named = volumes.filter_map(|it| it.persistent_volume_claim.as_ref());
-    let is_ephemeral = owner::controls(pod, claim)
-        && !pods::is_finished(pod)
-        && pods::claim_names(pod).any(|it| Some(&it) == name);
-    !pods::node(pod).is_empty() && (is_ephemeral || named.any(|it| Some(&it.claim_name) == name))
+fn uses(pod: &PodSummary, claim: &PersistentVolumeClaim) -> bool {
+    let mut volumes = pod
+        .claims
+        .iter()
+        .filter(|it| it.claim_name == claim.metadata().name);
+    let owns = || owner::controls(pod, claim) && !pods::is_finished(pod);
+    !pods::node(pod).is_empty() && volumes.any(|it| it.ephemeral.is_none() || owns())
 }
 
 /// Whether the API server has a pod that uses the claim.
@@ -137,9 +139,10 @@ async fn has_live_user(client: &Client, claim: &PersistentVolumeClaim) -> Result
         let (spec, phase) = (&pod["spec"], &pod["status"]["phase"]);
         let pod = json!({
             "metadata": {"name": pod["metadata"]["name"], "uid": pod["metadata"]["uid"]}, "status": {"phase": phase},
-            "spec": {"containers": [], "nodeName": spec["nodeName"], "volumes": spec["volumes"]},
+            "spec": {"nodeName": spec["nodeName"], "volumes": spec["volumes"]},
         });
-        serde_json::from_value(pod).map_or(true, |pod| uses(&pod, claim))
+        PodSummary::decode(&pod.to_string(), &Interner::default())
+            .map_or(true, |pod| uses(&pod, claim))
     };
     let mut is_used = false;
     call::for_each_page(client, &path, |page| is_used |= page.iter().any(is_user)).await?;
@@ -153,14 +156,15 @@ impl Controller for ClaimProtection {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let SharedInformers { claims, pods, .. } = &self.informers;
+        let claims = &self.informers.claims;
+        let pods = self.informers.pod_summaries();
         let queue = Arc::new(Queue::default().named("pvcprotection"));
         let add = queue.clone();
         let _claims = claims.listen(&client, move |change: &Change<PersistentVolumeClaim>| {
             add.add(change.key.clone());
         });
         let add = queue.clone();
-        let _pods = pods.listen(&client, move |change: &Change<Pod>| {
+        let _pods = pods.listen(&client, move |change: &Change<PodSummary>| {
             let is_over = change.new.as_ref().is_none_or(|pod| pods::is_finished(pod));
             let states = change.states().filter(|_| is_over);
             for name in states.flat_map(|pod| pods::claim_names(pod)) {

@@ -6,9 +6,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{
-    AttachedVolume, Node, PersistentVolume, PersistentVolumeClaim, Pod,
-};
+use k8s_openapi::api::core::v1::{AttachedVolume, Node, PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::{
     CSIDriver, VolumeAttachment, VolumeAttachmentSource, VolumeAttachmentSpec,
 };
@@ -17,6 +15,8 @@ use kube::core::ObjectMeta;
 use sha2::{Digest as _, Sha256};
 
 use crate::owner;
+use crate::pod_summary::PodSummary;
+use crate::pods;
 
 /// A volume's name in a Node's status is this, the driver, `^` and the handle.
 const PREFIX: &str = "kubernetes.io/csi/";
@@ -27,7 +27,7 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 #[derive(Default)]
 pub(super) struct Cluster {
-    pub(super) pods: Vec<Arc<Pod>>,
+    pub(super) pods: Vec<Arc<PodSummary>>,
     pub(super) claims: Vec<Arc<PersistentVolumeClaim>>,
     pub(super) volumes: Vec<Arc<PersistentVolume>>,
     pub(super) nodes: Vec<Arc<Node>>,
@@ -53,7 +53,7 @@ pub(super) enum Action {
 
 /// An Event for a pod.
 pub(super) struct Notice {
-    pub(super) pod: Arc<Pod>,
+    pub(super) pod: Arc<PodSummary>,
     pub(super) is_failure: bool,
     pub(super) message: String,
 }
@@ -71,7 +71,7 @@ pub(super) struct NodeState {
 /// A volume that pods need on a node.
 struct Demand {
     volume: Arc<PersistentVolume>,
-    pods: Vec<Arc<Pod>>,
+    pods: Vec<Arc<PodSummary>>,
 }
 
 /// A volume's name in the status of Nodes, and a node.
@@ -137,21 +137,10 @@ pub(super) fn plan(cluster: &Cluster, is_overdue: impl Fn(&str) -> bool) -> Plan
 }
 
 /// The PVCs that a pod needs on its node, each with whether the pod has to own it.
-pub(super) fn claims(pod: &Pod) -> impl Iterator<Item = (String, bool)> {
-    let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
-    let is_over = matches!(phase, Some("Succeeded" | "Failed"));
-    let spec = pod
-        .spec
-        .iter()
-        .filter(move |it| !is_over && it.node_name.is_some());
-    let volumes = spec.flat_map(|it| it.volumes.iter().flatten());
-    volumes.filter_map(
-        |volume| match (&volume.persistent_volume_claim, &volume.ephemeral) {
-            (Some(claim), _) => Some((claim.claim_name.clone(), false)),
-            (_, Some(_)) => Some((format!("{}-{}", pod.name_any(), volume.name), true)),
-            _ => None,
-        },
-    )
+pub(super) fn claims(pod: &PodSummary) -> impl Iterator<Item = (String, bool)> {
+    let is_running = !pods::is_finished(pod) && !pod.node.is_empty();
+    let volumes = pod.claims.iter().filter(move |_| is_running);
+    volumes.map(|it| (it.claim_name.clone(), it.ephemeral.is_some()))
 }
 
 pub(super) fn attached(node: &Node) -> &[AttachedVolume] {
@@ -180,7 +169,7 @@ impl NodeState {
 }
 
 impl Plan {
-    fn note(&mut self, pod: &Arc<Pod>, is_failure: bool, message: String) {
+    fn note(&mut self, pod: &Arc<PodSummary>, is_failure: bool, message: String) {
         let pod = pod.clone();
         self.notices.push(Notice {
             pod,
@@ -215,13 +204,13 @@ impl Plan {
         let elsewhere = same
             .take_while(|(other, _)| other.0 == key.0)
             .filter(|(other, _)| *other != key);
-        let others: Vec<&Arc<Pod>> = elsewhere.flat_map(|(_, other)| &other.pods).collect();
+        let others: Vec<&Arc<PodSummary>> = elsewhere.flat_map(|(_, other)| &other.pods).collect();
         for pod in &demand.pods {
             // The names of pods in other namespaces are not this pod's owner's to know.
             let visible = others
                 .iter()
-                .filter(|other| other.namespace() == pod.namespace());
-            let names: Vec<String> = visible.map(|other| other.name_any()).collect();
+                .filter(|other| *other.namespace == *pod.namespace);
+            let names: Vec<String> = visible.map(|other| other.name.clone()).collect();
             let cause = match names.is_empty() {
                 true => {
                     "exclusively attached to one node and can't be attached to another".to_owned()
@@ -262,7 +251,7 @@ impl Plan {
 fn demands(cluster: &Cluster, nodes: &HashMap<String, NodeState>) -> BTreeMap<Key, Demand> {
     let claims = cluster.claims.iter();
     let known: HashMap<_, _> = claims
-        .map(|it| ((it.namespace(), it.name_any()), it))
+        .map(|it| ((it.namespace().unwrap_or_default(), it.name_any()), it))
         .collect();
     let volumes: HashMap<_, _> = cluster
         .volumes
@@ -274,9 +263,9 @@ fn demands(cluster: &Cluster, nodes: &HashMap<String, NodeState>) -> BTreeMap<Ke
         .iter()
         .filter(|it| it.spec.attach_required == Some(false));
     let skipping: BTreeSet<String> = skipping.map(|it| it.name_any()).collect();
-    let needed = |pod: &Pod, (name, must_own): (String, bool)| {
-        let node = pod.spec.as_ref()?.node_name.clone()?;
-        let claim = *known.get(&(pod.namespace(), name))?;
+    let needed = |pod: &PodSummary, (name, must_own): (String, bool)| {
+        let node = pod.node.to_string();
+        let claim = *known.get(&(pod.namespace.to_string(), name))?;
         let volume = *volumes.get(claim.spec.as_ref()?.volume_name.as_ref()?)?;
         let spec = volume.spec.as_ref()?;
         let is_needed = nodes.get(&node)?.is_managed

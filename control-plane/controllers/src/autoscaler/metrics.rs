@@ -30,7 +30,6 @@ use tokio::sync::OnceCell;
 
 use super::status::{status, target};
 use super::usage::{self, Proposal, Target, Usage};
-use crate::pods;
 
 /// The fraction by which a metric may differ from its target before the HPA scales, unless `behavior` sets another.
 const DEFAULT_TOLERANCE: f64 = 0.1;
@@ -272,8 +271,12 @@ impl Workload<'_> {
                 "unable to calculate ready pods: no pods returned by selector while calculating replica count",
             );
         }
-        let running = self.pods.iter().filter(|pod| pods::phase(pod) == "Running");
-        Ok(running.filter(|pod| pods::is_ready(pod)).count())
+        let running = self
+            .pods
+            .iter()
+            .filter(|pod| usage::phase(pod) == "Running");
+        let conditions = running.filter_map(|pod| usage::ready_condition(pod));
+        Ok(conditions.filter(|ready| ready.status == "True").count())
     }
 
     fn tolerance(&self, is_scale_up: bool) -> f64 {

@@ -11,11 +11,10 @@ use std::sync::Arc;
 
 use api::quantity::Quantity;
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::PodCondition;
 use k8s_openapi::api::core::v1::{Container, Pod};
 use kube::ResourceExt;
 use serde_json::Value;
-
-use crate::pods;
 
 /// The CPU initialization period: how long after its start a pod's CPU usage may be due to startup.
 const STARTING: SignedDuration = SignedDuration::from_mins(5);
@@ -97,11 +96,21 @@ enum State {
     Gone,
 }
 
+pub(super) fn phase(pod: &Pod) -> &str {
+    let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
+    phase.unwrap_or_default()
+}
+
+pub(super) fn ready_condition(pod: &Pod) -> Option<&PodCondition> {
+    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
+    conditions.iter().find(|it| it.type_ == "Ready")
+}
+
 fn state(pod: &Pod, usage: Option<&Usage>, resource: &str, now: Timestamp) -> State {
-    if pod.metadata.deletion_timestamp.is_some() || pods::phase(pod) == "Failed" {
+    if pod.metadata.deletion_timestamp.is_some() || phase(pod) == "Failed" {
         return State::Gone;
     }
-    if pods::phase(pod) == "Pending" {
+    if phase(pod) == "Pending" {
         return State::NotReady;
     }
     let Some(usage) = usage else {
@@ -114,7 +123,7 @@ fn state(pod: &Pod, usage: Option<&Usage>, resource: &str, now: Timestamp) -> St
         .status
         .as_ref()
         .and_then(|status| status.start_time.as_ref());
-    let ready = pods::condition(pod, "Ready");
+    let ready = ready_condition(pod);
     let (Some(start), Some(ready)) = (start, ready) else {
         return State::NotReady;
     };

@@ -9,37 +9,39 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSetSpec, DaemonSetStatus, RollingUpdateDaemonSet};
-use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::core::v1::Node;
 use kube::ResourceExt;
 
 use super::ByNode;
 use super::fit::{self, Fit};
 use crate::amount::{Round, amount};
+use crate::pod_summary::PodSummary;
 use crate::{history, pods};
+
+pub use crate::deprecated::whole_pods::in_daemon_set_plan::*;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_daemon_set_plan::*;
 
 /// The pods that a reconcile creates and deletes.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Plan {
+pub(crate) struct PodActions {
     /// The names of the nodes that need a pod.
-    pub create: Vec<String>,
+    pub(crate) create: Vec<String>,
     /// The pods to delete.
-    pub delete: Vec<Arc<Pod>>,
+    pub(crate) delete: Vec<Arc<PodSummary>>,
 }
 
-impl Plan {
+impl PodActions {
     /// Whether there is nothing to do.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.create.is_empty() && self.delete.is_empty()
     }
 }
 
 /// A DaemonSet with the nodes and its pods, as one reconcile sees them.
 #[derive(Debug)]
-pub struct DaemonSetState<'a> {
+pub(crate) struct DaemonSetView<'a> {
     spec: &'a DaemonSetSpec,
     nodes: Vec<(&'a Arc<Node>, Fit)>,
     pods: ByNode<'a>,
@@ -58,35 +60,20 @@ pub fn is_rolling(spec: &DaemonSetSpec) -> bool {
 }
 
 /// The node that a pod is on, or was made for.
-#[must_use]
-pub fn target(pod: &Pod) -> Option<String> {
+pub(crate) fn target_node(pod: &PodSummary) -> Option<String> {
     let node = pods::node(pod);
     if !node.is_empty() {
         return Some(node.to_owned());
     }
-    let affinity = pod
-        .spec
-        .as_ref()?
-        .affinity
-        .as_ref()?
-        .node_affinity
-        .as_ref()?;
-    let required = affinity
-        .required_during_scheduling_ignored_during_execution
-        .as_ref()?;
-    let terms = required.node_selector_terms.iter();
-    let mut fields = terms.flat_map(|term| term.match_fields.iter().flatten());
-    let name = fields.find(|field| field.key == "metadata.name" && field.operator == "In")?;
-    name.values.as_ref()?.first().cloned()
+    pod.required_node.as_deref().map(str::to_owned)
 }
 
-impl<'a> DaemonSetState<'a> {
+impl<'a> DaemonSetView<'a> {
     /// `hash` is that of the current revision.
-    #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         spec: &'a DaemonSetSpec,
         nodes: &'a [Arc<Node>],
-        pods: &'a [Arc<Pod>],
+        pods: &'a [Arc<PodSummary>],
         hash: &'a str,
         now: Timestamp,
     ) -> Self {
@@ -94,10 +81,10 @@ impl<'a> DaemonSetState<'a> {
         let mut by_node = ByNode::new();
         for pod in pods {
             // Those that have ended and are being deleted are in nobody's way.
-            if pods::is_finished(pod) && pod.metadata.deletion_timestamp.is_some() {
+            if pods::is_finished(pod) && pod.deletion_timestamp.is_some() {
                 continue;
             }
-            if let Some(node) = target(pod) {
+            if let Some(node) = target_node(pod) {
                 by_node.entry(node).or_default().push(pod);
             }
         }
@@ -105,8 +92,8 @@ impl<'a> DaemonSetState<'a> {
             pods.sort_by_key(|pod| {
                 (
                     pods::node(pod).is_empty(),
-                    pod.creation_timestamp(),
-                    pod.name_any(),
+                    pod.creation_timestamp,
+                    pod.name.clone(),
                 )
             });
         }
@@ -122,17 +109,17 @@ impl<'a> DaemonSetState<'a> {
         }
     }
 
-    fn on(&self, node: &Node) -> &[&'a Arc<Pod>] {
+    fn on(&self, node: &Node) -> &[&'a Arc<PodSummary>] {
         self.pods.get(&node.name_any()).map_or(&[], Vec::as_slice)
     }
 
-    fn is_new(&self, pod: &Pod) -> bool {
-        pod.labels()
+    fn is_new(&self, pod: &PodSummary) -> bool {
+        pod.labels
             .get(history::HASH)
             .is_some_and(|hash| hash == self.hash)
     }
 
-    fn is_available(&self, pod: &Pod) -> bool {
+    fn is_available(&self, pod: &PodSummary) -> bool {
         let seconds = self.spec.min_ready_seconds.unwrap_or_default();
         pods::is_available(pod, seconds, self.now)
     }
@@ -160,21 +147,20 @@ impl<'a> DaemonSetState<'a> {
     }
 
     /// What has to be done whatever the version is.
-    #[must_use]
-    pub fn missing_and_surplus(&self) -> Plan {
-        let mut plan = Plan::default();
+    pub(crate) fn missing_and_surplus(&self) -> PodActions {
+        let mut plan = PodActions::default();
         let surges = is_rolling(self.spec) && self.bounds().0 > 0;
         for (node, fit) in &self.nodes {
             let there = self.on(node);
             let staying = there
                 .iter()
                 .copied()
-                .filter(|pod| pod.metadata.deletion_timestamp.is_none());
+                .filter(|pod| pod.deletion_timestamp.is_none());
             match fit {
                 Fit::Runs if there.is_empty() => plan.create.push(node.name_any()),
                 Fit::Not => plan.delete.extend(staying.cloned()),
                 Fit::Runs | Fit::Stays => {
-                    let (ended, running): (Vec<&Arc<Pod>>, Vec<&Arc<Pod>>) =
+                    let (ended, running): (Vec<&Arc<PodSummary>>, Vec<&Arc<PodSummary>>) =
                         staying.partition(|pod| pods::is_finished(pod));
                     plan.delete.extend(ended.into_iter().cloned());
                     if surges && running.is_empty() && *fit == Fit::Runs {
@@ -188,7 +174,7 @@ impl<'a> DaemonSetState<'a> {
         let known: HashSet<_> = self.nodes.iter().map(|(node, _)| node.name_any()).collect();
         for (_, pods) in self.pods.iter().filter(|(name, _)| !known.contains(*name)) {
             let waiting = pods.iter().filter(|pod| pods::node(pod).is_empty());
-            let waiting = waiting.filter(|pod| pod.metadata.deletion_timestamp.is_none());
+            let waiting = waiting.filter(|pod| pod.deletion_timestamp.is_none());
             plan.delete.extend(waiting.map(|pod| (*pod).clone()));
         }
         plan
@@ -196,13 +182,13 @@ impl<'a> DaemonSetState<'a> {
 
     /// Of several on one node the oldest stays; where one more may run, the oldest of each version, until the new
     /// one does the work.
-    fn surplus(&self, running: &[&Arc<Pod>], surges: bool, plan: &mut Plan) {
+    fn surplus(&self, running: &[&Arc<PodSummary>], surges: bool, plan: &mut PodActions) {
         if !surges {
             plan.delete
                 .extend(running.iter().skip(1).map(|pod| (*pod).clone()));
             return;
         }
-        let (new, old): (Vec<&Arc<Pod>>, Vec<&Arc<Pod>>) =
+        let (new, old): (Vec<&Arc<PodSummary>>, Vec<&Arc<PodSummary>>) =
             running.iter().copied().partition(|pod| self.is_new(pod));
         let rest = new.iter().skip(1).chain(old.iter().skip(1));
         plan.delete.extend(rest.map(|pod| (*pod).clone()));
@@ -214,10 +200,9 @@ impl<'a> DaemonSetState<'a> {
     }
 
     /// Replaces old pods, as many at a time as may be missing, or as there may be more.
-    #[must_use]
-    pub fn rolling(&self) -> Plan {
+    pub(crate) fn rolling(&self) -> PodActions {
         let (surge, unavailable) = self.bounds();
-        let mut plan = Plan::default();
+        let mut plan = PodActions::default();
         let (mut missing, mut extra) = (0, 0);
         let (mut useless, mut working) = (Vec::new(), Vec::new());
         // An old pod is also removed from a node that takes no new one.
@@ -227,8 +212,8 @@ impl<'a> DaemonSetState<'a> {
             .filter(|(node, fit)| *fit == Fit::Runs || !self.on(node).is_empty());
         for (node, fit) in nodes {
             let there = self.on(node).iter().copied();
-            let there = there.filter(|pod| pod.metadata.deletion_timestamp.is_none());
-            let (new, old): (Vec<&Arc<Pod>>, Vec<&Arc<Pod>>) =
+            let there = there.filter(|pod| pod.deletion_timestamp.is_none());
+            let (new, old): (Vec<&Arc<PodSummary>>, Vec<&Arc<PodSummary>>) =
                 there.partition(|pod| self.is_new(pod));
             match (new.first(), old.first()) {
                 (Some(new), None) if self.is_available(new) => {}
@@ -257,8 +242,7 @@ impl<'a> DaemonSetState<'a> {
     }
 
     /// The status of the set.
-    #[must_use]
-    pub fn status(
+    pub(crate) fn status(
         &self,
         old: Option<&DaemonSetStatus>,
         generation: Option<i64>,

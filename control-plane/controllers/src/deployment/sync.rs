@@ -16,7 +16,7 @@ use super::{bounds, create, revision, rolling, scaling, status};
 use crate::selector::Selector;
 use crate::shared_informer::Grace;
 use crate::shared_informers::SharedInformers;
-use crate::{owner, pods, template};
+use crate::{adoption, pods, template};
 
 pub(super) struct Sync<'a> {
     pub(super) client: Client,
@@ -86,7 +86,7 @@ impl Sync<'_> {
             .claimable_by(&key.namespace, known.metadata.uid.as_deref());
         let informer = &self.informers.replica_sets;
         let matches = |set: &ReplicaSet| selector.matches(set);
-        let sets = owner::claim_all(&self.client, &*known, informer, sets, matches).await?;
+        let sets = adoption::claim_all(&self.client, &*known, informer, sets, matches).await?;
         let mut rollout = Rollout::new(Deployment::clone(&known), sets);
         let ended = self.step(&mut rollout).await;
         // What was found out is told in any case, above all why it failed.
@@ -183,7 +183,11 @@ impl Sync<'_> {
         let of = |set: &Arc<ReplicaSet>| set.status.as_ref().map_or(0, |status| status.replicas);
         let namespace = rollout.deployment.namespace().unwrap_or_default();
         let uids = rollout.old.iter().map(|set| set.metadata.uid.as_deref());
-        let mut old = uids.flat_map(|uid| self.informers.pods.controlled_by(&namespace, uid));
+        let mut old = uids.flat_map(|uid| {
+            self.informers
+                .pod_summaries()
+                .controlled_by(&namespace, uid)
+        });
         rollout.old.iter().map(of).sum::<i32>() > 0 || old.any(|pod| !pods::is_finished(&pod))
     }
 

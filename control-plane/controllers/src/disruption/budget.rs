@@ -8,16 +8,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::{
     PodDisruptionBudget, PodDisruptionBudgetSpec, PodDisruptionBudgetStatus,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use kube::ResourceExt;
 
 use crate::amount::{Round, amount};
+use crate::pod_summary::PodSummary;
 use crate::pods;
+
+pub use crate::deprecated::whole_pods::in_disruption_budget::*;
 
 /// How long an evicted pod may take until it is being deleted.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_secs(120);
@@ -29,10 +30,9 @@ pub fn needs_scale(spec: &PodDisruptionBudgetSpec) -> bool {
 }
 
 /// The status with these pods of which `expected` are wanted, and when to look again.
-#[must_use]
-pub fn status(
+pub(crate) fn compute_status(
     budget: &PodDisruptionBudget,
-    pods: &[Arc<Pod>],
+    pods: &[Arc<PodSummary>],
     expected: i32,
     now: Timestamp,
 ) -> (PodDisruptionBudgetStatus, Option<Duration>) {
@@ -46,12 +46,9 @@ pub fn status(
     };
     // Evicted pods that are not being deleted yet: the server notes them, so that none counts twice.
     let mut disrupted = old.disrupted_pods.unwrap_or_default();
-    let staying = |pod: &&Arc<Pod>| pod.metadata.deletion_timestamp.is_none();
+    let staying = |pod: &&Arc<PodSummary>| pod.deletion_timestamp.is_none();
     disrupted.retain(|name, since| {
-        let is_there = pods
-            .iter()
-            .filter(staying)
-            .any(|pod| pod.name_any() == *name);
+        let is_there = pods.iter().filter(staying).any(|pod| pod.name == *name);
         is_there && reconcile::time::add(since.0, DELETION_TIMEOUT) >= now
     });
     let next = disrupted
@@ -61,7 +58,7 @@ pub fn status(
     let healthy = pods
         .iter()
         .filter(staying)
-        .filter(|pod| pods::is_ready(pod) && !disrupted.contains_key(&pod.name_any()));
+        .filter(|pod| pods::is_ready(pod) && !disrupted.contains_key(&pod.name));
     let healthy = i32::try_from(healthy.count()).unwrap_or(i32::MAX);
     let allowed = if expected > 0 {
         (healthy - desired).max(0)

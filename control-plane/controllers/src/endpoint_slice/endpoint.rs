@@ -6,7 +6,7 @@ mod tests;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Node, ObjectReference, Pod, Service, ServicePort};
+use k8s_openapi::api::core::v1::{Node, ObjectReference, Service, ServicePort};
 use k8s_openapi::api::discovery::v1::{
     Endpoint, EndpointConditions, EndpointHints, EndpointPort, EndpointSlice, ForNode, ForZone,
 };
@@ -15,40 +15,30 @@ use kube::ResourceExt;
 use kube::core::ObjectMeta;
 
 use super::pack::{HEADLESS, MANAGED_BY, SERVICE, Wanted};
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::{owner, pods};
 
 pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// The pod fields that affect endpoints; changes to other fields trigger no reconcile.
-pub(crate) fn relevant_fields(pod: &Pod) -> impl PartialEq + use<> {
-    let spec = pod.spec.as_ref();
-    let status = pod.status.as_ref();
+pub(crate) fn relevant_fields(pod: &PodSummary) -> impl PartialEq {
     (
-        pod.labels().clone(),
-        pod.uid(),
+        &pod.labels,
+        &pod.uid,
         pods::is_ready(pod),
         pods::is_finished(pod),
-        pod.metadata.deletion_timestamp.is_some(),
-        status.and_then(|status| status.pod_ips.clone()),
-        spec.and_then(|spec| spec.node_name.clone()),
-        spec.and_then(|spec| spec.hostname.clone()),
+        pod.deletion_timestamp.is_some(),
+        &pod.ips,
+        &pod.node,
+        &pod.hostname,
     )
 }
 
 /// Whether a pod is listed in endpoints at all.
-pub(crate) fn is_listed(pod: &Pod, also_ending: bool) -> bool {
-    let is_ending = pod.metadata.deletion_timestamp.is_some();
-    !pods::is_finished(pod) && !addresses(pod).is_empty() && (also_ending || !is_ending)
-}
-
-/// The addresses of a pod.
-pub(crate) fn addresses(pod: &Pod) -> Vec<IpAddr> {
-    let all = pod
-        .status
-        .as_ref()
-        .and_then(|status| status.pod_ips.as_ref());
-    let all = all.into_iter().flatten();
-    all.filter_map(|address| address.ip.parse().ok()).collect()
+pub(crate) fn is_listed(pod: &PodSummary, also_ending: bool) -> bool {
+    let is_ending = pod.deletion_timestamp.is_some();
+    !pods::is_finished(pod) && !pod.ips.is_empty() && (also_ending || !is_ending)
 }
 
 /// Whether a service has no address of its own.
@@ -61,21 +51,14 @@ pub(crate) fn is_headless(service: &Service) -> bool {
 }
 
 /// The number of the port that a port of the service leads to on a pod.
-pub(crate) fn port_of(pod: &Pod, port: &ServicePort) -> Option<i32> {
+pub(crate) fn port_of(pod: &PodSummary, port: &ServicePort) -> Option<i32> {
     let name = match &port.target_port {
         None => return Some(port.port),
         Some(IntOrString::Int(0)) => return Some(port.port),
         Some(IntOrString::Int(number)) => return Some(*number),
         Some(IntOrString::String(name)) => name,
     };
-    let spec = pod.spec.as_ref()?;
-    let beside = spec.init_containers.iter().flatten();
-    let beside = beside.filter(|it| it.restart_policy.as_deref() == Some("Always"));
-    let ports = spec
-        .containers
-        .iter()
-        .chain(beside)
-        .flat_map(|it| it.ports.iter().flatten());
+    let ports = pod.ports.iter().flat_map(|it| it.iter());
     let protocol = |it: &Option<String>| it.clone().unwrap_or_else(|| "TCP".to_owned());
     let mut ports = ports.filter(|it| protocol(&it.protocol) == protocol(&port.protocol));
     let found = ports.find(|it| it.name.as_deref() == Some(name));
@@ -83,12 +66,9 @@ pub(crate) fn port_of(pod: &Pod, port: &ServicePort) -> Option<i32> {
 }
 
 /// Whether a pod has a name of its own in the domain of the service.
-pub(crate) fn hostname(pod: &Pod, service: &Service) -> Option<String> {
-    let spec = pod.spec.as_ref()?;
-    let is_within = spec.subdomain.as_deref() == Some(&service.name_any());
-    spec.hostname
-        .clone()
-        .filter(|name| is_within && !name.is_empty())
+pub(crate) fn hostname(pod: &PodSummary, service: &Service) -> Option<String> {
+    let is_within = *pod.subdomain == service.metadata().name;
+    (is_within && !pod.hostname.is_empty()).then(|| pod.hostname.to_string())
 }
 
 /// The kinds of addresses that a service leads to.
@@ -134,7 +114,7 @@ pub(super) fn template(service: &Service, manager: &str, kind: &str) -> Endpoint
 /// The endpoints of a service with addresses of one kind, by their ports.
 pub(super) fn wanted(
     service: &Service,
-    pods: &[Arc<Pod>],
+    pods: &[Arc<PodSummary>],
     node: impl Fn(&str) -> Option<Arc<Node>>,
     kind: &str,
 ) -> Vec<Wanted> {
@@ -167,7 +147,7 @@ pub(crate) fn publishes_all(service: &Service) -> bool {
     spec.and_then(|spec| spec.publish_not_ready_addresses) == Some(true)
 }
 
-fn ports(service: &Service, pod: &Pod) -> Vec<EndpointPort> {
+fn ports(service: &Service, pod: &PodSummary) -> Vec<EndpointPort> {
     let ports = service.spec.as_ref().and_then(|spec| spec.ports.as_ref());
     let ports = ports.into_iter().flatten().filter_map(|port| {
         Some(EndpointPort {
@@ -180,19 +160,18 @@ fn ports(service: &Service, pod: &Pod) -> Vec<EndpointPort> {
     ports.collect()
 }
 
-fn endpoint(service: &Service, pod: &Pod, node: Option<&Node>, kind: &str) -> Option<Endpoint> {
-    let addresses = addresses(pod);
-    let addresses = addresses
-        .iter()
-        .filter(|it| it.is_ipv4() == (kind == "IPv4"));
+fn endpoint(
+    service: &Service,
+    pod: &PodSummary,
+    node: Option<&Node>,
+    kind: &str,
+) -> Option<Endpoint> {
+    let addresses = pod.ips.iter().filter(|it| it.is_ipv4() == (kind == "IPv4"));
     let addresses: Vec<String> = addresses.map(ToString::to_string).collect();
     if addresses.is_empty() {
         return None;
     }
-    let (serving, terminating) = (
-        pods::is_ready(pod),
-        pod.metadata.deletion_timestamp.is_some(),
-    );
+    let (serving, terminating) = (pods::is_ready(pod), pod.deletion_timestamp.is_some());
     let ready = publishes_all(service) || (serving && !terminating);
     let zone = node
         .and_then(|node| node.labels().get(ZONE))
@@ -215,13 +194,10 @@ fn endpoint(service: &Service, pod: &Pod, node: Option<&Node>, kind: &str) -> Op
 }
 
 /// The reference by which endpoints name their pod.
-pub(crate) fn target(pod: &Pod) -> ObjectReference {
+pub(crate) fn target(pod: &PodSummary) -> ObjectReference {
     ObjectReference {
-        kind: Some("Pod".to_owned()),
-        name: pod.metadata.name.clone(),
-        namespace: pod.metadata.namespace.clone(),
-        uid: pod.metadata.uid.clone(),
-        ..ObjectReference::default()
+        api_version: None,
+        ..pod.object_ref()
     }
 }
 

@@ -5,11 +5,12 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Pod, Service};
+use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::ResourceExt as _;
 
 use super::pack::{Plan, endpoints};
+use crate::pod_summary::PodSummary;
 use crate::pods;
 
 const ANNOTATION: &str = "endpoints.kubernetes.io/last-change-trigger-time";
@@ -18,7 +19,7 @@ const ANNOTATION: &str = "endpoints.kubernetes.io/last-change-trigger-time";
 pub(super) fn annotate(
     plan: &mut Plan,
     service: &Service,
-    pods: &[Arc<Pod>],
+    pods: &[Arc<PodSummary>],
     existing: &[Arc<EndpointSlice>],
 ) {
     let time = std::cell::LazyCell::new(|| time(service, pods, existing));
@@ -36,7 +37,7 @@ pub(super) fn annotate(
 /// The creation of a new Service, or else the oldest change of readiness that the slices do not show yet.
 fn time(
     service: &Service,
-    selected: &[Arc<Pod>],
+    selected: &[Arc<PodSummary>],
     existing: &[Arc<EndpointSlice>],
 ) -> Option<Timestamp> {
     let created = service.creation_timestamp()?.0;
@@ -52,10 +53,9 @@ fn time(
         })
         .filter_map(|it| it.target_ref.as_ref()?.uid.as_deref())
         .collect();
-    let changed = selected.iter().filter(|pod| {
-        pods::is_ready(pod) != serving.contains(pod.metadata.uid.as_deref().unwrap_or_default())
-    });
-    let times =
-        changed.filter_map(|pod| pods::condition(pod, "Ready")?.last_transition_time.as_ref());
-    times.map(|time| time.0.max(created)).min()
+    let changed = selected
+        .iter()
+        .filter(|pod| pods::is_ready(pod) != serving.contains(pod.uid.as_str()));
+    let times = changed.filter_map(|pod| pod.readiness_changed);
+    times.map(|time| time.max(created)).min()
 }

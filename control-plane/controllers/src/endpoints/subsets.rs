@@ -7,12 +7,13 @@ mod tests;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Pod, Service};
+use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Service};
 
-use crate::endpoint_slice::endpoint::{
-    addresses, hostname, is_listed, port_of, publishes_all, target,
-};
+use crate::endpoint_slice::endpoint::{hostname, is_listed, port_of, publishes_all, target};
+use crate::pod_summary::PodSummary;
 use crate::pods;
+
+pub use crate::deprecated::whole_pods::in_endpoints_subsets::*;
 
 /// Addresses that one object has at most; of more, those that are ready are kept first.
 const MOST: usize = 1000;
@@ -30,8 +31,7 @@ pub struct Subsets {
 type Ports = Vec<(Option<String>, i32, String, Option<String>)>;
 
 /// The subsets of the pods that a service selects.
-#[must_use]
-pub fn of(service: &Service, pods: &[Arc<Pod>]) -> Subsets {
+pub(crate) fn build(service: &Service, pods: &[Arc<PodSummary>]) -> Subsets {
     let all = publishes_all(service);
     let mut told: Vec<(bool, EndpointAddress, Ports)> = pods
         .iter()
@@ -74,7 +74,7 @@ pub fn of(service: &Service, pods: &[Arc<Pod>]) -> Subsets {
 }
 
 /// The ports of a pod; `None` if the service has ports, and the pod none of them.
-fn ports(service: &Service, pod: &Pod) -> Option<Ports> {
+fn ports(service: &Service, pod: &PodSummary) -> Option<Ports> {
     let wanted = service
         .spec
         .as_ref()
@@ -97,9 +97,9 @@ fn ports(service: &Service, pod: &Pod) -> Option<Ports> {
     (wanted.is_empty() || !found.is_empty()).then_some(found)
 }
 
-fn address(service: &Service, pod: &Pod) -> Option<EndpointAddress> {
+fn address(service: &Service, pod: &PodSummary) -> Option<EndpointAddress> {
     let spec = service.spec.as_ref()?;
-    let addresses = addresses(pod);
+    let addresses = &pod.ips;
     let own = spec
         .cluster_ip
         .as_deref()

@@ -8,7 +8,7 @@ fn a_claim_goes_with_its_pod() {
             {"name": "v", "ephemeral": {"volumeClaimTemplate": {"metadata": {"labels": {"a": "b"}},
                                                                 "spec": {"accessModes": ["ReadWriteOnce"]}}}},
             {"name": "w", "emptyDir": {}}]}});
-    let pod: Pod = serde_json::from_value(pod).unwrap();
+    let pod = PodSummary::from_json(&pod);
     let claims: Vec<_> = volumes(&pod)
         .filter_map(|volume| claim(&pod, volume))
         .collect();

@@ -12,6 +12,7 @@ mod partition;
 mod tests;
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 use super::identity::{Identity, Owner, Seen, Uid};
 use partition::{alternate, partition};
@@ -35,7 +36,7 @@ pub(crate) enum Effect {
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) identity: Identity,
-    pub(crate) owners: Vec<Owner>,
+    pub(crate) owners: Arc<[Owner]>,
     pub(crate) dependents: BTreeSet<Uid>,
     pub(crate) deleting: bool,
     /// It waits for its dependents to be deleted.
@@ -51,7 +52,7 @@ impl Node {
     fn named(identity: Identity) -> Self {
         Self {
             identity,
-            owners: Vec::new(),
+            owners: Arc::default(),
             dependents: BTreeSet::new(),
             deleting: false,
             deletes_dependents: false,
@@ -115,7 +116,7 @@ impl Graph {
             self.nodes.insert(
                 uid.clone(),
                 Node {
-                    owners: seen.owners.clone(),
+                    owners: self.shared(&seen.owners),
                     is_virtual: false,
                     ..Node::named(seen.identity.clone())
                 },
@@ -169,6 +170,14 @@ impl Graph {
         effects
     }
 
+    /// Returns a sibling's list of owners if it is equal, so that replicas keep one copy.
+    fn shared(&self, owners: &Arc<[Owner]>) -> Arc<[Owner]> {
+        let owner = owners.first().and_then(|it| self.node(&it.uid));
+        let sibling = owner.and_then(|it| self.dependents(it).next());
+        let equal = sibling.map(|it| &it.owners).filter(|it| *it == owners);
+        equal.unwrap_or(owners).clone()
+    }
+
     /// A virtual node has been seen, perhaps under another identity than it was named by.
     fn unveil(&mut self, identity: &Identity, effects: &mut Vec<Effect>) {
         let Some(node) = self.nodes.get(&identity.uid) else {
@@ -209,7 +218,7 @@ impl Graph {
             .iter()
             .map(|owner| (&*owner.uid, owner))
             .collect();
-        for owner in &old {
+        for owner in &*old {
             let unblocked = after.get(&*owner.uid).is_none_or(|new| !new.blocks);
             if owner.blocks && unblocked && self.nodes.contains_key(&owner.uid) {
                 effects.push(Effect::Examine(owner.uid.clone()));
@@ -289,14 +298,14 @@ impl Graph {
         let Some(node) = self.nodes.remove(&identity.uid) else {
             return;
         };
-        for owner in &node.owners {
+        for owner in &*node.owners {
             self.forget_dependent(&owner.uid, &identity.uid);
         }
         if !node.dependents.is_empty() {
             effects.push(Effect::Absent(identity.clone()));
         }
         effects.extend(node.dependents.iter().cloned().map(Effect::Examine));
-        for owner in &node.owners {
+        for owner in &*node.owners {
             let waits = |owner: &Node| owner.deletes_dependents;
             if self.nodes.get(&owner.uid).is_some_and(waits) {
                 effects.push(Effect::Examine(owner.uid.clone()));

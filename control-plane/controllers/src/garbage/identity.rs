@@ -3,11 +3,12 @@
 use std::fmt;
 use std::sync::Arc;
 
-use kube::core::{DynamicObject, PartialObjectMeta};
 use serde_json::Value;
 
 use reconcile::call::{array, text};
 use reconcile::discovery::Resource;
+
+use crate::object::Metadata;
 
 /// The finalizer of foreground deletion.
 pub(crate) const FOREGROUND: &str = "foregroundDeletion";
@@ -88,7 +89,7 @@ impl Owner {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Seen {
     pub(crate) identity: Identity,
-    pub(crate) owners: Vec<Owner>,
+    pub(crate) owners: Arc<[Owner]>,
     pub(crate) deleting: bool,
     /// It has the finalizer of orphaning.
     pub(crate) orphan: bool,
@@ -98,30 +99,25 @@ pub(crate) struct Seen {
 
 impl Seen {
     /// What matters of an object's metadata.
-    pub(crate) fn of(resource: &Resource, object: PartialObjectMeta<DynamicObject>) -> Self {
-        let metadata = object.metadata;
-        let finalizers = metadata.finalizers.unwrap_or_default();
-        let has = |name: &str| finalizers.iter().any(|finalizer| finalizer == name);
-        let references = metadata.owner_references.unwrap_or_default();
-        // `collect` would reuse the allocation of the references, which has spare capacity.
-        let mut owners = Vec::with_capacity(references.len());
-        owners.extend(references.into_iter().map(|owner| Owner {
-            api_version: owner.api_version,
-            kind: owner.kind,
-            name: owner.name,
-            uid: owner.uid.into(),
+    pub(crate) fn of(resource: &Resource, metadata: Metadata<'_>) -> Self {
+        let has = |name: &str| metadata.finalizers.iter().any(|it| it == name);
+        let owners = metadata.owners.iter().map(|owner| Owner {
+            api_version: owner.api_version.clone(),
+            kind: owner.kind.clone(),
+            name: owner.name.clone(),
+            uid: owner.uid.as_str().into(),
             blocks: owner.block_owner_deletion.unwrap_or_default(),
-        }));
+        });
         Self {
             identity: Identity {
                 api_version: resource.api_version(),
                 kind: resource.kind.clone(),
-                name: metadata.name.unwrap_or_default(),
-                uid: metadata.uid.unwrap_or_default().into(),
-                namespace: metadata.namespace.unwrap_or_default(),
+                name: metadata.name.to_owned(),
+                uid: metadata.uid.into(),
+                namespace: metadata.namespace.to_owned(),
             },
-            owners,
-            deleting: metadata.deletion_timestamp.is_some(),
+            owners: owners.collect(),
+            deleting: metadata.is_deleting,
             orphan: has(ORPHAN),
             foreground: has(FOREGROUND),
         }

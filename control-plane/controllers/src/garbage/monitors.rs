@@ -1,32 +1,38 @@
-//! The garbage collector's monitors: one metadata informer per resource, started and stopped as discovery changes.
+//! The garbage collector's monitors: one per resource, started and stopped as discovery changes.
+//!
+//! Pods, Nodes and Leases, which change most often, come from the shared informers. Each other resource has a metadata
+//! informer.
 
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::{AbortHandle, Abortable};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use tokio::sync::{mpsc, watch};
+use kube::core::{DynamicObject, PartialObjectMeta};
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::Collector;
 use super::identity::Seen;
+use crate::object::{Metadata, Object};
+use crate::pod_summary::PodSummary;
+use crate::shared_informer::{SharedInformer, Subscription};
 use reconcile::discovery::{Catalog, Resource};
 use reconcile::informer::{self, Change, Store};
 
 /// How long new informers are waited for. One that cannot list, as of a resource whose conversion is broken,
 /// does not hold back the rest for longer; upstream waits as long at the start.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
-/// Informers that tell of themselves at once.
-const NOTES: usize = 16;
 
 /// A running informer.
 struct Monitor {
-    store: Store<Seen>,
+    is_synced: Arc<AtomicBool>,
     stop: AbortHandle,
 }
 
@@ -37,8 +43,9 @@ pub(super) async fn run(collector: Arc<Collector>, synced: watch::Sender<bool>) 
     // What was known before counts as well.
     catalog.mark_changed();
     let mut monitors: HashMap<Resource, Monitor> = HashMap::new();
+    let progress = &Notify::new();
     let mut running = FuturesUnordered::new();
-    let (note, mut notes) = mpsc::channel::<()>(NOTES);
+
     let mut deadline = Instant::now();
     loop {
         let waiting = !monitors.is_empty() && !*synced.borrow();
@@ -53,19 +60,26 @@ pub(super) async fn run(collector: Arc<Collector>, synced: watch::Sender<bool>) 
                     if monitors.contains_key(resource) {
                         continue;
                     }
-                    let store = Store::default();
+                    let is_synced = Arc::new(AtomicBool::new(false));
+                    let flag = is_synced.clone();
+                    let on_synced = move || {
+                        flag.store(true, Ordering::Relaxed);
+                        progress.notify_one();
+                    };
                     let (stop, registration) = AbortHandle::new_pair();
-                    let one = follow(collector.clone(), resource.clone(), store.clone(), note.clone());
-                    running.push(Abortable::new(one.boxed(), registration));
-                    monitors.insert(resource.clone(), Monitor { store, stop });
+                    let monitor = monitor(collector.clone(), resource.clone(), on_synced);
+                    running.push(Abortable::new(monitor.boxed(), registration));
+                    monitors.insert(resource.clone(), Monitor { is_synced, stop });
                     deadline = Instant::now() + SYNC_TIMEOUT;
                 }
             }
             Some(_) = running.next(), if !running.is_empty() => {}
-            Some(()) = notes.recv() => {}
+            () = progress.notified() => {}
             () = tokio::time::sleep_until(deadline), if waiting => {}
         }
-        let all = monitors.values().all(|monitor| monitor.store.is_synced());
+        let all = monitors
+            .values()
+            .all(|monitor| monitor.is_synced.load(Ordering::Relaxed));
         let ready = !monitors.is_empty() && (all || Instant::now() >= deadline);
         synced.send_if_modified(|known| std::mem::replace(known, ready) != ready);
     }
@@ -93,25 +107,79 @@ fn wanted(catalog: &Catalog) -> impl Iterator<Item = &Resource> {
     })
 }
 
-async fn follow(
-    collector: Arc<Collector>,
+/// Feeds the graph with the objects of a resource, for as long as it is polled.
+async fn monitor(collector: Arc<Collector>, resource: Resource, on_synced: impl Fn()) {
+    let informers = &collector.informers;
+    let _subscription = match (resource.api_version().as_str(), resource.plural.as_str()) {
+        ("v1", "pods") => {
+            subscribe(
+                &collector,
+                resource,
+                informers.pod_summaries(),
+                reported_metadata,
+            )
+            .await
+        }
+        // No controller deletes these, so their deletion is never assumed.
+        ("v1", "nodes") => {
+            subscribe(&collector, resource, &informers.nodes, Object::metadata).await
+        }
+        ("coordination.k8s.io/v1", "leases") => {
+            subscribe(&collector, resource, &informers.leases, Object::metadata).await
+        }
+        _ => return watch_metadata(&collector, &resource, on_synced).await,
+    };
+    on_synced();
+    std::future::pending().await
+}
+
+/// A pod's metadata without an assumed deletion. The delete request may have removed the `orphan` or
+/// `foregroundDeletion` finalizer that the cached pod still has.
+fn reported_metadata(pod: &PodSummary) -> Metadata<'_> {
+    let mut metadata = pod.metadata();
+    metadata.is_deleting &= !pod.is_deletion_assumed;
+    metadata
+}
+
+/// Listens to a shared informer, and waits until it has synced.
+async fn subscribe<K: Object>(
+    collector: &Arc<Collector>,
     resource: Resource,
-    store: Store<Seen>,
-    note: mpsc::Sender<()>,
-) {
-    let api = informer::metadata_api(&collector.client, &resource, "");
-    let extract = |object| Seen::of(&resource, object);
-    informer::follow_without_managed_fields(api, informer::config(), store, extract, |change| {
+    informer: &SharedInformer<K>,
+    metadata: fn(&K) -> Metadata<'_>,
+) -> Subscription {
+    let (client, collector) = (&collector.client, collector.clone());
+    let subscription = informer.listen(client, move |change| {
+        let seen = |metadata| Seen::of(&resource, metadata);
+        let effects = match [&change.old, &change.new].map(|it| it.as_deref().map(metadata)) {
+            [old, Some(new)] if old.is_none_or(|old| affects_graph(old, new)) => {
+                collector.graph.lock().observe(&seen(new))
+            }
+            [Some(old), None] => collector.graph.lock().vanish(&seen(old).identity),
+            _ => return,
+        };
+        collector.apply(effects);
+    });
+    informer.synced().await;
+    subscription
+}
+
+fn affects_graph(old: Metadata<'_>, new: Metadata<'_>) -> bool {
+    (old.owners, old.finalizers, old.is_deleting) != (new.owners, new.finalizers, new.is_deleting)
+}
+
+async fn watch_metadata(collector: &Collector, resource: &Resource, on_synced: impl Fn()) {
+    let api = informer::metadata_api(&collector.client, resource, "");
+    let extract =
+        |object: PartialObjectMeta<DynamicObject>| Seen::of(resource, (&object.metadata).into());
+    let on_change = move |change: Change<Seen>| {
         let effects = match change {
             Change::Applied(_, seen) => collector.graph.lock().observe(&seen),
             Change::Deleted(_, seen) => collector.graph.lock().vanish(&seen.identity),
-            Change::Synced => {
-                // A full channel will wake the reader as well.
-                let _ = note.try_send(());
-                return;
-            }
+            Change::Synced => return on_synced(),
         };
         collector.apply(effects);
-    })
-    .await;
+    };
+    let (config, store) = (informer::config(), Store::default());
+    informer::follow_without_managed_fields(api, config, store, extract, on_change).await;
 }

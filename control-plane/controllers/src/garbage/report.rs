@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;
 
 use super::identity::{Identity, Owner};
-use crate::namespace::now;
+use crate::object::now;
 use reconcile::discovery::Resource;
 use reconcile::{FailureLog, call};
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 
 use super::{pod, state};
+use crate::pod_summary::PodSummary;
 use crate::pods;
 
 /// With this many failures, the backoff is at its maximum.
@@ -19,7 +19,7 @@ const KEPT: usize = 7;
 pub(super) struct Failures {
     job_uid: Option<String>,
     /// The time and the pod's UID, newest first.
-    recent: Vec<(Timestamp, Option<String>)>,
+    recent: Vec<(Timestamp, String)>,
 }
 
 impl Failures {
@@ -27,7 +27,7 @@ impl Failures {
     pub(super) fn observe(
         &mut self,
         job: &Job,
-        pods: &[Arc<Pod>],
+        pods: &[Arc<PodSummary>],
         now: Timestamp,
     ) -> Option<Duration> {
         let spec = job
@@ -37,20 +37,15 @@ impl Failures {
         if self.job_uid != job.metadata.uid {
             (self.job_uid, self.recent) = (job.uid(), Vec::new());
         }
-        let tracked = || pods.iter().filter(|it| pod::is_tracked(it));
-        for failed in tracked().filter(|it| pod::has_failed(spec, it)) {
-            if self
-                .recent
-                .iter()
-                .take(KEPT)
-                .all(|it| it.1 != failed.metadata.uid)
-            {
+        let tracked = || pods.iter().filter(|it| pod::has_tracking_finalizer(it));
+        for failed in tracked().filter(|it| pod::is_failed(spec, it)) {
+            if self.recent.iter().take(KEPT).all(|it| it.1 != failed.uid) {
                 self.recent
-                    .push((pod::ended(failed).unwrap_or(now), failed.uid()));
+                    .push((pod::finish_time(failed).unwrap_or(now), failed.uid.clone()));
             }
         }
         let succeeded = tracked().filter(|it| pods::phase(it) == "Succeeded");
-        let last_success = succeeded.filter_map(|it| pod::ended(it)).max();
+        let last_success = succeeded.filter_map(|it| pod::finish_time(it)).max();
         self.recent.retain(|it| Some(it.0) > last_success);
         self.recent.sort_by(|a, b| b.cmp(a));
         self.recent.truncate(KEPT);
@@ -83,7 +78,7 @@ mod tests {
             let metadata =
                 json!({"uid": uid, "finalizers": [pod::FINALIZER], "creationTimestamp": NOW});
             let pod =
-                from_value(json!({"metadata": metadata, "status": {"phase": phase}})).unwrap();
+                PodSummary::from_json(&json!({"metadata": metadata, "status": {"phase": phase}}));
             let backoff = failures.observe(&job, &[Arc::new(pod)], NOW.parse().unwrap());
             assert_eq!(backoff, seconds.map(Duration::from_secs), "{uid} {phase}");
         }

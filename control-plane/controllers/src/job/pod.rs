@@ -5,7 +5,10 @@ use k8s_openapi::api::batch::v1::{Job, JobSpec};
 use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ObjectFieldSelector, Pod};
 use kube::ResourceExt;
 
+use crate::pod_summary::PodSummary;
 use crate::pods;
+
+pub use crate::deprecated::whole_pods::in_job_pod::*;
 
 /// Keeps a pod until it has been counted.
 pub const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
@@ -17,75 +20,32 @@ const VARIABLE: &str = "JOB_COMPLETION_INDEX";
 const MAX_PREFIX: usize = 58;
 
 /// Whether a pod waits to be counted.
-#[must_use]
-pub fn is_tracked(pod: &Pod) -> bool {
-    pod.finalizers()
+pub(crate) fn has_tracking_finalizer(pod: &PodSummary) -> bool {
+    pod.finalizers
         .iter()
         .any(|finalizer| finalizer == FINALIZER)
 }
 
-/// The index that a pod works on.
-#[must_use]
-pub fn index(pod: &Pod) -> Option<i32> {
-    let index = pod.annotations().get(INDEX)?.parse().ok()?;
-    (index >= 0).then_some(index)
-}
-
 /// Whether a pod has failed; one that is being deleted has, unless the job waits for its end.
-#[must_use]
-pub fn has_failed(spec: &JobSpec, pod: &Pod) -> bool {
+pub(crate) fn is_failed(spec: &JobSpec, pod: &PodSummary) -> bool {
     let waits = spec.pod_replacement_policy.as_deref() == Some("Failed");
-    let is_ending = pod.metadata.deletion_timestamp.is_some() && pods::phase(pod) != "Succeeded";
+    let is_ending = pod.deletion_timestamp.is_some() && pods::phase(pod) != "Succeeded";
     pods::phase(pod) == "Failed" || (is_ending && !waits)
 }
 
-/// How often the index of a pod had failed before: what counts, and what does not.
-#[must_use]
-pub fn failures(pod: &Pod) -> (i32, i32) {
-    let number = |key: &str| {
-        pod.annotations()
-            .get(key)
-            .and_then(|text| text.parse().ok())
-    };
-    (
-        number(FAILURES).unwrap_or_default(),
-        number(IGNORED).unwrap_or_default(),
-    )
-}
-
-/// When a pod ended, as far as that is known.
-#[must_use]
-pub fn ended(pod: &Pod) -> Option<Timestamp> {
-    let status = pod.status.as_ref()?;
-    let ends: Option<Vec<Timestamp>> = status
-        .container_statuses
-        .iter()
-        .flatten()
-        .map(|it| {
-            Some(
-                it.state
-                    .as_ref()?
-                    .terminated
-                    .as_ref()?
-                    .finished_at
-                    .as_ref()?
-                    .0,
-            )
-        })
-        .collect();
-    let last = ends.and_then(|ends| ends.into_iter().max());
-    let ready = pods::condition(pod, "Ready").filter(|ready| ready.status == "False");
-    let unready = ready
-        .and_then(|ready| ready.last_transition_time.as_ref())
-        .map(|time| time.0);
-    let grace = pod
-        .metadata
-        .deletion_grace_period_seconds
-        .unwrap_or_default();
-    let deleted = pod.metadata.deletion_timestamp.as_ref().map(|time| time.0);
-    let deleted = deleted.map(|time| reconcile::time::sub(time, SignedDuration::from_secs(grace)));
-    let created = pod.metadata.creation_timestamp.as_ref().map(|time| time.0);
-    last.or(unready).or(deleted).or(created)
+/// When a pod finished, or the closest time that is known.
+pub(crate) fn finish_time(pod: &PodSummary) -> Option<Timestamp> {
+    let unready = pod
+        .readiness_changed
+        .filter(|_| pods::readiness(pod) == Some("False"));
+    let grace = SignedDuration::from_secs(pod.deletion_grace_period_seconds);
+    let deleted = pod
+        .deletion_timestamp
+        .map(|time| reconcile::time::sub(time, grace));
+    pod.finished_at
+        .or(unready)
+        .or(deleted)
+        .or(pod.creation_timestamp)
 }
 
 /// A new pod, for an index if the job has such; `before` are the failures of that index, if they count by index.

@@ -6,10 +6,12 @@ mod tests;
 use k8s_openapi::api::batch::v1::{
     JobSpec, PodFailurePolicyOnExitCodesRequirement, PodFailurePolicyRule,
 };
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
-use kube::ResourceExt;
 
 use super::indexes::Indexes;
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
+
+pub use crate::deprecated::whole_pods::in_job_policy::*;
 
 /// The `podFailurePolicy` action for a failed pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,8 +27,7 @@ pub enum Failure {
 }
 
 /// Finds the first rule that a failed pod meets.
-#[must_use]
-pub fn judge(spec: &JobSpec, pod: &Pod) -> Failure {
+pub(crate) fn evaluate(spec: &JobSpec, pod: &PodSummary) -> Failure {
     let Some(policy) = &spec.pod_failure_policy else {
         return Failure::Counts;
     };
@@ -44,47 +45,41 @@ pub fn judge(spec: &JobSpec, pod: &Pod) -> Failure {
     Failure::Counts
 }
 
-fn matched(rule: &PodFailurePolicyRule, pod: &Pod) -> Option<String> {
-    let status = pod.status.as_ref()?;
-    let name = format!("{}/{}", pod.namespace().unwrap_or_default(), pod.name_any());
+fn matched(rule: &PodFailurePolicyRule, pod: &PodSummary) -> Option<String> {
+    let name = pod.metadata().key();
     if let Some(wanted) = &rule.on_exit_codes {
-        let main = status.container_statuses.iter().flatten();
-        let all = main.chain(status.init_container_statuses.iter().flatten());
-        let (container, code) = all
-            .into_iter()
-            .find_map(|it| Some((it, ended(it, wanted)?)))?;
-        let container = &container.name;
+        let mut failed = pod.failed_containers.iter();
+        let (container, code) = failed.find(|(name, code)| matches_exit(wanted, name, *code))?;
         return Some(format!(
             "Container {container} for pod {name} failed with exit code {code}"
         ));
     }
     let wanted = rule.on_pod_conditions.as_ref()?;
-    let mut conditions = status.conditions.iter().flatten();
+    let mut conditions = pod.conditions.iter();
     let found = conditions.find(|condition| {
         let status = |it: &Option<String>| it.clone().unwrap_or_else(|| "True".to_owned());
         let mut wanted = wanted.iter();
-        wanted.any(|it| it.type_ == condition.type_ && status(&it.status) == condition.status)
+        wanted.any(|it| it.type_ == *condition.type_ && status(&it.status) == *condition.status)
     })?;
-    Some(format!("Pod {name} has condition {}", found.type_))
+    Some(format!("Pod {name} has condition {}", *found.type_))
 }
 
-/// The code that a container has failed with, if it is one that is meant.
-fn ended(
-    container: &ContainerStatus,
+/// Whether the non-zero exit code of a container meets a requirement.
+fn matches_exit(
     wanted: &PodFailurePolicyOnExitCodesRequirement,
-) -> Option<i32> {
-    let code = container.state.as_ref()?.terminated.as_ref()?.exit_code;
-    let is_it = wanted
-        .container_name
-        .as_ref()
-        .is_none_or(|name| *name == container.name);
-    let is_in = wanted.values.contains(&code);
-    let is_meant = match wanted.operator.as_str() {
-        "In" => is_in,
-        "NotIn" => !is_in,
+    container: &str,
+    code: i32,
+) -> bool {
+    let matches_code = match wanted.operator.as_str() {
+        "In" => wanted.values.contains(&code),
+        "NotIn" => !wanted.values.contains(&code),
         _ => false,
     };
-    (code != 0 && is_it && is_meant).then_some(code)
+    matches_code
+        && wanted
+            .container_name
+            .as_ref()
+            .is_none_or(|name| name == container)
 }
 
 /// Whether the indexes that have succeeded are enough, and by which rule.

@@ -15,45 +15,45 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{Job, JobCondition, JobSpec, JobStatus};
-use k8s_openapi::api::core::v1::Pod;
-use kube::ResourceExt;
 
 use super::indexes::Indexes;
 use super::pod;
 use super::policy::{self, Failure};
+use crate::pod_summary::PodSummary;
 use crate::pods;
 
-pub use actions::Actions;
+pub use crate::deprecated::whole_pods::in_job_state::*;
+
+pub(crate) use actions::PodActions;
 pub(super) use actions::backoff;
 pub use verdict::Verdict;
 
 /// A Job and its pods, as one reconcile sees them.
 #[derive(Debug)]
-pub struct JobState<'a> {
+pub(crate) struct JobView<'a> {
     job: &'a Job,
     spec: JobSpec,
     /// The status, with the numbers of those whose finalizers have gone since.
     status: JobStatus,
-    pods: &'a [Arc<Pod>],
-    active: Vec<Arc<Pod>>,
+    pods: &'a [Arc<PodSummary>],
+    active: Vec<Arc<PodSummary>>,
     uncounted: BTreeSet<String>,
     succeeded: Indexes,
     failed: Indexes,
     /// Failed pods that tell how often their index has failed, until another one does.
-    delayed: BTreeMap<i32, Arc<Pod>>,
+    delayed: BTreeMap<i32, Arc<PodSummary>>,
     now: Timestamp,
 }
 
-impl<'a> JobState<'a> {
+impl<'a> JobView<'a> {
     /// `pods` are all that the job controls.
-    #[must_use]
-    pub fn new(job: &'a Job, pods: &'a [Arc<Pod>], now: Timestamp) -> Self {
+    pub(crate) fn new(job: &'a Job, pods: &'a [Arc<PodSummary>], now: Timestamp) -> Self {
         let spec = job.spec.clone().unwrap_or_default();
         let mut status = job.status.clone().unwrap_or_default();
         let tracked: BTreeSet<String> = pods
             .iter()
-            .filter(|it| pod::is_tracked(it))
-            .filter_map(|it| it.uid())
+            .filter(|it| pod::has_tracking_finalizer(it))
+            .map(|it| it.uid.clone())
             .collect();
         let uncounted = count_gone(&mut status, &tracked);
         let completions = spec.completions.unwrap_or_default();
@@ -91,20 +91,27 @@ impl<'a> JobState<'a> {
     }
 
     /// Whether a pod counts at all: one of an indexed job needs an index that there is.
-    fn is_valid(&self, pod: &Pod) -> bool {
+    fn is_valid(&self, pod: &PodSummary) -> bool {
         let completions = self.spec.completions.unwrap_or_default();
-        !self.is_indexed() || pod::index(pod).is_some_and(|index| index < completions)
+        !self.is_indexed()
+            || pod
+                .annotations
+                .completion_index
+                .is_some_and(|index| index < completions)
     }
 
     fn see_indexes(&mut self) {
         let tracked = self
             .pods
             .iter()
-            .filter(|it| pod::is_tracked(it) && self.is_valid(it));
+            .filter(|it| pod::has_tracking_finalizer(it) && self.is_valid(it));
         let tracked: Vec<_> = tracked.cloned().collect();
         for pod in &tracked {
             // The API server rejects a status in which an index has both succeeded and failed.
-            let index = pod::index(pod).filter(|index| !self.failed.contains(*index));
+            let index = pod
+                .annotations
+                .completion_index
+                .filter(|index| !self.failed.contains(*index));
             if let Some(index) = index.filter(|_| pods::phase(pod) == "Succeeded") {
                 self.succeeded.insert(index);
             }
@@ -112,28 +119,32 @@ impl<'a> JobState<'a> {
         let Some(limit) = self.spec.backoff_limit_per_index else {
             return;
         };
-        let failed = tracked.iter().filter(|it| pod::has_failed(&self.spec, it));
+        let failed = tracked.iter().filter(|it| pod::is_failed(&self.spec, it));
         let failed: Vec<_> = failed
-            .filter_map(|it| Some((pod::index(it)?, it)))
+            .filter_map(|it| Some((it.annotations.completion_index?, it)))
             .collect();
         for (index, pod) in &failed {
-            let is_last = match policy::judge(&self.spec, pod) {
+            let is_last = match policy::evaluate(&self.spec, pod) {
                 Failure::FailsIndex => true,
                 Failure::Ignored => false,
-                Failure::Counts | Failure::FailsJob(_) => pod::failures(pod).0 >= limit,
+                Failure::Counts | Failure::FailsJob(_) => pod.annotations.index_failures.0 >= limit,
             };
             if is_last && !self.succeeded.contains(*index) {
                 self.failed.insert(*index);
             }
         }
-        let active: BTreeSet<_> = self.active.iter().filter_map(|it| pod::index(it)).collect();
+        let active: BTreeSet<_> = self
+            .active
+            .iter()
+            .filter_map(|it| it.annotations.completion_index)
+            .collect();
         for (index, pod) in failed {
             let is_settled = self.succeeded.contains(index)
                 || self.failed.contains(index)
                 || active.contains(&index);
-            let sum = |pod: &Pod| {
-                let (counted, ignored) = pod::failures(pod);
-                (counted + ignored, pod::ended(pod))
+            let sum = |pod: &PodSummary| {
+                let (counted, ignored) = pod.annotations.index_failures;
+                (counted + ignored, pod::finish_time(pod))
             };
             let is_older = self
                 .delayed
@@ -146,10 +157,13 @@ impl<'a> JobState<'a> {
     }
 
     /// Pods that have ended so and are not in the status in any form.
-    fn fresh(&self, has_ended: impl Fn(&Pod) -> bool) -> impl Iterator<Item = &Arc<Pod>> {
+    fn fresh(
+        &self,
+        has_ended: impl Fn(&PodSummary) -> bool,
+    ) -> impl Iterator<Item = &Arc<PodSummary>> {
         self.pods.iter().filter(move |it| {
-            pod::is_tracked(it)
-                && !self.uncounted.contains(&it.uid().unwrap_or_default())
+            pod::has_tracking_finalizer(it)
+                && !self.uncounted.contains(&it.uid)
                 && self.is_valid(it)
                 && has_ended(it)
         })
@@ -165,7 +179,7 @@ impl<'a> JobState<'a> {
 
     fn failures(&self) -> i32 {
         let fresh = self.fresh(|pod| {
-            pod::has_failed(&self.spec, pod) && policy::judge(&self.spec, pod) != Failure::Ignored
+            pod::is_failed(&self.spec, pod) && policy::evaluate(&self.spec, pod) != Failure::Ignored
         });
         let fresh = number(fresh.count());
         self.status.failed.unwrap_or_default() + waiting(&self.status).1 + fresh

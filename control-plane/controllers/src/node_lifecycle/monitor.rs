@@ -172,7 +172,7 @@ impl<'a> Monitor<'a> {
 
     /// Marks a node's pods as not ready, so that Services stop routing to them.
     async fn mark_pods(&self, node: &str) -> Result<(), Error> {
-        let informer = &self.informers.pods;
+        let informer = &self.informers.pod_summaries();
         for pod in informer.on_node(node) {
             if !pods::is_ready(&pod) {
                 continue;
@@ -181,8 +181,12 @@ impl<'a> Monitor<'a> {
             match pods::set_condition(&self.client, informer, &pod, condition, None).await {
                 Ok(pod) => {
                     let message = "Node is not ready";
-                    self.events
-                        .record(&pod, EventType::Warning, "NodeNotReady", message);
+                    self.events.record_ref(
+                        pod.object_ref(),
+                        EventType::Warning,
+                        "NodeNotReady",
+                        message,
+                    );
                 }
                 Err(error) if error.is_not_found() => {}
                 Err(error) => return Err(error),

@@ -2,7 +2,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-fn pod(name: &str, node: &str, phase: &str, more: Value) -> Arc<Pod> {
+fn pod(name: &str, node: &str, phase: &str, more: Value) -> Arc<PodSummary> {
     let mut pod = json!({
         "metadata": {"name": name, "creationTimestamp": format!("2026-01-01T00:00:0{}Z", name.len())},
         "spec": {"nodeName": node, "containers": []},
@@ -11,7 +11,7 @@ fn pod(name: &str, node: &str, phase: &str, more: Value) -> Arc<Pod> {
     for (key, value) in more.as_object().unwrap() {
         pod["metadata"][key] = value.clone();
     }
-    Arc::new(serde_json::from_value(pod).unwrap())
+    Arc::new(PodSummary::from_json(&pod))
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn what_nobody_ends_is_ended() {
     let ending = useless(&all, node, &HashSet::from(["gone"]), 1);
     let shown: Vec<_> = ending
         .iter()
-        .map(|(pod, why)| (pod.name_any(), *why))
+        .map(|(pod, why)| (pod.name.clone(), *why))
         .collect();
     let useless = |name: &str| (name.to_owned(), Why::Useless);
     let expected = [useless("c"), useless("d"), useless("f"), useless("ff")];

@@ -1,24 +1,11 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use k8s_openapi::api::core::v1::PodStatus;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-
 use super::*;
 
-fn ready(since: i64) -> Pod {
-    let condition = PodCondition {
-        type_: "Ready".to_owned(),
-        status: "True".to_owned(),
-        last_transition_time: Some(Time(Timestamp::from_second(since).unwrap())),
-        ..PodCondition::default()
-    };
-    Pod {
-        status: Some(PodStatus {
-            conditions: Some(vec![condition]),
-            ..PodStatus::default()
-        }),
-        ..Pod::default()
-    }
+fn ready(since: i64) -> PodSummary {
+    let since = Timestamp::from_second(since).unwrap().to_string();
+    let condition = json!({"type": "Ready", "status": "True", "lastTransitionTime": since});
+    PodSummary::from_json(&json!({"status": {"conditions": [condition]}}))
 }
 
 #[test]
@@ -39,7 +26,7 @@ fn a_pod_is_available_once_it_was_ready_for_long_enough() {
         let left = left.map(Duration::from_secs);
         assert_eq!(available_in(&pod, seconds, now), left);
     }
-    assert!(!is_available(&Pod::default(), 0, now));
+    assert!(!is_available(&PodSummary::from_json(&json!({})), 0, now));
 }
 
 #[tokio::test]
@@ -59,37 +46,4 @@ async fn what_fails_for_all_is_tried_once() {
     .await
     .unwrap();
     assert_eq!(all.load(Ordering::Relaxed), 100);
-}
-
-#[test]
-fn trimming_keeps_what_controllers_read() {
-    let status = |name, restarts| json!({"name": name, "restartCount": restarts, "image": "i", "imageID": "", "ready": true});
-    let trimmed = |phase| {
-        let mut pod: Pod = serde_json::from_value(json!({
-            "spec": {"containers": [
-                {"name": "a", "ports": [{"containerPort": 1}]},
-                {"name": "b", "ports": [{"containerPort": 2, "name": "web"}], "args": ["x"]},
-            ]},
-            "status": {
-                "phase": phase,
-                "conditions": [{"type": "Custom", "status": "True"}, {"type": "Ready", "status": "True"}],
-                "containerStatuses": [status("a", 3), status("b", 0)],
-            },
-        }))
-        .unwrap();
-        trim(&mut pod);
-        serde_json::to_value(pod).unwrap()
-    };
-    let running = trimmed("Running");
-    assert_eq!(
-        running["spec"]["containers"],
-        json!([{"name": "b", "ports": [{"containerPort": 2, "name": "web"}]}])
-    );
-    assert_eq!(
-        running["status"],
-        json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [status("a", 3)]})
-    );
-    let failed = trimmed("Failed");
-    assert_eq!(failed["status"]["conditions"][0]["type"], "Custom");
-    assert_eq!(failed["status"]["containerStatuses"][1], status("b", 0));
 }

@@ -7,20 +7,21 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetCondition, ReplicaSetStatus};
-use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
+use crate::pod_summary::PodSummary;
 use crate::pods;
 use crate::selector::Selector;
+
+pub use crate::deprecated::whole_pods::in_replica_set_status::*;
 
 const FAILURE: &str = "ReplicaFailure";
 
 /// The status with these pods; `failure` says why some could not be made or ended. Numbers that are zero are
 /// left out where the server leaves them out, so that an equal status compares as equal.
-#[must_use]
-pub fn status(
+pub(crate) fn compute(
     set: &ReplicaSet,
-    active: &[Arc<Pod>],
+    active: &[Arc<PodSummary>],
     terminating: Option<usize>,
     failure: Option<&str>,
     now: Timestamp,
@@ -29,8 +30,9 @@ pub fn status(
     let seconds = spec.min_ready_seconds.unwrap_or_default();
     let template = spec.template.and_then(|template| template.metadata);
     let labels = Selector::of_map(template.and_then(|it| it.labels).as_ref());
-    let count =
-        |wanted: &dyn Fn(&Pod) -> bool| number(active.iter().filter(|pod| wanted(pod)).count());
+    let count = |wanted: &dyn Fn(&PodSummary) -> bool| {
+        number(active.iter().filter(|pod| wanted(pod)).count())
+    };
     let some = |count: i32| (count > 0).then_some(count);
     let old = set.status.clone().unwrap_or_default();
     let wanted = spec.replicas.unwrap_or(1);

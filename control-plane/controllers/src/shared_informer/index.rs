@@ -1,22 +1,20 @@
-//! The objects of an informer, with indexes by controller, label and node, and of Services by selector.
+//! The indexes of a shared informer: by controller, label and node, and of Services by selector.
 
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::hash::BuildHasher as _;
-use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
 use api::selector::{LabelSelector, Operator};
 use foldhash::quality::RandomState;
-use foldhash::{HashMap, HashMapExt as _};
-use k8s_openapi::api::core::v1::{Pod, Service};
-use kube::ResourceExt as _;
-use kube::core::ObjectMeta;
-use reconcile::KeyMap;
-use reconcile::informer::Key;
+use foldhash::{HashMap, HashSet};
+use k8s_openapi::api::core::v1::Service;
+use reconcile::informer::cache::Update;
 
-use super::{Kind, SharedInformer};
-use crate::{owner, pods};
+use super::SharedInformer;
+use crate::object::{Metadata, Object};
+use crate::owner;
+use crate::pod_summary::PodSummary;
 
 /// What objects are looked up by. The first string of each but `Node` is the namespace.
 #[derive(Clone, Copy, PartialEq, Hash)]
@@ -37,14 +35,20 @@ impl Term<'_> {
     }
 }
 
-fn terms<K: Kind>(object: &K) -> impl Iterator<Item = Term<'_>> {
-    let namespace = object.meta().namespace.as_deref().unwrap_or_default();
-    let controller = owner::controller(object.meta()).map(|it| it.uid.as_str());
-    let any: &dyn Any = object;
-    let node = any.downcast_ref::<Pod>().map(pods::node).map(Term::Node);
+fn terms<K: Object>(object: &K) -> impl Iterator<Item = Term<'_>> {
+    terms_of(object.metadata(), object)
+}
+
+/// Not generic, so that it is compiled once.
+fn terms_of<'a>(metadata: Metadata<'a>, any: &'a dyn Any) -> impl Iterator<Item = Term<'a>> {
+    let namespace = metadata.namespace;
+    let controller = owner::controller(metadata).map(|it| it.uid.as_str());
+    let node = any
+        .downcast_ref::<PodSummary>()
+        .map(|pod| Term::Node(&pod.node));
     let selector = any.downcast_ref().and_then(selector);
     let selector = selector.map(|it| Term::Selector(namespace, it.last_key_value()));
-    let labels = object.labels().iter();
+    let labels = metadata.labels.iter();
     let labels = labels.map(move |(key, value)| Term::Label(namespace, key, value));
     let first = [
         Some(Term::Controller(namespace, controller)),
@@ -59,69 +63,57 @@ fn selector(service: &Service) -> Option<&BTreeMap<String, String>> {
 }
 
 /// Sorts by namespace and name, with one instance of the algorithm for all kinds.
-fn sorted_positions(objects: &[&ObjectMeta]) -> Vec<usize> {
+fn sorted_positions(objects: &[Metadata<'_>]) -> Vec<usize> {
     let mut positions = Vec::from_iter(0..objects.len());
-    positions.sort_unstable_by_key(|it| (&objects[*it].namespace, &objects[*it].name));
+    positions.sort_unstable_by_key(|it| (objects[*it].namespace, objects[*it].name));
     positions
 }
 
-/// Objects by key, which it dereferences to, and by term.
-pub(super) struct Indexed<K> {
-    by_key: KeyMap<Arc<K>>,
-    /// By the term's digest and the object's address.
-    by_term: HashMap<u64, HashMap<usize, Arc<K>>>,
-}
+/// The cache positions of the objects, by the digests of their terms.
+#[derive(Default)]
+pub(super) struct Index(HashMap<u64, HashSet<usize>>);
 
-impl<K> Default for Indexed<K> {
-    fn default() -> Self {
-        Self {
-            by_key: KeyMap::default(),
-            by_term: HashMap::new(),
+impl Index {
+    pub(super) fn update<K: Object>(&mut self, update: &Update<K>) {
+        let (old, new) = (update.old.as_deref(), update.new.as_deref());
+        self.replace(
+            update.position,
+            &digests(old.map(terms)),
+            &digests(new.map(terms)),
+        );
+    }
+
+    fn replace(&mut self, position: usize, old: &[u64], new: &[u64]) {
+        // Most updates change only the status.
+        if old == new {
+            return;
         }
-    }
-}
-
-impl<K> Deref for Indexed<K> {
-    type Target = KeyMap<Arc<K>>;
-
-    fn deref(&self) -> &Self::Target {
-        &self.by_key
-    }
-}
-
-impl<K: Kind> Indexed<K> {
-    /// Returns the object that is replaced.
-    pub(super) fn insert(&mut self, key: Key, object: Arc<K>) -> Option<Arc<K>> {
-        for term in terms(&*object) {
-            let objects = self.by_term.entry(term.digest()).or_default();
-            objects.insert(Arc::as_ptr(&object).addr(), object.clone());
-        }
-        let old = self.by_key.insert(key, object);
-        old.inspect(|old| self.unindex(old))
-    }
-
-    pub(super) fn remove(&mut self, key: &Key) -> Option<Arc<K>> {
-        self.by_key.remove(key).inspect(|old| self.unindex(old))
-    }
-
-    fn unindex(&mut self, object: &Arc<K>) {
-        for digest in terms(&**object).map(Term::digest) {
-            if let Some(objects) = self.by_term.get_mut(&digest) {
-                objects.remove(&Arc::as_ptr(object).addr());
-                if objects.is_empty() {
-                    self.by_term.remove(&digest);
+        for digest in old {
+            if let Some(positions) = self.0.get_mut(digest) {
+                positions.remove(&position);
+                if positions.is_empty() {
+                    self.0.remove(digest);
                 }
             }
+        }
+        for digest in new {
+            self.0.entry(*digest).or_default().insert(position);
         }
     }
 
     fn count(&self, term: Term<'_>) -> usize {
-        self.by_term.get(&term.digest()).map_or(0, HashMap::len)
+        self.0.get(&term.digest()).map_or(0, HashSet::len)
     }
 }
 
+fn digests<'a>(terms: Option<impl Iterator<Item = Term<'a>>>) -> Vec<u64> {
+    terms
+        .map(|terms| terms.map(Term::digest).collect())
+        .unwrap_or_default()
+}
+
 /// All lookups return objects by namespace and name.
-impl<K: Kind> SharedInformer<K> {
+impl<K: Object> SharedInformer<K> {
     /// The objects that an owner controls.
     pub(crate) fn controlled_by(&self, namespace: &str, uid: Option<&str>) -> Vec<Arc<K>> {
         self.with_any(uid.map(|uid| Term::Controller(namespace, Some(uid))))
@@ -144,14 +136,20 @@ impl<K: Kind> SharedInformer<K> {
             let objects = self.0.objects.read();
             let terms = labels.clone();
             let terms = terms.map(|(key, value)| Term::Label(namespace, key, value));
-            terms.min_by_key(|term| objects.all.count(*term))
+            terms.min_by_key(|term| objects.index.count(*term))
         };
         if rarest.is_none() {
             return self.within(namespace, |_| true);
         }
         let mut found = self.with_any(rarest);
         found.retain(|object| {
-            let has = |(key, value)| object.labels().get(key).is_some_and(|it| it == value);
+            let has = |(key, value)| {
+                object
+                    .metadata()
+                    .labels
+                    .get(key)
+                    .is_some_and(|it| it == value)
+            };
             labels.clone().all(has)
         });
         found
@@ -167,7 +165,8 @@ impl<K: Kind> SharedInformer<K> {
             _ => None,
         });
         let mut found = self.labeled(namespace, required);
-        found.retain(|it| selector.matches(|key| it.labels().get(key).map(String::as_str)));
+        found
+            .retain(|it| selector.matches(|key| it.metadata().labels.get(key).map(String::as_str)));
         found
     }
 
@@ -176,20 +175,23 @@ impl<K: Kind> SharedInformer<K> {
         let mut found = Vec::new();
         let objects = self.0.objects.read();
         for term in wanted {
-            let candidates = objects.all.by_term.get(&term.digest());
-            let candidates = candidates.into_iter().flat_map(HashMap::values);
+            let candidates = objects.index.0.get(&term.digest());
+            let candidates = candidates
+                .into_iter()
+                .flatten()
+                .filter_map(|it| objects.cache.at(*it));
             let has_term = |object: &&Arc<K>| terms(&***object).any(|other| other == term);
             found.extend(candidates.filter(has_term).cloned());
         }
         drop(objects);
-        let order = sorted_positions(&Vec::from_iter(found.iter().map(|it| it.meta())));
+        let order = sorted_positions(&Vec::from_iter(found.iter().map(|it| it.metadata())));
         order.into_iter().map(|it| found[it].clone()).collect()
     }
 }
 
-impl SharedInformer<Pod> {
+impl SharedInformer<PodSummary> {
     /// The pods that are bound to a node.
-    pub(crate) fn on_node(&self, node: &str) -> Vec<Arc<Pod>> {
+    pub(crate) fn on_node(&self, node: &str) -> Vec<Arc<PodSummary>> {
         self.with_any([Term::Node(node)])
     }
 
@@ -198,7 +200,7 @@ impl SharedInformer<Pod> {
         &self,
         namespace: &str,
         selector: &BTreeMap<String, String>,
-    ) -> Vec<Arc<Pod>> {
+    ) -> Vec<Arc<PodSummary>> {
         let labels = selector.iter();
         self.labeled(namespace, labels.map(|(key, value)| (&**key, &**value)))
     }
@@ -206,10 +208,10 @@ impl SharedInformer<Pod> {
 
 impl SharedInformer<Service> {
     /// The Services whose selector matches a pod.
-    pub(crate) fn selecting(&self, pod: &Pod) -> Vec<Arc<Service>> {
-        let (namespace, labels) = (pod.metadata.namespace.as_deref(), pod.labels());
+    pub(crate) fn selecting(&self, pod: &PodSummary) -> Vec<Arc<Service>> {
+        let (namespace, labels) = (pod.namespace.as_str(), &*pod.labels);
         let required = labels.iter().map(Some).chain([None]);
-        let term = |label| Term::Selector(namespace.unwrap_or_default(), label);
+        let term = |label| Term::Selector(namespace, label);
         let mut found = self.with_any(required.map(term));
         found.retain(|service| {
             let mut required = selector(service).into_iter().flatten();

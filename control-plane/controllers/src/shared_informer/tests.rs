@@ -1,4 +1,5 @@
 use k8s_openapi::api::core::v1::ConfigMap;
+use reconcile::list_watch::json::Handler as _;
 
 use super::*;
 
@@ -14,119 +15,149 @@ fn object(name: &str, uid: &str, version: u64) -> ConfigMap {
     }
 }
 
+/// The inputs of an informer.
+impl SharedInformer<ConfigMap> {
+    fn on_event(&self, object: ConfigMap) {
+        self.0
+            .apply(&serde_json::to_string(&object).unwrap())
+            .unwrap();
+    }
+
+    fn on_response(&self, object: ConfigMap) {
+        self.0.put(version_of(&object), Origin::Response, || object);
+    }
+}
+
+fn started<K>() -> SharedInformer<K> {
+    let informer = SharedInformer::default();
+    let task = tokio::spawn(std::future::pending::<()>());
+    informer.0.listeners.lock().list_watch_task = Some(task.abort_handle());
+    informer
+}
+
 /// An informer that appears to be running, and the changes that it delivers, as `+name version`, `~name version`, `-name`.
-fn followed() -> (SharedInformer<ConfigMap>, Arc<Mutex<Vec<String>>>) {
-    let informer = SharedInformer::<ConfigMap>::default();
-    let told = Arc::new(Mutex::new(Vec::new()));
-    let tell = told.clone();
+fn recording() -> (SharedInformer<ConfigMap>, Arc<Mutex<Vec<String>>>) {
+    let informer = started::<ConfigMap>();
+    let changes = Arc::new(Mutex::new(Vec::new()));
+    let log = changes.clone();
     let mut listeners = informer.0.listeners.lock();
-    listeners.list_watch_task = Some(tokio::spawn(std::future::pending::<()>()).abort_handle());
+
     listeners.all.push((
         0,
         Arc::new(move |change| {
             let name = &change.key.name;
-            tell.lock().push(match (&change.old, &change.new) {
-                (None, Some(new)) => format!("+{name} {}", version(new.meta())),
-                (_, Some(new)) => format!("~{name} {}", version(new.meta())),
+            log.lock().push(match (&change.old, &change.new) {
+                (None, Some(new)) => format!("+{name} {}", new.metadata().resource_version),
+                (_, Some(new)) => format!("~{name} {}", new.metadata().resource_version),
                 _ => format!("-{name}"),
             });
         }),
     ));
     drop(listeners);
-    (informer, told)
+    (informer, changes)
 }
 
 #[tokio::test]
 async fn what_is_written_is_known_at_once_and_told_once() {
-    let (informer, told) = followed();
-    informer.put(object("a", "1", 10), true);
-    informer.put(object("b", "2", 12), false);
+    let (informer, changes) = recording();
+    informer.on_event(object("a", "1", 10));
+    informer.on_response(object("b", "2", 12));
     assert!(informer.find("", "b").is_some());
     // The server tells of another one in between, and then of this one.
-    informer.put(object("a", "1", 11), true);
-    informer.put(object("b", "2", 12), true);
-    assert_eq!(*told.lock(), ["+a 10", "+b 12", "~a 11"]);
+    informer.on_event(object("a", "1", 11));
+    informer.on_event(object("b", "2", 12));
+    assert_eq!(*changes.lock(), ["+a 10", "+b 12", "~a 11"]);
 }
 
 #[tokio::test]
 async fn an_answer_that_comes_late_changes_nothing() {
-    let (informer, told) = followed();
-    informer.put(object("a", "1", 10), true);
-    informer.remove(object("a", "1", 11).meta());
-    informer.put(object("a", "1", 10), false);
+    let (informer, changes) = recording();
+    informer.on_event(object("a", "1", 10));
+    informer
+        .0
+        .notify(Event::Deleted(object("a", "1", 11).metadata));
+    informer.on_response(object("a", "1", 10));
     assert!(informer.find("", "a").is_none());
-    assert_eq!(*told.lock(), ["+a 10", "-a"]);
+    assert_eq!(*changes.lock(), ["+a 10", "-a"]);
 }
 
 #[tokio::test]
 async fn what_was_deleted_counts_as_ending_until_it_is_told() {
-    let (informer, _) = followed();
-    informer.put(object("a", "1", 10), true);
-    informer.mark_deleting(&object("a", "1", 10));
+    let (informer, _) = recording();
+    informer.on_event(object("a", "1", 10));
+    informer.0.mark_deleting(&object("a", "1", 10));
     let is_ending = |informer: &SharedInformer<ConfigMap>| {
         let object = informer.find("", "a").unwrap();
         object.metadata.deletion_timestamp.is_some()
     };
     assert!(is_ending(&informer));
     // A change from before the deletion.
-    informer.put(object("a", "1", 11), true);
+    informer.on_event(object("a", "1", 11));
     assert!(is_ending(&informer));
-    informer.remove(object("a", "1", 12).meta());
-    informer.put(object("a", "2", 13), true);
+    informer
+        .0
+        .notify(Event::Deleted(object("a", "1", 12).metadata));
+    informer.on_event(object("a", "2", 13));
     assert!(!is_ending(&informer));
 }
 
 #[tokio::test]
 async fn a_list_ends_what_is_not_in_it_but_for_what_is_newer() {
-    let (informer, told) = followed();
-    informer.put(object("old", "1", 10), true);
-    informer.list_started();
-    informer.put(object("brief", "3", 15), false);
-    informer.put(object("new", "2", 30), false);
-    informer.list_done(20);
+    let (informer, changes) = recording();
+    informer.on_event(object("old", "1", 10));
+    informer.0.notify(Event::ListStarted);
+    informer.on_response(object("brief", "3", 15));
+    informer.on_response(object("new", "2", 30));
+    informer.0.notify(Event::ListDone("20".to_owned()));
     assert!(informer.find("", "new").is_some());
-    told.lock().sort();
+    changes.lock().sort();
     let expected = ["+brief 15", "+new 30", "+old 10", "-brief", "-old"];
-    assert_eq!(*told.lock(), expected);
+    assert_eq!(*changes.lock(), expected);
 }
 
 #[tokio::test]
 async fn a_list_of_a_restored_store_supersedes_higher_versions() {
-    let (informer, told) = followed();
+    let (informer, changes) = recording();
     for (name, version) in [
         ("same", 5),
         ("deleted", 6),
         ("changed", 800),
         ("later", 900),
     ] {
-        informer.put(object(name, name, version), true);
+        informer.on_event(object(name, name, version));
     }
-    informer.mark_deleting(&object("deleted", "deleted", 6));
-    told.lock().clear();
-    informer.list_started();
+    informer.0.mark_deleting(&object("deleted", "deleted", 6));
+    changes.lock().clear();
+    informer.0.notify(Event::ListStarted);
     for (name, version) in [("same", 5), ("deleted", 6), ("changed", 7)] {
-        informer.put(object(name, name, version), true);
+        informer.on_event(object(name, name, version));
     }
-    informer.list_done(10);
-    informer.put(object("written", "written", 11), false);
+    informer.0.notify(Event::ListDone("10".to_owned()));
+    informer.on_response(object("written", "written", 11));
     let expected = ["~deleted 6", "~changed 7", "-later", "+written 11"];
-    assert_eq!(*told.lock(), expected);
+    assert_eq!(*changes.lock(), expected);
     let back = informer.find("", "deleted").unwrap();
     assert_eq!(back.metadata.deletion_timestamp, None);
 }
 
 #[tokio::test]
 async fn an_undecodable_object_is_not_deleted() {
-    let (informer, told) = followed();
-    informer.put(object("known", "1", 10), true);
-    informer.list_started();
-    informer.put_undecodable(object("known", "1", 11).metadata, true);
-    informer.put_undecodable(object("unknown", "2", 12).metadata, true);
-    informer.list_done(12);
-    assert_eq!(*told.lock(), ["+known 10"]);
+    let (informer, changes) = recording();
+    informer.on_event(object("known", "1", 10));
+    informer.0.notify(Event::ListStarted);
+    informer
+        .0
+        .notify(Event::Undecodable(object("known", "1", 11).metadata));
+    informer
+        .0
+        .notify(Event::Undecodable(object("unknown", "2", 12).metadata));
+    informer.0.notify(Event::ListDone("12".to_owned()));
+    assert_eq!(*changes.lock(), ["+known 10"]);
     let error = informer.check_decodable(|_| true).unwrap_err();
     assert_eq!(error.to_string(), "ConfigMap unknown cannot be decoded");
-    informer.remove(object("unknown", "2", 13).meta());
+    informer
+        .0
+        .notify(Event::Deleted(object("unknown", "2", 13).metadata));
     assert!(informer.check_decodable(|_| true).is_ok());
 }
 
@@ -145,7 +176,7 @@ async fn an_undecodable_dependent_is_not_created_again() {
         let body = kube::client::Body::from(created.clone().into_bytes());
         std::future::ready(Ok::<_, std::io::Error>(http::Response::new(body)))
     });
-    let ((informer, _), client) = (followed(), Client::new(server, "default"));
+    let ((informer, _), client) = (recording(), Client::new(server, "default"));
     for _ in 0..3 {
         let error = informer.create(&client, &wanted).await.unwrap_err();
         assert!(
@@ -156,22 +187,22 @@ async fn an_undecodable_dependent_is_not_created_again() {
     assert_eq!(requests.load(Ordering::Relaxed), 1);
 }
 
-fn running<K: Kind>(objects: impl IntoIterator<Item = serde_json::Value>) -> SharedInformer<K> {
-    let informer = SharedInformer::default();
+fn running<K: Object>(objects: impl IntoIterator<Item = serde_json::Value>) -> SharedInformer<K> {
+    let informer = started();
     for (version, mut object) in (1..).zip(objects) {
         object["metadata"]["resourceVersion"] = format!("{version}").into();
-        informer.put(serde_json::from_value(object).unwrap(), true);
+        informer.0.apply(&object.to_string()).unwrap();
     }
     informer
 }
 
-fn names<K: Kind>(objects: Vec<Arc<K>>) -> String {
-    objects.iter().map(|it| it.name_any()).collect()
+fn names<K: Object>(objects: Vec<Arc<K>>) -> String {
+    objects.iter().map(|it| it.metadata().name).collect()
 }
 
-#[test]
-fn indexes_follow_changes_of_owner_labels_and_node() {
-    use k8s_openapi::api::core::v1::{Pod, Service};
+#[tokio::test]
+async fn indexes_follow_changes_of_owner_labels_and_node() {
+    use k8s_openapi::api::core::v1::Service;
     use serde_json::json;
 
     let pod = |namespace, name, owner: Option<&str>, app, node| {
@@ -179,7 +210,7 @@ fn indexes_follow_changes_of_owner_labels_and_node() {
         json!({"metadata": {"namespace": namespace, "name": name, "labels": {"app": app, "tier": "web"},
             "ownerReferences": Vec::from_iter(owner)}, "spec": {"nodeName": node, "containers": []}})
     };
-    let pods: SharedInformer<Pod> = running([
+    let pods: SharedInformer<PodSummary> = running([
         pod("x", "c", Some("1"), "shop", "n1"),
         pod("x", "a", Some("1"), "shop", "n1"),
         pod("x", "b", Some("1"), "shop", ""),
@@ -187,7 +218,8 @@ fn indexes_follow_changes_of_owner_labels_and_node() {
         pod("x", "e", Some("2"), "shop", "n2"),
         pod("x", "b", None, "blog", "n2"),
     ]);
-    pods.remove(&pods.find("x", "e").unwrap().metadata);
+    let deleted = serde_json::from_value(json!({"namespace": "x", "name": "e"}));
+    pods.0.notify(Event::Deleted(deleted.unwrap()));
     assert_eq!(names(pods.controlled_by("x", Some("1"))), "ac");
     assert_eq!(names(pods.controlled_by("x", None)), "");
     assert_eq!(names(pods.claimable_by("x", Some("1"))), "abc");
@@ -227,4 +259,40 @@ fn indexes_follow_changes_of_owner_labels_and_node() {
         names(services.selecting(&pods.find("x", "a").unwrap())),
         "ad"
     );
+}
+
+#[tokio::test]
+async fn the_event_of_a_cached_response_is_not_decoded() {
+    let (informer, _) = recording();
+    let malformed =
+        |uid| serde_json::json!({"metadata": object("a", uid, 10).metadata, "data": 1}).to_string();
+    informer.on_response(object("a", "1", 10));
+    assert!(informer.0.apply(&malformed("2")).is_err());
+    assert_eq!(informer.0.apply(&malformed("1")).unwrap(), "10");
+    // The skipped event still counts as progress of the watch.
+    informer.on_response(object("late", "3", 9));
+    assert!(informer.find("", "late").is_none());
+}
+
+#[tokio::test]
+async fn an_object_written_during_a_list_that_has_it_is_kept() {
+    let (informer, changes) = recording();
+    informer.0.notify(Event::ListStarted);
+    informer.on_response(object("a", "1", 10));
+    informer.on_event(object("a", "1", 10));
+    informer.0.notify(Event::ListDone("20".to_owned()));
+    assert_eq!(*changes.lock(), ["+a 10"]);
+}
+
+#[tokio::test]
+async fn events_of_a_predecessor_do_not_affect_a_recreated_object() {
+    let (informer, changes) = recording();
+    informer.on_event(object("a", "1", 10));
+    informer.on_response(object("a", "2", 13));
+    informer.on_event(object("a", "1", 11));
+    informer
+        .0
+        .notify(Event::Deleted(object("a", "1", 12).metadata));
+    informer.on_event(object("a", "2", 13));
+    assert_eq!(*changes.lock(), ["+a 10", "-a", "+a 13"]);
 }

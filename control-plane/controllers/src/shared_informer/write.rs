@@ -7,10 +7,12 @@ use kube::api::{
 use kube::core::Request;
 use kube::{Resource, ResourceExt};
 use reconcile::informer::Key;
+use reconcile::informer::cache::Origin;
 use reconcile::{Error, call, decode};
 use serde_json::Value;
 
-use super::{Kind, SharedInformer};
+use super::{Kind, SharedInformer, version_of};
+use crate::object::Object;
 use crate::owner;
 
 /// The field manager, which all controllers share as in Kubernetes.
@@ -26,14 +28,14 @@ pub enum Grace {
     None,
 }
 
-impl<K: Kind> SharedInformer<K> {
+impl<K: Object> SharedInformer<K> {
     /// Creates an object, unless its controller already has one that cannot be decoded: the controller does not
     /// count that one, and would replace it without end.
     ///
     /// # Errors
     ///
     /// The server rejects the request or is unreachable.
-    pub async fn create(&self, client: &Client, object: &K) -> Result<K, Error> {
+    pub async fn create(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
         if let Some(controller) = owner::controller(object.meta()) {
             self.check_decodable(|other| {
                 owner::controller(other).is_some_and(|other| other.uid == controller.uid)
@@ -41,7 +43,7 @@ impl<K: Kind> SharedInformer<K> {
         }
         let body = body(object)?;
         let request = requests(object).create(&posting(), body);
-        self.written(client, request).await
+        self.send(client, request).await
     }
 
     /// Reads an object into the cache after a conflict, without waiting for the watch.
@@ -50,8 +52,8 @@ impl<K: Kind> SharedInformer<K> {
     ///
     /// As [`SharedInformer::create`].
     pub async fn refresh(&self, client: &Client, object: &K) -> Result<(), Error> {
-        let request = requests(object).get(&object.name_any(), &GetParams::default());
-        self.written(client, request).await.map(drop)
+        let request = requests(object).get(object.metadata().name, &GetParams::default());
+        self.send(client, request).await.map(drop)
     }
 
     /// Updates an object; fails with a conflict if its resource version is stale.
@@ -59,10 +61,10 @@ impl<K: Kind> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn replace(&self, client: &Client, object: &K) -> Result<K, Error> {
+    pub async fn replace(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
         let body = update_body(client, object).await?;
         let request = requests(object).replace(&object.name_any(), &posting(), body);
-        self.written(client, request).await
+        self.send(client, request).await
     }
 
     /// Updates the status of an object; fails with a conflict if its resource version is stale.
@@ -70,7 +72,7 @@ impl<K: Kind> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn replace_status(&self, client: &Client, object: &K) -> Result<K, Error> {
+    pub async fn replace_status(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
         self.replace_part(client, object, "status").await
     }
 
@@ -79,10 +81,15 @@ impl<K: Kind> SharedInformer<K> {
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn replace_part(&self, client: &Client, object: &K, part: &str) -> Result<K, Error> {
+    pub async fn replace_part(
+        &self,
+        client: &Client,
+        object: &K::Kind,
+        part: &str,
+    ) -> Result<K, Error> {
         let (name, body) = (object.name_any(), update_body(client, object).await?);
         let request = requests(object).replace_subresource(part, &name, &posting(), body);
-        self.written(client, request).await
+        self.send(client, request).await
     }
 
     /// Changes an object by a strategic merge patch.
@@ -91,9 +98,12 @@ impl<K: Kind> SharedInformer<K> {
     ///
     /// As [`SharedInformer::create`].
     pub async fn patch(&self, client: &Client, object: &K, patch: &Value) -> Result<K, Error> {
-        let request =
-            requests(object).patch(&object.name_any(), &patching(), &Patch::Strategic(patch));
-        self.written(client, request).await
+        let request = requests(object).patch(
+            object.metadata().name,
+            &patching(),
+            &Patch::Strategic(patch),
+        );
+        self.send(client, request).await
     }
 
     /// Changes the status of an object by a strategic merge patch.
@@ -107,9 +117,9 @@ impl<K: Kind> SharedInformer<K> {
         object: &K,
         patch: &Value,
     ) -> Result<K, Error> {
-        let (name, patch) = (object.name_any(), Patch::Strategic(patch));
-        let request = requests(object).patch_subresource("status", &name, &patching(), &patch);
-        self.written(client, request).await
+        let (name, patch) = (object.metadata().name, Patch::Strategic(patch));
+        let request = requests(object).patch_subresource("status", name, &patching(), &patch);
+        self.send(client, request).await
     }
 
     /// Deletes an object with a UID precondition; its dependents are garbage-collected in the background.
@@ -122,38 +132,41 @@ impl<K: Kind> SharedInformer<K> {
             grace_period_seconds: (grace == Grace::None).then_some(0),
             propagation_policy: Some(PropagationPolicy::Background),
             preconditions: Some(Preconditions {
-                uid: object.uid(),
+                uid: Some(object.metadata().uid.to_owned()).filter(|uid| !uid.is_empty()),
                 resource_version: None,
             }),
             ..DeleteParams::default()
         };
-        let request = requests(object).delete(&object.name_any(), &params);
+        let request = requests(object).delete(object.metadata().name, &params);
         let request = request.map_err(kube::Error::BuildRequest)?;
         client.request_text(request).await?;
-        self.mark_deleting(object);
+        self.0.mark_deleting(object);
         Ok(())
     }
 
-    async fn written(
+    async fn send(
         &self,
         client: &Client,
         request: Result<http::Request<Vec<u8>>, kube::core::request::Error>,
     ) -> Result<K, Error> {
         let request = request.map_err(kube::Error::BuildRequest)?;
         let text = client.request_text(request).await?;
-        let object: K = decode::without_managed_fields(&text).map_err(|error| {
+        let object = K::decode(&text, &self.0.interner).map_err(|error| {
             let metadata = decode::identity(&text).unwrap_or_default();
-            let (kind, key) = (K::kind(&()), Key::of(&metadata));
-            self.put_undecodable(metadata, false);
+            let (kind, key) = (K::Kind::kind(&()), Key::of(&metadata));
+            self.0
+                .update(|it| it.cache.insert_undecodable(metadata, Origin::Response));
             Error::Malformed(format!("{kind} {key} cannot be decoded: {error}"))
         })?;
-        self.put(object.clone(), false);
+        self.0
+            .put(version_of(&object), Origin::Response, || object.clone());
         Ok(object)
     }
 }
 
-fn requests<K: Resource<DynamicType = ()>>(object: &K) -> Request {
-    Request::new(K::url_path(&(), object.meta().namespace.as_deref()))
+fn requests<K: Object>(object: &K) -> Request {
+    let namespace = Some(object.metadata().namespace).filter(|it| !it.is_empty());
+    Request::new(K::Kind::url_path(&(), namespace))
 }
 
 fn body<K: Kind>(object: &K) -> Result<Vec<u8>, Error> {

@@ -9,7 +9,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::ResourceExt;
 
 use super::pod;
+use crate::object::Metadata;
 use crate::owner;
+
+pub use crate::deprecated::whole_pods::in_stateful_set_claims::*;
 
 /// The name of the claim that a pod of this number has by a template.
 #[must_use]
@@ -31,16 +34,15 @@ pub(super) fn pod_name(set: &StatefulSet, claim: &str) -> Option<String> {
 }
 
 /// The claims that a pod is to have.
-#[must_use]
-pub fn of(set: &StatefulSet, pod: &Pod) -> Vec<PersistentVolumeClaim> {
-    let spec = set.spec.clone();
-    let Some(ordinal) = pod::ordinal(set, pod) else {
+pub(crate) fn for_pod(set: &StatefulSet, pod: Metadata<'_>) -> Vec<PersistentVolumeClaim> {
+    let spec = &set.spec;
+    let Some(ordinal) = pod::parse_ordinal(set, pod.name) else {
         return Vec::new();
     };
-    let templates = spec.volume_claim_templates.unwrap_or_default().into_iter();
+    let templates = spec.volume_claim_templates.iter().flatten();
     let claims = templates.map(|template| {
         let mut claim = template.clone();
-        claim.metadata.name = Some(name(set, &template, ordinal));
+        claim.metadata.name = Some(name(set, template, ordinal));
         claim.metadata.namespace = set.namespace();
         let selected = spec.selector.match_labels.clone().unwrap_or_default();
         claim.labels_mut().extend(selected);
@@ -52,12 +54,12 @@ pub fn of(set: &StatefulSet, pod: &Pod) -> Vec<PersistentVolumeClaim> {
 }
 
 /// Who a claim is to go with: the set, the pod that is too many now, or nobody.
-fn wanted(set: &StatefulSet, pod: &Pod) -> Option<OwnerReference> {
+fn wanted(set: &StatefulSet, pod: Metadata<'_>) -> Option<OwnerReference> {
     let policy = set.spec.persistent_volume_claim_retention_policy.as_ref()?;
-    let ordinal = pod::ordinal(set, pod)?;
+    let ordinal = pod::parse_ordinal(set, pod.name)?;
     let is_surplus = !pod::ordinals(set).contains(&ordinal);
     if is_surplus && deletes(&policy.when_scaled) {
-        Some(owner::reference(pod)).filter(|owner| !owner.uid.is_empty())
+        Some(owner::reference_to::<Pod>(pod)).filter(|owner| !owner.uid.is_empty())
     } else if deletes(&policy.when_deleted) {
         Some(owner::reference(set))
     } else {
@@ -66,14 +68,13 @@ fn wanted(set: &StatefulSet, pod: &Pod) -> Option<OwnerReference> {
 }
 
 /// The claim with the owner that it should have; `None` if it has. One with another controller gets no owner.
-#[must_use]
-pub fn owned(
+pub(crate) fn with_retention_owner(
     set: &StatefulSet,
-    pod: &Pod,
+    pod: Metadata<'_>,
     claim: &PersistentVolumeClaim,
 ) -> Option<PersistentVolumeClaim> {
     let mut owners = claim.owner_references().to_vec();
-    owners.retain(|it| !is(it, "StatefulSet", &set.name_any()) && !is(it, "Pod", &pod.name_any()));
+    owners.retain(|it| !is(it, "StatefulSet", &set.name_any()) && !is(it, "Pod", pod.name));
     if !owners.iter().any(|owner| owner.controller == Some(true)) {
         owners.extend(wanted(set, pod));
     }
@@ -98,9 +99,9 @@ pub(super) fn retained(
 }
 
 /// Whether a pod of this name owns the claim.
-pub(super) fn goes_with(claim: &PersistentVolumeClaim, pod: &Pod) -> bool {
+pub(super) fn goes_with(claim: &PersistentVolumeClaim, pod: Metadata<'_>) -> bool {
     let mut owners = claim.owner_references().iter();
-    owners.any(|owner| is(owner, "Pod", &pod.name_any()))
+    owners.any(|owner| is(owner, "Pod", pod.name))
 }
 
 fn deletes(when: &Option<String>) -> bool {

@@ -14,7 +14,11 @@ use kube::ResourceExt;
 
 use super::pod;
 use crate::amount::{Round, amount};
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::{history, pods};
+
+pub use crate::deprecated::whole_pods::in_stateful_set_plan::*;
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_stateful_set_plan::*;
@@ -26,40 +30,39 @@ const CLAIM_BURST: usize = 1000;
 
 /// One step of a StatefulSet reconcile.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Step {
+pub(crate) enum PodAction {
     /// Create this pod and its PVCs.
-    Create(Pod),
+    Create(Box<Pod>),
     /// Delete this pod.
-    Delete(Arc<Pod>),
+    Delete(Arc<PodSummary>),
     /// Update the pod's identity labels and volumes.
-    Correct(Pod),
+    Correct(Arc<PodSummary>),
     /// Create the pod's missing PVCs.
-    Claims(Arc<Pod>),
+    Claims(Arc<PodSummary>),
 }
 
 /// A StatefulSet with its pods and its current and update revisions, as one reconcile sees them.
 #[derive(Debug)]
-pub struct StatefulSetState<'a> {
+pub(crate) struct StatefulSetView<'a> {
     set: &'a StatefulSet,
     current: &'a ControllerRevision,
     update: &'a ControllerRevision,
     /// The pods with their ordinals, in order.
-    pods: Vec<(i32, &'a Arc<Pod>)>,
+    pods: Vec<(i32, &'a Arc<PodSummary>)>,
     now: Timestamp,
 }
 
-impl<'a> StatefulSetState<'a> {
+impl<'a> StatefulSetView<'a> {
     /// `revisions` are the one that pods are in, and the one that they are to have.
-    #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         set: &'a StatefulSet,
         revisions: [&'a ControllerRevision; 2],
-        pods: &'a [Arc<Pod>],
+        pods: &'a [Arc<PodSummary>],
         now: Timestamp,
     ) -> Self {
         let numbered = pods
             .iter()
-            .filter_map(|it| Some((pod::ordinal(set, it)?, it)));
+            .filter_map(|it| Some((pod::parse_ordinal(set, &it.name)?, it)));
         let mut pods: Vec<_> = numbered.collect();
         pods.sort_by_key(|(ordinal, _)| *ordinal);
         let [current, update] = revisions;
@@ -72,8 +75,8 @@ impl<'a> StatefulSetState<'a> {
         }
     }
 
-    fn is_available(&self, pod: &Pod) -> bool {
-        pod::is_available(self.set, pod, self.now)
+    fn is_available(&self, pod: &PodSummary) -> bool {
+        pod::is_healthy(self.set, pod, self.now)
     }
 
     fn strategy(&self) -> (bool, RollingUpdateStatefulSetStrategy) {
@@ -84,26 +87,28 @@ impl<'a> StatefulSetState<'a> {
     }
 
     /// One step, and none while something is on its way; or all at once, if the set says so.
-    #[must_use]
-    pub fn steps(&self) -> Vec<Step> {
+    pub(crate) fn steps(&self) -> Vec<PodAction> {
         let policy = self.set.spec.pod_management_policy.as_deref();
         let at_once = policy == Some("Parallel");
         let mut steps = Vec::new();
         if self.complete(at_once, &mut steps) || self.shrink(at_once, &mut steps) {
             return steps;
         }
-        if steps.iter().all(|step| matches!(step, Step::Claims(_))) {
+        if steps
+            .iter()
+            .all(|step| matches!(step, PodAction::Claims(_)))
+        {
             self.update(at_once, &mut steps);
         }
         steps
     }
 
     /// Sees to the pods that there should be; tells whether the rest has to wait.
-    fn complete(&self, at_once: bool, steps: &mut Vec<Step>) -> bool {
+    fn complete(&self, at_once: bool, steps: &mut Vec<PodAction>) -> bool {
         let (mut created, mut burst) = (0, None);
         for ordinal in pod::ordinals(self.set) {
             let Ok(index) = self.pods.binary_search_by_key(&ordinal, |it| it.0) else {
-                steps.push(Step::Create(self.new_pod(ordinal)));
+                steps.push(PodAction::Create(Box::new(self.new_pod(ordinal))));
                 if !at_once {
                     return true;
                 }
@@ -115,24 +120,24 @@ impl<'a> StatefulSetState<'a> {
             };
             let pod = self.pods[index].1;
             if pods::is_finished(pod) {
-                if pod.metadata.deletion_timestamp.is_none() {
-                    steps.push(Step::Delete((*pod).clone()));
+                if pod.deletion_timestamp.is_none() {
+                    steps.push(PodAction::Delete((*pod).clone()));
                 }
                 if at_once {
                     continue;
                 }
                 return true;
             }
-            if pods::phase(pod) == "Pending" && !super::claims::of(self.set, pod).is_empty() {
-                steps.push(Step::Claims((*pod).clone()));
+            if pods::phase(pod) == "Pending"
+                && !super::claims::for_pod(self.set, pod.metadata()).is_empty()
+            {
+                steps.push(PodAction::Claims((*pod).clone()));
             }
             if !at_once && !self.is_available(pod) {
                 return true;
             }
-            if !pod::is_correct(self.set, pod) {
-                let mut correct = Pod::clone(pod);
-                pod::correct(self.set, &mut correct);
-                steps.push(Step::Correct(correct));
+            if !pod::has_identity(self.set, pod) {
+                steps.push(PodAction::Correct(pod.clone()));
             }
         }
         false
@@ -148,7 +153,7 @@ impl<'a> StatefulSetState<'a> {
     }
 
     /// Ends the pods that are too many, from the last one; tells whether the rest has to wait.
-    fn shrink(&self, at_once: bool, steps: &mut Vec<Step>) -> bool {
+    fn shrink(&self, at_once: bool, steps: &mut Vec<PodAction>) -> bool {
         let wanted = pod::ordinals(self.set);
         let surplus = self
             .pods
@@ -158,19 +163,19 @@ impl<'a> StatefulSetState<'a> {
         let first_bad = surplus
             .iter()
             .find(|pod| !self.is_available(pod))
-            .map(|pod| pod.uid());
+            .map(|pod| &pod.uid);
         for pod in surplus.iter().rev() {
-            if pod.metadata.deletion_timestamp.is_some() {
+            if pod.deletion_timestamp.is_some() {
                 if at_once {
                     continue;
                 }
                 return true;
             }
             // One that does not work is waited for, but for the one that all the others wait for.
-            if !at_once && !self.is_available(pod) && first_bad != Some(pod.uid()) {
+            if !at_once && !self.is_available(pod) && first_bad != Some(&pod.uid) {
                 return true;
             }
-            steps.push(Step::Delete((*pod).clone()));
+            steps.push(PodAction::Delete((*pod).clone()));
             if !at_once {
                 return true;
             }
@@ -179,7 +184,7 @@ impl<'a> StatefulSetState<'a> {
     }
 
     /// Ends pods of the old revision, from the last one, as many at a time as may be missing.
-    fn update(&self, at_once: bool, steps: &mut Vec<Step>) {
+    fn update(&self, at_once: bool, steps: &mut Vec<PodAction>) {
         let (is_rolling, rolling) = self.strategy();
         if !is_rolling {
             return;
@@ -204,15 +209,13 @@ impl<'a> StatefulSetState<'a> {
             .saturating_add(rolling.partition.unwrap_or_default());
         let name = self.update.name_any();
         let old = there.into_iter().rev().filter(|(ordinal, pod)| {
-            *ordinal >= first
-                && pod::revision(pod) != name
-                && pod.metadata.deletion_timestamp.is_none()
+            *ordinal >= first && pod::revision_name(pod) != name && pod.deletion_timestamp.is_none()
         });
         let (good, bad): (Vec<_>, Vec<_>) = old.partition(|(_, pod)| self.is_available(pod));
         let free = most.saturating_sub(missing);
         let bad = bad.into_iter().filter(|_| at_once);
         let ending = bad.chain(good.into_iter().take(free));
-        steps.extend(ending.map(|(_, pod)| Step::Delete((*pod).clone())));
+        steps.extend(ending.map(|(_, pod)| PodAction::Delete((*pod).clone())));
     }
 
     /// In the old revision if its number has not come yet.
@@ -237,21 +240,20 @@ impl<'a> StatefulSetState<'a> {
     }
 
     /// The status of the set.
-    #[must_use]
-    pub fn status(&self) -> StatefulSetStatus {
+    pub(crate) fn status(&self) -> StatefulSetStatus {
         let wanted = pod::ordinals(self.set);
-        let count = |is_counted: &dyn Fn(&Pod) -> bool| {
+        let count = |is_counted: &dyn Fn(&PodSummary) -> bool| {
             let count = self.pods.iter().filter(|(_, pod)| is_counted(pod)).count();
             i32::try_from(count).unwrap_or(i32::MAX)
         };
         let (current, update) = (self.current.name_any(), self.update.name_any());
         let of = |name: &str| {
-            count(&|pod| pod.metadata.deletion_timestamp.is_none() && pod::revision(pod) == name)
+            count(&|pod| pod.deletion_timestamp.is_none() && pod::revision_name(pod) == name)
         };
-        let is_ready = |pod: &Pod| pods::phase(pod) == "Running" && pods::is_ready(pod);
+        let is_ready = |pod: &PodSummary| pods::phase(pod) == "Running" && pods::is_ready(pod);
         let old = self.set.status.as_ref();
         let seconds = self.set.spec.min_ready_seconds;
-        let is_available = |pod: &Pod| {
+        let is_available = |pod: &PodSummary| {
             is_ready(pod) && pods::is_available(pod, seconds.unwrap_or_default(), self.now)
         };
         let (replicas, ready, updated) = (count(&|_| true), count(&is_ready), of(&update));

@@ -6,28 +6,24 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaimVolumeSource, Pod, Volume}
 use kube::ResourceExt;
 
 use super::claims;
+use crate::object::Object as _;
+use crate::pod_summary::PodSummary;
 use crate::{history, pods};
+
+pub use crate::deprecated::whole_pods::in_stateful_set_pod::*;
 
 /// The label with the name of a pod, so that a service can choose one.
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 const INDEX: &str = "apps.kubernetes.io/pod-index";
 
 /// The number at the end of a pod's name, if the name is one of this set.
-#[must_use]
-pub fn ordinal(set: &StatefulSet, pod: &Pod) -> Option<i32> {
-    let name = pod.name_any();
+pub(crate) fn parse_ordinal(set: &StatefulSet, name: &str) -> Option<i32> {
     let (parent, number) = name.rsplit_once('-')?;
     let is_number = number.bytes().all(|byte| byte.is_ascii_digit());
     number
         .parse()
         .ok()
-        .filter(|_| is_number && parent == set.name_any())
-}
-
-/// Whether a pod is called like one of this set.
-#[must_use]
-pub fn is_member(set: &StatefulSet, pod: &Pod) -> bool {
-    ordinal(set, pod).is_some()
+        .filter(|_| is_number && parent == set.metadata().name)
 }
 
 /// The first number of the set, and the one after the last.
@@ -43,17 +39,14 @@ pub fn ordinals(set: &StatefulSet) -> std::ops::Range<i32> {
 }
 
 /// The name of the revision that a pod was made from.
-#[must_use]
-pub fn revision(pod: &Pod) -> &str {
-    pod.labels().get(history::HASH).map_or("", String::as_str)
+pub(crate) fn revision_name(pod: &PodSummary) -> &str {
+    pod.labels.get(history::HASH).map_or("", String::as_str)
 }
 
 /// Whether a pod does its work, and stays.
-#[must_use]
-pub fn is_available(set: &StatefulSet, pod: &Pod, now: Timestamp) -> bool {
+pub(crate) fn is_healthy(set: &StatefulSet, pod: &PodSummary, now: Timestamp) -> bool {
     let seconds = set.spec.min_ready_seconds;
-    pod.metadata.deletion_timestamp.is_none()
-        && pods::is_available(pod, seconds.unwrap_or_default(), now)
+    pod.deletion_timestamp.is_none() && pods::is_available(pod, seconds.unwrap_or_default(), now)
 }
 
 /// The pod of this number in this revision.
@@ -75,7 +68,7 @@ pub fn new(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32) -> Po
 
 /// Has a pod carry what belongs to its place: labels and volumes. What was adopted may lack it.
 pub fn correct(set: &StatefulSet, pod: &mut Pod) {
-    let Some(ordinal) = ordinal(set, pod) else {
+    let Some(ordinal) = parse_ordinal(set, &pod.name_any()) else {
         return;
     };
     let name = pod.name_any();
@@ -101,20 +94,13 @@ pub fn correct(set: &StatefulSet, pod: &mut Pod) {
     spec.volumes = Some(volumes).filter(|volumes| !volumes.is_empty());
 }
 
-/// Whether a pod carries what belongs to its place.
-#[must_use]
-pub fn is_correct(set: &StatefulSet, pod: &Pod) -> bool {
-    let claims = claims::of(set, pod);
-    let volumes = pod.spec.as_ref().and_then(|spec| spec.volumes.as_ref());
+/// Whether a pod has the name label and the PVCs of its ordinal.
+pub(crate) fn has_identity(set: &StatefulSet, pod: &PodSummary) -> bool {
+    let claims = claims::for_pod(set, pod.metadata());
     let has = |name: &str| {
-        let mut volumes = volumes.into_iter().flatten();
-        let claim = |it: &Volume| {
-            it.persistent_volume_claim
-                .as_ref()
-                .map(|it| it.claim_name.clone())
-        };
-        volumes.any(|volume| claim(volume).as_deref() == Some(name))
+        pod.claims
+            .iter()
+            .any(|it| it.ephemeral.is_none() && it.claim_name == name)
     };
-    pod.labels().get(POD_NAME) == Some(&pod.name_any())
-        && claims.iter().all(|claim| has(&claim.name_any()))
+    pod.labels.get(POD_NAME) == Some(&pod.name) && claims.iter().all(|claim| has(&claim.name_any()))
 }

@@ -6,21 +6,23 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use reconcile::Error;
 use reconcile::events::EventType;
 
-use super::pod::{ordinal, ordinals};
+use super::pod::{ordinals, parse_ordinal};
 use super::{Sync, claims};
 use crate::live;
+use crate::object::{Metadata, Object as _};
+use crate::pod_summary::PodSummary;
 
 impl Sync<'_> {
     /// Corrects the owners of all PVCs of a set, whatever state their pods are in.
     pub(super) async fn apply_retention(
         &self,
         set: &StatefulSet,
-        pods: &[Arc<Pod>],
+        pods: &[Arc<PodSummary>],
     ) -> Result<(), Error> {
         let namespace = set.namespace().unwrap_or_default();
         let pod_name = |claim: &PersistentVolumeClaim| claims::pod_name(set, &claim.name_any());
@@ -28,14 +30,21 @@ impl Sync<'_> {
         let mut result = Ok(());
         for claim in informer.within(&namespace, |claim| pod_name(claim).is_some()) {
             let name = pod_name(&claim);
-            let pod = pods.iter().find(|pod| pod.metadata.name == name);
-            result = result.and(self.set_owner(set, pod.map(Arc::as_ref), &claim).await);
+            let pod = pods.iter().find(|pod| Some(&pod.name) == name.as_ref());
+            result = result.and(
+                self.set_owner(set, pod.map(|it| it.metadata()), &claim)
+                    .await,
+            );
         }
         result
     }
 
     /// Whether a pod can be deleted now: its PVCs then go with it exactly if the policy says so.
-    pub(super) async fn may_delete(&self, set: &StatefulSet, pod: &Pod) -> Result<bool, Error> {
+    pub(super) async fn may_delete(
+        &self,
+        set: &StatefulSet,
+        pod: Metadata<'_>,
+    ) -> Result<bool, Error> {
         for claim in self.existing_claims(set, pod) {
             self.set_owner(set, Some(pod), &claim).await?;
         }
@@ -46,7 +55,11 @@ impl Sync<'_> {
 
     /// Creates the PVCs of a new pod. Returns `false` while the garbage collector has yet to delete one of its
     /// predecessor.
-    pub(super) async fn prepare_claims(&self, set: &StatefulSet, pod: &Pod) -> Result<bool, Error> {
+    pub(super) async fn prepare_claims(
+        &self,
+        set: &StatefulSet,
+        pod: Metadata<'_>,
+    ) -> Result<bool, Error> {
         for claim in self.existing_claims(set, pod) {
             if claim.metadata.deletion_timestamp.is_some() {
                 let name = claim.name_any();
@@ -60,15 +73,19 @@ impl Sync<'_> {
     }
 
     /// Creates those of a pod's PVCs that are missing.
-    pub(super) async fn create_claims(&self, set: &StatefulSet, pod: &Pod) -> Result<(), Error> {
+    pub(super) async fn create_claims(
+        &self,
+        set: &StatefulSet,
+        pod: Metadata<'_>,
+    ) -> Result<(), Error> {
         let informer = &self.informers.claims;
         let namespace = set.namespace().unwrap_or_default();
-        for claim in claims::of(set, pod) {
+        for claim in claims::for_pod(set, pod) {
             let name = claim.name_any();
             if informer.find(&namespace, &name).is_some() {
                 continue;
             }
-            let subject = format!("Pod {} in StatefulSet {}", pod.name_any(), set.name_any());
+            let subject = format!("Pod {} in StatefulSet {}", pod.name, set.name_any());
             if let Err(error) = informer.create(&self.client, &claim).await {
                 let message = format!("create Claim {name} for {subject} failed error: {error}");
                 self.events
@@ -82,24 +99,28 @@ impl Sync<'_> {
         Ok(())
     }
 
-    fn existing_claims(&self, set: &StatefulSet, pod: &Pod) -> Vec<Arc<PersistentVolumeClaim>> {
+    fn existing_claims(
+        &self,
+        set: &StatefulSet,
+        pod: Metadata<'_>,
+    ) -> Vec<Arc<PersistentVolumeClaim>> {
         let namespace = set.namespace().unwrap_or_default();
         let find = |claim: &PersistentVolumeClaim| {
             self.informers.claims.find(&namespace, &claim.name_any())
         };
-        claims::of(set, pod).iter().filter_map(find).collect()
+        claims::for_pod(set, pod).iter().filter_map(find).collect()
     }
 
     async fn set_owner(
         &self,
         set: &StatefulSet,
-        pod: Option<&Pod>,
+        pod: Option<Metadata<'_>>,
         claim: &PersistentVolumeClaim,
     ) -> Result<(), Error> {
         let changed = match pod {
             _ if claim.metadata.deletion_timestamp.is_some() => None,
             Some(pod) if set.metadata.deletion_timestamp.is_none() => {
-                claims::owned(set, pod, claim)
+                claims::with_retention_owner(set, pod, claim)
             }
             _ => claims::retained(set, claim),
         };
@@ -115,9 +136,11 @@ impl Sync<'_> {
             Err(error) if error.is_not_found() => return Ok(()),
             written => written?,
         };
-        let stays = |pod: &&Pod| ordinal(set, pod).is_some_and(|it| ordinals(set).contains(&it));
+        let stays = |pod: &Metadata<'_>| {
+            parse_ordinal(set, pod.name).is_some_and(|it| ordinals(set).contains(&it))
+        };
         match pod.filter(stays) {
-            Some(pod) => self.record_event(set, "update", &pod.name_any(), Ok(())),
+            Some(pod) => self.record_event(set, "update", pod.name, Ok(())),
             None => Ok(()),
         }
     }

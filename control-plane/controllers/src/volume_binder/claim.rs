@@ -11,6 +11,7 @@ use reconcile::informer::Key;
 use reconcile::queue::Next;
 
 use super::{BIND_COMPLETED, BOUND_BY_CONTROLLER, Sync, matching};
+use crate::object::Object as _;
 use crate::{live, pods};
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
@@ -147,11 +148,16 @@ impl Sync<'_> {
     /// Emits an Event that says whether a claim waits for a pod, or for the scheduler.
     fn report_delay(&self, claim: &PersistentVolumeClaim) {
         let name = claim.name_any();
-        let consumer = self.informers.pods.on_node("").into_iter().find(|pod| {
-            pod.metadata.namespace == claim.metadata.namespace
-                && pods::claim_names(pod).any(|it| it == name)
-        });
-        let (reason, message) = match consumer.map(|pod| pod.name_any()) {
+        let consumer = self
+            .informers
+            .pod_summaries()
+            .on_node("")
+            .into_iter()
+            .find(|pod| {
+                *pod.namespace == claim.metadata().namespace
+                    && pods::claim_names(pod).any(|it| it == name)
+            });
+        let (reason, message) = match consumer.map(|pod| pod.name.clone()) {
             Some(pod) => (
                 "WaitForPodScheduled",
                 format!("waiting for pod {pod} to be scheduled"),

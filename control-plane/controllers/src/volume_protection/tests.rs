@@ -11,7 +11,7 @@ fn pods_use_claims_while_they_are_on_a_node() {
     ] {
         let pod = json!({"metadata": {"name": "p", "uid": "u"}, "status": {"phase": phase},
                          "spec": {"nodeName": node, "containers": [], "volumes": volumes}});
-        let pod: Pod = serde_json::from_value(pod).unwrap();
+        let pod = PodSummary::from_json(&pod);
         let is_used = |name: &str, uid: &str| {
             let owners = json!([{"uid": uid, "controller": true}]);
             let claim = json!({"metadata": {"name": name, "ownerReferences": owners}});

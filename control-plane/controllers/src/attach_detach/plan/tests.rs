@@ -28,7 +28,11 @@ fn cluster(mode: &str, users: &[&str]) -> Cluster {
         )
     };
     Cluster {
-        pods: users.iter().map(pod).collect(),
+        pods: users
+            .iter()
+            .map(pod)
+            .map(|it: Arc<Value>| Arc::new(PodSummary::from_json(&it)))
+            .collect(),
         claims: vec![read(
             json!({"metadata": {"name": "c", "namespace": "n", "uid": "u"}, "spec": {"volumeName": "pv"}}),
         )],
@@ -94,10 +98,8 @@ fn some_volumes_are_not_attached() {
     let mut foreign = cluster("ReadWriteOnce", &["a"]);
     Arc::make_mut(&mut foreign.claims[0]).metadata.uid = Some("other".to_owned());
     let mut finished = cluster("ReadWriteOnce", &["a"]);
-    Arc::make_mut(&mut finished.pods[0])
-        .status
-        .get_or_insert_default()
-        .phase = Some("Failed".to_owned());
+    let failed = PodSummary::from_json(&json!({"status": {"phase": "Failed"}}));
+    Arc::make_mut(&mut finished.pods[0]).phase = failed.phase;
     for cluster in [
         skipped,
         foreign,

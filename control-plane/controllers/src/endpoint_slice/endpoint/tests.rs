@@ -2,7 +2,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-fn pod(ready: &str, more: &[(&str, Value)]) -> Arc<Pod> {
+fn pod(ready: &str, more: &[(&str, Value)]) -> Arc<PodSummary> {
     let mut pod = json!({
         "metadata": {"name": "p", "namespace": "n", "uid": "u"},
         "spec": {"nodeName": "node", "hostname": "h", "subdomain": "s",
@@ -14,7 +14,7 @@ fn pod(ready: &str, more: &[(&str, Value)]) -> Arc<Pod> {
         let (parent, key) = pointer.rsplit_once('/').unwrap();
         pod.pointer_mut(parent).unwrap()[key] = value.clone();
     }
-    Arc::new(serde_json::from_value(pod).unwrap())
+    Arc::new(PodSummary::from_json(&pod))
 }
 
 fn service(more: Value) -> Service {

@@ -23,7 +23,7 @@ fn owner(name: &str, blocks: bool) -> Owner {
 fn seen(name: &str, owners: &[Owner]) -> Seen {
     Seen {
         identity: identity("n", name),
-        owners: owners.to_vec(),
+        owners: owners.into(),
         deleting: false,
         orphan: false,
         foreground: false,
@@ -176,7 +176,7 @@ fn the_absence_in_one_namespace_leaves_dependents_of_others() {
     graph.observe(&seen("d", &[owner("o", false)]));
     let elsewhere = Seen {
         identity: identity("other", "e"),
-        owners: vec![owner("o", false)],
+        owners: [owner("o", false)].into(),
         ..seen("e", &[])
     };
     assert_eq!(graph.observe(&elsewhere), [examine("e")]);
@@ -283,7 +283,7 @@ mod at_random {
         )
             .prop_map(|(identity, owners, (deleting, orphan, foreground))| Seen {
                 identity,
-                owners,
+                owners: owners.into(),
                 deleting,
                 orphan,
                 foreground,

@@ -1,3 +1,5 @@
+use serde_json::json;
+
 use super::*;
 
 #[test]
@@ -20,4 +22,19 @@ fn events_and_what_cannot_be_watched_are_left_out() {
         .map(|resource| format!("{}/{}", resource.group, resource.plural))
         .collect();
     assert_eq!(found, ["example.org/events", "/pods"]);
+}
+
+#[test]
+fn only_reported_changes_of_ownership_reach_the_graph() {
+    let pod = |metadata| PodSummary::from_json(&json!({"metadata": metadata}));
+    let old = pod(json!({}));
+    let affects = |new: &PodSummary| affects_graph(reported_metadata(&old), reported_metadata(new));
+    assert!(affects(&pod(json!({"finalizers": ["orphan"]}))));
+    assert!(affects(&pod(json!({"ownerReferences": [{"uid": "o"}]}))));
+    assert!(affects(&pod(
+        json!({"deletionTimestamp": "2026-01-01T00:00:00Z"})
+    )));
+    let mut other = pod(json!({"resourceVersion": "2", "labels": {"a": "b"}}));
+    other.assume_deleting(jiff::Timestamp::UNIX_EPOCH);
+    assert!(!affects(&other));
 }

@@ -7,9 +7,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 
-use super::{JobState, number};
+use super::{JobView, number};
 use crate::job::pod;
 use crate::job::policy::{self, Failure};
+use crate::pod_summary::PodSummary;
 use crate::pods;
 use crate::replica_set::victims;
 
@@ -20,24 +21,23 @@ const BURST: usize = 500;
 
 /// What is to be done with the pods.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Actions {
+pub(crate) struct PodActions {
     /// Pods to create.
-    pub create: Vec<Pod>,
+    pub(crate) create: Vec<Pod>,
     /// Pods to delete.
-    pub delete: Vec<Arc<Pod>>,
+    pub(crate) delete: Vec<Arc<PodSummary>>,
     /// Whether deleted pods are to leave no trace in the numbers.
-    pub is_uncounted: bool,
+    pub(crate) is_uncounted: bool,
     /// When to requeue the Job.
-    pub next: Option<Duration>,
+    pub(crate) next: Option<Duration>,
 }
 
-impl JobState<'_> {
+impl JobView<'_> {
     /// What is to be done with the pods now.
-    #[must_use]
-    pub fn actions(&self) -> Actions {
-        let mut actions = Actions {
+    pub(crate) fn actions(&self) -> PodActions {
+        let mut actions = PodActions {
             next: self.time_left(),
-            ..Actions::default()
+            ..PodActions::default()
         };
         if self.job.metadata.deletion_timestamp.is_some() {
             return actions;
@@ -84,30 +84,34 @@ impl JobState<'_> {
     }
 
     /// Pods that are too many, and all but one of those that work on the same index.
-    fn surplus(&self, least: usize) -> Vec<Arc<Pod>> {
+    fn surplus(&self, least: usize) -> Vec<Arc<PodSummary>> {
         let mut surplus = Vec::new();
         let mut left = self.active.clone();
         if self.is_indexed() {
-            let mut by_index: BTreeMap<i32, Vec<Arc<Pod>>> = BTreeMap::new();
+            let mut by_index: BTreeMap<i32, Vec<Arc<PodSummary>>> = BTreeMap::new();
             for pod in std::mem::take(&mut left) {
-                match pod::index(&pod).filter(|_| self.is_valid(&pod)) {
+                match pod
+                    .annotations
+                    .completion_index
+                    .filter(|_| self.is_valid(&pod))
+                {
                     Some(index) => by_index.entry(index).or_default().push(pod),
                     None => surplus.push(pod),
                 }
             }
             for (_, pods) in by_index {
-                let mut ranked = victims::choose(&pods, &[], pods.len(), self.now);
+                let mut ranked = victims::select(&pods, &[], pods.len(), self.now);
                 left.extend(ranked.pop());
                 surplus.extend(ranked);
             }
         }
         let more = least.saturating_sub(surplus.len());
-        surplus.extend(victims::choose(&left, &[], more, self.now));
+        surplus.extend(victims::select(&left, &[], more, self.now));
         surplus.truncate(BURST);
         surplus
     }
 
-    fn create(&self, missing: usize, actions: &mut Actions) {
+    fn create(&self, missing: usize, actions: &mut PodActions) {
         let by_index = self.spec.backoff_limit_per_index.is_some();
         if !by_index && let Some(backoff) = self.backoff() {
             actions.next = actions.next.into_iter().chain([backoff]).min();
@@ -124,20 +128,20 @@ impl JobState<'_> {
             .pods
             .iter()
             .filter(|pod| pods::is_active(pod) || (waits && pods::is_terminating(pod)));
-        busy.filter_map(|it| pod::index(it))
+        busy.filter_map(|it| it.annotations.completion_index)
             .for_each(|index| taken.insert(index));
         let completions = self.spec.completions.unwrap_or_default();
         for index in taken.missing(completions).take(missing) {
             let last = self.delayed.get(&index);
             let before = last.map_or((0, 0), |last| {
-                let (counted, ignored) = pod::failures(last);
-                match policy::judge(&self.spec, last) {
+                let (counted, ignored) = last.annotations.index_failures;
+                match policy::evaluate(&self.spec, last) {
                     Failure::Ignored => (counted, ignored + 1),
                     _ => (counted + 1, ignored),
                 }
             });
-            let backoff =
-                last.and_then(|last| backoff(before.0 + before.1, pod::ended(last)?, self.now));
+            let backoff = last
+                .and_then(|last| backoff(before.0 + before.1, pod::finish_time(last)?, self.now));
             match backoff {
                 Some(backoff) => actions.next = actions.next.into_iter().chain([backoff]).min(),
                 None => {
@@ -152,7 +156,9 @@ impl JobState<'_> {
     fn backoff(&self) -> Option<Duration> {
         let ends = |phase: &str| {
             let ended = self.pods.iter().filter(move |it| pods::phase(it) == phase);
-            ended.filter_map(|it| pod::ended(it)).collect::<Vec<_>>()
+            ended
+                .filter_map(|it| pod::finish_time(it))
+                .collect::<Vec<_>>()
         };
         let last_success = ends("Succeeded").into_iter().max();
         let mut failures = ends("Failed");

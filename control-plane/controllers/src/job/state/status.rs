@@ -4,20 +4,18 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{JobCondition, JobStatus};
-use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::ResourceExt;
 
 use super::verdict::Verdict;
-use super::{JobState, find, number, waiting};
+use super::{JobView, find, number, waiting};
 use crate::job::pod;
 use crate::job::policy::{self, Failure};
+use crate::pod_summary::PodSummary;
 use crate::pods;
 
-impl JobState<'_> {
+impl JobView<'_> {
     /// The status, and the pods that may go once it is written.
-    #[must_use]
-    pub fn status(&self) -> (JobStatus, Vec<Arc<Pod>>) {
+    pub(crate) fn status(&self) -> (JobStatus, Vec<Arc<PodSummary>>) {
         let mut status = self.status.clone();
         let verdict = self.verdict();
         let is_deleted = self.job.metadata.deletion_timestamp.is_some();
@@ -30,20 +28,24 @@ impl JobState<'_> {
         }
         let mut released = Vec::new();
         let waiting = status.uncounted_terminated_pods.get_or_insert_default();
-        for pod in self.pods.iter().filter(|it| pod::is_tracked(it)) {
-            let has_failed = pod::has_failed(&self.spec, pod);
+        for pod in self
+            .pods
+            .iter()
+            .filter(|it| pod::has_tracking_finalizer(it))
+        {
+            let has_failed = pod::is_failed(&self.spec, pod);
             let has_succeeded = pods::phase(pod) == "Succeeded";
-            let index = pod::index(pod);
+            let index = pod.annotations.completion_index;
             let is_delayed = || {
                 let last = index.and_then(|index| self.delayed.get(&index));
-                last.is_some_and(|last| last.uid() == pod.uid())
+                last.is_some_and(|last| last.uid == pod.uid)
             };
             let is_over = is_deleted || verdict.is_some();
             if !is_over && !has_succeeded && (!has_failed || is_delayed()) {
                 continue;
             }
             released.push(pod.clone());
-            let uid = pod.uid().unwrap_or_default();
+            let uid = pod.uid.clone();
             if self.uncounted.contains(&uid) || !self.is_valid(pod) {
                 continue;
             }
@@ -53,7 +55,8 @@ impl JobState<'_> {
                 if !self.is_indexed() {
                     waiting.succeeded.get_or_insert_default().push(uid);
                 }
-            } else if (has_failed || is_lost) && policy::judge(&self.spec, pod) != Failure::Ignored
+            } else if (has_failed || is_lost)
+                && policy::evaluate(&self.spec, pod) != Failure::Ignored
             {
                 waiting.failed.get_or_insert_default().push(uid);
             }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 
-use super::{JobState, find};
+use super::{JobView, find};
 use crate::job::pod;
 use crate::job::policy::{self, Failure};
 use crate::pods;
@@ -30,10 +30,9 @@ impl Verdict {
     }
 }
 
-impl JobState<'_> {
+impl JobView<'_> {
     /// Whether the job is at its end, and which.
-    #[must_use]
-    pub fn verdict(&self) -> Option<Verdict> {
+    pub(crate) fn verdict(&self) -> Option<Verdict> {
         let told = |kind: &str, is_success: bool| {
             let condition = find(&self.status, kind).filter(|it| it.status == "True")?;
             Some(Verdict {
@@ -68,11 +67,8 @@ impl JobState<'_> {
     }
 
     fn fails(&self) -> Option<Verdict> {
-        let failed = self
-            .pods
-            .iter()
-            .filter(|it| pod::has_failed(&self.spec, it));
-        let mut judged = failed.map(|it| policy::judge(&self.spec, it));
+        let failed = self.pods.iter().filter(|it| pod::is_failed(&self.spec, it));
+        let mut judged = failed.map(|it| policy::evaluate(&self.spec, it));
         if let Some(Failure::FailsJob(message)) =
             judged.find(|it| matches!(it, Failure::FailsJob(_)))
         {
@@ -116,13 +112,11 @@ impl JobState<'_> {
             .pods
             .iter()
             .filter(|it| matches!(pods::phase(it), "Running" | "Pending"));
-        let statuses = running
-            .filter_map(|it| it.status.as_ref())
-            .flat_map(|status| {
-                let before = status.init_container_statuses.iter().flatten();
-                before.chain(status.container_statuses.iter().flatten())
-            });
-        Some(statuses.map(|status| status.restart_count).sum())
+        Some(
+            running
+                .map(|pod| pod.restarts.total)
+                .fold(0, i32::saturating_add),
+        )
     }
 
     /// How long the job may still take, if that has an end.

@@ -1,3 +1,5 @@
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
 use super::*;
@@ -41,7 +43,10 @@ fn those_go_first_that_are_missed_least() {
         ("not ready", vec![("/status/conditions", not_ready)]),
         (
             "cheap",
-            vec![("/metadata/annotations", json!({COST: "-5"}))],
+            vec![(
+                "/metadata/annotations",
+                json!({"controller.kubernetes.io/pod-deletion-cost": "-5"}),
+            )],
         ),
         ("ready later", vec![("/status/conditions", later)]),
         ("restarted", vec![("/status", restarted)]),

@@ -1,5 +1,5 @@
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time};
 
 use super::*;
 
@@ -32,7 +32,7 @@ fn owners_take_what_matches_and_let_go_of_what_does_not() {
         (&going, object("", false), true, Claim::Ignore),
     ] {
         assert_eq!(
-            claim(owner, &object, matches),
+            claim(owner.into(), (&object).into(), matches),
             expected,
             "{object:?} {matches}"
         );
