@@ -160,6 +160,22 @@ pub(crate) async fn one_after_the_other(cluster: &Cluster) {
             Value::is_object,
         )
         .await;
+    // The controller restores an identity label by an update, which must keep the fields that it does not cache.
+    let (label, pod) = (
+        "statefulset.kubernetes.io/pod-name",
+        "/api/v1/namespaces/default/pods/db-1",
+    );
+    cluster
+        .edit(pod, |pod| {
+            pod["metadata"]["labels"][label] = "other".into();
+            pod["metadata"]["annotations"]["kept"] = "yes".into();
+        })
+        .await;
+    let restored = cluster
+        .comes(pod, |pod| pod["metadata"]["labels"][label] == "db-1")
+        .await;
+    assert_eq!(restored["metadata"]["annotations"]["kept"], "yes");
+    assert_eq!(restored["spec"], pods[1]["spec"]);
     let uid = pods[0]["metadata"]["uid"].clone();
     cluster
         .edit(&path, |set| {
