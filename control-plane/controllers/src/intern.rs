@@ -1,6 +1,8 @@
 //! Interning of decoded JSON values: objects with the same text for a field share one value, which is decoded once.
 
 use std::any::{Any, TypeId};
+use std::borrow::Borrow;
+use std::convert::Infallible;
 use std::fmt::{self, Debug};
 use std::hash::BuildHasher as _;
 use std::ops::Deref;
@@ -10,6 +12,7 @@ use foldhash::HashMap;
 use parking_lot::Mutex;
 use reconcile::decode;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 /// Finds the values that are in use by their JSON text. It keeps none of them alive.
@@ -38,7 +41,23 @@ impl Interner {
     where
         T: DeserializeOwned + Default + Send + Sync + 'static,
     {
-        let json = field.map_or("", RawValue::get);
+        match field.map(RawValue::get) {
+            Some(json) => self.get_or_insert(json, || decode::object(json)),
+            None => self.get_or_insert("", || Ok(T::default())),
+        }
+    }
+
+    /// The shared copy of a tree.
+    pub(crate) fn share(&self, value: Value) -> Interned<Value> {
+        let Ok(shared) = self.get_or_insert(&value.to_string(), || Ok::<_, Infallible>(value));
+        shared
+    }
+
+    fn get_or_insert<T: Send + Sync + 'static, E>(
+        &self,
+        json: &str,
+        value: impl FnOnce() -> Result<T, E>,
+    ) -> Result<Interned<T>, E> {
         let mut table = self.0.lock();
         let hash = table.entries.hasher().hash_one((TypeId::of::<T>(), json));
         let known = table.entries.get(&hash).and_then(Weak::upgrade);
@@ -46,13 +65,10 @@ impl Interner {
         if let Some(known) = known.filter(|it| *it.json == *json) {
             return Ok(Interned(known));
         }
-        let value = match field {
-            Some(_) => decode::object(json)?,
-            None => T::default(),
-        };
+
         let entry = Arc::new(Entry {
             json: json.into(),
-            value,
+            value: value()?,
         });
         table.insert(hash, Arc::<Entry<T>>::downgrade(&entry));
         Ok(Interned(entry))
@@ -74,6 +90,12 @@ impl<T> Deref for Interned<T> {
 
     fn deref(&self) -> &T {
         &self.0.value
+    }
+}
+
+impl<T> Borrow<T> for Interned<T> {
+    fn borrow(&self) -> &T {
+        self
     }
 }
 

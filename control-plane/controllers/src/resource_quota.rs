@@ -4,6 +4,8 @@
 //!
 //! Source of the rules: Kubernetes, `pkg/controller/resourcequota`.
 
+mod charged;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::intern::{Interned, Interner};
 use crate::resync;
 use reconcile::discovery::{self, Catalog, Resource};
 use reconcile::informer::{self, Change, Key, Store};
@@ -99,7 +102,7 @@ struct State {
     resource: Resource,
     quotas: Store<Value>,
     queue: Queue<Key>,
-    objects: Mutex<HashMap<Evaluator, Store<Value>>>,
+    objects: Mutex<HashMap<Evaluator, Store<Interned<Value>>>>,
     wanted: mpsc::Sender<Evaluator>,
 }
 
@@ -145,7 +148,11 @@ impl State {
                 return None;
             }
             let objects = store.within(&key.namespace).into_iter();
-            Some(objects.map(|(_, object)| object).collect::<Vec<_>>())
+            Some(
+                objects
+                    .map(|(_, object)| Interned::clone(&object))
+                    .collect::<Vec<_>>(),
+            )
         };
         let status = quota::status(quota, objects, Timestamp::now());
         quota::status_differs(quota, &status).then_some(status)
@@ -193,8 +200,14 @@ impl State {
         }
     }
 
-    async fn follow(&self, evaluator: Evaluator, resource: Resource, store: Store<Value>) {
-        let tell = |change: Change<Value>| match change {
+    async fn follow(
+        &self,
+        evaluator: Evaluator,
+        resource: Resource,
+        store: Store<Interned<Value>>,
+    ) {
+        let interner = Interner::default();
+        let tell = |change: Change<Interned<Value>>| match change {
             Change::Applied(..) if !store.is_synced() => {}
             Change::Applied(key, _) => {
                 self.enqueue(&evaluator, self.quotas.within(&key.namespace), SETTLE);
@@ -211,19 +224,7 @@ impl State {
         // Counting objects needs only their metadata.
         if !matches!(evaluator, Evaluator::Count { .. }) {
             let api = informer::object_api(&self.client, &resource, "");
-            let extract = |mut object: kube::api::DynamicObject| {
-                drop_uncharged(&mut object.data);
-                let metadata = object.metadata;
-                json!({
-                    "metadata": {
-                        "annotations": metadata.annotations,
-                        "deletionTimestamp": metadata.deletion_timestamp,
-                        "deletionGracePeriodSeconds": metadata.deletion_grace_period_seconds,
-                    },
-                    "spec": object.data.get("spec"),
-                    "status": object.data.get("status"),
-                })
-            };
+            let extract = |object| interner.share(charged::fields(&evaluator, object));
             let config = informer::config();
             informer::follow_without_managed_fields(api, config, store.clone(), extract, tell)
                 .await;
@@ -233,7 +234,7 @@ impl State {
                 api,
                 informer::config(),
                 store.clone(),
-                |_| Value::Null,
+                |_| interner.share(Value::Null),
                 tell,
             )
             .await;
@@ -245,24 +246,6 @@ impl State {
             if quota::evaluators(&quota).contains(evaluator) {
                 self.queue.add_after(key, delay);
             }
-        }
-    }
-}
-
-/// Removes the bulk of a pod, which no quota looks at: its volumes, and all of a container but its resources.
-fn drop_uncharged(object: &mut Value) {
-    let Some(Value::Object(spec)) = object.get_mut("spec") else {
-        return;
-    };
-    spec.remove("volumes");
-    for list in ["containers", "initContainers"] {
-        let containers = spec.get_mut(list).and_then(Value::as_array_mut);
-        for container in containers
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_object_mut)
-        {
-            container.retain(|field, _| matches!(&**field, "name" | "resources" | "restartPolicy"));
         }
     }
 }
