@@ -27,7 +27,7 @@ struct Cli {
     pods: usize,
 }
 
-/// What the pods want.
+/// The kinds of scheduling constraints that the pods have.
 const LOADS: [&str; 5] = ["plain", "service", "spread", "apart", "near"];
 
 fn main() -> anyhow::Result<()> {
@@ -36,7 +36,7 @@ fn main() -> anyhow::Result<()> {
     for load in LOADS {
         let mut world = cluster(cli.nodes)?;
         if load == "service" {
-            // Upstream spreads the pods of a service without being asked.
+            // The default topology spread constraints apply to the pods of a Service.
             let selector = api::selector::LabelSelector::from_map(&json!({"app": "a"}));
             world.workloads.set_service("n", "s", Some(selector));
         }

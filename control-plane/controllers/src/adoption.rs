@@ -93,7 +93,7 @@ pub(crate) async fn claim_with_finalizer<O: Kind, K: Object>(
                 }});
                 match informer.patch(client, &*object, &patch).await {
                     Ok(_) => {}
-                    // It is gone, or another one has its name: nothing is left to let go of.
+                    // It was deleted or recreated, so there is nothing to release.
                     Err(error) if error.is_not_found() || error.code() == Some(422) => {}
                     Err(error) => failed = Some(error),
                 }

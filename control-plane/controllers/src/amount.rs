@@ -5,16 +5,14 @@ mod tests;
 
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-/// To which side a part of all is rounded.
+/// How a percentage is rounded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Round {
-    /// To the smaller number.
     Down,
-    /// To the larger number.
     Up,
 }
 
-/// The number that is meant by `5` or `25%` of `total`; `None` for other texts, which the server refuses.
+/// Resolves `5` or `25%` of `total`; `None` for other strings, which the API server rejects.
 pub(crate) fn amount(value: &IntOrString, total: i32, round: Round) -> Option<i32> {
     let percent = match value {
         IntOrString::Int(number) => return Some(*number),

@@ -70,7 +70,7 @@ impl Controller for Autoscalers {
         let add = queue.clone();
         let _autoscalers = autoscalers.listen(&client, move |change| {
             let generation = |it: &Arc<HorizontalPodAutoscaler>| it.metadata.generation;
-            // Its own status is no reason to look again.
+            // A status update triggers no reconcile.
             if change.old.as_ref().map(generation) != change.new.as_ref().map(generation) {
                 add.add(change.key.clone());
             }
@@ -361,7 +361,7 @@ impl Sync<'_> {
         let shrinks = best
             .as_ref()
             .is_none_or(|(replicas, _)| *replicas < current);
-        // What is not known might speak against fewer pods.
+        // Never scale down while a metric is missing: it might require more replicas.
         if let Some((reason, error)) = failed.filter(|_| shrinks) {
             let message = format!("the HPA was unable to compute the replica count: {error}");
             set(autoscaler, "ScalingActive", false, reason, &message);

@@ -29,9 +29,9 @@ use rules::Request;
 pub use sign::Signer;
 
 const NAME: &str = "certificatesigningrequest-controller";
-/// How long a request stays after it was decided.
+/// How long a CSR is kept after it was approved, denied or has failed.
 const DECIDED: Duration = Duration::from_secs(60 * 60);
-/// How long it stays without a decision.
+/// How long a pending CSR is kept.
 const PENDING: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The controller that approves, signs and cleans up CSRs.
@@ -220,7 +220,7 @@ fn with(
     changed
 }
 
-/// How long a request still stays.
+/// The time until a CSR is deleted.
 fn left(request: &CertificateSigningRequest, now: Timestamp) -> Duration {
     let passed = |since: Option<&Time>| {
         let since = since.map_or(now, |time| time.0);

@@ -41,7 +41,7 @@ impl Controller for ClusterRoleAggregation {
             group: "rbac.authorization.k8s.io".to_owned(),
             ..Resource::core("clusterroles", "ClusterRole", false)
         };
-        // Any change may concern any role that aggregates.
+        // Any change may affect any aggregated role.
         let enqueue_all = || {
             for (key, role) in store.all() {
                 if role.aggregates() {

@@ -32,7 +32,7 @@ pub use crate::deprecated::in_cron_job_schedule::*;
 
 const NAME: &str = "cronjob-controller";
 const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
-/// How long after its time a job is looked for, so that clocks of different fineness agree.
+/// Added to the requeue delay, so that a coarser clock has also reached the scheduled time.
 const DELTA: Duration = Duration::from_millis(100);
 
 /// The CronJob controller.
@@ -114,7 +114,7 @@ struct Sync<'a> {
     informers: &'a SharedInformers,
 }
 
-/// How a job has ended: `Complete`, `Failed`, or not yet.
+/// A Job's terminal condition, `Complete` or `Failed`, if it has one.
 fn end(job: &Job) -> Option<&str> {
     let mut conditions = job.status.as_ref()?.conditions.iter().flatten();
     let is_end = |kind: &str| matches!(kind, "Complete" | "Failed");
@@ -247,7 +247,7 @@ impl Sync<'_> {
         }
     }
 
-    /// Starts the job whose time has come, if there is one and it may run. Returns when the next one is due.
+    /// Creates the Job that is due, if the concurrency policy allows it. Returns the time until the next one.
     async fn start(&self, cron: &mut CronJob) -> Result<Option<Duration>, Error> {
         let spec = cron.spec.clone();
         if spec.suspend == Some(true) {

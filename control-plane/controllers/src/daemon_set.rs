@@ -42,7 +42,7 @@ use plan::{DaemonSetView, PodActions};
 const NAME: &str = "daemonset-controller";
 /// Upstream's default of `--concurrent-daemonset-syncs`.
 const WORKERS: usize = 2;
-/// Pods that are made or deleted at the same time.
+/// The most pods that one reconcile creates or deletes.
 const BURST: usize = 250;
 /// The initial and the maximum backoff for replacing a failed pod on a node.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15 * 60));
@@ -137,7 +137,7 @@ struct Sync<'a> {
     client: Client,
     events: Recorder,
     informers: &'a SharedInformers,
-    /// When a failed pod may be replaced, and the pause after that, by set and node.
+    /// When a failed pod may be replaced, and the next backoff, by DaemonSet UID and node.
     failures: Mutex<HashMap<(String, String), (Instant, Duration)>>,
 }
 
@@ -272,7 +272,7 @@ impl Sync<'_> {
         let uid = set.uid().unwrap_or_default();
         let (mut waits, now) = (Vec::new(), Instant::now());
         let mut failures = self.failures.lock();
-        // Whoever has been well for long enough begins anew.
+        // The backoff is reset after a period without failures.
         failures.retain(|_, (until, pause)| now < *until + *pause * 2);
         plan.delete.retain(|pod| {
             let name = pod.metadata().key();

@@ -51,7 +51,7 @@ impl Disruption {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Work {
     Budget(Key),
-    /// A pod that is marked as about to go.
+    /// A pod with the `DisruptionTarget` condition.
     Pod(Key),
 }
 
@@ -95,7 +95,7 @@ impl Controller for Disruption {
                 add.add(Work::Pod(change.key.clone()));
             }
         });
-        // Their sizes are looked up; a change of one changes pods, which wakes the budget.
+        // Only their replicas are read. Scaling one changes pods, which enqueues the PDB.
         let _owners = (
             replica_sets.keep(&client),
             replication_controllers.keep(&client),
@@ -139,7 +139,7 @@ fn has_match_labels(budget: &PodDisruptionBudget, pod: &PodSummary) -> bool {
     required.all(|(key, value)| pod.labels.get(key) == Some(value))
 }
 
-/// How long the mark of a pod that does not go is still believed.
+/// The time until the `DisruptionTarget` condition of a pod that is not being deleted is stale.
 fn stale_in(pod: &PodSummary, now: Timestamp) -> Option<Duration> {
     let disruption = pod.disruption.as_ref()?;
     let is_marked = *disruption.reason != "TerminationByKubelet" && pods::is_active(pod);
@@ -211,7 +211,7 @@ impl Sync<'_> {
         Ok(next.map_or(Next::Done, Next::After))
     }
 
-    /// How many pods the owners of these want together.
+    /// The sum of the replicas of these pods' controllers.
     async fn expected(
         &self,
         budget: &PodDisruptionBudget,
@@ -240,7 +240,7 @@ impl Sync<'_> {
         Ok(scales.values().sum())
     }
 
-    /// The owner that counts, and its size: that of a ReplicaSet is the Deployment, if it has one.
+    /// The UID and replicas of a controller. For a ReplicaSet they are those of its Deployment, if it has one.
     async fn scale(&self, namespace: &str, owner: &OwnerReference) -> Result<(String, i32), Error> {
         let (uid, name) = (owner.uid.clone(), owner.name.as_str());
         let size = match owner.kind.as_str() {
@@ -271,7 +271,7 @@ impl Sync<'_> {
         if let Some((uid, size)) = size {
             return Ok((uid, size.unwrap_or(1)));
         }
-        // Whatever else has a size tells it in one way.
+        // Other kinds are read through their scale subresource.
         let catalog = reconcile::discovery::discover(&self.client).await?;
         let resource = catalog.by_reference(&owner.api_version, &owner.kind);
         let resource = resource.ok_or_else(|| Error::NoMapping {
@@ -291,7 +291,7 @@ impl Sync<'_> {
         Ok((uid, i32::try_from(size).unwrap_or(i32::MAX)))
     }
 
-    /// Takes back the mark of a pod that was about to go, and has not.
+    /// Resets a stale `DisruptionTarget` condition.
     async fn unmark(&self, key: Key) -> Result<Next, Error> {
         let Some(pod) = self.informers.pod_summaries().get(&key) else {
             return Ok(Next::Done);

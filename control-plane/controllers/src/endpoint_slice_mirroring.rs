@@ -28,13 +28,13 @@ use crate::work::{WORKERS, work};
 const NAME: &str = "endpointslice-mirroring-controller";
 const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
 const SKIP: &str = "endpointslice.kubernetes.io/skip-mirror";
-/// What is not taken over.
+/// The annotations that are not mirrored.
 const OWN_ANNOTATIONS: [&str; 2] = [
     "endpoints.kubernetes.io/last-change-trigger-time",
     "kubectl.kubernetes.io/last-applied-configuration",
 ];
 const LEADER: &str = "control-plane.alpha.kubernetes.io/leader";
-/// Addresses of one subset that are taken over.
+/// The most addresses of one subset that are mirrored.
 const MOST: usize = 1000;
 
 /// The EndpointSlice mirroring controller.
@@ -124,7 +124,7 @@ impl Controller for EndpointSliceMirroring {
     }
 }
 
-/// Only what nobody else makes slices of.
+/// Whether the Endpoints are mirrored; not if the EndpointSlice controller handles their Service.
 fn is_mirrored(endpoints: &Endpoints, service: Option<&Service>) -> bool {
     let has_selector = |service: &Service| {
         let spec = service.spec.as_ref();

@@ -29,7 +29,7 @@ pub use crate::deprecated::in_endpoints::*;
 const NAME: &str = "endpoints-controller";
 const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
-/// Old elections are kept in objects of this kind, without any service.
+/// Marks a legacy leader election lock, which has no Service.
 const LEADER: &str = "control-plane.alpha.kubernetes.io/leader";
 
 /// The controller of legacy Endpoints objects.
@@ -123,13 +123,13 @@ impl Controller for EndpointsController {
         let _pods = pods.listen(&client, move |change| wake(change, &all, &batcher, &add));
         let (add, all) = (queue.clone(), services.clone());
         let _endpoints = endpoints.listen(&client, move |change: &Change<Endpoints>| {
-            // Somebody may make them before the service, which is nothing to undo.
+            // A user may create Endpoints before their Service, and they must not be deleted.
             if all.get(&change.key).is_some() {
                 add.add(change.key.clone());
             }
         });
         tokio::join!(services.synced(), pods.synced(), endpoints.synced());
-        // Those whose service went while nobody looked.
+        // Endpoints whose Service was deleted while the controller was not running.
         for (key, left) in endpoints.all() {
             if services.get(&key).is_none() && !left.annotations().contains_key(LEADER) {
                 queue.add(key);

@@ -125,7 +125,7 @@ async fn gate(mut ready: watch::Receiver<bool>, work: impl Future<Output = Next>
     work.await
 }
 
-/// What the parts of the loop share.
+/// The state that the monitors and workers share.
 struct Collector {
     client: Client,
     informers: SharedInformers,

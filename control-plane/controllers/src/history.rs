@@ -21,10 +21,9 @@ use serde_json::{Value, json};
 use crate::shared_informer::{Grace, Kind, SharedInformer};
 use crate::{owner, template};
 
-/// The label by which pods name their revision: by its hash those of DaemonSets, by its name those of
-/// StatefulSets.
+/// The pod label with the revision: its hash for DaemonSets, its name for StatefulSets.
 pub(crate) const HASH: &str = "controller-revision-hash";
-/// The label by which revisions of StatefulSets tell their hash; those of DaemonSets have the one above.
+/// The hash label of a StatefulSet's revisions. Those of a DaemonSet use [`HASH`].
 pub(crate) const OWN_HASH: &str = "controller.kubernetes.io/hash";
 
 /// The current revision of a template, and the older ones, oldest first.
@@ -33,9 +32,8 @@ pub(crate) struct History {
     pub(crate) old: Vec<Arc<ControllerRevision>>,
 }
 
-/// Finds the revision of a template among those of `owner`, or makes it. If its name is taken by another
-/// template the error is `AlreadyExists`, and the next try needs another `collisions`. `label` is the one that
-/// tells its hash.
+/// Finds or creates the revision of a template. If its name is taken by another template, the error is `AlreadyExists`
+/// and the retry needs a higher `collisions`. `label` is the key of the hash label.
 pub(crate) async fn find<O: Kind>(
     client: &Client,
     informer: &SharedInformer<ControllerRevision>,
@@ -75,7 +73,7 @@ pub(crate) async fn find<O: Kind>(
     Ok(History { current, old: all })
 }
 
-/// Deletes the oldest revisions beyond `limit`, but for those that are still in use.
+/// Deletes the oldest revisions beyond `limit`, except those in use.
 pub(crate) async fn trim(
     client: &Client,
     informer: &SharedInformer<ControllerRevision>,

@@ -59,11 +59,11 @@ impl Jobs {
     }
 }
 
-/// What waits for work.
+/// A work queue item.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Work {
     Job(Key),
-    /// A pod that is kept for a job which may not want it any more.
+    /// A pod with the tracking finalizer, whose Job may no longer need it.
     Pod(Key),
 }
 
@@ -80,7 +80,7 @@ impl Controller for Jobs {
         let (add, all) = (queue.clone(), pods.clone());
         let _jobs = jobs.listen(&client, move |change: &Change<Job>| {
             add.add(Work::Job(change.key.clone()));
-            // Nobody else lets go of the pods of a job that is over.
+            // A finished or deleted Job is not reconciled, so its pods' finalizers are removed separately.
             let is_over = change.new.as_ref().is_none_or(|job| is_finished(job));
             if is_over && let Some(job) = change.states().next() {
                 let left = all.controlled_by(&change.key.namespace, job.metadata.uid.as_deref());
@@ -205,7 +205,7 @@ impl Sync<'_> {
                 Ok(written) => self.record_events(&written, job.status.as_ref()),
             }
         }
-        // Only now that the status knows them.
+        // Finalizers are removed only after the status has recorded the pods.
         for pod in &counted {
             self.release(pod).await?;
         }

@@ -27,13 +27,13 @@ use reconcile::run::until;
 use reconcile::{Controller, Error, FailureLog};
 use wake::Remaining;
 
-/// What keeps a namespace until this loop has emptied it.
+/// The finalizer that keeps a namespace until this controller has emptied it.
 const FINALIZER: &str = "kubernetes";
 /// The maximum backoff after failures.
 const LONGEST: Duration = Duration::from_secs(60);
 /// Namespaces that are emptied at the same time; upstream's default of `--concurrent-namespace-syncs`.
 const WORKERS: usize = 10;
-/// Namespaces that wait to be watched for becoming empty.
+/// The capacity of the queue of namespaces whose remaining content is to be watched.
 const WATCHED: usize = 64;
 
 /// The namespace controller.
@@ -97,7 +97,7 @@ impl Controller for Namespaces {
                             let seconds = u64::try_from(seconds / 2 + 1).unwrap_or(1);
                             let time = Duration::from_secs(seconds);
                             let namespace = name.clone();
-                            // If too many wait already, this one is looked at after the time.
+                            // If the queue is full, the namespace is reconciled after the delay anyway.
                             let _ = ask.try_send(Remaining {
                                 namespace,
                                 resources,
@@ -200,7 +200,7 @@ async fn report(client: &Client, path: &str, mut namespace: Value, outcome: &Out
     }
 }
 
-/// Takes this loop's finalizer from the namespace, which makes it go.
+/// Removes this controller's finalizer, which completes the deletion.
 async fn finalize(client: &Client, path: &str, uid: &str) -> Result<(), Error> {
     let finalize = format!("{path}/finalize");
     call::edit_at(client, path, &finalize, |namespace| {
@@ -228,7 +228,7 @@ fn same(namespace: &Value, uid: &str) -> Result<(), Error> {
     ))
 }
 
-/// Several errors as upstream prints them.
+/// Formats an aggregate of errors as Kubernetes does.
 fn aggregate(errors: &[String]) -> String {
     match errors {
         [one] => one.clone(),
@@ -240,7 +240,7 @@ pub(crate) fn namespaces() -> Resource {
     Resource::core("namespaces", "Namespace", false)
 }
 
-/// The phase of a namespace or a pod whose fields beside the metadata are given.
+/// The `status.phase` of an unstructured namespace or pod.
 pub(crate) fn phase(fields: &Value) -> String {
     text(fields, "/status/phase").to_owned()
 }

@@ -25,7 +25,7 @@ use crate::work::work;
 pub use range::Range;
 
 const NAME: &str = "node-ipam-controller";
-/// One after the other, so that none is given twice.
+/// A single worker, so that no CIDR is allocated twice.
 const WORKERS: usize = 1;
 
 /// The controller that allocates pod CIDRs.
@@ -39,7 +39,7 @@ pub struct NodeIpam {
 type Allocated = Mutex<HashMap<String, Vec<IpNet>>>;
 
 impl NodeIpam {
-    /// Gives out parts of these ranges, one of each to every node.
+    /// Allocates one pod CIDR from each of these cluster CIDRs to every node.
     #[must_use]
     pub fn new(informers: &SharedInformers, ranges: Vec<Range>) -> Self {
         let informers = informers.clone();

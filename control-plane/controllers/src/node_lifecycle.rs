@@ -109,7 +109,7 @@ impl Controller for NodeLifecycle {
     }
 }
 
-/// Has a node carry the taints that its conditions call for, and old names of its labels.
+/// Syncs a node's condition taints and deprecated labels.
 async fn reconcile_node(
     client: &Client,
     informers: &SharedInformers,

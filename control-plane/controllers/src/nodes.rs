@@ -7,10 +7,10 @@ use serde_json::json;
 
 use crate::shared_informer::SharedInformer;
 
-/// What a node in trouble is tainted with, besides the name of the trouble.
+/// The effects of taints.
 pub(crate) const NO_EXECUTE: &str = "NoExecute";
 pub(crate) const NO_SCHEDULE: &str = "NoSchedule";
-/// How often a change is tried when others change the node as well.
+/// The retries after conflicts.
 const TRIES: usize = 5;
 
 /// The condition of this type.
@@ -19,7 +19,7 @@ pub(crate) fn condition<'a>(node: &'a Node, kind: &str) -> Option<&'a NodeCondit
     conditions.iter().find(|condition| condition.type_ == kind)
 }
 
-/// The status of the condition `Ready`; `None` if nobody has ever told.
+/// The status of the condition `Ready`; `None` if it was never reported.
 pub(crate) fn ready(node: &Node) -> Option<&str> {
     condition(node, "Ready").map(|ready| ready.status.as_str())
 }
@@ -30,7 +30,7 @@ pub(crate) fn taints(node: &Node) -> &[Taint] {
     taints.unwrap_or_default()
 }
 
-/// Gives a node the taints that `change` finds for it, if it finds any; again where others were quicker.
+/// Patches a node's taints to what `change` returns, unless that is `None`. Retries on conflict.
 pub(crate) async fn change_taints(
     client: &Client,
     informer: &SharedInformer<Node>,

@@ -50,12 +50,12 @@ impl PodGc {
     }
 }
 
-/// Why a pod is ended.
+/// Why a pod is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Why {
     /// Its node is gone.
     Orphaned,
-    /// There are too many like it, or nobody else would ever end it.
+    /// It is terminated and above the threshold, or terminating without a kubelet to finish that.
     Useless,
 }
 
@@ -113,7 +113,7 @@ impl PodGc {
         }
     }
 
-    /// Marks a pod as failed, since nobody else will, and deletes it at once.
+    /// Marks a pod as failed, which no kubelet will do, and force-deletes it.
     async fn end(&self, client: &Client, pod: &PodSummary, why: Why) -> Result<(), Error> {
         let informer = &self.informers.pod_summaries();
         if !pods::is_finished(pod) {
@@ -132,7 +132,7 @@ async fn is_gone(client: &Client, name: &str) -> bool {
     found.is_err_and(|error| error.is_not_found())
 }
 
-/// The pods that are to end.
+/// The pods to delete.
 fn useless(
     all: &[Arc<PodSummary>],
     node: impl Fn(&str) -> Option<Arc<Node>>,

@@ -19,7 +19,7 @@ use crate::owner;
 use crate::pod_summary::PodSummary;
 use crate::shared_informer::{Grace, Kind, SharedInformer};
 
-/// The longest name that a generated one may start with: five characters and the 63 of a label are left.
+/// The longest valid `generateName`.
 const LONGEST_PREFIX: usize = 253;
 
 /// The phase of a pod; empty if it has none.
@@ -27,12 +27,12 @@ pub(crate) fn phase(pod: &PodSummary) -> &str {
     &pod.phase
 }
 
-/// Whether all its containers have ended for good.
+/// Whether the pod is in a terminal phase.
 pub(crate) fn is_finished(pod: &PodSummary) -> bool {
     matches!(phase(pod), "Succeeded" | "Failed")
 }
 
-/// Whether it runs or will, and is not being deleted.
+/// Whether the pod is neither finished nor being deleted.
 pub(crate) fn is_active(pod: &PodSummary) -> bool {
     !is_finished(pod) && pod.deletion_timestamp.is_none()
 }
@@ -58,7 +58,7 @@ pub(crate) fn ready_since(pod: &PodSummary) -> Option<Timestamp> {
     pod.readiness_changed.filter(|_| is_ready(pod))
 }
 
-/// Whether it has been ready for so many seconds.
+/// Whether the pod has been ready for `min_ready_seconds`.
 pub(crate) fn is_available(pod: &PodSummary, min_ready_seconds: i32, now: Timestamp) -> bool {
     is_ready(pod) && available_in(pod, min_ready_seconds, now).is_none_or(|left| left.is_zero())
 }
@@ -89,7 +89,7 @@ pub(crate) fn claim_names(pod: &PodSummary) -> impl Iterator<Item = String> {
     pod.claims.iter().map(|it| it.claim_name.clone())
 }
 
-/// The pod that `parent` makes from a template; the server finds the end of its name.
+/// A pod from the template of `parent`, with a `generateName`.
 pub(crate) fn from_template<O: Kind>(template: &PodTemplateSpec, parent: &O) -> Pod {
     let of = template.metadata.clone().unwrap_or_default();
     let mut prefix = format!("{}-", parent.name_any());
@@ -195,11 +195,11 @@ pub(crate) fn burst(template: &PodTemplateSpec, most: usize) -> usize {
     (BYTES / size.max(1)).clamp(1, most)
 }
 
-/// Sets one condition of a pod, and its phase if `phase` is given; everything else stays as others see it.
+/// Patches one condition of a pod (type, status, reason, message), and its phase if `phase` is given.
 ///
 /// # Errors
 ///
-/// If the server refuses or cannot be reached.
+/// If the request fails.
 pub(crate) async fn set_condition(
     client: &Client,
     informer: &SharedInformer<PodSummary>,

@@ -149,7 +149,7 @@ impl<K: Replicated> Sync<'_, K> {
         } else {
             Ok(())
         };
-        // What has just been made is counted when it is told, as upstream does.
+        // As in Kubernetes, pods that were just created are counted by the next reconcile.
         let now = Timestamp::now();
         let failure = managed.as_ref().err().map(ToString::to_string);
         let terminating = K::TELLS_TERMINATING.then_some(terminating);
@@ -213,8 +213,8 @@ impl<K: Replicated> Sync<'_, K> {
             .collect()
     }
 
-    /// The active pods of all sets that have the same controller as this one, such as a Deployment: of two
-    /// on one node the first to go is the one that others of them are beside.
+    /// The active pods of all ReplicaSets with the same controller, such as a Deployment. Scaling down prefers the
+    /// nodes that have the most of them.
     fn related(&self, owner: &K, set: &ReplicaSet) -> Vec<Arc<PodSummary>> {
         let namespace = set.namespace().unwrap_or_default();
         let above = owner::controller(&set.metadata).map(|above| above.uid.clone());

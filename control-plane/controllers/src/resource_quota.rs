@@ -96,7 +96,7 @@ impl Controller for ResourceQuotas {
     }
 }
 
-/// What the parts of the loop share.
+/// The state that the informers and workers share.
 struct State {
     client: Client,
     resource: Resource,

@@ -23,7 +23,7 @@ use reconcile::{Controller, Error, FailureLog};
 pub const NAME: &str = "kube-root-ca.crt";
 const DESCRIPTION: &str = "kubernetes.io/description";
 const DESCRIPTION_POINTER: &str = "/metadata/annotations/kubernetes.io~1description";
-/// What upstream writes there; users read it.
+/// The description annotation, as in Kubernetes.
 const DESCRIPTION_TEXT: &str = "Contains a CA bundle that can be used to verify the kube-apiserver when using \
     internal endpoints such as the internal service IP or kubernetes.default.svc. \
     No other usage is guaranteed across distributions of Kubernetes clusters.";
@@ -146,7 +146,7 @@ impl RootCa {
         correct(&mut map, &self.certificates);
         match call::create(client, &resource.collection(&key.namespace), &map).await {
             Ok(_) => Ok(()),
-            // The map is seen in a moment, or the namespace goes or has gone.
+            // The informer is about to report the ConfigMap, or the namespace is terminating or deleted.
             Err(error)
                 if error.is_already_exists()
                     || error.is_not_found()
@@ -159,13 +159,13 @@ impl RootCa {
     }
 }
 
-/// Whether a map has the certificates, nothing else, and a description of any words.
+/// Whether a ConfigMap has exactly these certificates, and any description.
 fn is_right(map: &Value, certificates: &str) -> bool {
     map.get("data") == Some(&json!({"ca.crt": certificates}))
         && !text(map, DESCRIPTION_POINTER).is_empty()
 }
 
-/// Makes it right; tells whether anything was wrong.
+/// Repairs a ConfigMap, and returns whether it changed.
 fn correct(map: &mut Value, certificates: &str) -> bool {
     if is_right(map, certificates) {
         return false;

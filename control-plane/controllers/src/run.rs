@@ -36,7 +36,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         Ok(parsed) => parsed,
         Err(error) => {
             let is_help = !error.use_stderr();
-            // Without a terminal there is nobody to tell.
+            // A failure to print cannot be reported.
             let _ = error.print();
             return ExitCode::from(u8::from(!is_help));
         }
@@ -128,7 +128,7 @@ async fn lead(options: &Options, stop: CancellationToken) -> Result<(), Failure>
         )
     };
     if election.run(client, &stop, work).await {
-        // Whoever starts this process again has it stand for the next election.
+        // The process rejoins the election when its supervisor restarts it.
         return Err("leaderelection lost".into());
     }
     Ok(())

@@ -6,19 +6,19 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 use crate::object::Object;
 
-/// What the labels of an object must be.
+/// A parsed label selector.
 #[derive(Clone, Debug)]
 pub(crate) struct Selector(pub(crate) api::selector::LabelSelector);
 
 impl Selector {
-    /// `None` and what is malformed select nothing, `{}` selects everything.
+    /// `None` and a malformed selector select nothing; `{}` selects everything.
     pub(crate) fn new(selector: Option<&LabelSelector>) -> Self {
         let object = serde_json::to_value(selector).unwrap_or_default();
         let parsed = api::selector::LabelSelector::from_object(&object);
         Self(parsed.unwrap_or_else(|_| api::selector::LabelSelector::nothing()))
     }
 
-    /// Labels that all have to be there.
+    /// A selector that requires all of these labels.
     pub(crate) fn of_map(labels: Option<&BTreeMap<String, String>>) -> Self {
         let labels = serde_json::to_value(labels).unwrap_or_default();
         Self(api::selector::LabelSelector::from_map(&labels))

@@ -15,7 +15,7 @@ use reconcile::queue::{Next, Queue};
 use reconcile::run::until;
 use reconcile::{Controller, Error, FailureLog, call};
 
-/// The account that pods have which name none.
+/// The ServiceAccount of pods that specify none.
 const NAME: &str = "default";
 /// Upstream's default of `--concurrent-serviceaccount-token-syncs`.
 const WORKERS: usize = 5;
@@ -103,7 +103,7 @@ async fn create(client: &Client, resource: &Resource, namespace: &str) -> Result
     });
     match call::create(client, &resource.collection(namespace), &account).await {
         Ok(_) => Ok(()),
-        // Also if the namespace has gone meanwhile.
+        // A deleted namespace is no failure either.
         Err(error)
             if error.is_already_exists()
                 || error.is_namespace_terminating()

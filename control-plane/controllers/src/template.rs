@@ -9,12 +9,12 @@ mod tests;
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use serde::Serialize;
 
-/// The label that tells the pods of one template from those of others.
+/// The label that distinguishes the pods of different templates.
 pub(crate) const HASH: &str = "pod-template-hash";
-/// The letters of names made of numbers: no vowels, so that no words come of it.
+/// The alphabet of hashes. It has no vowels, so that they spell no words.
 const LETTERS: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
-/// Whether two templates make the same pods, but for the label that tells them apart.
+/// Whether two templates are equal apart from the hash label.
 pub(crate) fn is_same(a: &PodTemplateSpec, b: &PodTemplateSpec) -> bool {
     a.spec == b.spec && metadata(a) == metadata(b)
 }
@@ -30,7 +30,7 @@ fn metadata(
     metadata
 }
 
-/// The name of a value; `collisions` makes another one of it if it is taken.
+/// The hash of a value, for use in names. A different `collisions` gives a different hash.
 pub(crate) fn hash(value: &impl Serialize, collisions: Option<i32>) -> String {
     let bytes = serde_json::to_vec(value).unwrap_or_default();
     let more = collisions.map(|count| count.to_le_bytes());
@@ -42,7 +42,7 @@ pub(crate) fn hash(value: &impl Serialize, collisions: Option<i32>) -> String {
     encode(&hash.to_string())
 }
 
-/// A text of letters that names may have.
+/// Maps a string to the alphabet of hashes.
 pub(crate) fn encode(text: &str) -> String {
     let letter = |byte: u8| char::from(LETTERS[usize::from(byte) % LETTERS.len()]);
     text.bytes().map(letter).collect()

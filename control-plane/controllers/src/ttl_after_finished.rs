@@ -73,7 +73,7 @@ impl Controller for TtlAfterFinished {
     }
 }
 
-/// Deletes a Job if its time has come, by what the server says of it now.
+/// Deletes a Job if a live read shows that its TTL has expired.
 async fn expire(client: &Client, path: &str) -> Result<Next, Error> {
     let job = match call::get(client, path).await {
         Ok(job) => job,
@@ -96,7 +96,7 @@ async fn expire(client: &Client, path: &str) -> Result<Next, Error> {
     }
 }
 
-/// When a Job is to be deleted; `None` if it has not finished, or is to stay.
+/// When a Job expires; `None` if it has not finished or has no TTL.
 fn expiry(job: &Value) -> Option<Timestamp> {
     let seconds = job.pointer("/spec/ttlSecondsAfterFinished")?.as_i64()?;
     let finished = array(job, "/status/conditions").iter().find(|condition| {

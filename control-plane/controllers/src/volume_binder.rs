@@ -35,13 +35,13 @@ use crate::shared_informers::SharedInformers;
 use crate::work::work;
 
 const NAME: &str = "persistentvolume-binder-controller";
-/// One after the other: two claims may want the same volume.
+/// A single worker, since two PVCs may match the same PV.
 const WORKERS: usize = 1;
 /// When the claims of a new pod report that it is still not scheduled.
 const SCHEDULING_DELAY: Duration = Duration::from_secs(15);
-/// That a claim has been bound, once and for all.
+/// Marks a PVC whose binding has completed.
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
-/// That the other end was chosen here, and not by people.
+/// Marks a binding that this controller chose, rather than a user.
 const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
 
 /// The PersistentVolume binder controller.

@@ -96,7 +96,7 @@ impl VolumeProtection {
     }
 }
 
-/// Keeps an object by its finalizer as long as it is used.
+/// Adds the protection finalizer, or removes it from a deleted object that is no longer used.
 async fn protect<K: Kind>(
     client: &Client,
     informer: &SharedInformer<K>,

@@ -1,4 +1,4 @@
-//! The loops against our own store and server, as processes of their own.
+//! The controllers against Pintle's store and API server, which run as separate processes.
 //!
 //! Needs the binary: `cargo build -p pintle`.
 
@@ -22,10 +22,10 @@ use reconcile::{Controller, call, supervise};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-/// How long anything may take; far longer than it does.
+/// A generous timeout for every wait.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// A server with its store; both end when it is dropped.
+/// An API server with its store; both are stopped on drop.
 struct Cluster {
     api: Child,
     url: String,
@@ -37,7 +37,7 @@ impl Cluster {
     fn start() -> Self {
         let binary = harness::binary("pintle").unwrap();
         let certificates = tempfile::tempdir().unwrap();
-        // The one binary acts by the name it is called under.
+        // The binary chooses its role by its file name.
         let etcd = certificates.path().join("etcd");
         std::os::unix::fs::symlink(&binary, &etcd).unwrap();
         let store = Server::start_with(Options::new(etcd)).unwrap();
@@ -128,7 +128,7 @@ async fn delete(client: &Client, path: &str, propagation: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_with_its_loops_is_whole() {
+async fn controllers_reconcile_against_a_real_server() {
     let cluster = Cluster::start();
     let client = cluster.client().await;
     create(&client, "/api/v1/namespaces", namespace("early")).await;
@@ -175,7 +175,7 @@ async fn accounts_and_certificates(client: &Client) {
         |_| true,
     )
     .await;
-    // What is deleted comes again, what is changed is changed back.
+    // Deleted objects are recreated, and changes are reverted.
     let old = call::get(client, account).await.unwrap();
     delete(client, account, "Background").await;
     comes(client, account, |new| {
@@ -253,7 +253,7 @@ async fn collection(client: &Client) {
     .await;
     let of_both = owned(json!([owner(&first, false), owner(&second, false)]));
     create(client, maps, map("shared", &of_both)).await;
-    // A secret, by an owner of another kind.
+    // A Secret with an owner of another kind.
     let mut secret = map("secret", &of_first);
     secret["kind"] = json!("Secret");
     create(client, "/api/v1/namespaces/a/secrets", secret).await;
@@ -267,7 +267,7 @@ async fn collection(client: &Client) {
         owners.as_array().is_some_and(|owners| owners.len() == 1) && owners[0]["uid"] == left["uid"]
     })
     .await;
-    // An owner that never was.
+    // An owner that never existed.
     let mut never = owner(&second, false);
     never["uid"] = json!("00000000-0000-0000-0000-000000000000");
     create(client, maps, map("lost", &owned(json!([never])))).await;
@@ -400,7 +400,7 @@ async fn elections(client: &Client) {
     let one = stand("one", &stop);
     assert_eq!(told.recv().await, Some("one"));
     let two = stand("two", &CancellationToken::new());
-    // Who stops makes room for the next at once.
+    // A leader that stops releases the Lease at once.
     stop.cancel();
     assert!(!one.await.unwrap(), "the lease was released");
     assert_eq!(told.recv().await, Some("two"));

@@ -183,7 +183,7 @@ impl Actor {
         if status.is_empty() {
             return Ok(());
         }
-        // With its identity, so that another pod of that name is left alone.
+        // The UID keeps the patch from applying to a recreated pod.
         let change = json!({"metadata": {"uid": &*pod.uid}, "status": status});
         let api = informer::lenient_api(&self.client, &pods(), pod.namespace());
         let patch = Patch::Strategic(&change);

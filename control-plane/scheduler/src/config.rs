@@ -90,7 +90,7 @@ struct File {
     profiles: Vec<Written>,
     #[serde(default)]
     extenders: Vec<Value>,
-    // Known, and without meaning for a scheduler that is written otherwise.
+    // Accepted, but without effect in this implementation.
     #[serde(default, rename = "parallelism")]
     _parallelism: IgnoredAny,
     #[serde(default, rename = "enableProfiling")]

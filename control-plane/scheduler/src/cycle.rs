@@ -66,7 +66,7 @@ pub fn decide(
         evaluated,
         feasible,
     };
-    // Room was made for the pod there.
+    // The nominated node is tried first.
     if let Some(host) = world.hoped_for(pod)
         && checks.fits(host).is_ok()
     {

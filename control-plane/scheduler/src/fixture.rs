@@ -10,12 +10,12 @@ use crate::snapshot::Snapshot;
 use crate::view::partial::PartialPod;
 use crate::view::{Node, Pod};
 
-/// An object as its type.
+/// Decodes an object.
 pub(crate) fn read<T: DeserializeOwned>(object: Value) -> T {
     serde_json::from_value(object).unwrap()
 }
 
-/// A pod with a name and this spec; a container that asks for nothing if it has none.
+/// A pod with this name and spec. Without containers, it gets one that has no requests.
 pub(crate) fn pod(name: &str, spec: Value) -> Pod {
     labelled(name, &json!({}), spec)
 }
@@ -30,12 +30,12 @@ pub(crate) fn labelled(name: &str, labels: &Value, mut spec: Value) -> Pod {
     pod.into()
 }
 
-/// The spec of a pod that asks for so much CPU.
+/// The spec of a pod with this CPU request.
 pub(crate) fn cpu(amount: &str) -> Value {
     json!({"containers": [{"name": "c", "resources": {"requests": {"cpu": amount}}}]})
 }
 
-/// A node with 4 CPUs, 8 GiB and room for 110 pods, and what `more` says.
+/// A node with 4 CPUs, 8 GiB and 110 pods allocatable, merged with `more`.
 pub(crate) fn node(name: &str, labels: &Value, more: &Value) -> Node {
     let mut labels = labels.clone();
     labels["kubernetes.io/hostname"] = name.into();
@@ -54,7 +54,7 @@ pub(crate) fn node(name: &str, labels: &Value, more: &Value) -> Node {
     node.into()
 }
 
-/// A cluster of these nodes.
+/// A snapshot of these nodes.
 pub(crate) fn world(nodes: impl IntoIterator<Item = Node>) -> Snapshot {
     let mut world = Snapshot::default();
     for node in nodes {
@@ -63,7 +63,7 @@ pub(crate) fn world(nodes: impl IntoIterator<Item = Node>) -> Snapshot {
     world
 }
 
-/// Always the same choices.
+/// A fixed random seed.
 pub(crate) fn turn() -> Turn {
     Turn {
         start: 0,

@@ -20,9 +20,9 @@ use crate::view::Pod;
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_preempt::*;
 
-/// How many nodes are compared at least, if there are so many.
+/// The minimum number of candidate nodes.
 const LEAST_NODES: usize = 100;
-/// The percentage of nodes that is compared in large clusters.
+/// The percentage of nodes that are candidates in large clusters.
 const PERCENTAGE: usize = 10;
 
 /// A preemption candidate: a node and its victims.
@@ -142,7 +142,7 @@ fn on_host(
     checks.fits(&host)?;
     possible.sort_by_key(importance);
     let exceeding = exceeding(&possible, world);
-    // Those whose budgets do not allow it are the first who may stay.
+    // Pods whose eviction would violate a PDB are reprieved first.
     let (guarded, others): (Vec<_>, Vec<_>) = possible
         .into_iter()
         .partition(|victim| exceeding.contains(&victim.uid));
@@ -157,7 +157,7 @@ fn on_host(
     }
     victims.sort_by_key(importance);
     if victims.is_empty() {
-        // It fits as it is: what has refused it has gone in between.
+        // The pod fits without victims: the cluster has changed since it was rejected.
         let reason = "No preemption victims found for incoming pod";
         return Err(("DefaultPreemption", Unschedulable::lasting(reason)));
     }
@@ -168,7 +168,7 @@ fn on_host(
     })
 }
 
-/// More important pods go first: by priority, then those that have run longer.
+/// Sorts more important pods first: by priority, and then by start time.
 fn importance(pod: &Arc<Pod>) -> (Reverse<i32>, Timestamp) {
     (Reverse(pod.priority), started(pod))
 }
@@ -207,7 +207,7 @@ fn harm(plan: &Plan) -> (usize, i32, i64, usize, Reverse<Timestamp>) {
         .map(|pod| pod.priority)
         .max()
         .unwrap_or(i32::MIN);
-    // Shifted so that more victims are always more harm.
+    // Priorities are made positive, so that more victims always cost more.
     let shifted = plan
         .victims
         .iter()

@@ -131,7 +131,7 @@ impl Queue {
             return None;
         };
         let state = entry.state;
-        // Its place in the order depends on how it was.
+        // Its position in the queue depends on the old version.
         self.lift(&uid);
         let entry = self.entries.get_mut(&uid)?;
         let old = std::mem::replace(&mut entry.pod, pod);
@@ -172,7 +172,7 @@ impl Queue {
     pub fn take(&mut self, now: Instant) -> Option<Arc<Pod>> {
         self.advance(now);
         let next = self.ready.first().map(|(_, _, uid)| uid.clone());
-        // Nobody else wants to be served: why pause? Only after failures, which may hurt somebody.
+        // With an empty active queue the backoff is skipped, except after errors, where it protects the API server.
         let next = next.or_else(|| {
             let mut backing_off = self.backing_off.iter().map(|(_, uid)| uid);
             backing_off
@@ -190,7 +190,7 @@ impl Queue {
         self.entries.get(uid)?.attempts
     }
 
-    /// When [`Queue::take`] may have something that it does not have now.
+    /// When [`Queue::take`] may next return a pod without any event.
     #[must_use]
     pub fn next(&self) -> Option<Instant> {
         let paused = self.backing_off.first().map(|(until, _)| *until);
@@ -294,7 +294,7 @@ impl Queue {
         );
     }
 
-    /// Moves on those whose time has come.
+    /// Moves the pods whose backoff or timeout has expired.
     fn advance(&mut self, now: Instant) {
         while let Some((until, uid)) = self.backing_off.first().cloned()
             && until <= now

@@ -30,7 +30,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             Ok(parsed) => parsed,
             Err(error) => {
                 let is_help = !error.use_stderr();
-                // Without a terminal there is nobody to tell.
+                // A failure to print cannot be reported.
                 let _ = error.print();
                 return ExitCode::from(u8::from(!is_help));
             }

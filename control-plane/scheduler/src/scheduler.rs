@@ -43,7 +43,7 @@ impl Controller for Scheduler {
         let state = State::new(self.config.profiles.clone(), self.config.pauses);
         let shared = Arc::new(Shared::new(state));
         let (recorder, writer) = events::new(client.clone());
-        // They end with this run.
+        // Dropping the set aborts the tasks.
         let mut followers = JoinSet::new();
         followers.spawn(writer);
         let actor = Actor {
@@ -55,7 +55,7 @@ impl Controller for Scheduler {
             source::follow(&client, &shared, &mut followers).await;
             tokio::select! {
                 () = work(actor) => Ok(()),
-                // None ends by itself.
+                // These tasks exit only by a panic.
                 Some(Err(error)) = followers.join_next() => {
                     Err(Error::Several(format!("scheduler task exited: {error}")))
                 }

@@ -39,7 +39,7 @@ pub use crate::deprecated::in_snapshot::*;
 /// The scheduler's cache of nodes, pods and related objects.
 #[derive(Debug, Default)]
 pub struct Snapshot {
-    /// By slot; a slot is used again after its node has gone.
+    /// By slot. The slot of a deleted node is reused.
     hosts: Vec<Option<NodeInfo>>,
     slots: HashMap<String, usize>,
     /// All assigned pods, by UID.
@@ -103,7 +103,7 @@ impl Snapshot {
         self.hosts.iter().flatten()
     }
 
-    /// All nodes in the order in which they are tried: one of each zone in turn.
+    /// All node slots in the order of evaluation: round-robin across zones.
     pub fn in_turn(&self) -> &[usize] {
         self.order.get_or_init(|| {
             let mut zones: Vec<Vec<usize>> = Vec::new();

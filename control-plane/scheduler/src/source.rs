@@ -197,7 +197,7 @@ impl Following<'_> {
                 Instant::now(),
             );
         });
-        // Until capacities arrive, such a driver has no room anywhere, so nothing waits for this informer.
+        // Until capacities arrive, such a driver fits on no node, so nothing waits for this informer.
         let (client, shared) = (self.client.clone(), self.shared.clone());
         self.tasks.spawn(async move {
             needed.notified().await;
@@ -232,16 +232,16 @@ fn put<K: Eq + Hash, V: Clone>(map: &mut HashMap<K, V>, key: K, value: Option<&V
     }
 }
 
-/// Selects by labels that all have to be there; nothing if none are named.
+/// A selector that requires all of these labels; `None` if there are none.
 fn labels(wanted: Option<Labels>) -> Option<LabelSelector> {
     let wanted = wanted.filter(|labels| !labels.is_empty())?;
     Some(LabelSelector::from_map(&json!(wanted)))
 }
 
-/// What an owner of pods selects, if anything.
+/// The selector of a workload controller, if it has one.
 type Selected = Option<LabelSelector>;
 
-/// Tells what an owner of this kind selects.
+/// The event handler for workload controllers of this kind.
 fn owner(kind: &'static str) -> impl Fn(&mut State, Key, Option<Arc<Selected>>, &Arc<Selected>) {
     move |state, key, selector, _| {
         let owner = Owner {

@@ -105,7 +105,7 @@ impl State {
         })
     }
 
-    /// When [`State::step`] may have something to do that it does not have now.
+    /// When [`State::step`] may next have work without any event.
     #[must_use]
     pub fn next(&self) -> Option<Instant> {
         self.queue.next()
@@ -174,7 +174,7 @@ impl State {
             self.world.nominated.set(pod, node);
         }
         self.queue.refused(&pod.uid, fit_error.plugins, now);
-        // Until the victims are asked to go, another try would choose others.
+        // Until the victims are deleted, another attempt would choose more.
         self.queue.set_busy(&pod.uid, verdict.plan.is_some(), now);
         verdict
     }
@@ -252,8 +252,7 @@ impl State {
         if !is_ours {
             return;
         }
-        // One that is on its way stays so: either it arrives, or it is told that it has not. Then it counts how
-        // the pod is now.
+        // An assumed pod stays assumed until its binding is confirmed or fails. A retry then uses this version.
         if self.binding.contains_key(&pod.uid) {
             self.queue.set(pod, now);
             return;
@@ -263,7 +262,7 @@ impl State {
             .as_ref()
             .is_some_and(|old| old.nominated == pod.nominated);
         let node = match is_same {
-            // What has been decided since is not in the API yet.
+            // A newer nomination may not have reached the API server yet.
             true => self.world.nominated.node(&pod.uid).to_owned(),
             false => pod.nominated.clone(),
         };
@@ -323,7 +322,7 @@ impl State {
         self.world.set_node(node.clone());
         match old {
             None => self.requeue_for(&ClusterEvent::NodeAdded(&node), now),
-            // Most changes are signs of life.
+            // Most updates are heartbeats.
             Some(old) if old == node => {}
             Some(old) => self.requeue_for(&ClusterEvent::NodeChanged(&old, &node), now),
         }

@@ -29,8 +29,8 @@ pub use resources::Resources;
 /// The labels of an object.
 pub type Labels = BTreeMap<String, String>;
 
-/// Reads a selector of an object: none selects nothing, an empty one everything. One that cannot be read
-/// selects nothing, too; the API server lets none of those in.
+/// Parses a label selector: `None` selects nothing, an empty one everything. An invalid one, which the API server
+/// rejects, selects nothing too.
 #[must_use]
 pub fn selector(written: Option<&Written>) -> LabelSelector {
     let object = serde_json::to_value(written).unwrap_or_default();
@@ -43,8 +43,8 @@ pub fn selects(selector: &LabelSelector, labels: &Labels) -> bool {
     selector.matches(|key| labels.get(key).map(String::as_str))
 }
 
-/// A selector that, besides, wants the values that `labels` have at `keys` (`operator` `In`), or other values
-/// (`NotIn`). Keys that are not there are passed over.
+/// Adds `matchLabelKeys` (`operator` `In`) or `mismatchLabelKeys` (`NotIn`) to a selector. Keys that `labels` lacks are
+/// skipped.
 fn with_keys(
     written: Option<&Written>,
     keys: &[String],

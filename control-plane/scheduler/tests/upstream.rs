@@ -1,5 +1,5 @@
-//! All plugins against upstream's: `upstream.json` holds random clusters and pods, and what the plugins of
-//! Kubernetes 1.37 say of each node. `tests/interop/go/scheduler` makes it.
+//! Compares all plugins with those of Kubernetes 1.37. `upstream.json` holds random clusters and pods, with the filter
+//! results and scores of each node; `tests/interop/go/scheduler` generates it.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot unwrap has failed")]
 
@@ -31,21 +31,21 @@ struct Case {
     verdicts: BTreeMap<String, Verdict>,
 }
 
-/// What becomes of the pod on a node.
+/// The filter result and the scores of one node.
 #[derive(Debug, Default, Deserialize, PartialEq)]
 #[serde(default)]
 struct Verdict {
     reasons: Vec<String>,
     #[serde(rename = "final")]
     is_final: bool,
-    /// By plugin, weighted; those that have no opinion are left out.
+    /// Weighted, by plugin. Skipped plugins are absent.
     scores: BTreeMap<String, i64>,
 }
 
 impl Verdict {
     fn refused(refusal: &Unschedulable) -> Self {
         let mut reasons: Vec<String> = refusal.reasons.iter().map(ToString::to_string).collect();
-        // Upstream's order is by chance.
+        // Kubernetes lists them in random order.
         reasons.sort();
         Self {
             reasons,
@@ -84,7 +84,7 @@ fn world(case: &Case) -> Snapshot {
     world
 }
 
-/// What our plugins say.
+/// The results of Pintle's plugins.
 fn judge(case: &Case) -> BTreeMap<String, Verdict> {
     let world = world(case);
     let pod: view::Pod = case.pod.clone().into();
@@ -139,7 +139,7 @@ fn judge(case: &Case) -> BTreeMap<String, Verdict> {
 }
 
 #[test]
-fn all_plugins_say_what_upstream_says() {
+fn all_plugins_agree_with_kubernetes() {
     let cases: Vec<Case> = serde_json::from_str(include_str!("upstream.json")).unwrap();
     assert!(cases.len() >= 100);
     let (mut differences, mut scored) = (Vec::new(), 0);
@@ -155,7 +155,7 @@ fn all_plugins_say_what_upstream_says() {
                 continue;
             };
             scored += usize::from(!verdict.scores.is_empty());
-            // A plugin without an opinion says nothing, or the same of all: both are no difference.
+            // A skipped plugin is equivalent to one that gives all nodes the same score.
             let score = |scores: &BTreeMap<String, i64>, plugin: &str| {
                 scores.get(plugin).copied().unwrap_or(0)
             };

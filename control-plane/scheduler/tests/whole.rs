@@ -14,7 +14,7 @@ use kube::Client;
 use reconcile::{call, process};
 use serde_json::{Value, json};
 
-/// How long anything may take; far longer than it does.
+/// A generous timeout for every wait.
 const LIMIT: Duration = Duration::from_secs(60);
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -65,7 +65,7 @@ impl Cluster {
             "the cluster is not up"
         );
         let client = process::client(Some(&kubeconfig), None).await.unwrap();
-        // Pods need it.
+        // Pods cannot be created before the default ServiceAccount exists.
         let account = "/api/v1/namespaces/default/serviceaccounts/default";
         comes(&client, account, |_| true).await;
         let cluster = Self { folder, _up: up };
@@ -96,7 +96,7 @@ async fn comes(client: &Client, path: &str, what: impl Fn(&Value) -> bool) -> Va
     call::get(client, path).await.unwrap()
 }
 
-/// Waits for so many nodes and lets pods onto them, as the loop that looks after nodes does.
+/// Waits for `count` nodes and removes their taints, as the node lifecycle controller would.
 async fn open(client: &Client, count: usize) {
     let all_there = eventually_async(LIMIT, async || {
         call::list(client, "/api/v1/nodes")
@@ -143,7 +143,7 @@ async fn has_event(client: &Client, name: &str, reason: &str, note: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pods_get_nodes_or_are_told_why_not() {
+async fn pods_are_bound_or_marked_unschedulable() {
     let (cluster, client) = Cluster::start().await;
     call::create(&client, PODS, &pod("first", "7", json!({})))
         .await
@@ -156,7 +156,7 @@ async fn pods_get_nodes_or_are_told_why_not() {
     let told = condition(&waiting, "PodScheduled");
     assert_eq!(told["reason"], "Unschedulable");
     assert_eq!(told["message"], "no nodes available to schedule pods");
-    // A node comes: the pod goes there, runs, and has its own address.
+    // Once a node registers, the pod is bound, runs and gets an IP.
     let _nodes = cluster.hollow_nodes(1);
     open(&client, 1).await;
     let running = comes(&client, &path("first"), |pod| {
@@ -283,10 +283,9 @@ async fn preemption(client: &Client) {
     assert!(gone.unwrap_err().is_not_found());
 }
 
-/// A thousand equal pods on a hundred equal nodes, large enough for each to show in the scores: these leave no
-/// choice but ten on each.
+/// 1,000 identical pods on 100 identical nodes. Each pod is large enough to change the scores, so every node gets ten.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_pods_are_spread_as_the_scores_say() {
+async fn many_pods_are_spread_evenly() {
     let (cluster, client) = Cluster::start().await;
     let _nodes = cluster.hollow_nodes(100);
     open(&client, 100).await;

@@ -49,7 +49,7 @@ pub struct Query {
     pub is_pods: bool,
     /// The namespace of pods; empty for all.
     pub namespace: String,
-    /// One by its name; empty for a list.
+    /// The name of one object; empty for a list.
     pub name: String,
     /// `labelSelector` of a list.
     pub labels: String,
@@ -150,7 +150,7 @@ impl Usage {
 
     /// The current metrics. The first request after an idle period waits for a short window to pass.
     async fn metrics(&self) -> Arc<Storage> {
-        // Whoever comes meanwhile waits for the same figures.
+        // Concurrent requests wait for the same scrape.
         let mut cache = self.cache.lock().await;
         let age = cache.at.map(|at| at.elapsed());
         if age.is_some_and(|age| age < MAX_AGE) {

@@ -15,8 +15,7 @@ pub(crate) fn node(metrics: &Storage, metadata: &Value, now: Timestamp) -> Optio
     Some(object.into())
 }
 
-/// The usage of the pod with this metadata, if it is known. The window is that of the container whose figures are the
-/// oldest.
+/// The usage of the pod with this metadata, if it is known. The window is that of the container with the oldest sample.
 pub(crate) fn pod(metrics: &Storage, metadata: &Value, now: Timestamp) -> Option<Value> {
     let name = metadata["name"].as_str()?;
     let namespace = metadata["namespace"].as_str().unwrap_or_default();
@@ -56,7 +55,7 @@ fn usage(used: &Used) -> Value {
     })
 }
 
-/// A moment as objects hold it.
+/// Formats a time as RFC 3339.
 fn time(at: Timestamp) -> String {
     at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }

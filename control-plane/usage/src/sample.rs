@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-/// What something had used at a moment.
+/// One sample of a node or container.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Point {
-    /// The moment, in milliseconds since 1970.
+    /// The sample's time, in Unix milliseconds.
     pub(crate) at: i64,
-    /// When it began, in milliseconds since 1970; 0 if that is not known.
+    /// The start time, in Unix milliseconds; 0 if unknown.
     pub(crate) since: i64,
     /// Cumulative CPU time, in nanoseconds.
     pub(crate) cpu: u64,
-    /// The memory that it used then, in bytes.
+    /// The working set in bytes.
     pub(crate) memory: u64,
 }
 
@@ -27,7 +27,8 @@ pub(crate) struct Sample {
     pub(crate) pods: Pods,
 }
 
-/// Reads it; what has no time of its own is of `now`. What is not understood, or not whole, is left out.
+/// Parses a kubelet's resource metrics. Series without a timestamp get `now`; malformed and incomplete ones are
+/// skipped.
 pub(crate) fn read(text: &str, now: i64) -> Sample {
     let (mut node, mut pods) = (Point::default(), Pods::new());
     for line in text.lines().filter(|line| !line.starts_with('#')) {
@@ -64,7 +65,7 @@ pub(crate) fn read(text: &str, now: i64) -> Sample {
     let is_whole = |point: &Point| point.cpu > 0 && point.memory > 0;
     pods.retain(|_, containers| {
         containers.retain(|_, point| *point != Point::default());
-        // A sum would otherwise be one of some containers.
+        // The pod's sum would otherwise miss containers.
         !containers.is_empty() && containers.values().all(is_whole)
     });
     Sample {

@@ -16,7 +16,7 @@ pub(crate) struct Pair {
     before: Option<Point>,
 }
 
-/// What was used within a window.
+/// The usage within a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Used {
     /// The end of the window, in milliseconds since 1970.
@@ -39,13 +39,13 @@ pub(crate) struct Storage {
 }
 
 impl Pair {
-    /// This point after what was known.
+    /// Adds a point to the known pair.
     fn new(known: Option<&Self>, last: Point) -> Self {
         let known = known.filter(|known| last.since <= known.last.at);
         let age = last.at - last.since;
         let before = match known {
             Some(known) if known.last.at < last.at => Some(known.last),
-            // The kubelet has not looked again since.
+            // The kubelet has no newer sample.
             Some(known) => known.before.filter(|before| before.at < last.at),
             None if last.since > 0 && (STARTED..MAX_START_AGE).contains(&age) => Some(Point {
                 at: last.since,
@@ -57,7 +57,7 @@ impl Pair {
         Self { last, before }
     }
 
-    /// What was used between both points; nothing if there is but one, or it was started anew in between.
+    /// The usage between both points; `None` if there is only one, or a restart lies between them.
     pub(crate) fn used(&self) -> Option<Used> {
         let before = self.before?;
         let window = self.last.at - before.at;
@@ -73,7 +73,7 @@ impl Pair {
 }
 
 impl Storage {
-    /// These samples, by the names of their nodes, after what was known. Whoever is in none of them is forgotten.
+    /// The state after these samples, by node name. Nodes and pods that they lack are dropped.
     pub(crate) fn next(&self, samples: Vec<(String, Sample)>) -> Self {
         let mut made = Self::default();
         for (node, sample) in samples {
@@ -95,12 +95,12 @@ impl Storage {
         made
     }
 
-    /// What a node used.
+    /// The usage of a node.
     pub(crate) fn node(&self, name: &str) -> Option<Used> {
         self.nodes.get(name)?.used()
     }
 
-    /// What the containers of a pod used, by their names; nothing if that is not known of all.
+    /// The usage of a pod's containers by name; `None` unless all are known.
     pub(crate) fn pod(&self, namespace: &str, name: &str) -> Option<Vec<(&str, Used)>> {
         let containers = self.pods.get(&(namespace.to_owned(), name.to_owned()))?;
         let used = containers.iter();

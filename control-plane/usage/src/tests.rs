@@ -1,4 +1,4 @@
-//! The sums, and the whole of it before an API server that is none.
+//! Tests of the usage calculation, and of the API against a mock API server.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::*;
 use crate::sample::{Point, Sample, read};
 use crate::storage::Used;
 
-/// What kubelets of upstream tell, in part.
+/// An excerpt of a kubelet's resource metrics.
 const TOLD: &str = r#"# HELP container_cpu_usage_seconds_total [STABLE] Cumulative cpu time
 # TYPE container_cpu_usage_seconds_total counter
 container_cpu_usage_seconds_total{container="a",namespace="n",pod="p"} 4.5 1700000001000
@@ -33,7 +33,7 @@ fn pod(name: &str) -> (String, String) {
 }
 
 #[test]
-fn what_kubelets_tell_is_read() {
+fn kubelet_metrics_are_parsed() {
     let Sample { node, pods } = read(TOLD, 7);
     let point = |at, since, cpu, memory| Point {
         at,
@@ -45,7 +45,7 @@ fn what_kubelets_tell_is_read() {
         node,
         Some(point(1_700_000_002_000, 0, 100_250_000_000, 2_500_000_000))
     );
-    // Of one half of what it uses is not known.
+    // The other pod's metrics are incomplete.
     assert_eq!(pods.keys().collect::<Vec<_>>(), [&pod("p")]);
     let containers = &pods[&pod("p")];
     let since = 1_699_999_999_000;
@@ -57,7 +57,7 @@ fn what_kubelets_tell_is_read() {
     assert_eq!(read("", 7), Sample::default());
 }
 
-/// A container that was started at `since` seconds, and had used so many milliseconds of a processor at `at`.
+/// A container that started at `since` seconds, and had used `cpu` milliseconds of CPU time at `at`.
 fn sample(at: i64, since: i64, cpu: u64) -> Vec<(String, Sample)> {
     let point = Point {
         at: at * 1000,
@@ -70,7 +70,7 @@ fn sample(at: i64, since: i64, cpu: u64) -> Vec<(String, Sample)> {
 }
 
 #[test]
-fn usage_is_between_two_points() {
+fn usage_is_the_rate_between_two_points() {
     let cpu = |metrics: &Storage| {
         let used = metrics.pod("n", "p")?;
         let [("c", Used { window, cpu, .. })] = used[..] else {
@@ -83,20 +83,20 @@ fn usage_is_between_two_points() {
     assert_eq!(cpu(&first), None);
     let second = first.next(sample(115, 10, 8000));
     assert_eq!(cpu(&second), Some((15_000, 200_000_000)));
-    // A kubelet that has not looked again tells the same again.
+    // A repeated sample changes nothing.
     assert_eq!(second.next(sample(115, 10, 8000)), second);
-    // What was started anew began with nothing: that counts from its start, once it has run for a while.
+    // A restarted container counts from zero at its start, once it has run long enough.
     assert_eq!(cpu(&second.next(sample(130, 125, 1000))), None);
     let anew = second.next(sample(130, 120, 1000));
     assert_eq!(cpu(&anew), Some((10_000, 100_000_000)));
-    // Long ago is not now.
+    // A start long ago cannot open the window.
     assert_eq!(cpu(&none.next(sample(130, 70, 1000))), None);
-    // Whoever is not told of is forgotten.
+    // Entries without a sample are dropped.
     assert_eq!(second.next(Vec::new()), none);
 }
 
-/// An API server with a node and two pods, of which the kubelet knows one. Each look of the kubelet is a second after
-/// the one before, and finds half a second more of a processor used.
+/// An API server with a node and two pods, of which the kubelet reports one. Each scrape is a second after the previous
+/// one, and adds half a second of CPU time.
 fn server() -> (Client, Arc<AtomicU64>) {
     let looks = Arc::new(AtomicU64::new(0));
     let counted = looks.clone();
@@ -139,7 +139,7 @@ fn server() -> (Client, Arc<AtomicU64>) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn kubelets_are_asked_when_somebody_asks() {
+async fn kubelets_are_scraped_on_demand() {
     let (client, looks) = server();
     let usage = Usage::new(client);
     let looks = || looks.load(Ordering::Relaxed);
@@ -156,7 +156,7 @@ async fn kubelets_are_asked_when_somebody_asks() {
     );
     assert_eq!(looks(), 2);
 
-    // The same figures serve others for a while.
+    // The scrape is cached for other requests.
     let pods = Query {
         is_pods: true,
         namespace: "n".to_owned(),
@@ -189,7 +189,7 @@ async fn kubelets_are_asked_when_somebody_asks() {
         "podmetrics.metrics.k8s.io \"n/new\" not found"
     );
 
-    // One more look is enough as long as the last one can begin the window.
+    // One more scrape suffices while the last one can open the window.
     tokio::time::advance(MAX_AGE).await;
     let node = Query {
         name: "one".to_owned(),

@@ -24,7 +24,7 @@ const METADATA: &str =
     "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json";
 const METADATA_LIST: &str =
     "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json";
-/// What stands for itself within a segment of a path.
+/// The characters that are escaped in a path segment.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
@@ -203,7 +203,7 @@ pub async fn submit(client: &Client, path: &str, object: &Value) -> Result<(), E
     Ok(())
 }
 
-/// Replaces an object, or a part of it by the path of a subresource.
+/// Replaces an object or a subresource.
 ///
 /// # Errors
 ///
@@ -245,7 +245,7 @@ pub async fn edit(
     edit_at(client, path, path, change).await
 }
 
-/// As [`edit`], with what is read at `path` written at `target`, which is a subresource of it.
+/// As [`edit`], but reads `path` and writes its subresource `target`.
 ///
 /// # Errors
 ///

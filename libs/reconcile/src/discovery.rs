@@ -26,7 +26,7 @@ const FOLLOWS: [Duration; 3] = [
 /// The retry interval after a partial discovery failure.
 const RETRY: Duration = Duration::from_secs(30);
 
-/// Reads the documents. Groups that cannot be read are named in the catalog.
+/// Reads the discovery documents. Groups that fail are listed in the catalog.
 ///
 /// # Errors
 ///
@@ -48,7 +48,7 @@ pub async fn discover(client: &Client) -> Result<Catalog, Error> {
     Ok(Catalog::assemble(&groups, lists))
 }
 
-/// Keeps `catalog` as the server's documents are, for as long as it is polled.
+/// Keeps `catalog` in sync with the server's discovery, for as long as it is polled.
 ///
 /// # Errors
 ///
@@ -74,7 +74,7 @@ pub async fn follow(client: &Client, catalog: &watch::Sender<Arc<Catalog>>) -> R
             informer::config(),
             store,
             |object| object.metadata.generation,
-            // Updates as well: a definition is served once its conditions say so.
+            // Updates count too: a CRD is served once it is established.
             move |change: Change<Option<i64>>| {
                 if !matches!(change, Change::Synced) {
                     changed.notify_one();

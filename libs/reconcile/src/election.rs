@@ -62,9 +62,9 @@ impl Election {
         }
     }
 
-    /// Waits until this process leads, then runs `lead`. It is given a token that is cancelled with `stop`, and
-    /// then has the time of `renew_deadline` to end; if the Lease is lost, it is dropped at once, for another
-    /// may lead. A Lease that was not lost is released at the end. Returns whether it was lost.
+    /// Waits until this process is the leader, and then runs `lead`. Its token is cancelled with `stop`, after which it
+    /// has `renew_deadline` to finish. If the Lease is lost, `lead` is dropped at once, since another process may lead;
+    /// otherwise the Lease is released at the end. Returns whether it was lost.
     pub async fn run<F, Fut>(&self, client: &Client, stop: &CancellationToken, lead: F) -> bool
     where
         F: FnOnce(CancellationToken) -> Fut,
@@ -202,7 +202,7 @@ impl Drop for Status {
     }
 }
 
-/// Waits for `stop`, and then a while for what is being stopped to end by itself.
+/// Waits for `stop`, and then for the timeout of a graceful shutdown.
 async fn stopped(stop: &CancellationToken, timeout: Duration) {
     stop.cancelled().await;
     tokio::time::sleep(timeout).await;

@@ -81,7 +81,7 @@ impl Error {
         self.code() == Some(409) && self.reason() == "Conflict"
     }
 
-    /// Whether an object of that name is there (409 with reason `AlreadyExists`).
+    /// Whether an object of that name already exists (409 with reason `AlreadyExists`).
     #[must_use]
     pub fn is_already_exists(&self) -> bool {
         self.code() == Some(409) && self.reason() == "AlreadyExists"
@@ -93,7 +93,7 @@ impl Error {
         self.code() == Some(405)
     }
 
-    /// Whether nothing may be created since the namespace goes away: the cause `NamespaceTerminating`.
+    /// Whether a create was rejected with the cause `NamespaceTerminating`.
     #[must_use]
     pub fn is_namespace_terminating(&self) -> bool {
         let Self::Call(error) = self else {

@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{
 };
 use kube::ResourceExt;
 
-/// Whether a pod may be on a node.
+/// Whether a node matches a pod's `nodeSelector` and required node affinity.
 #[must_use]
 pub fn allows(spec: &PodSpec, node: &Node) -> bool {
     let labels = node.labels();
@@ -29,7 +29,7 @@ pub fn allows(spec: &PodSpec, node: &Node) -> bool {
         && required.is_none_or(|selector| selects(selector, node))
 }
 
-/// Whether one of the terms chooses a node; an empty term chooses none.
+/// Whether any term matches a node. An empty term matches none.
 #[must_use]
 pub fn selects(selector: &NodeSelector, node: &Node) -> bool {
     let fields = BTreeMap::from([("metadata.name".to_owned(), node.name_any())]);

@@ -52,7 +52,7 @@ struct State<K> {
     dirty: HashMap<K, Instant>,
     /// Held by a worker; since when.
     active: HashMap<K, Instant>,
-    /// By the time it is due and the order of coming.
+    /// Delayed keys, by due time and insertion order.
     later: BTreeMap<(Instant, u64), K>,
     due: HashMap<K, (Instant, u64)>,
     order: u64,

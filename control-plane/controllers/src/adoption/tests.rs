@@ -18,7 +18,7 @@ fn object(controller: &str, is_deleted: bool) -> ObjectMeta {
 }
 
 #[test]
-fn owners_take_what_matches_and_let_go_of_what_does_not() {
+fn owners_adopt_matching_orphans_and_release_mismatches() {
     let (there, going) = (object("", false), object("", true));
     for (owner, object, matches, expected) in [
         (&there, object("o", false), true, Claim::Keep),

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn parts_are_rounded_as_asked() {
+fn percentages_are_rounded_up_or_down() {
     for (text, total, down, up) in [
         ("25%", 10, 2, 3),
         ("25%", 4, 1, 1),

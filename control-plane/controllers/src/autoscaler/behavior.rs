@@ -26,7 +26,7 @@ pub struct Decision {
     pub replicas: i32,
     /// Reason and message of the condition `AbleToScale`.
     pub able: (&'static str, &'static str),
-    /// Those of `ScalingLimited`, and whether it is true.
+    /// Status, reason and message of the condition `ScalingLimited`.
     pub limited: (bool, &'static str, &'static str),
 }
 
@@ -178,7 +178,7 @@ impl Past {
                 start - by
             }
         });
-        // The most that is allowed, unless the least is asked for.
+        // The policy that allows the largest change applies, unless `selectPolicy` is `Min`.
         let wants_high = grows != (select == Some("Min"));
         let found = if wants_high {
             limits.max()

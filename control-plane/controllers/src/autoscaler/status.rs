@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::usage::{Proposal, Target};
 
-/// What is wanted of a metric.
+/// The target of a metric.
 pub(super) fn target(wanted: &MetricTarget) -> Result<Target, String> {
     let value = wanted.average_value.as_ref();
     let value = value.and_then(|value| api::quantity::Quantity::parse(&value.0).ok());
@@ -26,7 +26,7 @@ pub(super) fn target(wanted: &MetricTarget) -> Result<Target, String> {
     }
 }
 
-/// Why a metric of this kind is not known.
+/// The condition's reason for a failure to get a metric of this type.
 pub(super) fn reason(metric: &MetricSpec) -> &'static str {
     match metric.type_.as_str() {
         "Resource" => "FailedGetResourceMetric",
@@ -37,10 +37,10 @@ pub(super) fn reason(metric: &MetricSpec) -> &'static str {
     }
 }
 
-/// What is told of a metric.
+/// The entry of a metric in `status.currentMetrics`.
 pub(super) fn status(metric: &MetricSpec, found: Proposal) -> MetricStatus {
     let value = |resource: &str| {
-        // Bytes are whole, processors are not.
+        // CPU is formatted in millicores, other resources in whole units.
         let text = if resource == "cpu" {
             format!("{}m", found.average)
         } else {
@@ -76,7 +76,7 @@ pub(super) fn is_true(autoscaler: &HorizontalPodAutoscaler, kind: &str) -> bool 
     conditions.any(|condition| condition.type_ == kind && condition.status == "True")
 }
 
-/// Sets a condition; since when it is so is kept.
+/// Sets a condition, and keeps its `lastTransitionTime` if the status is unchanged.
 pub(super) fn set(
     autoscaler: &mut HorizontalPodAutoscaler,
     kind: &str,

@@ -21,7 +21,7 @@ const STARTING: SignedDuration = SignedDuration::from_mins(5);
 /// How long after its start a pod may become ready for the first time.
 const INITIAL: SignedDuration = SignedDuration::from_secs(30);
 
-/// What a pod uses, in thousandths, and when that was measured.
+/// A pod's usage in milli-units, and when it was measured.
 #[derive(Clone, Copy, Debug)]
 pub struct Usage {
     value: i64,
@@ -40,23 +40,23 @@ impl Usage {
     }
 }
 
-/// What each pod should use.
+/// The target usage per pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// This part of what it requests, in percent.
+    /// A percentage of the pod's request.
     Utilization(i32),
-    /// This much, in thousandths.
+    /// An absolute value, in milli-units.
     Value(i64),
 }
 
-/// A size, and what it follows from.
+/// A proposed replica count, with the usage that it is based on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Proposal {
     /// The number of pods.
     pub replicas: i32,
-    /// What they use now in percent of what they request, if that counts.
+    /// The current usage as a percentage of the requests, for a utilization target.
     pub utilization: Option<i32>,
-    /// What each uses now, in thousandths.
+    /// The current average usage per pod, in milli-units.
     pub average: i64,
 }
 
@@ -87,7 +87,7 @@ pub fn read(items: &[Value], resource: &str, container: &str) -> BTreeMap<String
     items.iter().filter_map(read).collect()
 }
 
-/// How a pod counts.
+/// How a pod enters the replica calculation.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     Ready(i64),
@@ -141,7 +141,7 @@ fn state(pod: &Pod, usage: Option<&Usage>, resource: &str, now: Timestamp) -> St
     State::Ready(usage.value)
 }
 
-/// What a pod requests of a resource, in thousandths.
+/// A pod's request of a resource, in milli-units.
 fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, String> {
     let spec = pod.spec.clone().unwrap_or_default();
     let beside = spec.init_containers.unwrap_or_default().into_iter();
@@ -246,7 +246,7 @@ pub fn propose(
     let guessed: Vec<(i64, i64)> = guessed.collect();
     let second = ratio(&guessed);
     let is_near = (second - 1.0).abs() <= tolerance;
-    // A guess may soften a change, and not turn it around.
+    // Assumed values may dampen a change, but not reverse it.
     if is_near || (first < 1.0) != (second < 1.0) {
         return Ok(proposal(current));
     }

@@ -23,7 +23,7 @@ pub const LEGACY: &str = "kubernetes.io/legacy-unknown";
 /// The fields of a PKCS#10 request that signers check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Request {
-    /// Who it is for.
+    /// The subject's common name.
     pub common_name: String,
     organizations: Vec<String>,
     dns: usize,
@@ -32,11 +32,11 @@ pub struct Request {
     uris: usize,
 }
 
-/// The content of a request in PEM.
+/// Decodes a PEM certificate request to DER.
 ///
 /// # Errors
 ///
-/// If it is none.
+/// If it is not a PEM certificate request.
 pub fn decode(pem: &[u8]) -> Result<Vec<u8>, String> {
     let wrong = || "PEM block type must be CERTIFICATE REQUEST".to_owned();
     let (_, block) = x509_parser::pem::parse_x509_pem(pem).map_err(|_| wrong())?;

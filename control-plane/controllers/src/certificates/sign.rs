@@ -25,9 +25,9 @@ use yasna::{DERWriter, Tag};
 
 /// How far `NotBefore` is backdated, to tolerate clock skew.
 const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
-/// Those that are shorter than this are not shortened by that.
+/// The expiry of certificates with a shorter lifetime than this is not backdated.
 const SHORT: SignedDuration = SignedDuration::from_hours(8);
-/// The shortest that can be asked for.
+/// The minimum `expirationSeconds`.
 const LEAST: SignedDuration = SignedDuration::from_mins(10);
 
 /// A signing CA. Its files are read for each certificate, so that they can be rotated.
@@ -41,7 +41,7 @@ pub struct Signer {
     pub duration: Duration,
 }
 
-/// Usages that are bits of one number, in the order of those bits.
+/// Key usages, with their bits in the extension.
 const BITS: [(&str, u8); 10] = [
     ("signing", 0),
     ("digital signature", 0),
@@ -54,7 +54,7 @@ const BITS: [(&str, u8); 10] = [
     ("encipher only", 7),
     ("decipher only", 8),
 ];
-/// Usages that are named below `id-kp`.
+/// Extended key usages, with their OIDs below `id-kp`.
 const PURPOSES: [(&str, u64); 10] = [
     ("server auth", 1),
     ("client auth", 2),
@@ -69,11 +69,11 @@ const PURPOSES: [(&str, u64); 10] = [
 ];
 
 impl Signer {
-    /// Signs a request (PEM) for these usages, for so many seconds if that is asked. Returns the certificate, PEM.
+    /// Signs a PEM request for these usages and the requested lifetime, if any. Returns the PEM certificate.
     ///
     /// # Errors
     ///
-    /// If a file cannot be read, the request is damaged, or the authority has expired.
+    /// If a file cannot be read, the request is malformed, or the CA has expired.
     pub fn sign(
         &self,
         request: &[u8],
@@ -137,7 +137,7 @@ impl Signer {
     }
 }
 
-/// How a key signs, as certificates say it.
+/// The DER `AlgorithmIdentifier` of a key's signatures.
 fn algorithm(key: &KeyPair) -> Result<Vec<u8>, String> {
     let known: [(&rcgen::SignatureAlgorithm, &[u64], bool); 4] = [
         (
@@ -184,7 +184,7 @@ fn write_body(
         writer
             .next()
             .write_tagged(Tag::context(0), |writer| writer.write_i8(2));
-        // Positive, and never twice.
+        // Serial numbers must be positive and unique.
         let serial = rand::random::<u128>() >> 1;
         writer
             .next()
@@ -272,7 +272,7 @@ fn write_extension(
     });
 }
 
-/// By two digits of the year as long as they are enough.
+/// As `UTCTime` while its two-digit year suffices, and as `GeneralizedTime` after that.
 fn write_time(writer: DERWriter<'_>, time: Timestamp) {
     let text = |format| time.strftime(format).to_string();
     if text("%Y").as_str() < "2050" {
@@ -284,7 +284,7 @@ fn write_time(writer: DERWriter<'_>, time: Timestamp) {
     }
 }
 
-/// The name of the authority's key.
+/// The CA's subject key identifier.
 fn key_id(authority: &X509Certificate<'_>) -> Option<Vec<u8>> {
     let extension = authority
         .get_extension_unique(&OID_X509_EXT_SUBJECT_KEY_IDENTIFIER)
@@ -292,7 +292,7 @@ fn key_id(authority: &X509Certificate<'_>) -> Option<Vec<u8>> {
     yasna::parse_der(extension.value, |reader| reader.read_bytes()).ok()
 }
 
-/// The names besides the subject that are asked for.
+/// The requested subject alternative names.
 fn names<'a>(request: &'a X509CertificationRequest<'_>) -> Option<&'a [u8]> {
     let attributes = request.certification_request_info.iter_attributes();
     let mut extensions = attributes.filter_map(|attribute| match attribute.parsed_attribute() {

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use reconcile::call::array;
 
-/// What matters of a ClusterRole.
+/// The fields of a ClusterRole that aggregation reads.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Role {
     /// The labels that aggregation selectors match.
@@ -22,7 +22,7 @@ pub struct Role {
 }
 
 impl Role {
-    /// Whether its rules are those of others.
+    /// Whether it has an `aggregationRule`.
     #[must_use]
     pub fn aggregates(&self) -> bool {
         self.aggregation
@@ -31,9 +31,8 @@ impl Role {
     }
 }
 
-/// The rules that the role `name` is to have: for each selector the rules of all other roles with such
-/// labels, in the order of their names, each rule once. `roles` come in the order of their names. `None`
-/// if the role does not aggregate.
+/// The aggregated rules of the role `name`: for each selector the rules of all other matching roles, without
+/// duplicates. `roles` must be sorted by name. `None` if the role has no `aggregationRule`.
 ///
 /// # Errors
 ///

@@ -12,16 +12,16 @@ use k8s_openapi::api::batch::v1::CronJob;
 /// The number of missed start times that triggers a warning.
 const MANY: usize = 100;
 
-/// The latest time that has come since the last job.
+/// The most recent scheduled time since the last Job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Due {
-    /// That time, if it may still be used.
+    /// That time, if it is within the starting deadline.
     pub time: Option<Timestamp>,
-    /// Whether very many have been missed before it.
+    /// Whether too many start times were missed before it.
     pub is_many: bool,
 }
 
-/// Since when times count: the last job, or the creation.
+/// `lastScheduleTime`, or else the creation time.
 fn since(cron: &CronJob) -> Timestamp {
     let last = cron
         .status
@@ -60,7 +60,7 @@ pub fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
     }
 }
 
-/// How long it takes until the next time.
+/// The delay until the next scheduled time.
 #[must_use]
 pub fn next(_: &CronJob, schedule: &Schedule, now: Timestamp) -> Option<Duration> {
     let next = schedule.after(now)?;

@@ -73,7 +73,7 @@ fn tolerations(spec: &PodSpec) -> Vec<Toleration> {
             operator: Some("Exists".to_owned()),
             ..Toleration::default()
         };
-        // One that says the same for a while only is replaced.
+        // It replaces an equal toleration that has `tolerationSeconds`.
         let is_same = |it: &Toleration| {
             (&it.key, &it.effect, &it.operator)
                 == (&toleration.key, &toleration.effect, &toleration.operator)
@@ -86,7 +86,7 @@ fn tolerations(spec: &PodSpec) -> Vec<Toleration> {
     all
 }
 
-/// The template of a daemon's pods, with the revision that it is.
+/// The pod template of a DaemonSet, labeled with the revision's hash.
 #[must_use]
 pub fn template(set: &DaemonSet, spec: &DaemonSetSpec, hash: &str) -> PodTemplateSpec {
     let mut template = spec.template.clone();
@@ -104,7 +104,7 @@ pub fn template(set: &DaemonSet, spec: &DaemonSetSpec, hash: &str) -> PodTemplat
     template
 }
 
-/// Has the scheduler put a pod on this node and no other.
+/// Pins a pod to a node by node affinity.
 pub fn bind(pod: &mut Pod, node: &str) {
     let spec = pod.spec.get_or_insert_default();
     let affinity = spec

@@ -49,7 +49,7 @@ pub(crate) struct DaemonSetView<'a> {
     now: Timestamp,
 }
 
-/// Whether old pods are replaced without anybody deleting them.
+/// Whether the update strategy is `RollingUpdate`.
 #[must_use]
 pub fn is_rolling(spec: &DaemonSetSpec) -> bool {
     let strategy = spec
@@ -59,7 +59,7 @@ pub fn is_rolling(spec: &DaemonSetSpec) -> bool {
     strategy != Some("OnDelete")
 }
 
-/// The node that a pod is on, or was made for.
+/// The node that a pod is bound to, or was created for.
 pub(crate) fn target_node(pod: &PodSummary) -> Option<String> {
     let node = pods::node(pod);
     if !node.is_empty() {
@@ -80,7 +80,7 @@ impl<'a> DaemonSetView<'a> {
         let wanted = spec.template.spec.clone().unwrap_or_default();
         let mut by_node = ByNode::new();
         for pod in pods {
-            // Those that have ended and are being deleted are in nobody's way.
+            // A finished pod that is being deleted does not block its replacement.
             if pods::is_finished(pod) && pod.deletion_timestamp.is_some() {
                 continue;
             }
@@ -146,7 +146,7 @@ impl<'a> DaemonSetView<'a> {
         }
     }
 
-    /// What has to be done whatever the version is.
+    /// The pods to create and delete regardless of their revision.
     pub(crate) fn missing_and_surplus(&self) -> PodActions {
         let mut plan = PodActions::default();
         let surges = is_rolling(self.spec) && self.bounds().0 > 0;
@@ -170,7 +170,7 @@ impl<'a> DaemonSetView<'a> {
                 }
             }
         }
-        // Made for nodes that are gone, so that nobody will ever bind them.
+        // Pending pods of deleted nodes would never be scheduled.
         let known: HashSet<_> = self.nodes.iter().map(|(node, _)| node.name_any()).collect();
         for (_, pods) in self.pods.iter().filter(|(name, _)| !known.contains(*name)) {
             let waiting = pods.iter().filter(|pod| pods::node(pod).is_empty());
@@ -180,8 +180,7 @@ impl<'a> DaemonSetView<'a> {
         plan
     }
 
-    /// Of several on one node the oldest stays; where one more may run, the oldest of each version, until the new
-    /// one does the work.
+    /// Keeps the oldest pod on a node. With surge, keeps the oldest of each revision until the new one is available.
     fn surplus(&self, running: &[&Arc<PodSummary>], surges: bool, plan: &mut PodActions) {
         if !surges {
             plan.delete
@@ -199,7 +198,7 @@ impl<'a> DaemonSetView<'a> {
         }
     }
 
-    /// Replaces old pods, as many at a time as may be missing, or as there may be more.
+    /// Replaces old pods within `maxUnavailable` or `maxSurge`.
     pub(crate) fn rolling(&self) -> PodActions {
         let (surge, unavailable) = self.bounds();
         let mut plan = PodActions::default();

@@ -5,17 +5,17 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use crate::amount::{Round, amount};
 
-/// How many pods are wanted.
+/// The Deployment's `spec.replicas`.
 pub(super) fn wanted(deployment: &Deployment) -> i32 {
     deployment.spec.replicas.unwrap_or(1)
 }
 
-/// How many pods a set is to have.
+/// The ReplicaSet's `spec.replicas`.
 pub(super) fn size(set: &ReplicaSet) -> i32 {
     set.spec.replicas.unwrap_or(1)
 }
 
-/// How many pods the sets are to have together.
+/// The sum of the ReplicaSets' `spec.replicas`.
 pub(super) fn total<'a>(sets: impl IntoIterator<Item = &'a ReplicaSet>) -> i32 {
     sets.into_iter().map(size).sum()
 }
@@ -28,18 +28,18 @@ pub(super) fn available(set: &ReplicaSet) -> i32 {
         .unwrap_or_default()
 }
 
-/// Whether all old pods end before a new one begins.
+/// Whether the strategy is `Recreate`.
 pub(super) fn is_recreated(deployment: &Deployment) -> bool {
     let strategy = deployment.spec.strategy.as_ref();
     strategy.is_some_and(|it| it.type_.as_deref() == Some("Recreate"))
 }
 
-/// How many pods there may be beyond those that are wanted.
+/// `maxSurge` as a number of pods.
 pub(super) fn max_surge(deployment: &Deployment) -> i32 {
     resolve(deployment).0
 }
 
-/// How many of the wanted pods may be missing.
+/// `maxUnavailable` as a number of pods.
 pub(super) fn max_unavailable(deployment: &Deployment) -> i32 {
     let wanted = wanted(deployment);
     if wanted == 0 {
@@ -48,7 +48,7 @@ pub(super) fn max_unavailable(deployment: &Deployment) -> i32 {
     resolve(deployment).1.min(wanted)
 }
 
-/// Both at once, since one of them has to be possible: without any surge, one pod may be missing.
+/// Resolves `maxSurge` and `maxUnavailable`. If both are zero, one pod may be unavailable.
 fn resolve(deployment: &Deployment) -> (i32, i32) {
     if is_recreated(deployment) {
         return (0, 0);

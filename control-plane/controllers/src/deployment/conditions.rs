@@ -8,7 +8,7 @@ pub(super) const PROGRESSING: &str = "Progressing";
 pub(super) const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 const PAUSED: &str = "DeploymentPaused";
 
-/// How long the deployment may be without progress, in seconds; `None` if for ever.
+/// `progressDeadlineSeconds`; `None` if there is no deadline.
 pub(super) fn deadline(deployment: &Deployment) -> Option<i32> {
     let seconds = deployment.spec.progress_deadline_seconds?;
     (seconds != i32::MAX).then_some(seconds)
@@ -23,7 +23,7 @@ pub(super) fn find<'a>(
     all.find(|condition| condition.type_.as_deref() == Some(kind))
 }
 
-/// A condition that is true since now.
+/// A condition with `now` as its times.
 pub(super) fn condition(
     kind: &str,
     status: &str,
@@ -41,7 +41,7 @@ pub(super) fn condition(
     }
 }
 
-/// Sets a condition, unless it says the same for the same reason already.
+/// Sets a condition, unless its status and reason are unchanged.
 pub(super) fn set(status: &mut DeploymentStatus, mut new: DeploymentCondition) {
     let kind = new.type_.clone().unwrap_or_default();
     if let Some(old) = find(status, &kind)
@@ -67,7 +67,7 @@ pub(super) fn remove(status: &mut DeploymentStatus, kind: &str) {
     }
 }
 
-/// Tells that a deployment is paused or goes on, so that the time of the pause is not held against it.
+/// Sets the condition of a paused or resumed Deployment, so that paused time does not count towards the deadline.
 pub(super) fn pause(deployment: &mut Deployment, now: Timestamp) {
     if deadline(deployment).is_none() {
         return;

@@ -13,7 +13,7 @@ use crate::template::{self, HASH};
 /// The longest name of an object.
 const LONGEST: usize = 253;
 
-/// The set that a deployment wants now; the others are to have `others` pods together.
+/// The ReplicaSet for the current template. `others` is the sum of the old ReplicaSets' replicas.
 pub(super) fn new_set(deployment: &Deployment, others: i32, revision: i64) -> ReplicaSet {
     let spec = deployment.spec.clone();
     let collisions = deployment.status.as_ref().and_then(|it| it.collision_count);

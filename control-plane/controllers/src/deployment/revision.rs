@@ -9,13 +9,13 @@ use super::bounds;
 
 /// The revision of a set, and of the deployment: that of its newest set.
 pub(super) const REVISION: &str = "deployment.kubernetes.io/revision";
-/// The revisions that a set had before, when it comes back.
+/// The earlier revisions of a ReplicaSet that was rolled back to.
 const HISTORY: &str = "deployment.kubernetes.io/revision-history";
-/// How many pods the deployment wanted when the set was resized: another number is an order to scale.
+/// The Deployment's replicas when the ReplicaSet was last scaled. A different number is a scaling event.
 pub(super) const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
-/// How many pods the deployment could have then.
+/// Those replicas plus `maxSurge`.
 pub(super) const MAX: &str = "deployment.kubernetes.io/max-replicas";
-/// What is not taken over from the deployment.
+/// The annotations that are not copied from the Deployment.
 const OWN: [&str; 6] = [
     "kubectl.kubernetes.io/last-applied-configuration",
     REVISION,
@@ -74,8 +74,8 @@ fn history(known: &str, old: &str) -> String {
     }
 }
 
-/// The set with another size, and with what that size is a part of. `None` if nothing changes; with `always`
-/// also if only what it is a part of has changed.
+/// The ReplicaSet with new replicas and replica annotations; `None` if it needs no update. With `always`, a change of
+/// the annotations alone is an update too.
 pub(super) fn resized(
     deployment: &Deployment,
     set: &ReplicaSet,

@@ -8,10 +8,10 @@ use kube::ResourceExt;
 
 use super::bounds::{self, available, size, total};
 
-/// A set and its next size.
+/// A ReplicaSet and its new replicas.
 pub(super) type Resize = (Arc<ReplicaSet>, i32);
 
-/// The size of the new set: as many more pods as there may be, and not more than are wanted.
+/// The replicas of the new ReplicaSet: as many as `maxSurge` allows, up to the Deployment's.
 pub(super) fn new_size(deployment: &Deployment, new: i32, all: i32) -> i32 {
     let wanted = bounds::wanted(deployment);
     if bounds::is_recreated(deployment) {
@@ -21,7 +21,7 @@ pub(super) fn new_size(deployment: &Deployment, new: i32, all: i32) -> i32 {
     new + (most - all).clamp(0, (wanted - new).max(0))
 }
 
-/// First the new set grows; if it cannot, the old ones shrink.
+/// Scales the new ReplicaSet up, or else the old ones down.
 pub(super) fn step(
     deployment: &Deployment,
     new: &Arc<ReplicaSet>,
@@ -40,8 +40,8 @@ pub(super) fn step(
     shrink(deployment, new, old, all)
 }
 
-/// Pods that are not available go first, for they help nobody; then as many as are not needed any more. Those
-/// of the new set that are not available yet count as missing, so that a bad one ends nothing good.
+/// Removes unavailable pods first, and then as many as `maxUnavailable` allows. Unavailable pods of the new ReplicaSet
+/// count against that, so that a broken template does not take down the healthy pods.
 fn shrink(
     deployment: &Deployment,
     new: &Arc<ReplicaSet>,

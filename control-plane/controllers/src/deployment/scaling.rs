@@ -11,7 +11,7 @@ use super::bounds::{self, size, total};
 use super::revision::{self, DESIRED, MAX};
 use super::rolling::Resize;
 
-/// Whether other pods are wanted than when the sets were resized.
+/// Whether the Deployment's replicas have changed since the ReplicaSets were scaled.
 pub(super) fn is_scaled(deployment: &Deployment, sets: &[Arc<ReplicaSet>]) -> bool {
     let wanted = i64::from(bounds::wanted(deployment));
     let mut active = sets.iter().filter(|set| size(set) > 0);
@@ -20,7 +20,7 @@ pub(super) fn is_scaled(deployment: &Deployment, sets: &[Arc<ReplicaSet>]) -> bo
     })
 }
 
-/// The new sizes of all sets. A set whose size stays may still have to learn what it is a part of.
+/// The new replicas of all ReplicaSets. One whose replicas are unchanged may still need new annotations.
 pub(super) fn sizes(
     deployment: &Deployment,
     new: Option<&Arc<ReplicaSet>>,
@@ -73,7 +73,7 @@ pub(super) fn sizes(
     sizes
 }
 
-/// By how much a set changes if it keeps its part of all.
+/// A ReplicaSet's change of replicas under proportional scaling.
 fn part(deployment: &Deployment, set: &ReplicaSet) -> i32 {
     let wanted = bounds::wanted(deployment);
     if wanted == 0 {
@@ -97,7 +97,7 @@ fn part(deployment: &Deployment, set: &ReplicaSet) -> i32 {
     next - size(set)
 }
 
-/// Whether the new set has all pods that are wanted, and all are available.
+/// Whether the new ReplicaSet has all desired pods, and all are available.
 fn is_saturated(deployment: &Deployment, new: &ReplicaSet) -> bool {
     let wanted = bounds::wanted(deployment);
     size(new) == wanted

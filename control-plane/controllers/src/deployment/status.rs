@@ -15,7 +15,7 @@ use super::conditions::{self, PROGRESSING, TIMED_OUT, condition};
 const FAILURE: &str = "ReplicaFailure";
 const DONE: &str = "NewReplicaSetAvailable";
 
-/// The status with these sets, `new` among them, without a judgement about progress.
+/// The status from these ReplicaSets, which include `new`, without updating `Progressing`.
 pub(super) fn plain(
     deployment: &Deployment,
     sets: &[Arc<ReplicaSet>],
@@ -53,7 +53,7 @@ pub(super) fn plain(
     status
 }
 
-/// Pods that are being deleted; unknown if a set does not tell of them.
+/// The sum of `terminatingReplicas`; `None` if a ReplicaSet does not report it.
 fn terminating(sets: &[Arc<ReplicaSet>]) -> Option<i32> {
     let of = |set: &Arc<ReplicaSet>| {
         let status = set.status.clone().unwrap_or_default();
@@ -63,7 +63,7 @@ fn terminating(sets: &[Arc<ReplicaSet>]) -> Option<i32> {
     sets.iter().map(of).sum()
 }
 
-/// The status of a deployment that rolls or has.
+/// The status during or after a rollout.
 pub(super) fn rolling(
     deployment: &Deployment,
     sets: &[Arc<ReplicaSet>],
@@ -130,7 +130,7 @@ fn progress(
         if let Some(known) = known.filter(|known| known.status.as_deref() == Some("True")) {
             told.last_transition_time = known.last_transition_time;
         }
-        // Told anew each time, since the deadline counts from the last one.
+        // Set again each time, since the deadline counts from the last update.
         conditions::remove(status, PROGRESSING);
         conditions::set(status, told);
     } else if has_timed_out(status, deadline, now) {
@@ -142,7 +142,7 @@ fn progress(
     }
 }
 
-/// Whether all wanted pods are new and available, and no others are left.
+/// Whether all desired pods are updated and available, and no old ones are left.
 pub(super) fn is_complete(deployment: &Deployment, status: &DeploymentStatus) -> bool {
     let wanted = bounds::wanted(deployment);
     let is_all = |count: Option<i32>| count.unwrap_or_default() == wanted;

@@ -89,13 +89,13 @@ impl Sync<'_> {
         let sets = adoption::claim_all(&self.client, &*known, informer, sets, matches).await?;
         let mut rollout = Rollout::new(Deployment::clone(&known), sets);
         let ended = self.step(&mut rollout).await;
-        // What was found out is told in any case, above all why it failed.
+        // The status is written after a failure too, to report its cause.
         let told = self.finish(&known, &rollout.deployment).await;
         ended?;
         told
     }
 
-    /// Writes what has changed of the status, and of the revision that is written with it.
+    /// Writes the status and the revision annotation if they changed.
     async fn finish(&self, known: &Deployment, now: &Deployment) -> Result<Next, Error> {
         if known.status != now.status || known.annotations() != now.annotations() {
             match self
@@ -168,7 +168,7 @@ impl Sync<'_> {
         self.resize(rollout, sizes, false).await
     }
 
-    /// Ends all old pods, waits until they have ended, and begins new ones.
+    /// Scales the old ReplicaSets to zero, waits for their pods to terminate, and scales the new one up.
     async fn recreate(&self, rollout: &mut Rollout) -> Result<bool, Error> {
         let ending = rollout.old.iter().map(|set| (set.clone(), 0)).collect();
         if self.resize(rollout, ending, false).await? || self.has_old_pods(rollout) {
@@ -191,7 +191,7 @@ impl Sync<'_> {
         rollout.old.iter().map(of).sum::<i32>() > 0 || old.any(|pod| !pods::is_finished(&pod))
     }
 
-    /// Has the new set carry what it should, and the deployment its revision.
+    /// Syncs the new ReplicaSet's annotations, and the Deployment's revision.
     async fn annotate(&self, rollout: &mut Rollout) -> Result<(), Error> {
         let Some(new) = rollout.new.clone() else {
             return Ok(());
@@ -219,7 +219,8 @@ impl Sync<'_> {
         Ok(())
     }
 
-    /// The deployment has the revision of its new set, and tells of it if it is new or nothing else is told.
+    /// Copies the new ReplicaSet's revision to the Deployment. Sets `Progressing` if the ReplicaSet was just created,
+    /// or the condition is missing.
     fn revise(&self, rollout: &mut Rollout, reason: &str, message: String, is_new: bool) {
         let revision = rollout
             .new
@@ -235,7 +236,7 @@ impl Sync<'_> {
         }
     }
 
-    /// The new set, which is made if it is not there.
+    /// Returns the new ReplicaSet, and creates it if it does not exist.
     async fn new_set(&self, rollout: &mut Rollout) -> Result<Arc<ReplicaSet>, Error> {
         if let Some(new) = &rollout.new {
             return Ok(new.clone());
@@ -252,7 +253,7 @@ impl Sync<'_> {
         let made = match self.informers.replica_sets.create(&self.client, &set).await {
             Ok(made) => made,
             Err(error) if error.is_already_exists() => {
-                // Another template has the same hash, or what it belonged to has just gone.
+                // A hash collision, or the ReplicaSet of a Deployment that was just deleted.
                 *rollout.status().collision_count.get_or_insert_default() += 1;
                 return Err(error);
             }
@@ -342,7 +343,7 @@ impl Sync<'_> {
     }
 }
 
-/// The sets that are not kept any longer.
+/// The old ReplicaSets beyond `revisionHistoryLimit`.
 pub(super) fn forgotten(deployment: &Deployment, old: &[Arc<ReplicaSet>]) -> Vec<Arc<ReplicaSet>> {
     let limit = deployment.spec.revision_history_limit;
     let Some(limit) = limit.filter(|limit| *limit != i32::MAX) else {

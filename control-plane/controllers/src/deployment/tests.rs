@@ -19,7 +19,7 @@ fn deployment(replicas: i32, surge: Value, unavailable: Value) -> Deployment {
     .unwrap()
 }
 
-/// A set of so many pods, so many of them available; older ones have smaller numbers.
+/// A ReplicaSet with `size` replicas. Older ones have a smaller `number`.
 fn set(number: i32, size: i32, available: i32) -> Arc<ReplicaSet> {
     let created = format!("2026-01-01T00:00:{number:02}Z");
     let set = json!({
@@ -39,7 +39,7 @@ fn names(sizes: Vec<rolling::Resize>) -> Vec<(String, i32)> {
 }
 
 #[test]
-fn there_are_never_too_many_nor_too_few() {
+fn a_rollout_respects_max_surge_and_max_unavailable() {
     for (wanted, surge, unavailable) in [
         (10, json!(3), json!(2)),
         (10, json!("25%"), json!("25%")),
@@ -54,7 +54,7 @@ fn there_are_never_too_many_nor_too_few() {
         let (mut new, mut old) = (0, wanted);
         let mut steps = 0;
         while (new, old) != (wanted, 0) {
-            // All pods that there are have become available.
+            // All existing pods have become available.
             let (new_set, old_set) = (set(2, new, new), set(1, old, old));
             let sizes = names(rolling::step(&deployment, &new_set, &[old_set]));
             assert!(
@@ -63,7 +63,7 @@ fn there_are_never_too_many_nor_too_few() {
             );
             for (name, size) in sizes {
                 if name == "s2" {
-                    // What is new is not available yet.
+                    // The added pods are not available yet.
                     new = size;
                 } else {
                     let available = new + size;
@@ -83,12 +83,12 @@ fn there_are_never_too_many_nor_too_few() {
 }
 
 #[test]
-fn a_bad_template_ends_nothing_good() {
+fn a_broken_template_leaves_the_healthy_pods() {
     let deployment = deployment(10, json!(3), json!(2));
     let step = |new, old: &[_]| names(rolling::step(&deployment, &new, old));
-    // Five new ones do not come up: the eight that do their work stay.
+    // Five new pods never become available, so the eight old ones stay.
     assert_eq!(step(set(2, 5, 0), &[set(1, 8, 8)]), []);
-    // Old ones that do not work go first, whatever their age.
+    // Unavailable old pods are removed first, whatever their age.
     let old = [set(1, 4, 4), set(2, 6, 3)];
     assert_eq!(
         step(set(3, 3, 3), &old),
@@ -97,7 +97,7 @@ fn a_bad_template_ends_nothing_good() {
 }
 
 #[test]
-fn all_sets_have_their_part_when_a_deployment_is_scaled() {
+fn scaling_is_proportional() {
     let with = |number, size| {
         let before = deployment(10, json!(3), json!(2));
         revision::resized(&before, &set(number, size, size), size, true)
@@ -108,7 +108,7 @@ fn all_sets_have_their_part_when_a_deployment_is_scaled() {
     let scaled = |to| deployment(to, json!(3), json!(2));
     assert!(!scaling::is_scaled(&scaled(10), &old));
     assert!(scaling::is_scaled(&scaled(15), &old));
-    // 18 in place of 13: three more for the larger one, two for the smaller.
+    // From 13 to 18: three more for the larger ReplicaSet, two for the smaller.
     let sizes = |to: i32| names(scaling::sizes(&scaled(to), Some(&new), &old));
     assert_eq!(sizes(15), [("s1".to_owned(), 11), ("s2".to_owned(), 7)]);
     assert_eq!(sizes(0), [("s1".to_owned(), 0), ("s2".to_owned(), 0)]);
@@ -117,7 +117,7 @@ fn all_sets_have_their_part_when_a_deployment_is_scaled() {
 }
 
 #[test]
-fn a_set_knows_what_it_belongs_to() {
+fn a_new_replica_set_has_the_metadata_of_its_deployment() {
     let deployment = deployment(4, json!(1), json!(1));
     let set = create::new_set(&deployment, 4, 7);
     assert_eq!(bounds::size(&set), 1);
@@ -128,14 +128,14 @@ fn a_set_knows_what_it_belongs_to() {
     assert_eq!(annotations[revision::MAX], "5");
     let hash = &set.labels()["pod-template-hash"];
     assert_eq!(set.name_any(), format!("d-{hash}"));
-    // When it comes back, it tells what it was.
+    // A rollback records the earlier revision.
     let again = revision::annotations(&deployment, &set, 9);
     assert_eq!(again[revision::REVISION], "9");
     assert_eq!(again["deployment.kubernetes.io/revision-history"], "7");
 }
 
 #[test]
-fn the_oldest_sets_without_pods_are_forgotten() {
+fn the_oldest_empty_replica_sets_are_cleaned_up() {
     let deployment = deployment(1, json!(1), json!(0));
     let old = [set(3, 0, 0), set(1, 0, 0), set(2, 1, 1)];
     let gone: Vec<_> = sync::forgotten(&deployment, &old)
@@ -146,7 +146,7 @@ fn the_oldest_sets_without_pods_are_forgotten() {
 }
 
 #[test]
-fn progress_is_told_until_all_is_new() {
+fn progress_is_reported_until_the_rollout_is_complete() {
     let mut deployment = deployment(2, json!(1), json!(0));
     let now: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
     let mut rollout = |sets: &[Arc<ReplicaSet>], seconds: i64| {

@@ -23,13 +23,13 @@ pub use crate::deprecated::whole_pods::in_disruption_budget::*;
 /// How long an evicted pod may take until it is being deleted.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_secs(120);
 
-/// Whether it has to be known how many pods are wanted, and not only how many there are.
+/// Whether the PDB depends on the replicas of the pods' controllers, rather than on the number of pods.
 #[must_use]
 pub fn needs_scale(spec: &PodDisruptionBudgetSpec) -> bool {
     spec.max_unavailable.is_some() || matches!(spec.min_available, Some(IntOrString::String(_)))
 }
 
-/// The status with these pods of which `expected` are wanted, and when to look again.
+/// The status with these pods out of `expected`, and when to requeue the PDB.
 pub(crate) fn compute_status(
     budget: &PodDisruptionBudget,
     pods: &[Arc<PodSummary>],
@@ -44,7 +44,7 @@ pub(crate) fn compute_status(
         (None, Some(least)) => part(least),
         (None, None) => 0,
     };
-    // Evicted pods that are not being deleted yet: the server notes them, so that none counts twice.
+    // The API server records evicted pods that are not terminating yet, so that they do not count as healthy.
     let mut disrupted = old.disrupted_pods.unwrap_or_default();
     let staying = |pod: &&Arc<PodSummary>| pod.deletion_timestamp.is_none();
     disrupted.retain(|name, since| {
@@ -84,7 +84,7 @@ pub(crate) fn compute_status(
     (status, next.map(|left| left + Duration::from_secs(1)))
 }
 
-/// The status if nothing can be known: then nothing may be evicted.
+/// The status after a failed sync, which allows no disruption.
 #[must_use]
 pub fn failed(
     budget: &PodDisruptionBudget,
@@ -102,7 +102,7 @@ pub fn failed(
         generation,
         now,
     );
-    // The server wants all numbers.
+    // These fields are required.
     status.current_healthy.get_or_insert_default();
     status.desired_healthy.get_or_insert_default();
     status.expected_pods.get_or_insert_default();

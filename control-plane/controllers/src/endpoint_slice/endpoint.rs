@@ -41,7 +41,7 @@ pub(crate) fn is_listed(pod: &PodSummary, also_ending: bool) -> bool {
     !pods::is_finished(pod) && !pod.ips.is_empty() && (also_ending || !is_ending)
 }
 
-/// Whether a service has no address of its own.
+/// Whether a Service has no ClusterIP.
 pub(crate) fn is_headless(service: &Service) -> bool {
     let address = service
         .spec
@@ -50,7 +50,7 @@ pub(crate) fn is_headless(service: &Service) -> bool {
     address.is_none_or(|address| address.is_empty() || address == "None")
 }
 
-/// The number of the port that a port of the service leads to on a pod.
+/// Resolves the `targetPort` of a Service's port on a pod.
 pub(crate) fn port_of(pod: &PodSummary, port: &ServicePort) -> Option<i32> {
     let name = match &port.target_port {
         None => return Some(port.port),
@@ -65,13 +65,13 @@ pub(crate) fn port_of(pod: &PodSummary, port: &ServicePort) -> Option<i32> {
     found.map(|it| it.container_port)
 }
 
-/// Whether a pod has a name of its own in the domain of the service.
+/// The pod's hostname, if its subdomain is this Service.
 pub(crate) fn hostname(pod: &PodSummary, service: &Service) -> Option<String> {
     let is_within = *pod.subdomain == service.metadata().name;
     (is_within && !pod.hostname.is_empty()).then(|| pod.hostname.to_string())
 }
 
-/// The kinds of addresses that a service leads to.
+/// The address types of a Service's slices.
 pub(super) fn address_types(service: &Service) -> Vec<String> {
     let spec = service.spec.clone().unwrap_or_default();
     let families = spec.ip_families.unwrap_or_default();
@@ -111,7 +111,7 @@ pub(super) fn template(service: &Service, manager: &str, kind: &str) -> Endpoint
     }
 }
 
-/// The endpoints of a service with addresses of one kind, by their ports.
+/// The desired endpoints of one address type, grouped by their ports.
 pub(super) fn wanted(
     service: &Service,
     pods: &[Arc<PodSummary>],
@@ -122,7 +122,7 @@ pub(super) fn wanted(
     let mut all: Vec<Wanted> = Vec::new();
     for pod in pods.iter().filter(|pod| is_listed(pod, true)) {
         let node = node(pods::node(pod));
-        // The service is looked at again when the node is known.
+        // The Service is enqueued again when the node appears.
         if node.is_none() && !publishes_all {
             continue;
         }
@@ -193,7 +193,7 @@ fn endpoint(
     })
 }
 
-/// The reference by which endpoints name their pod.
+/// The `targetRef` of a pod's endpoints.
 pub(crate) fn target(pod: &PodSummary) -> ObjectReference {
     ObjectReference {
         api_version: None,
@@ -201,7 +201,7 @@ pub(crate) fn target(pod: &PodSummary) -> ObjectReference {
     }
 }
 
-/// Who is to prefer an endpoint, if the service wants ways to be short.
+/// The topology hints for the Service's `trafficDistribution`.
 fn hints(service: &Service, zone: Option<&String>, node: Option<&String>) -> Option<EndpointHints> {
     let spec = service.spec.as_ref()?;
     let by_node = match spec.traffic_distribution.as_deref()? {

@@ -15,7 +15,7 @@ use crate::shared_informer::{Grace, SharedInformer};
 pub(crate) const SERVICE: &str = "kubernetes.io/service-name";
 pub(crate) const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 pub(crate) const HEADLESS: &str = "service.kubernetes.io/headless";
-/// Endpoints in one slice.
+/// The most endpoints in one slice.
 const MOST: usize = 100;
 
 /// Endpoints that have the same ports.
@@ -25,13 +25,13 @@ pub(crate) struct Wanted {
     pub(crate) endpoints: Vec<Endpoint>,
 }
 
-/// What there is to spread: all endpoints of one kind of addresses.
+/// The desired endpoints of one address type, to be packed into slices.
 pub(crate) struct Packing<'a> {
     pub(crate) kind: &'a str,
     pub(crate) wanted: Vec<Wanted>,
     /// A slice with everything but ports and endpoints.
     pub(crate) template: EndpointSlice,
-    /// Whether there is a slice if there are no endpoints, to tell that there are none.
+    /// Whether a placeholder slice is kept when there are no endpoints.
     pub(crate) keeps_empty: bool,
 }
 
@@ -51,7 +51,7 @@ struct ExistingSlice {
 }
 
 impl Packing<'_> {
-    /// The slices that are there stay as they are as far as they can.
+    /// Changes as few of the existing slices as possible.
     pub(crate) fn plan(self, existing: &[Arc<EndpointSlice>]) -> Plan {
         let mut plan = Plan::default();
         let owners = self.template.owner_references();
@@ -119,7 +119,7 @@ impl Packing<'_> {
             let space = MOST.saturating_sub(known.endpoints.len());
             known.endpoints.extend(left.by_ref().take(space));
         }
-        // One more is written if all that is left fits into it.
+        // An unchanged slice is updated only if all remaining endpoints fit into it.
         let count = left.len();
         let fits = |known: &&mut ExistingSlice| {
             !known.has_changed && known.endpoints.len() + count <= MOST
@@ -145,7 +145,7 @@ impl Packing<'_> {
         }
     }
 
-    /// The slice with these endpoints and the labels that it should have; `None` if it is so.
+    /// The slice with these endpoints and the desired labels; `None` if it is unchanged.
     fn changed(&self, slice: &EndpointSlice, endpoints: Vec<Endpoint>) -> Option<EndpointSlice> {
         let mut changed = slice.clone();
         changed.endpoints = Some(endpoints).filter(|all| !all.is_empty());
@@ -170,7 +170,7 @@ fn uid(owner: &k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference) -
     &owner.uid
 }
 
-/// What makes an endpoint the same one, whatever else has changed.
+/// The fields that identify an endpoint across updates.
 fn identity(endpoint: &Endpoint) -> (Vec<&String>, Option<&String>, Option<&String>) {
     let mut addresses: Vec<_> = endpoint.addresses.iter().collect();
     addresses.sort();
@@ -181,7 +181,7 @@ fn identity(endpoint: &Endpoint) -> (Vec<&String>, Option<&String>, Option<&Stri
     (addresses, endpoint.hostname.as_ref(), target)
 }
 
-/// Ports in an order of their own, with what is left out filled in.
+/// Ports in a canonical order, with defaults filled in.
 fn ports(ports: &[EndpointPort]) -> Vec<(String, i32, String, String)> {
     let mut all: Vec<_> = ports
         .iter()
@@ -199,7 +199,7 @@ fn ports(ports: &[EndpointPort]) -> Vec<(String, i32, String, String)> {
 }
 
 impl Plan {
-    /// Takes in another one.
+    /// Appends another plan.
     pub(crate) fn extend(&mut self, other: Self) {
         self.create.extend(other.create);
         self.update.extend(other.update);
@@ -238,7 +238,7 @@ pub(crate) fn existing(
     slices.labeled(&service.namespace, labels)
 }
 
-/// The service of a slice that this manager looks after.
+/// The Service of a slice that is managed by `manager`.
 pub(crate) fn service(slice: &EndpointSlice, manager: &str) -> Option<Key> {
     let labels = slice.labels();
     let is_own = labels.get(MANAGED_BY).is_some_and(|found| found == manager);

@@ -29,7 +29,7 @@ pub(super) struct Weight {
 }
 
 impl Weight {
-    /// `None` for a node that runs no applications. Kubernetes goes by the control plane's label, but servers run pods.
+    /// `None` for a node that runs no applications. Kubernetes uses the control plane's label, but servers run pods.
     pub(super) fn of(node: &Node) -> Option<Self> {
         let status = node.status.as_ref()?;
         let is_ready = status

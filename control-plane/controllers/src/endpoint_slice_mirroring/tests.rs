@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn endpoints_become_slices_by_kind_of_address() {
+fn endpoints_are_mirrored_by_address_type() {
     let endpoints: Endpoints = serde_json::from_value(json!({
         "metadata": {"name": "e", "labels": {"a": "b"}},
         "subsets": [{"addresses": [{"ip": "10.0.0.1"}, {"ip": "fd00::1"}], "notReadyAddresses": [{"ip": "10.0.0.2"}],
@@ -28,7 +28,7 @@ fn endpoints_become_slices_by_kind_of_address() {
 }
 
 #[test]
-fn only_what_nobody_else_looks_after_is_mirrored() {
+fn only_unmanaged_endpoints_are_mirrored() {
     let service = |selector| -> Service {
         serde_json::from_value(json!({"metadata": {"name": "e"}, "spec": {"selector": selector}}))
             .unwrap()

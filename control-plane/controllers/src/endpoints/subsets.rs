@@ -15,7 +15,7 @@ use crate::pods;
 
 pub use crate::deprecated::whole_pods::in_endpoints_subsets::*;
 
-/// Addresses that one object has at most; of more, those that are ready are kept first.
+/// The most addresses in one object. Beyond that, ready ones are preferred.
 const MOST: usize = 1000;
 
 /// The subsets of a service.
@@ -23,11 +23,11 @@ const MOST: usize = 1000;
 pub struct Subsets {
     /// One subset for each set of ports.
     pub all: Vec<EndpointSubset>,
-    /// Whether there are more addresses than an object has.
+    /// Whether the addresses were truncated.
     pub is_cut: bool,
 }
 
-/// Ports in a form that has an order: name, number, protocol, application.
+/// Sortable ports: name, number, protocol, application protocol.
 type Ports = Vec<(Option<String>, i32, String, Option<String>)>;
 
 /// The subsets of the pods that a service selects.

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn a_claim_goes_with_its_pod() {
+fn an_ephemeral_claim_is_owned_by_its_pod() {
     let pod = json!({"metadata": {"name": "p", "namespace": "n", "uid": "u"}, "spec": {"containers": [], "volumes": [
             {"name": "v", "ephemeral": {"volumeClaimTemplate": {"metadata": {"labels": {"a": "b"}},
                                                                 "spec": {"accessModes": ["ReadWriteOnce"]}}}},

@@ -7,10 +7,10 @@ use parking_lot::Mutex;
 
 use super::identity::Identity;
 
-/// How many are remembered; as upstream.
+/// The capacity, as in Kubernetes.
 const SIZE: NonZeroUsize = NonZeroUsize::new(500).expect("500 is not zero");
 
-/// The owners. What is absent stays so: its UID is not given again.
+/// Entries never become stale, since UIDs are not reused.
 pub(super) struct AbsentOwners(Mutex<LruCache<Identity, ()>>);
 
 impl Default for AbsentOwners {
@@ -20,12 +20,12 @@ impl Default for AbsentOwners {
 }
 
 impl AbsentOwners {
-    /// Remembers one, in place of the one that was asked for longest ago.
+    /// Adds an owner, and evicts the least recently used one if the cache is full.
     pub(super) fn add(&self, identity: Identity) {
         self.0.lock().put(identity, ());
     }
 
-    /// Whether it is one.
+    /// Whether an owner is known to be absent.
     pub(super) fn has(&self, identity: &Identity) -> bool {
         self.0.lock().get(identity).is_some()
     }

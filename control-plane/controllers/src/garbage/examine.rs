@@ -10,14 +10,14 @@ use reconcile::call::{self, Propagation, delete_options, is_deleting, text};
 use reconcile::discovery::Resource;
 use reconcile::queue::Next;
 
-/// What came of an examination.
+/// The result of the deletion check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Examined {
-    /// All is as it should be.
+    /// Nothing more needs to be done.
     Settled,
-    /// The object is not there; the graph has been told.
+    /// The object does not exist, and the graph has been updated.
     Absent,
-    /// It lies in no namespace, but names an owner of a kind that does. Nothing can be said of that owner.
+    /// The reference cannot be resolved: a cluster-scoped object names an owner of a namespaced kind.
     Undecidable,
 }
 
@@ -49,7 +49,7 @@ impl Collector {
             Ok(_) => self.failures.clear(ACTION, &node.identity),
         }
         match examined {
-            // What is there, but has not been seen by an informer yet, is asked for again.
+            // An object that exists but that no informer has observed yet is checked again.
             Ok(Examined::Settled) if self.is_virtual(&uid) => Next::Retry,
             Ok(_) => Next::Done,
             Err(_) => Next::Retry,
@@ -120,14 +120,14 @@ impl Collector {
         Examined::Absent
     }
 
-    /// Whether a dependent waits for its own dependents already, so that waiting for it may never end.
+    /// Whether a dependent is in foreground deletion itself, so that waiting for it could deadlock.
     fn closes_cycle(&self, node: &Node) -> bool {
         let graph = self.graph.lock();
         let mut dependents = graph.dependents(node);
         dependents.any(|dependent| dependent.deletes_dependents)
     }
 
-    /// Lets an object go that waits for its dependents, if none is left that it waits for.
+    /// Removes the `foregroundDeletion` finalizer once no blocking dependent is left.
     async fn await_dependents(&self, uid: &str, path: &str) -> Result<(), Error> {
         let blocking: Vec<(Uid, bool)> = {
             let graph = self.graph.lock();
@@ -150,7 +150,7 @@ impl Collector {
         Ok(())
     }
 
-    /// How the owners are; `None` if an object of the cluster names one of a kind that lies in namespaces.
+    /// Classifies the owners; `None` if a cluster-scoped object names an owner of a namespaced kind.
     async fn classify(
         &self,
         dependent: &Identity,
@@ -202,7 +202,8 @@ impl Collector {
         }
     }
 
-    /// Deletes an object as it was read. If it has changed since, but not its owners, it is deleted as it is.
+    /// Deletes an object with a resourceVersion precondition. After a conflict, retries without it if the owners are
+    /// unchanged.
     async fn delete(
         &self,
         path: &str,

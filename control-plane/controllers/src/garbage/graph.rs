@@ -24,9 +24,9 @@ pub(crate) enum Effect {
     Examine(Uid),
     /// As `Examine`, with backoff.
     ExamineLater(Uid),
-    /// Take the references to the object out of its dependents.
+    /// Remove the ownerReferences to the object from its dependents.
     Orphan(Uid),
-    /// Remember that this does not exist.
+    /// Add this to the cache of absent owners.
     Absent(Identity),
     /// Report that the dependent references an owner in another namespace.
     Misplaced { dependent: Identity, owner: Owner },
@@ -43,7 +43,7 @@ pub(crate) struct Node {
     pub(crate) deletes_dependents: bool,
     /// It has been referenced but not observed.
     pub(crate) is_virtual: bool,
-    /// As last seen: it is being deleted with the finalizer of orphaning, or of foreground deletion.
+    /// As last observed: it is being deleted with the `orphan` finalizer, or with `foregroundDeletion`.
     orphans: bool,
     foreground: bool,
 }
@@ -80,7 +80,7 @@ impl Graph {
         node.dependents.iter().filter_map(|uid| self.nodes.get(uid))
     }
 
-    /// The dependents that a node waits for.
+    /// The dependents with `blockOwnerDeletion`.
     pub(crate) fn blocking<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Node> {
         self.dependents(node).filter(|dependent| {
             let mut owners = dependent.owners.iter();
@@ -105,7 +105,7 @@ impl Graph {
         found.map(|(uid, _)| uid.clone()).collect()
     }
 
-    /// An object is there, or is other than before.
+    /// Handles an object that was added or updated.
     pub(crate) fn observe(&mut self, seen: &Seen) -> Vec<Effect> {
         let mut effects = Vec::new();
         let uid = seen.identity.uid.clone();
@@ -127,7 +127,7 @@ impl Graph {
         effects
     }
 
-    /// An informer has seen an object go.
+    /// Handles a deletion that an informer reported.
     pub(crate) fn vanish(&mut self, identity: &Identity) -> Vec<Effect> {
         let mut effects = Vec::new();
         if self.nodes.contains_key(&identity.uid) {
@@ -137,7 +137,7 @@ impl Graph {
         effects
     }
 
-    /// A read of the server has shown that nothing is there by this identity.
+    /// Handles a live read that found no object with this identity.
     pub(crate) fn absent(&mut self, identity: &Identity) -> Vec<Effect> {
         let mut effects = Vec::new();
         let Some(node) = self.nodes.get(&identity.uid) else {
@@ -178,7 +178,7 @@ impl Graph {
         equal.unwrap_or(owners).clone()
     }
 
-    /// A virtual node has been seen, perhaps under another identity than it was named by.
+    /// Makes a virtual node real. Its identity may differ from the one that dependents gave it.
     fn unveil(&mut self, identity: &Identity, effects: &mut Vec<Effect>) {
         let Some(node) = self.nodes.get(&identity.uid) else {
             return;
@@ -211,7 +211,7 @@ impl Graph {
             return;
         }
         let old = std::mem::replace(&mut node.owners, seen.owners.clone());
-        // By UID, of which the last reference counts, as upstream's maps have it.
+        // Of several references with one UID the last counts, as in Kubernetes.
         let before: HashMap<&str, &Owner> = old.iter().map(|owner| (&*owner.uid, owner)).collect();
         let after: HashMap<&str, &Owner> = seen
             .owners
@@ -265,7 +265,7 @@ impl Graph {
             } else if !owner.names(&node.identity) {
                 doubtful = true;
             } else if elsewhere && node.is_virtual {
-                // Named by an object of the cluster first: whether it lies in a namespace is not known.
+                // A cluster-scoped dependent created the virtual node, so its namespace is unknown.
                 doubtful = true;
             }
         }

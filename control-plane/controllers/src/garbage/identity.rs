@@ -18,19 +18,19 @@ pub(crate) const ORPHAN: &str = "orphan";
 /// The UID of an object, which no other object ever has.
 pub(crate) type Uid = Arc<str>;
 
-/// An object as a reference names it, with the namespace it is looked for in.
+/// An object as an ownerReference names it, with the namespace in which it is resolved.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Identity {
     pub(crate) api_version: String,
     pub(crate) kind: String,
     pub(crate) name: String,
     pub(crate) uid: Uid,
-    /// Empty for objects of the cluster.
+    /// Empty for a cluster-scoped object.
     pub(crate) namespace: String,
 }
 
 impl fmt::Display for Identity {
-    /// As upstream prints it; events show it.
+    /// The format of Kubernetes, which appears in Events.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -65,7 +65,7 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// Whether this is how `identity` is called, apart from the namespace.
+    /// Whether the reference matches `identity`, apart from the namespace.
     pub(crate) fn names(&self, identity: &Identity) -> bool {
         self.api_version == identity.api_version
             && self.kind == identity.kind
@@ -85,20 +85,19 @@ impl Owner {
     }
 }
 
-/// What an informer saw of an object.
+/// The state of an object as an informer observed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Seen {
     pub(crate) identity: Identity,
     pub(crate) owners: Arc<[Owner]>,
     pub(crate) deleting: bool,
-    /// It has the finalizer of orphaning.
+    /// It has the `orphan` finalizer.
     pub(crate) orphan: bool,
-    /// It has the finalizer of foreground deletion.
+    /// It has the `foregroundDeletion` finalizer.
     pub(crate) foreground: bool,
 }
 
 impl Seen {
-    /// What matters of an object's metadata.
     pub(crate) fn of(resource: &Resource, metadata: Metadata<'_>) -> Self {
         let has = |name: &str| metadata.finalizers.iter().any(|it| it == name);
         let owners = metadata.owners.iter().map(|owner| Owner {
@@ -124,7 +123,7 @@ impl Seen {
     }
 }
 
-/// The references of an object as it was read.
+/// The ownerReferences of an unstructured object.
 pub(crate) fn owners_of(object: &Value) -> Vec<Owner> {
     array(object, "/metadata/ownerReferences")
         .iter()
@@ -141,7 +140,7 @@ pub(crate) fn owners_of(object: &Value) -> Vec<Owner> {
         .collect()
 }
 
-/// Whether an object as it was read has a finalizer.
+/// Whether an unstructured object has a finalizer.
 pub(crate) fn has_finalizer(object: &Value, name: &str) -> bool {
     array(object, "/metadata/finalizers")
         .iter()

@@ -26,8 +26,8 @@ use crate::shared_informer::{SharedInformer, Subscription};
 use reconcile::discovery::{Catalog, Resource};
 use reconcile::informer::{self, Change, Store};
 
-/// How long new informers are waited for. One that cannot list, as of a resource whose conversion is broken,
-/// does not hold back the rest for longer; upstream waits as long at the start.
+/// How long workers wait for new informers to sync, as in Kubernetes at startup. One that cannot list, for example
+/// because of a broken conversion webhook, blocks them no longer than this.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running informer.
@@ -36,11 +36,11 @@ struct Monitor {
     stop: AbortHandle,
 }
 
-/// Keeps an informer for each resource that can be listed, watched and deleted, apart from events. `synced`
-/// is true while all have told what is there, or have been waited for long enough.
+/// Runs a monitor for each resource that can be listed, watched and deleted, except Events. `synced` is true while all
+/// have synced or timed out.
 pub(super) async fn run(collector: Arc<Collector>, synced: watch::Sender<bool>) {
     let mut catalog = collector.catalog.subscribe();
-    // What was known before counts as well.
+    // Discovery may already have finished.
     catalog.mark_changed();
     let mut monitors: HashMap<Resource, Monitor> = HashMap::new();
     let progress = &Notify::new();
@@ -85,7 +85,7 @@ pub(super) async fn run(collector: Arc<Collector>, synced: watch::Sender<bool>) 
     }
 }
 
-/// Objects of resources that are no longer served stay in the graph, for they may only be out of reach.
+/// Objects of resources that are no longer served stay in the graph, since they may only be unreachable.
 fn stop_old(monitors: &mut HashMap<Resource, Monitor>, catalog: &Catalog) {
     if !catalog.failures.is_empty() {
         return;

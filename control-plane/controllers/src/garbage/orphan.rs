@@ -13,11 +13,11 @@ use reconcile::Error;
 use reconcile::call::{self, text};
 use reconcile::queue::Next;
 
-/// Dependents of one owner that are changed at the same time.
+/// The dependents of one owner that are patched concurrently.
 const AT_ONCE: usize = 10;
 
 impl Collector {
-    /// Takes the references to an object out of its dependents, then its finalizer.
+    /// Removes the ownerReferences to an object from its dependents, and then its `orphan` finalizer.
     pub(super) async fn orphan_one(&self, uid: Uid) -> Next {
         let (node, dependents): (Node, Vec<Node>) = {
             let graph = self.graph.lock();
@@ -66,7 +66,7 @@ impl Collector {
         Ok(resource.object(&identity.namespace, &identity.name))
     }
 
-    /// Takes references out of an object; nothing is done if another object is there by now.
+    /// Removes ownerReferences from an object, unless it has been recreated.
     pub(super) async fn remove_owners(
         &self,
         path: &str,
@@ -79,7 +79,7 @@ impl Collector {
         .await
     }
 
-    /// Makes all owners of an object no longer wait for it.
+    /// Clears `blockOwnerDeletion` in all ownerReferences of an object.
     pub(super) async fn unblock_owners(&self, path: &str, uid: &str) -> Result<(), Error> {
         call::edit_ownership(&self.client, path, |object| {
             is(object, uid) && unblocked(object)
@@ -87,7 +87,7 @@ impl Collector {
         .await
     }
 
-    /// Takes a finalizer out of an object.
+    /// Removes a finalizer from an object.
     pub(super) async fn remove_finalizer(
         &self,
         path: &str,
@@ -105,7 +105,7 @@ fn is(object: &Value, uid: &str) -> bool {
     text(object, "/metadata/uid") == uid
 }
 
-/// Takes out what `gone` says of the items of a list; tells whether there was any.
+/// Removes the items of a list that match `gone`, and returns whether there were any.
 fn take_out(object: &mut Value, pointer: &str, gone: impl Fn(&Value) -> bool) -> bool {
     let Some(Value::Array(items)) = object.pointer_mut(pointer) else {
         return false;

@@ -16,17 +16,17 @@ use reconcile::{FailureLog, call};
 
 const SOURCE: &str = "garbage-collector-controller";
 const REASON: &str = "OwnerRefInvalidNamespace";
-/// After so many different references all may be told once more.
+/// The most references that are remembered as reported. After that, all may be reported again.
 const MEMORY: usize = 4096;
 
-/// A reference to an owner that lies in another namespace.
+/// An ownerReference to an object in another namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Misplaced {
     pub(super) dependent: Identity,
     pub(super) owner: Owner,
 }
 
-/// Writes an event for each reference that comes, once.
+/// Writes one Event for each distinct reference.
 pub(super) async fn run(client: &Client, mut told: Receiver<Misplaced>) {
     let events = Resource::core("events", "Event", true);
     let (mut known, failures) = (HashSet::new(), FailureLog::default());

@@ -5,12 +5,12 @@ mod tests;
 
 use std::fmt;
 
-/// Ranges in their order, none of which touches the next.
+/// A set of completion indexes, as sorted ranges that are not adjacent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Indexes(Vec<(i32, i32)>);
 
 impl Indexes {
-    /// The indexes below `completions` of a text; what is malformed is left out.
+    /// Parses the indexes below `completions`, and skips malformed ranges.
     #[must_use]
     pub fn parse(text: &str, completions: i32) -> Self {
         let mut all = Self::default();
@@ -51,20 +51,20 @@ impl Indexes {
         }
     }
 
-    /// Whether one is in it.
+    /// Whether the set contains an index.
     #[must_use]
     pub fn contains(&self, index: i32) -> bool {
         let at = self.0.partition_point(|range| range.1 < index);
         self.0.get(at).is_some_and(|range| range.0 <= index)
     }
 
-    /// How many there are.
+    /// The number of indexes.
     #[must_use]
     pub fn count(&self) -> i32 {
         self.0.iter().map(|(first, last)| last - first + 1).sum()
     }
 
-    /// How many there are that are in another set as well.
+    /// The size of the intersection with another set.
     #[must_use]
     pub fn common(&self, other: &Self) -> i32 {
         let common = |(first, last): &(i32, i32)| {
@@ -75,7 +75,7 @@ impl Indexes {
         self.0.iter().map(common).sum()
     }
 
-    /// The first ones below `end` that are not in it.
+    /// The indexes below `end` that the set lacks, in order.
     pub fn missing(&self, end: i32) -> impl Iterator<Item = i32> {
         let mut next = 0;
         let mut gaps: Vec<(i32, i32)> = Vec::new();

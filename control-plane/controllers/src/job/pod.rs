@@ -10,7 +10,7 @@ use crate::pods;
 
 pub use crate::deprecated::whole_pods::in_job_pod::*;
 
-/// Keeps a pod until it has been counted.
+/// The tracking finalizer, which keeps a pod until it has been counted.
 pub const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 const FAILURES: &str = "batch.kubernetes.io/job-index-failure-count";
@@ -26,7 +26,7 @@ pub(crate) fn has_tracking_finalizer(pod: &PodSummary) -> bool {
         .any(|finalizer| finalizer == FINALIZER)
 }
 
-/// Whether a pod has failed; one that is being deleted has, unless the job waits for its end.
+/// Whether a pod counts as failed. A terminating one does, unless `podReplacementPolicy` is `Failed`.
 pub(crate) fn is_failed(spec: &JobSpec, pod: &PodSummary) -> bool {
     let waits = spec.pod_replacement_policy.as_deref() == Some("Failed");
     let is_ending = pod.deletion_timestamp.is_some() && pods::phase(pod) != "Succeeded";
@@ -48,7 +48,7 @@ pub(crate) fn finish_time(pod: &PodSummary) -> Option<Timestamp> {
         .or(pod.creation_timestamp)
 }
 
-/// A new pod, for an index if the job has such; `before` are the failures of that index, if they count by index.
+/// A new pod. `index` is set for an indexed Job, and `before` has its earlier failures under `backoffLimitPerIndex`.
 #[must_use]
 pub fn new(job: &Job, index: Option<i32>, before: Option<(i32, i32)>) -> Pod {
     let template = job.spec.clone().unwrap_or_default().template;

@@ -20,13 +20,13 @@ pub enum Failure {
     Counts,
     /// It does not count.
     Ignored,
-    /// Its index has failed, however often it may try.
+    /// The index fails without further retries.
     FailsIndex,
     /// The job has failed, for this reason.
     FailsJob(String),
 }
 
-/// Finds the first rule that a failed pod meets.
+/// The action of the first rule that a failed pod matches.
 pub(crate) fn evaluate(spec: &JobSpec, pod: &PodSummary) -> Failure {
     let Some(policy) = &spec.pod_failure_policy else {
         return Failure::Counts;
@@ -82,7 +82,7 @@ fn matches_exit(
             .is_none_or(|name| name == container)
 }
 
-/// Whether the indexes that have succeeded are enough, and by which rule.
+/// The message that names the first `successPolicy` rule which the succeeded indexes meet, if any.
 #[must_use]
 pub fn is_enough(spec: &JobSpec, succeeded: &Indexes) -> Option<String> {
     let policy = spec.success_policy.as_ref()?;

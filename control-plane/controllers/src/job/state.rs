@@ -33,14 +33,14 @@ pub use verdict::Verdict;
 pub(crate) struct JobView<'a> {
     job: &'a Job,
     spec: JobSpec,
-    /// The status, with the numbers of those whose finalizers have gone since.
+    /// The status, with the pods whose finalizers have been removed moved into the counters.
     status: JobStatus,
     pods: &'a [Arc<PodSummary>],
     active: Vec<Arc<PodSummary>>,
     uncounted: BTreeSet<String>,
     succeeded: Indexes,
     failed: Indexes,
-    /// Failed pods that tell how often their index has failed, until another one does.
+    /// Failed pods that keep their finalizer until a replacement carries the failure count of their index.
     delayed: BTreeMap<i32, Arc<PodSummary>>,
     now: Timestamp,
 }
@@ -90,7 +90,7 @@ impl<'a> JobView<'a> {
         self.spec.suspend == Some(true)
     }
 
-    /// Whether a pod counts at all: one of an indexed job needs an index that there is.
+    /// Whether a pod counts at all: that of an indexed Job needs an index below `completions`.
     fn is_valid(&self, pod: &PodSummary) -> bool {
         let completions = self.spec.completions.unwrap_or_default();
         !self.is_indexed()
@@ -156,7 +156,7 @@ impl<'a> JobView<'a> {
         }
     }
 
-    /// Pods that have ended so and are not in the status in any form.
+    /// The pods that match `has_ended` and are not yet recorded in the status.
     fn fresh(
         &self,
         has_ended: impl Fn(&PodSummary) -> bool,
@@ -186,7 +186,7 @@ impl<'a> JobView<'a> {
     }
 }
 
-/// Turns UIDs whose pods are not kept any more into numbers; returns those that are left.
+/// Moves the UIDs of pods without the tracking finalizer into the counters, and returns the remaining UIDs.
 fn count_gone(status: &mut JobStatus, tracked: &BTreeSet<String>) -> BTreeSet<String> {
     let waiting = status.uncounted_terminated_pods.get_or_insert_default();
     let mut left = BTreeSet::new();
@@ -204,7 +204,7 @@ fn count_gone(status: &mut JobStatus, tracked: &BTreeSet<String>) -> BTreeSet<St
     left
 }
 
-/// How many pods are told by their UIDs: succeeded, failed.
+/// The numbers of succeeded and failed pods in `uncountedTerminatedPods`.
 fn waiting(status: &JobStatus) -> (i32, i32) {
     let waiting = status.uncounted_terminated_pods.clone().unwrap_or_default();
     let count = |uids: Option<Vec<String>>| number(uids.map_or(0, |uids| uids.len()));

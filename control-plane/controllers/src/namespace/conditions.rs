@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-/// How the emptying of a namespace went.
+/// The result of deleting a namespace's content.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// How many groups could not be discovered, and client-go's words for that.
+    /// The number of groups whose discovery failed, and client-go's message for that.
     pub discovery: Option<(usize, String)>,
-    /// A group version that is none.
+    /// The error of a group version that cannot be parsed.
     pub parsing: Option<String>,
     /// Why objects could not be deleted.
     pub content: Vec<String>,
@@ -23,7 +23,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Notes that objects of a resource are left.
+    /// Records the remaining objects of a resource.
     pub fn remain(&mut self, plural: &str, group: &str, objects: usize) {
         self.remaining.insert(format!("{plural}.{group}"), objects);
     }
@@ -37,7 +37,7 @@ struct Condition {
     message: String,
 }
 
-/// Brings `status.conditions` up to `outcome`; `now` is the time of transitions. Tells whether any changed.
+/// Updates `status.conditions` from `outcome`, with `now` as the transition time. Returns whether any changed.
 pub fn update(status: &mut Value, outcome: &Outcome, now: &str) -> bool {
     if !status["conditions"].is_array() {
         status["conditions"] = json!([]);
@@ -132,7 +132,7 @@ fn all(outcome: &Outcome) -> [Condition; 5] {
     ]
 }
 
-/// A condition that is true for the reason `bad` if there is a message, and else false for the good one.
+/// A condition that is true with the reason `bad` if there is a message, and otherwise false.
 fn condition(
     kind: &'static str,
     good: (&'static str, &'static str),

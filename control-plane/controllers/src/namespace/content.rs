@@ -17,16 +17,16 @@ use reconcile::discovery::{Catalog, Resource};
 /// How long objects with finalizers are expected to need, in seconds.
 const FINALIZERS_NEED: i64 = 15;
 
-/// What is left in a namespace.
+/// The remaining content of a namespace.
 #[derive(Debug, Default)]
 pub(super) struct Left {
     /// Seconds until it is expected to be gone; 0 if nothing is expected any more.
     pub(super) seconds: i64,
-    /// Of which resources there are objects.
+    /// The resources that still have objects.
     pub(super) resources: Vec<Resource>,
 }
 
-/// What is left of one resource.
+/// The remaining objects of one resource.
 #[derive(Debug, Default)]
 struct Rest {
     /// Seconds until it is expected to be gone.
@@ -35,8 +35,7 @@ struct Rest {
     finalizers: BTreeMap<String, usize>,
 }
 
-/// Deletes everything in a namespace, which is given by its name and the time of its deletion, and notes in
-/// `outcome` and `errors` how that went. Returns what is left.
+/// Deletes the content of a namespace, records the results in `outcome` and `errors`, and returns what remains.
 pub(super) async fn delete_all(
     client: &Client,
     catalog: &Catalog,
@@ -201,7 +200,7 @@ async fn list_if_possible(
     }
 }
 
-/// The longest time that a pod takes to end; those that have ended do not count.
+/// The longest termination grace period of the pods that have not finished.
 fn longest_grace(pods: &[Value]) -> i64 {
     pods.iter()
         .filter(|pod| !matches!(text(pod, "/status/phase"), "Succeeded" | "Failed"))

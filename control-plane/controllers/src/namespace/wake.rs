@@ -12,20 +12,19 @@ use reconcile::discovery::Resource;
 use reconcile::informer::{self, Change, Store};
 use reconcile::queue::Queue;
 
-/// Resources that are watched for one namespace; the rest is looked at after the time.
+/// The most resources that are watched for one namespace. The others wait for its requeue.
 const RESOURCES: usize = 8;
 
-/// What is left in a namespace.
+/// The remaining content of a namespace.
 #[derive(Clone, Debug)]
 pub(super) struct Remaining {
     pub(super) namespace: String,
     pub(super) resources: Vec<Resource>,
-    /// How long it is watched; the namespace is looked at anyway then.
+    /// How long it is watched; the namespace is requeued then anyway.
     pub(super) time: Duration,
 }
 
-/// Asks for work on the namespaces that come here when one of their resources is empty. A namespace that is
-/// watched already is not watched twice.
+/// Watches the received namespaces, and enqueues each when one of its resources is empty. None is watched twice.
 pub(super) async fn run(
     client: Client,
     mut asked: mpsc::Receiver<Remaining>,
@@ -51,7 +50,7 @@ pub(super) async fn run(
     }
 }
 
-/// Watches until a resource is empty or the time is over; tells which namespace, and whether it was that.
+/// Watches until a resource is empty or the time is up. Returns the namespace, and whether one became empty.
 async fn watch(client: Client, remaining: Remaining) -> (String, bool) {
     let empty = Notify::new();
     let resources = remaining.resources.iter().take(RESOURCES);

@@ -43,7 +43,7 @@ impl Range {
     ///
     /// # Errors
     ///
-    /// If they are larger than the range, or than there are addresses.
+    /// If the node mask is shorter than the cluster CIDR's, or longer than an address.
     pub fn with_part(self, part: u8) -> Result<Self, String> {
         if part < self.network.prefix_len() || part > self.network.max_prefix_len() {
             return Err(format!(
@@ -64,7 +64,7 @@ impl Range {
         })
     }
 
-    /// Whether its addresses are those of IPv4.
+    /// Whether it is an IPv4 CIDR.
     #[must_use]
     pub fn is_ipv4(&self) -> bool {
         self.network.addr().is_ipv4()

@@ -23,12 +23,12 @@ pub struct Health {
     heard: Timestamp,
     heartbeat: Option<Time>,
     renewed: Option<MicroTime>,
-    /// Whether it was ready when it was looked at last.
+    /// Whether the node was ready at the last check.
     pub was_ready: bool,
 }
 
 impl Health {
-    /// Of a node that is seen for the first time.
+    /// The health of a node that is observed for the first time.
     #[must_use]
     pub fn new(node: &Node, now: Timestamp) -> Self {
         let created = node.metadata.creation_timestamp.as_ref().map(|time| time.0);

@@ -20,7 +20,7 @@ use crate::{nodes, pods};
 
 /// Where kubelets renew their leases.
 const LEASES: &str = "kube-node-lease";
-/// Nodes with this label do not count when a zone is judged.
+/// Nodes with this label do not count towards the health of their zone.
 const EXCLUDED: &str = "node.kubernetes.io/exclude-disruption";
 
 /// The state kept between health checks.
@@ -102,7 +102,7 @@ impl<'a> Monitor<'a> {
         let now = Timestamp::now();
         let any_hope = self.zones.update(&counts, &self.settings.rates, now);
         for node in lost {
-            // Who is tainted already changes the reason at once; the others wait for their turn.
+            // A node that is already tainted has its taint swapped at once; the others are rate-limited.
             let is_next = any_hope
                 && nodes::ready(&node).is_some()
                 && (taints::is_driving_away(&node) || self.zones.take(&zones::of(&node), now));
@@ -140,7 +140,7 @@ impl<'a> Monitor<'a> {
         if health.is_lost(grace, now)
             && let Some(unknown) = health::unknown(&node, now)
         {
-            // The server is asked, for it might be us who have not heard.
+            // A live read, since the informer may be stale.
             if let Some(lease) = live_lease(&self.client, &name).await?
                 && health.is_news(&lease)
             {
@@ -160,7 +160,7 @@ impl<'a> Monitor<'a> {
             self.events
                 .record(&*node, EventType::Normal, "NodeNotReady", message);
         }
-        // A kubelet that speaks looks after the conditions of its pods itself.
+        // A reachable kubelet updates the conditions of its pods itself.
         if ready == "Unknown" {
             self.mark_pods(&name).await?;
         }

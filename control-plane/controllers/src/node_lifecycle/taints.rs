@@ -14,7 +14,7 @@ use crate::nodes::{self, NO_EXECUTE, NO_SCHEDULE};
 pub(super) const NOT_READY: &str = "node.kubernetes.io/not-ready";
 pub(super) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
-/// Conditions, when they are a trouble, and its name.
+/// The type and status of each node condition that causes a taint, and the taint's key.
 const TROUBLES: [(&str, &str, &str); 6] = [
     ("Ready", "False", NOT_READY),
     ("Ready", "Unknown", UNREACHABLE),
@@ -31,14 +31,14 @@ const TROUBLES: [(&str, &str, &str); 6] = [
     ),
     ("PIDPressure", "True", "node.kubernetes.io/pid-pressure"),
 ];
-/// Labels that tools still look for, and where their values come from.
+/// Deprecated labels that tools still read, and the labels that they mirror.
 const OLD_LABELS: [(&str, &str); 2] = [
     ("kubernetes.io/os", "beta.kubernetes.io/os"),
     ("kubernetes.io/arch", "beta.kubernetes.io/arch"),
 ];
 
-/// All taints that a node should have, if they are others than it has: no new pods for a node in trouble, and
-/// nothing that drives pods away from one that is ready again.
+/// The desired taints of a node, if they differ from its current ones: `NoSchedule` for each bad condition, and no
+/// `NoExecute` for readiness once it is ready again.
 #[must_use]
 pub fn by_conditions(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
     let mut wanted: Vec<&str> = TROUBLES

@@ -34,7 +34,7 @@ impl Default for Rates {
     }
 }
 
-/// How a zone is.
+/// The disruption state of a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Normal,
@@ -67,7 +67,7 @@ impl Count {
     }
 }
 
-/// The zone of a node; nodes without labels have one together.
+/// The zone of a node. Nodes without zone labels share one.
 #[must_use]
 pub fn of(node: &Node) -> String {
     let label = |key: &str| node.labels().get(key).map_or("", String::as_str);
@@ -95,8 +95,8 @@ struct Bucket {
 }
 
 impl Zones {
-    /// Takes in how the nodes are. `false` if none is ready anywhere: then no pod is driven away, for wherever it
-    /// went it would not be better.
+    /// Updates the zones' states. Returns `false` if no node is ready in any zone: evictions then stop, since the pods
+    /// could not run elsewhere either.
     pub fn update(
         &mut self,
         counts: &BTreeMap<String, Count>,

@@ -15,7 +15,7 @@ fn pod(name: &str, node: &str, phase: &str, more: Value) -> Arc<PodSummary> {
 }
 
 #[test]
-fn what_nobody_ends_is_ended() {
+fn orphaned_stuck_and_excess_pods_are_collected() {
     let deleted = json!({"deletionTimestamp": "2026-01-01T00:00:00Z"});
     let all = [
         pod("a", "gone", "Running", json!({})),

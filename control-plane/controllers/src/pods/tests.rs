@@ -30,7 +30,7 @@ fn a_pod_is_available_once_it_was_ready_for_long_enough() {
 }
 
 #[tokio::test]
-async fn what_fails_for_all_is_tried_once() {
+async fn slow_start_stops_after_the_first_failure() {
     let tried = AtomicUsize::new(0);
     let failing = slow_start(100, async |_| {
         tried.fetch_add(1, Ordering::Relaxed);

@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use crate::shared_informer::{Kind, SharedInformer};
 use crate::shared_informers::SharedInformers;
 
-/// A kind that wants a number of equal pods. Decisions are made on a `ReplicaSet`.
+/// A kind that runs a number of identical pods. It is reconciled as a `ReplicaSet`.
 pub trait Replicated: Kind {
     /// The controller's name.
     const LOOP: &'static str;

@@ -17,8 +17,8 @@ pub use crate::deprecated::whole_pods::in_replica_set_status::*;
 
 const FAILURE: &str = "ReplicaFailure";
 
-/// The status with these pods; `failure` says why some could not be made or ended. Numbers that are zero are
-/// left out where the server leaves them out, so that an equal status compares as equal.
+/// The status with these pods; `failure` is the error of creating or deleting some. Zero counts are omitted where the
+/// API server omits them, so that an unchanged status compares as equal.
 pub(crate) fn compute(
     set: &ReplicaSet,
     active: &[Arc<PodSummary>],
@@ -51,7 +51,7 @@ fn number(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX)
 }
 
-/// A failure stays as it was told first until all goes well.
+/// `ReplicaFailure` keeps its first message until a reconcile succeeds.
 fn conditions(
     old: Option<Vec<ReplicaSetCondition>>,
     failure: Option<&str>,

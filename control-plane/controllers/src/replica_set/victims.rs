@@ -14,7 +14,7 @@ use crate::pods;
 
 pub use crate::deprecated::whole_pods::in_replica_set_victims::*;
 
-/// So many of the pods, in the order in which they go. `related` are all active pods that do the same work.
+/// The first `count` pods to delete. `related` are all active pods of the same workload.
 pub(crate) fn select(
     pods: &[Arc<PodSummary>],
     related: &[Arc<PodSummary>],
@@ -34,8 +34,8 @@ pub(crate) fn select(
     ranked
 }
 
-/// What counts before any age, in this order: without a node, pending, unknown, not ready, cheap, beside
-/// others on its node.
+/// The criteria before age, in order: unscheduled, pending, unknown, not ready, lower deletion cost, more related pods
+/// on the node.
 fn rank(pod: &PodSummary, beside: usize) -> (bool, u8, bool, i32, Reverse<usize>) {
     let phase = match pods::phase(pod) {
         "Unknown" => 1,
@@ -47,8 +47,8 @@ fn rank(pod: &PodSummary, beside: usize) -> (bool, u8, bool, i32, Reverse<usize>
     (has_node, phase, pods::is_ready(pod), cost, Reverse(beside))
 }
 
-/// Ready for a shorter time, restarted more often, younger. Ages of the same order of magnitude are the same:
-/// then chance decides, so that not always the same place loses its pods.
+/// Ready for a shorter time, restarted more often, younger. Ages are compared on a logarithmic scale and ties are
+/// broken by UID, so that deletions spread over nodes and zones.
 fn age(pod: &PodSummary, now: Timestamp) -> impl Ord + use<> {
     let ready = pods::ready_since(pod).map(|since| magnitude(since, now));
     let made = pod.creation_timestamp;
@@ -57,7 +57,7 @@ fn age(pod: &PodSummary, now: Timestamp) -> impl Ord + use<> {
     (ready, Reverse(restarts), made, pod.uid.clone())
 }
 
-/// The binary logarithm of the nanoseconds since then; -1 for what lies ahead.
+/// The binary logarithm of the elapsed nanoseconds; -1 for a future time.
 fn magnitude(since: Timestamp, now: Timestamp) -> i64 {
     let passed = since.duration_until(now).as_nanos();
     u128::try_from(passed)

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn what_is_wrong_is_corrected_and_the_rest_kept() {
+fn data_is_repaired_and_other_fields_are_kept() {
     let mut map = json!({
         "metadata": {"name": NAME, "annotations": {"mine": "1"}},
         "data": {"ca.crt": "old", "other": "x"},
@@ -15,7 +15,7 @@ fn what_is_wrong_is_corrected_and_the_rest_kept() {
 }
 
 #[test]
-fn a_description_must_be_there_in_any_words() {
+fn any_description_is_accepted_but_one_is_required() {
     let mut map = json!({
         "metadata": {"annotations": {DESCRIPTION: "my words"}},
         "data": {"ca.crt": "pem"},

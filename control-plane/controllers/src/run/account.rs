@@ -44,7 +44,7 @@ struct Account {
     config: Config,
     manager: Client,
     name: &'static str,
-    /// With the current token, until then.
+    /// The client with the current token, and when to renew that.
     current: Mutex<Option<(Client, Instant)>>,
 }
 
@@ -70,7 +70,7 @@ impl Account {
         Ok(client)
     }
 
-    /// A token of the account, which is made if it is not there.
+    /// Requests a token, and creates the ServiceAccount if it does not exist.
     async fn token(&self) -> Result<String, Error> {
         let accounts = Resource::core("serviceaccounts", "ServiceAccount", true);
         let path = format!("{}/token", accounts.object(NAMESPACE, self.name));

@@ -58,19 +58,19 @@ fn recording() -> (SharedInformer<ConfigMap>, Arc<Mutex<Vec<String>>>) {
 }
 
 #[tokio::test]
-async fn what_is_written_is_known_at_once_and_told_once() {
+async fn a_write_is_cached_at_once_and_delivered_once() {
     let (informer, changes) = recording();
     informer.on_event(object("a", "1", 10));
     informer.on_response(object("b", "2", 12));
     assert!(informer.find("", "b").is_some());
-    // The server tells of another one in between, and then of this one.
+    // The watch reports another object first.
     informer.on_event(object("a", "1", 11));
     informer.on_event(object("b", "2", 12));
     assert_eq!(*changes.lock(), ["+a 10", "+b 12", "~a 11"]);
 }
 
 #[tokio::test]
-async fn an_answer_that_comes_late_changes_nothing() {
+async fn a_late_response_is_ignored() {
     let (informer, changes) = recording();
     informer.on_event(object("a", "1", 10));
     informer
@@ -82,7 +82,7 @@ async fn an_answer_that_comes_late_changes_nothing() {
 }
 
 #[tokio::test]
-async fn what_was_deleted_counts_as_ending_until_it_is_told() {
+async fn a_deleted_object_is_terminating_until_the_watch_reports_it() {
     let (informer, _) = recording();
     informer.on_event(object("a", "1", 10));
     informer.0.mark_deleting(&object("a", "1", 10));
@@ -102,7 +102,7 @@ async fn what_was_deleted_counts_as_ending_until_it_is_told() {
 }
 
 #[tokio::test]
-async fn a_list_ends_what_is_not_in_it_but_for_what_is_newer() {
+async fn a_list_removes_missing_objects_unless_they_are_newer() {
     let (informer, changes) = recording();
     informer.on_event(object("old", "1", 10));
     informer.0.notify(Event::ListStarted);

@@ -14,7 +14,7 @@ use crate::owner;
 
 pub use crate::deprecated::whole_pods::in_stateful_set_claims::*;
 
-/// The name of the claim that a pod of this number has by a template.
+/// The name of a template's PVC for this ordinal.
 #[must_use]
 pub fn name(set: &StatefulSet, template: &PersistentVolumeClaim, ordinal: i32) -> String {
     format!("{}-{}-{ordinal}", template.name_any(), set.name_any())
@@ -33,7 +33,7 @@ pub(super) fn pod_name(set: &StatefulSet, claim: &str) -> Option<String> {
     })
 }
 
-/// The claims that a pod is to have.
+/// The PVCs that a pod needs.
 pub(crate) fn for_pod(set: &StatefulSet, pod: Metadata<'_>) -> Vec<PersistentVolumeClaim> {
     let spec = &set.spec;
     let Some(ordinal) = pod::parse_ordinal(set, pod.name) else {
@@ -53,7 +53,7 @@ pub(crate) fn for_pod(set: &StatefulSet, pod: Metadata<'_>) -> Vec<PersistentVol
     claims.collect()
 }
 
-/// Who a claim is to go with: the set, the pod that is too many now, or nobody.
+/// The owner that the retention policy gives a PVC: the StatefulSet, a pod that is being scaled away, or none.
 fn wanted(set: &StatefulSet, pod: Metadata<'_>) -> Option<OwnerReference> {
     let policy = set.spec.persistent_volume_claim_retention_policy.as_ref()?;
     let ordinal = pod::parse_ordinal(set, pod.name)?;

@@ -53,7 +53,7 @@ pub(crate) struct StatefulSetView<'a> {
 }
 
 impl<'a> StatefulSetView<'a> {
-    /// `revisions` are the one that pods are in, and the one that they are to have.
+    /// `revisions` are the current and the update revision.
     pub(crate) fn new(
         set: &'a StatefulSet,
         revisions: [&'a ControllerRevision; 2],
@@ -86,7 +86,7 @@ impl<'a> StatefulSetView<'a> {
         (is_rolling, strategy.rolling_update.unwrap_or_default())
     }
 
-    /// One step, and none while something is on its way; or all at once, if the set says so.
+    /// The next steps: with `OrderedReady` one pod at a time, with `Parallel` all at once.
     pub(crate) fn steps(&self) -> Vec<PodAction> {
         let policy = self.set.spec.pod_management_policy.as_deref();
         let at_once = policy == Some("Parallel");
@@ -103,7 +103,7 @@ impl<'a> StatefulSetView<'a> {
         steps
     }
 
-    /// Sees to the pods that there should be; tells whether the rest has to wait.
+    /// Creates and repairs the desired pods. Returns whether later steps have to wait.
     fn complete(&self, at_once: bool, steps: &mut Vec<PodAction>) -> bool {
         let (mut created, mut burst) = (0, None);
         for ordinal in pod::ordinals(self.set) {
@@ -152,7 +152,7 @@ impl<'a> StatefulSetView<'a> {
         burst(&self.set.spec.template).min(current).min(by_claims)
     }
 
-    /// Ends the pods that are too many, from the last one; tells whether the rest has to wait.
+    /// Deletes excess pods, highest ordinal first. Returns whether later steps have to wait.
     fn shrink(&self, at_once: bool, steps: &mut Vec<PodAction>) -> bool {
         let wanted = pod::ordinals(self.set);
         let surplus = self
@@ -171,7 +171,7 @@ impl<'a> StatefulSetView<'a> {
                 }
                 return true;
             }
-            // One that does not work is waited for, but for the one that all the others wait for.
+            // An unavailable pod blocks the scale-down, unless it is the unavailable one with the lowest ordinal.
             if !at_once && !self.is_available(pod) && first_bad != Some(&pod.uid) {
                 return true;
             }
@@ -183,7 +183,7 @@ impl<'a> StatefulSetView<'a> {
         false
     }
 
-    /// Ends pods of the old revision, from the last one, as many at a time as may be missing.
+    /// Deletes pods of old revisions, highest ordinal first, within `maxUnavailable`.
     fn update(&self, at_once: bool, steps: &mut Vec<PodAction>) {
         let (is_rolling, rolling) = self.strategy();
         if !is_rolling {
@@ -218,7 +218,7 @@ impl<'a> StatefulSetView<'a> {
         steps.extend(ending.map(|(_, pod)| PodAction::Delete((*pod).clone())));
     }
 
-    /// In the old revision if its number has not come yet.
+    /// A pod below the partition gets the current revision, any other the update revision.
     fn new_pod(&self, ordinal: i32) -> Pod {
         let start = pod::ordinals(self.set).start;
         let rolling = self.set.spec.update_strategy.as_ref();

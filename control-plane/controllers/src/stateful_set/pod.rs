@@ -16,7 +16,7 @@ pub use crate::deprecated::whole_pods::in_stateful_set_pod::*;
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 const INDEX: &str = "apps.kubernetes.io/pod-index";
 
-/// The number at the end of a pod's name, if the name is one of this set.
+/// The ordinal in a pod's name, if the name belongs to this StatefulSet.
 pub(crate) fn parse_ordinal(set: &StatefulSet, name: &str) -> Option<i32> {
     let (parent, number) = name.rsplit_once('-')?;
     let is_number = number.bytes().all(|byte| byte.is_ascii_digit());
@@ -26,7 +26,7 @@ pub(crate) fn parse_ordinal(set: &StatefulSet, name: &str) -> Option<i32> {
         .filter(|_| is_number && parent == set.metadata().name)
 }
 
-/// The first number of the set, and the one after the last.
+/// The ordinals of the desired pods.
 #[must_use]
 pub fn ordinals(set: &StatefulSet) -> std::ops::Range<i32> {
     let start = set
@@ -43,13 +43,13 @@ pub(crate) fn revision_name(pod: &PodSummary) -> &str {
     pod.labels.get(history::HASH).map_or("", String::as_str)
 }
 
-/// Whether a pod does its work, and stays.
+/// Whether a pod is available and not terminating.
 pub(crate) fn is_healthy(set: &StatefulSet, pod: &PodSummary, now: Timestamp) -> bool {
     let seconds = set.spec.min_ready_seconds;
     pod.deletion_timestamp.is_none() && pods::is_available(pod, seconds.unwrap_or_default(), now)
 }
 
-/// The pod of this number in this revision.
+/// The pod with this ordinal and revision.
 #[must_use]
 pub fn new(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32) -> Pod {
     let spec = set.spec.clone();
@@ -66,7 +66,7 @@ pub fn new(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32) -> Po
     pod
 }
 
-/// Has a pod carry what belongs to its place: labels and volumes. What was adopted may lack it.
+/// Sets the identity labels and volumes of a pod's ordinal. An adopted pod may lack them.
 pub fn correct(set: &StatefulSet, pod: &mut Pod) {
     let Some(ordinal) = parse_ordinal(set, &pod.name_any()) else {
         return;

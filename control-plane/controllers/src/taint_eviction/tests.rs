@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn pods_stay_as_long_as_they_bear_all_taints() {
+fn the_shortest_toleration_of_any_taint_applies() {
     let taint = |key: &str| Taint {
         key: key.to_owned(),
         effect: NO_EXECUTE.to_owned(),

@@ -11,7 +11,7 @@ fn template(label: &str, image: &str) -> PodTemplateSpec {
 }
 
 #[test]
-fn the_label_makes_no_difference() {
+fn the_hash_label_is_ignored() {
     assert!(is_same(&template("1", "i"), &template("2", "i")));
     assert!(!is_same(&template("1", "i"), &template("1", "j")));
     let plain = json!({"metadata": {"labels": {"a": "b"}, "annotations": {}},
@@ -23,7 +23,7 @@ fn the_label_makes_no_difference() {
 }
 
 #[test]
-fn names_are_upstreams_for_the_same_number() {
+fn hashes_are_encoded_as_in_kubernetes() {
     assert_eq!(encode("2166136261"), "65bb57b6b5");
     assert_eq!(hash(&"a", None), hash(&"a", None));
     assert_ne!(hash(&"a", None), hash(&"a", Some(1)));

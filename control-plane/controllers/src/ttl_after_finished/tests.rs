@@ -13,7 +13,7 @@ fn job(ttl: &Value, kind: &str, status: &str) -> Value {
 }
 
 #[test]
-fn the_time_runs_from_the_end() {
+fn the_ttl_starts_when_the_job_finishes() {
     let at = |time: &str| Some(time.parse::<Timestamp>().unwrap());
     assert_eq!(
         expiry(&job(&json!(90), "Complete", "True")),
@@ -26,7 +26,7 @@ fn the_time_runs_from_the_end() {
 }
 
 #[test]
-fn who_has_no_time_or_has_not_ended_stays() {
+fn unfinished_jobs_and_jobs_without_a_ttl_are_kept() {
     assert_eq!(expiry(&job(&Value::Null, "Complete", "True")), None);
     assert_eq!(expiry(&job(&json!(1), "Complete", "False")), None);
     assert_eq!(expiry(&job(&json!(1), "Running", "True")), None);

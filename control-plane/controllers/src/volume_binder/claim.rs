@@ -16,12 +16,12 @@ use crate::{live, pods};
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
-/// Who is to make a volume for a claim; provisioners look for either.
+/// The annotations that name a PVC's provisioner, which may read either.
 const PROVISIONER: [&str; 2] = [
     "volume.kubernetes.io/storage-provisioner",
     "volume.beta.kubernetes.io/storage-provisioner",
 ];
-/// The provisioner of classes whose volumes people make.
+/// The provisioner of classes without dynamic provisioning.
 const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
 
 /// Whether a claim has been bound once.
@@ -29,7 +29,7 @@ pub(super) fn is_bound(claim: &PersistentVolumeClaim) -> bool {
     claim.annotations().contains_key(BIND_COMPLETED)
 }
 
-/// The volume that a claim has or asks for; empty for none.
+/// The PVC's `spec.volumeName`; empty for none.
 pub(super) fn volume_name(claim: &PersistentVolumeClaim) -> &str {
     let spec = claim.spec.as_ref();
     spec.and_then(|spec| spec.volume_name.as_deref())
@@ -71,7 +71,7 @@ impl Sync<'_> {
         own.find(|claim| matching::is_open_to(volume, claim))
     }
 
-    /// The claim names its volume.
+    /// Handles a PVC that requests a specific PV.
     async fn requested(
         &self,
         claim: &PersistentVolumeClaim,
@@ -171,7 +171,7 @@ impl Sync<'_> {
             .record(claim, EventType::Normal, reason, message);
     }
 
-    /// A claim that leaves its class open has the default one, from when there is one.
+    /// Assigns the default StorageClass, once there is one, to a PVC without a class.
     async fn choose_class(&self, claim: &PersistentVolumeClaim) -> Result<bool, Error> {
         let all = self
             .informers
@@ -200,7 +200,7 @@ impl Sync<'_> {
         Ok(true)
     }
 
-    /// Asks the provisioner of a class for a volume.
+    /// Requests a PV from the class's provisioner.
     async fn provision(
         &self,
         claim: &PersistentVolumeClaim,
@@ -297,7 +297,7 @@ impl Sync<'_> {
         Ok(Next::Done)
     }
 
-    /// Has both know each other, as far as they do not yet.
+    /// Binds a PV and a PVC to each other, and skips the steps that are already done.
     pub(super) async fn bind(
         &self,
         claim: &PersistentVolumeClaim,

@@ -13,7 +13,7 @@ use crate::selector::Selector;
 
 const OLD_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 
-/// The class that a claim asks for; `None` if it leaves that open, empty if it wants none.
+/// The PVC's StorageClass; `None` if it is unset, empty if it is explicitly none.
 #[must_use]
 pub fn class_of(claim: &PersistentVolumeClaim) -> Option<String> {
     let old = claim.annotations().get(OLD_CLASS).cloned();
@@ -26,7 +26,7 @@ fn class(volume: &PersistentVolume) -> String {
     class.unwrap_or_default()
 }
 
-/// Whether a volume is set aside for a claim, or is bound to it.
+/// Whether a PV is pre-bound or bound to a PVC.
 #[must_use]
 pub fn is_for(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
     let Some(wanted) = volume
@@ -48,7 +48,7 @@ pub(super) fn is_open_to(volume: &PersistentVolume, claim: &PersistentVolumeClai
     spec.is_none_or(|spec| spec.claim_ref.is_none()) || is_for(volume, claim)
 }
 
-/// The bytes that a volume has.
+/// The PV's capacity in bytes.
 fn size(volume: &PersistentVolume) -> i64 {
     let capacity = volume.spec.as_ref().and_then(|spec| spec.capacity.as_ref());
     let storage = capacity.and_then(|capacity| capacity.get("storage"));
@@ -69,7 +69,7 @@ pub(super) fn is_too_small(volume: &PersistentVolume, claim: &PersistentVolumeCl
 ///
 /// # Errors
 ///
-/// Why it cannot, in upstream's words.
+/// The mismatch, with the same message as in Kubernetes.
 pub fn check(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Result<(), String> {
     let wanted = claim.spec.clone().unwrap_or_default();
     let spec = volume.spec.clone().unwrap_or_default();
@@ -99,8 +99,8 @@ pub fn check(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Result
     Err(told.to_owned())
 }
 
-/// The volume that is set aside for a claim, or the smallest that serves it. With `is_delayed` somebody else
-/// chooses among those that are free: the scheduler, by where the pod goes.
+/// The PV that is pre-bound to a PVC, or else the smallest match. With `is_delayed` (`WaitForFirstConsumer`), the
+/// scheduler chooses among the free PVs instead.
 #[must_use]
 pub fn find(
     claim: &PersistentVolumeClaim,

@@ -10,7 +10,7 @@ use super::claim::volume_name;
 use super::{BOUND_BY_CONTROLLER, Sync};
 use crate::live;
 
-/// Who made a volume, and will delete it.
+/// The annotation with the provisioner that created a PV, and will delete it.
 const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 
 impl Sync<'_> {
@@ -27,7 +27,7 @@ impl Sync<'_> {
             if let Some(claim) = self.former_claim(&volume) {
                 return self.bind(&claim, &volume).await;
             }
-            // Free, or set aside for a claim that has not come yet.
+            // Unbound, or pre-bound to a PVC that is not bound yet.
             self.phase(&volume, "Available", "").await?;
             return Ok(Next::Done);
         };
@@ -76,7 +76,7 @@ impl Sync<'_> {
         Ok(Next::Done)
     }
 
-    /// The claim has another volume.
+    /// Unbinds a PV whose PVC is bound to another.
     async fn unbind(&self, volume: &PersistentVolume) -> Result<(), Error> {
         let mut changed = volume.clone();
         let spec = changed.spec.get_or_insert_default();
@@ -84,7 +84,7 @@ impl Sync<'_> {
             spec.claim_ref = None;
             changed.annotations_mut().remove(BOUND_BY_CONTROLLER);
         } else if let Some(claim) = &mut spec.claim_ref {
-            // People have set it aside, and only its name.
+            // A user pre-bound it, so the reference by name stays.
             claim.uid = None;
             claim.resource_version = None;
         }

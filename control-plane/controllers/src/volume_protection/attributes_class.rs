@@ -56,7 +56,7 @@ impl AttributesClassProtection {
     }
 }
 
-/// The classes that a PVC asks for, has, or is being moved to.
+/// The classes that a PVC requests, has, or is being moved to.
 pub(super) fn of_claim(claim: &PersistentVolumeClaim) -> impl Iterator<Item = &String> {
     let (spec, status) = (claim.spec.as_ref(), claim.status.as_ref());
     let modification = status.and_then(|it| it.modify_volume_status.as_ref());

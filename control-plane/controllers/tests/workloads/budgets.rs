@@ -1,4 +1,4 @@
-//! Budgets of disruptions.
+//! PodDisruptionBudgets and evictions.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! When PVCs are deleted, and who gets a PV. The results are those of kube-controller-manager 1.34, except that it
+//! When PVCs are deleted, and which gets a PV. The results are those of kube-controller-manager 1.34, except that it
 //! leaves the owner of a PVC without a pod unchanged.
 
 use reconcile::call;

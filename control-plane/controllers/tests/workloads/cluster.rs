@@ -1,4 +1,4 @@
-//! A whole cluster in a process, but for its nodes.
+//! The test cluster: a control plane in one process, with simulated nodes.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use tokio::task::AbortHandle;
 
 use crate::machines;
 
-/// How long anything may take; far longer than it does.
+/// A generous timeout for every wait.
 pub(crate) const LIMIT: Duration = Duration::from_secs(40);
 
 /// The processes of a cluster and their folder. They are killed when this is dropped.
@@ -78,7 +78,7 @@ impl Processes {
         let file = Kubeconfig::read_from(&path).unwrap();
         let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
         let mut config = config.unwrap();
-        // An eviction that a budget forbids is refused like a request too many, and would be tried for long.
+        // An eviction that a PDB forbids returns 429, which the client would keep retrying.
         config.default_retry = false;
         Client::try_from(config).unwrap()
     }
@@ -88,7 +88,7 @@ impl Processes {
 pub(crate) struct Cluster {
     pub(crate) processes: Processes,
     machines: AbortHandle,
-    /// Who may everything.
+    /// The administrator's client.
     pub(crate) client: Client,
 }
 
@@ -117,7 +117,7 @@ impl Cluster {
     /// Adds the nodes `a` and `b` to a control plane.
     pub(crate) async fn attach(processes: Processes) -> Self {
         let client = processes.admin().await;
-        // Pods need it.
+        // Pods cannot be created before the default ServiceAccount exists.
         let account = "/api/v1/namespaces/default/serviceaccounts/default";
         let is_there = async || call::get(&client, account).await.is_ok();
         assert!(
@@ -132,7 +132,7 @@ impl Cluster {
         }
     }
 
-    /// What kubectl prints.
+    /// Runs kubectl and returns its output.
     pub(crate) fn kubectl(&self, line: &str) -> String {
         let kubectl = harness::peers::kubectl().unwrap();
         let mut command = Command::new(kubectl);
@@ -168,7 +168,7 @@ impl Cluster {
         call::delete(&self.client, path, &options).await.unwrap();
     }
 
-    /// Waits until an object is as it should be.
+    /// Waits until an object meets a condition.
     pub(crate) async fn comes(&self, path: &str, what: impl Fn(&Value) -> bool) -> Value {
         let mut last = Value::Null;
         let is_so = eventually_async(LIMIT, async || {
@@ -188,7 +188,7 @@ impl Cluster {
         assert!(gone.await, "{path}: {:#}", self.get(path).await);
     }
 
-    /// Waits until the pods of a selector are as they should be.
+    /// Waits until the pods of a selector meet a condition.
     pub(crate) async fn pods(&self, selector: &str, what: impl Fn(&[Value]) -> bool) -> Vec<Value> {
         let path = format!("/api/v1/namespaces/default/pods?labelSelector={selector}");
         let pods = self

@@ -59,7 +59,7 @@ pub(crate) async fn run_to_their_end(cluster: &Cluster) {
         .comes(&format!("{JOBS}/indexed"), |job| has(job, "Complete"))
         .await;
     assert_eq!(indexed["status"]["completedIndexes"], "0-3");
-    // Nothing keeps its pods any more.
+    // The pods' finalizers are removed.
     for name in ["good", "bad", "indexed"] {
         cluster.delete(&format!("{JOBS}/{name}")).await;
     }
@@ -73,7 +73,7 @@ pub(crate) async fn come_at_their_times(cluster: &Cluster) {
         "schedule": "* * * * *", "suspend": true, "jobTemplate": template}});
     cluster.create(all, cron).await;
     let path = format!("{all}/tick");
-    // As if the last one had been two minutes ago, not to wait for the next.
+    // Backdates the last schedule by two minutes, so that the next Job is due at once.
     call::edit_at(&cluster.client, &path, &format!("{path}/status"), |cron| {
         let last = jiff::Timestamp::now() - jiff::SignedDuration::from_mins(2);
         cron["status"]["lastScheduleTime"] = last.strftime("%Y-%m-%dT%H:%M:%SZ").to_string().into();

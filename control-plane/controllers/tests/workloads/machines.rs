@@ -1,7 +1,6 @@
-//! Nodes that do nothing but say that they do.
+//! Simulated kubelets, which only report status.
 //!
-//! A pod that is bound runs, and one that is deleted ends. What an annotation says comes instead of running:
-//! `test/phase`.
+//! A bound pod becomes Running, or takes the phase in its annotation `test/phase`. A terminating pod is deleted.
 
 use std::time::{Duration, Instant};
 
@@ -11,12 +10,12 @@ use serde_json::json;
 
 use crate::cluster::LIMIT;
 
-/// How long a node takes to do what it is told.
+/// The interval at which pods are polled.
 const PAUSE: Duration = Duration::from_millis(20);
-/// How often a node says that it is still there.
+/// The interval of node heartbeats.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
-/// Plays nodes of these names until it is dropped.
+/// Simulates these nodes until it is dropped.
 pub(crate) async fn run(client: Client, nodes: &[&str]) {
     for node in nodes {
         let object = json!({"apiVersion": "v1", "kind": "Node", "metadata": {
@@ -41,13 +40,13 @@ pub(crate) async fn run(client: Client, nodes: &[&str]) {
                 let _ = still_there(&client, node).await;
             }
         }
-        // Whatever fails is tried again at once.
+        // The next poll retries any failure.
         let _ = look(&client, &mut started).await;
         tokio::time::sleep(PAUSE).await;
     }
 }
 
-/// A node says that it is ready.
+/// Reports a node as ready.
 pub(crate) async fn beat(client: &Client, node: &str) -> Result<(), Error> {
     let path = format!("/api/v1/nodes/{node}");
     call::edit_at(client, &path, &format!("{path}/status"), |node| {
@@ -63,7 +62,7 @@ pub(crate) async fn beat(client: &Client, node: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// A node says again what it said last.
+/// Renews a node's heartbeat without changing its status.
 async fn still_there(client: &Client, node: &str) -> Result<(), Error> {
     let path = format!("/api/v1/nodes/{node}");
     call::edit_at(client, &path, &format!("{path}/status"), |node| {

@@ -1,5 +1,5 @@
-//! The controllers as `pintle up` runs them: each as its own account, with the roles that every cluster has. A
-//! task of the test is the kubelet of a few nodes that do not exist.
+//! The controllers as `pintle up` runs them: each as its own ServiceAccount, with the bootstrap roles. A task of the
+//! test simulates the kubelets.
 //!
 //! Needs the binary: `cargo build -p pintle`, and kubectl on the path. `roles` needs root.
 
@@ -27,7 +27,7 @@ mod volumes;
 use cluster::Cluster;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn workloads_are_brought_to_what_is_wanted() {
+async fn workloads_are_reconciled() {
     let cluster = Cluster::start().await;
     extremes::far_dates(&cluster).await;
     extremes::long_deadlines(&cluster).await;

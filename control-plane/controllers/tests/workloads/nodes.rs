@@ -1,4 +1,4 @@
-//! Nodes: their addresses, their certificates, and how it is told that they are lost.
+//! Nodes: pod CIDRs, certificates, and the handling of unhealthy nodes.
 
 use base64::Engine as _;
 use reconcile::call;
@@ -19,7 +19,7 @@ pub(crate) async fn have_ranges(cluster: &Cluster) {
     assert_eq!(ranges, ["10.244.0.0/24", "10.244.1.0/24"]);
 }
 
-/// Who asks for a certificate and is approved has one.
+/// An approved CSR is signed.
 pub(crate) async fn certificates(cluster: &Cluster) {
     let all = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
     let key = rcgen::KeyPair::generate().unwrap();
@@ -45,7 +45,7 @@ pub(crate) async fn certificates(cluster: &Cluster) {
     cluster.delete(&path).await;
 }
 
-/// Nobody renews a lease of `b`, and its heartbeat is old: the test says so, not to wait for it.
+/// The test writes the status of the unhealthy node `b` itself, to avoid waiting for the grace period.
 pub(crate) async fn are_told_to_be_lost(cluster: &Cluster) {
     let taints = |node: &Value| -> Vec<String> {
         let all = call::array(node, "/spec/taints").iter();

@@ -1,4 +1,4 @@
-//! Deployments, as people see them.
+//! Deployment rollouts, driven by kubectl.
 
 use reconcile::call;
 use serde_json::Value;
@@ -67,7 +67,7 @@ pub(crate) async fn by_kubectl(cluster: &Cluster) {
         reasons,
         ["MinimumReplicasAvailable", "NewReplicaSetAvailable"]
     );
-    // All old pods end before a new one begins.
+    // All old pods terminate before a new one is created.
     kubectl(
         r#"patch deployment/web -p {"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}"#,
     );

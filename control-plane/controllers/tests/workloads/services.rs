@@ -1,4 +1,4 @@
-//! Where services lead.
+//! The Endpoints and EndpointSlices of Services.
 
 use reconcile::call;
 use serde_json::{Value, json};
@@ -43,7 +43,7 @@ pub(crate) async fn lead_to_pods(cluster: &Cluster) {
             ready(&list["items"][0]) == 3 && list["items"][0].pointer(label).is_some()
         })
         .await;
-    // Without a selector people say where it leads.
+    // Without a selector, the user writes the Endpoints.
     let free = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "free"}, "spec": {
         "ports": [{"port": 80}]}});
     cluster.create(services, free).await;

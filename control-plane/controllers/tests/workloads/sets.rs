@@ -16,7 +16,7 @@ fn is_ready(pod: &Value) -> bool {
 pub(crate) async fn replicas(cluster: &Cluster) {
     let sets = "/apis/apps/v1/namespaces/default/replicasets";
     let controllers = "/api/v1/namespaces/default/replicationcontrollers";
-    // One that is there already is taken.
+    // An existing orphan is adopted.
     let mut orphan = template("rs");
     orphan["apiVersion"] = "v1".into();
     orphan["kind"] = "Pod".into();
@@ -47,7 +47,7 @@ pub(crate) async fn replicas(cluster: &Cluster) {
         .await;
     let pods = cluster.pods("app=rs", |pods| pods.len() == 5).await;
     assert!(pods.iter().any(|pod| pod["metadata"]["name"] == "orphan"));
-    // What does not match any more is let go of, and replaced.
+    // A pod that no longer matches is released and replaced.
     cluster
         .edit("/api/v1/namespaces/default/pods/orphan", |pod| {
             pod["metadata"]["labels"]["app"] = "x".into()
@@ -70,7 +70,7 @@ pub(crate) async fn replicas(cluster: &Cluster) {
     cluster
         .comes(&path, |set| set["status"]["replicas"] == 1)
         .await;
-    // Four were made beside the one that was there, one in its place, and four were too many.
+    // Four were created besides the orphan, one as a replacement, and four were deleted.
     let events = "/api/v1/namespaces/default/events?fieldSelector=involvedObject.name%3Drs";
     cluster
         .comes(events, |events| call::array(events, "/items").len() == 9)
@@ -183,7 +183,7 @@ pub(crate) async fn one_after_the_other(cluster: &Cluster) {
         })
         .await;
     let told = cluster.kubectl("rollout status statefulset/db --timeout=30s");
-    // The server fills in partition 0, of which kubectl speaks so.
+    // The API server defaults the partition to 0, so kubectl reports a partitioned rollout.
     assert!(
         told.ends_with("partitioned roll out complete: 3 new pods have been updated..."),
         "{told}"

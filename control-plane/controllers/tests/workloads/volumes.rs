@@ -1,4 +1,4 @@
-//! Claims and volumes.
+//! Binding and protection of PVCs and PVs.
 
 use reconcile::call;
 use serde_json::{Value, json};
@@ -33,7 +33,7 @@ pub(crate) async fn serve_claims(cluster: &Cluster) {
             it["status"]["phase"] == "Bound"
         })
         .await;
-    // A pod that uses it keeps it.
+    // A PVC that a pod uses is protected.
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "user"}, "spec": {
         "containers": [{"name": "c", "image": "i"}],
         "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "c"}}]}});

@@ -112,7 +112,7 @@ fn set_claim_ref(object: &mut Value, claim: &Claim, planned: &Volume) -> Result<
     Ok(true)
 }
 
-/// Asks a PVC's provisioner for a volume on `node`, unless it has been asked for one elsewhere.
+/// Sets a PVC's selected node for its provisioner, unless another node is already selected.
 async fn select_node(client: &Client, claim: &Claim, node: &str) -> Result<(), BindError> {
     let edit = |object: &mut Value| {
         let is_open = is_same_claim(object, claim)

@@ -19,7 +19,7 @@ fn an_empty_file_is_the_default() {
 }
 
 #[test]
-fn profiles_have_weights_and_parts_of_their_own() {
+fn profiles_have_their_own_weights_and_plugins() {
     let config = parse(
         "percentageOfNodesToScore: 30
 podMaxBackoffSeconds: 20
@@ -54,7 +54,7 @@ profiles:
 }
 
 #[test]
-fn what_is_not_there_is_refused_by_name() {
+fn unknown_settings_are_rejected_by_name() {
     for (file, expected) in [
         ("extenders: [{urlPrefix: x}]", "extenders are not supported"),
         (

@@ -98,7 +98,7 @@ impl<'a> Checks<'a> {
             }
             checks.fits_now(&host)?;
         }
-        // They may never come, and the pod must not need them.
+        // The nominated pods may never be bound, so the pod must also fit without them.
         self.fits_now(host)
     }
 

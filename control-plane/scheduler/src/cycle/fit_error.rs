@@ -85,7 +85,7 @@ impl FitError {
         }
     }
 
-    /// How often each reason was given, in the order of the texts.
+    /// The count of each reason, sorted as text.
     fn reasons(&self) -> String {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for reason in self

@@ -26,7 +26,7 @@ fn reasons_are_counted_and_sorted() {
 }
 
 #[test]
-fn without_nodes_that_is_said() {
+fn an_empty_cluster_has_its_own_message() {
     assert_eq!(
         told(&pod("p", json!({})), &Snapshot::default()),
         "no nodes available to schedule pods"
@@ -34,7 +34,7 @@ fn without_nodes_that_is_said() {
 }
 
 #[test]
-fn what_no_node_can_change_is_said_once() {
+fn a_prefilter_rejection_is_reported_once() {
     let world = world(["a", "b"].map(|name| node(name, &json!({}), &json!({}))));
     let volume = json!({"name": "v", "persistentVolumeClaim": {"claimName": "c"}});
     assert_eq!(
@@ -44,7 +44,7 @@ fn what_no_node_can_change_is_said_once() {
 }
 
 #[test]
-fn nodes_that_are_named_are_the_only_ones() {
+fn affinity_by_name_limits_the_candidates() {
     let named = |name: &str| {
         let field = json!({"key": "metadata.name", "operator": "In", "values": [name]});
         let terms = json!({"nodeSelectorTerms": [{"matchFields": [field]}]});
@@ -66,7 +66,7 @@ fn nodes_that_are_named_are_the_only_ones() {
 }
 
 #[test]
-fn equals_are_chosen_by_chance_and_the_best_always() {
+fn the_best_node_wins_and_ties_are_random() {
     let mut world = world(["a", "b", "c"].map(|name| node(name, &json!({}), &json!({}))));
     let mut turn = turn();
     let mut chosen = |world: &Snapshot| {
@@ -83,7 +83,7 @@ fn equals_are_chosen_by_chance_and_the_best_always() {
 }
 
 #[test]
-fn large_clusters_are_searched_in_part_and_in_turn() {
+fn large_clusters_are_sampled_round_robin() {
     let profile = Profile::default();
     for (nodes, enough) in [
         (50, 50),
@@ -103,7 +103,7 @@ fn large_clusters_are_searched_in_part_and_in_turn() {
 }
 
 #[test]
-fn room_that_was_made_is_kept_for_the_more_important() {
+fn nominated_pods_reserve_resources_against_lower_priorities() {
     let mut world = world([node("a", &json!({}), &json!({}))]);
     let asking = |name: &str, priority: i32| {
         pod(

@@ -16,7 +16,7 @@ use super::{BEST, Plugin};
 use crate::view::Labels;
 use crate::view::spread::Constraint;
 
-/// The best score in configuration files.
+/// The maximum score in configuration files.
 const BEST_WRITTEN: i64 = 10;
 
 #[derive(Deserialize)]
@@ -88,7 +88,7 @@ struct NodeAffinityArgs {
 ///
 /// # Errors
 ///
-/// If it takes none, or not these.
+/// If the plugin takes no arguments, or these are invalid.
 pub fn configured(name: &str, arguments: &Value) -> Result<Arc<dyn Plugin>, String> {
     Ok(match name {
         "NodeResourcesFit" => Arc::new(fit(read(name, arguments)?)?),

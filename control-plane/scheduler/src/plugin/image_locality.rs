@@ -46,7 +46,7 @@ impl Plugin for ImageLocality {
     }
 }
 
-/// The size of an image, by how many of the nodes have it.
+/// The size of an image, scaled by the fraction of nodes that have it.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,

@@ -112,14 +112,14 @@ impl Plugin for Fit {
     }
 }
 
-/// Whether a node has more than before of something that the pod asks for.
+/// Whether a node's allocatable has grown for a resource that the pod requests.
 fn has_more(pod: &Pod, old: &Node, new: &Node) -> bool {
     let (old, new, asked) = (&old.allocatable, &new.allocatable, &pod.requests.total);
     let mut names = names(asked).filter(|name| asked.get(name) > 0);
     new.pods > old.pods || names.any(|name| new.get(name) > old.get(name))
 }
 
-/// Whether a pod takes less than before of something that another one asks for.
+/// Whether another pod's request has shrunk for a resource that `pod` requests.
 fn takes_less(pod: &Pod, old: &Pod, new: &Pod) -> bool {
     let asked = &pod.requests.total;
     let mut names = names(asked).filter(|name| asked.get(name) > 0);
@@ -133,7 +133,7 @@ fn names(resources: &Resources) -> impl Iterator<Item = &str> {
         .chain(others)
 }
 
-/// What the pod asks for of each; without those with names of their own that it does not ask for.
+/// The pod's request of each scored resource, without the extended resources that it does not request.
 fn asked<'a>(ranked: &'a [Ranked], of: &Resources) -> Vec<(&'a Ranked, i64)> {
     let amounts = ranked.iter().map(|ranked| (ranked, of.get(&ranked.name)));
     amounts
@@ -167,7 +167,7 @@ impl<'a> Check<'a> for HasRoom<'a> {
 }
 
 impl Fit {
-    /// What a node lacks, and whether it would even if it were empty.
+    /// The insufficient resources of a node, and whether they would also be insufficient if it were empty.
     fn lacking(
         &self,
         pod: &Pod,
@@ -219,7 +219,7 @@ impl Fit {
 }
 
 impl Strategy {
-    /// What it is worth if so much of a capacity is used.
+    /// The score for this utilization.
     fn worth(&self, used: i64, capacity: i64) -> i64 {
         let is_too_much = used > capacity;
         match self {
@@ -235,7 +235,7 @@ impl Strategy {
     }
 }
 
-/// The height of a broken line at a place; it goes on level at both ends.
+/// The value of a piecewise linear function, which is constant beyond its first and last point.
 pub(super) fn line(points: &[(i64, i64)], at: i64) -> i64 {
     let next = points.iter().position(|(place, _)| at <= *place);
     match next {
@@ -248,7 +248,7 @@ pub(super) fn line(points: &[(i64, i64)], at: i64) -> i64 {
     }
 }
 
-/// A mean of scores that count differently.
+/// A weighted mean of scores.
 #[derive(Default)]
 struct Weighted {
     sum: i64,
@@ -328,7 +328,7 @@ fn part(used: i64, all: i64) -> f64 {
     (used as f64 / all as f64).min(1.0)
 }
 
-/// [`BEST`] if all parts are equal, less the more they differ (by their standard deviation).
+/// [`BEST`] if all fractions are equal, and less the higher their standard deviation.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,

@@ -151,8 +151,7 @@ impl Rule<'_> {
             && (!constraint.honors_taints || welcomes(node, pod))
     }
 
-    /// Goes through the slots of the pods that count, with their numbers. A selector that selects everything
-    /// counts nothing.
+    /// Visits the node slots that have matching pods, with their counts. An empty selector counts nothing.
     fn each_counted(&self, pod: &Pod, world: &Snapshot, mut tell: impl FnMut(usize, i64)) {
         if self.selector.is_empty() {
             return;

@@ -64,7 +64,7 @@ impl<'a> Check<'a> for Tolerates<'a> {
     }
 }
 
-/// Whether no taint of a node keeps a pod away.
+/// Whether the pod tolerates all taints of a node that prevent scheduling.
 pub(super) fn welcomes(node: &Node, pod: &Pod) -> bool {
     let mut taints = node.taints.iter();
     taints.all(|taint| taint.effect == PREFERS_NOT || is_tolerated(&pod.tolerations, taint))

@@ -1,4 +1,4 @@
-//! Each rule by itself, in tables; `tests/upstream.rs` compares all of them with upstream's own.
+//! Table tests of each plugin. `tests/upstream.rs` compares all of them with those of Kubernetes.
 
 use serde_json::{Value, json};
 
@@ -12,7 +12,7 @@ fn plugin(name: &str) -> Arc<dyn Plugin> {
     entry.unwrap().plugin
 }
 
-/// What a plugin says of a pod on the only node there is.
+/// A plugin's filter result for a pod in a cluster of one node.
 fn verdict(name: &str, pod: &Pod, node: Node) -> Result<(), String> {
     on_world(name, pod, &world([node]))
 }
@@ -42,7 +42,7 @@ fn tainted(taints: Value) -> Node {
 }
 
 #[test]
-fn taints_keep_away_who_does_not_tolerate_them() {
+fn untolerated_taints_filter_a_node() {
     let taint = |effect: &str| json!([{"key": "k", "value": "v", "effect": effect}]);
     let tolerating = |toleration: Value| pod("a", json!({"tolerations": [toleration]}));
     let refused = Err("node(s) had untolerated taint(s)".to_owned());
@@ -68,7 +68,7 @@ fn taints_keep_away_who_does_not_tolerate_them() {
 }
 
 #[test]
-fn nodes_without_unwanted_taints_are_better() {
+fn prefer_no_schedule_taints_lower_the_score() {
     let unwanted = |count: usize| {
         json!(vec![
             json!({"key": "k", "effect": "PreferNoSchedule"});
@@ -84,7 +84,7 @@ fn nodes_without_unwanted_taints_are_better() {
 }
 
 #[test]
-fn closed_nodes_take_who_tolerates_it() {
+fn cordoned_nodes_need_a_toleration() {
     let closed = || node("n", &json!({}), &json!({"spec": {"unschedulable": true}}));
     let verdict = |pod: Pod| verdict("NodeUnschedulable", &pod, closed());
     assert_eq!(
@@ -99,7 +99,7 @@ fn closed_nodes_take_who_tolerates_it() {
 }
 
 #[test]
-fn what_a_node_lacks_is_named() {
+fn insufficient_resources_are_named() {
     let full = || {
         node(
             "n",
@@ -128,24 +128,24 @@ fn what_a_node_lacks_is_named() {
         .unwrap()
         .fits(world.host("n").unwrap())
         .unwrap_err();
-    // There is no memory even if the other pod goes.
+    // Memory is insufficient even without the other pod.
     assert!(refusal.is_final);
 }
 
 #[test]
-fn the_emptiest_node_is_the_best() {
+fn the_least_allocated_node_scores_highest() {
     let mut world = world([plain("a"), plain("b")]);
     world.set_pod(Arc::new(pod(
         "x",
         json!({"nodeName": "a", "containers": cpu("2")["containers"]}),
     )));
     let asking = pod("p", cpu("1"));
-    // CPU: 25 and 75 left; memory, with 200 MiB for each pod that does not ask: 95 and 97.
+    // CPU: 25% and 75% free. Memory, with 200 MiB for each pod without a request: 95% and 97%.
     assert_eq!(
         scores("NodeResourcesFit", &asking, &world),
         Some(vec![60, 86])
     );
-    // Memory is not asked for: more CPU is less even.
+    // Without memory requests, more CPU is less balanced.
     assert_eq!(
         scores("NodeResourcesBalancedAllocation", &asking, &world),
         Some(vec![68, 68])
@@ -161,7 +161,7 @@ fn the_emptiest_node_is_the_best() {
 }
 
 #[test]
-fn lines_go_through_their_points_and_on_level() {
+fn the_shape_is_interpolated_and_clamped() {
     let points = [(10, 100), (50, 20), (90, 40)];
     for (at, expected) in [(0, 100), (10, 100), (30, 60), (50, 20), (70, 30), (95, 40)] {
         assert_eq!(node_resources::line(&points, at), expected, "{at}");
@@ -169,7 +169,7 @@ fn lines_go_through_their_points_and_on_level() {
 }
 
 #[test]
-fn fuller_nodes_can_be_better() {
+fn a_scoring_strategy_can_prefer_fuller_nodes() {
     let fit = |strategy| Fit {
         strategy,
         ..Fit::default()
@@ -187,21 +187,21 @@ fn fuller_nodes_can_be_better() {
 }
 
 #[test]
-fn images_count_by_size_and_by_how_many_have_them() {
+fn images_score_by_size_and_spread() {
     let with = |name: &str, size: i64| {
         let images = json!([{"names": ["i:1"], "sizeBytes": size}]);
         node(name, &json!({}), &json!({"status": {"images": images}}))
     };
     let asking = pod("p", json!({"containers": [{"name": "c", "image": "i:1"}]}));
     let world = world([with("a", 500 * 1024 * 1024), plain("b")]);
-    // Half of the nodes have it: 250 MiB of 1000, from 23 on.
+    // Half of the nodes have it: 250 MiB in the range from 23 to 1000.
     assert_eq!(scores("ImageLocality", &asking, &world), Some(vec![23, 0]));
     assert_eq!(scores("ImageLocality", &pod("p", json!({})), &world), None);
 }
 
 /// A node's raw score is `round(pods * ln(nodes + 2) + maxSkew - 1)`, normalized to `100 * (max + min - raw) / max`.
 #[test]
-fn parts_with_fewer_pods_are_better() {
+fn domains_with_fewer_pods_score_higher() {
     let spread = |topology: &str, skew: i64| {
         json!({"maxSkew": skew, "topologyKey": topology, "whenUnsatisfiable": "ScheduleAnyway",
                "labelSelector": {"matchLabels": {"app": "a"}}})
@@ -233,7 +233,7 @@ fn parts_with_fewer_pods_are_better() {
 }
 
 #[test]
-fn no_part_may_be_ahead_by_more_than_the_skew() {
+fn no_domain_may_exceed_max_skew() {
     let hard = json!([{"maxSkew": 1, "topologyKey": "kubernetes.io/hostname",
                        "whenUnsatisfiable": "DoNotSchedule",
                        "labelSelector": {"matchLabels": {"app": "a"}}}]);
@@ -263,14 +263,14 @@ fn no_part_may_be_ahead_by_more_than_the_skew() {
 }
 
 #[test]
-fn pods_choose_their_company() {
+fn pod_affinity_and_anti_affinity_apply() {
     let term = |app: &str| json!([{"labelSelector": {"matchLabels": {"app": app}}, "topologyKey": "kubernetes.io/hostname"}]);
     let required = |kind: &str, app: &str| json!({"affinity": {kind: {"requiredDuringSchedulingIgnoredDuringExecution": term(app)}}});
     let mut world = world([plain("n")]);
     let near = |app: &str| labelled("p", &json!({"app": "a"}), required("podAffinity", app));
     let apart = |app: &str| labelled("p", &json!({"app": "a"}), required("podAntiAffinity", app));
     let check = |pod: &Pod, world: &Snapshot| on_world("InterPodAffinity", pod, world);
-    // The first of its kind waits for nobody.
+    // The first pod of a group with affinity to itself is schedulable.
     assert_eq!(check(&near("a"), &world), Ok(()));
     let lonely = Err("node(s) didn't match pod affinity rules".to_owned());
     assert_eq!(check(&near("b"), &world), lonely);
@@ -297,7 +297,7 @@ fn pods_choose_their_company() {
 }
 
 #[test]
-fn pods_that_want_devices_wait() {
+fn pods_with_resource_claims_stay_pending() {
     let asking = pod(
         "p",
         json!({"resourceClaims": [{"name": "gpu", "resourceClaimName": "x"}]}),

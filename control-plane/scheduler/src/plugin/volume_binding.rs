@@ -17,8 +17,7 @@ use crate::snapshot::{NodeInfo, Snapshot, Storage};
 use crate::view::storage::{Claim, Volume};
 use crate::view::{Node, Pod, selects};
 
-/// What a volume of which so many percent are asked for is worth: larger ones are spared for others that need
-/// them last.
+/// The score of a PV by the percentage of it that is requested.
 const WORTH: [(i64, i64); 2] = [(0, BEST), (100, 0)];
 
 /// Filters and scores nodes by whether the pod's PVCs can be bound there.
@@ -112,7 +111,7 @@ impl<'a> Check<'a> for HasVolumes<'a> {
     }
 }
 
-/// What has to be done for a pod to go to a node that has passed.
+/// The PVs to bind and to provision for a pod, on a node that has passed the filter.
 #[must_use]
 pub fn bindings(pod: &Pod, node: &Node, storage: &Storage) -> Bindings {
     if pod.claims.is_empty() {
@@ -191,7 +190,7 @@ fn find(claims: &Claims, node: &Node, storage: &Storage) -> Result<Bindings, Uns
     }
     let bindings = find_waiting(&claims.waiting, node, storage);
     if let Err(reason) = bindings {
-        // Conflicts with the node go first, volumes that are not there last.
+        // Node conflicts are listed first, missing PVs last.
         let at = usize::from(
             reasons
                 .first()
@@ -245,7 +244,7 @@ fn find_waiting(
     Ok(bindings)
 }
 
-/// The volume that is kept for a claim, or the smallest that will do.
+/// The PV that is pre-bound to a PVC, or else the smallest match.
 fn smallest(claim: &Claim, node: &Node, storage: &Storage, taken: &[&str]) -> Option<Arc<Volume>> {
     let will_do = |volume: &&Arc<Volume>| {
         !taken.contains(&volume.name.as_str())
@@ -283,7 +282,7 @@ fn reaches(volume: &Volume, node: &Node) -> bool {
     nodes.is_none_or(|terms| terms.matches("", &node.labels))
 }
 
-/// The mean of what the volumes of each class are worth.
+/// The mean of the scores of the StorageClasses.
 fn worth(bindings: &Bindings) -> i64 {
     let mut classes: BTreeMap<&str, (i64, i64)> = BTreeMap::new();
     for (claim, volume) in &bindings.found {

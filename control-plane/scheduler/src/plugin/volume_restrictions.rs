@@ -20,7 +20,7 @@ impl Plugin for VolumeRestrictions {
         world: &'a Snapshot,
     ) -> Result<Scope<'a>, Unschedulable> {
         let (mut alone, mut users) = (Vec::new(), 0);
-        // Claims made for the pod are nobody else's.
+        // Ephemeral PVCs cannot be used by other pods.
         for claim in pod.claims.iter().filter(|claim| !claim.is_ephemeral) {
             let name = &claim.name;
             let Some(known) = world.storage.claim(pod.namespace(), name) else {
@@ -62,7 +62,7 @@ fn conflict(pod: &Pod, other: &Pod) -> bool {
 #[derive(Clone)]
 struct AreFree<'a> {
     pod: &'a Pod,
-    /// Claims that only one pod may use.
+    /// The pod's `ReadWriteOncePod` PVCs.
     alone: Vec<&'a str>,
     /// How many use them.
     users: i64,

@@ -34,7 +34,7 @@ fn names(plan: &Plan) -> Vec<&str> {
 }
 
 #[test]
-fn as_few_go_as_must_and_the_least_important() {
+fn the_fewest_and_lowest_priority_victims_are_chosen() {
     let pods = [
         placed("low", 1, "2", "a"),
         placed("lower", 0, "1", "a"),
@@ -48,7 +48,7 @@ fn as_few_go_as_must_and_the_least_important() {
 }
 
 #[test]
-fn the_node_with_the_least_harm_is_chosen() {
+fn the_node_with_the_cheapest_victims_is_chosen() {
     let pods = [
         placed("x", 5, "4", "a"),
         placed("y", 3, "4", "b"),
@@ -60,7 +60,7 @@ fn the_node_with_the_least_harm_is_chosen() {
 }
 
 #[test]
-fn budgets_are_kept_if_that_is_possible() {
+fn disruption_budgets_are_respected_if_possible() {
     let pods = [placed("x", 1, "4", "a"), placed("y", 5, "4", "b")];
     let mut world = cluster(&["a", "b"], &pods);
     let budget: k8s_openapi::api::policy::v1::PodDisruptionBudget = read(json!({
@@ -76,7 +76,7 @@ fn budgets_are_kept_if_that_is_possible() {
 }
 
 #[test]
-fn it_is_told_why_nobody_goes() {
+fn a_failed_preemption_has_a_reason() {
     let world = cluster(
         &["a", "b"],
         &[placed("x", 5, "4", "a"), placed("y", 5, "1", "b")],
@@ -98,7 +98,7 @@ fn it_is_told_why_nobody_goes() {
 }
 
 #[test]
-fn who_waits_for_others_to_go_asks_no_more_of_them() {
+fn a_pod_with_terminating_victims_does_not_preempt_again() {
     let mut leaving = Pod::clone(&placed("x", 1, "4", "a"));
     leaving.is_preempted = true;
     let mut world = cluster(&["a"], &[Arc::new(leaving)]);
@@ -113,7 +113,7 @@ fn who_waits_for_others_to_go_asks_no_more_of_them() {
 }
 
 #[test]
-fn who_is_in_the_way_by_rule_goes_too() {
+fn pods_that_conflict_by_constraint_are_victims_too() {
     let term = json!([{"labelSelector": {"matchLabels": {"app": "x"}}, "topologyKey": "kubernetes.io/hostname"}]);
     let apart =
         json!({"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": term}});

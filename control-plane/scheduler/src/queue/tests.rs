@@ -16,7 +16,7 @@ fn name(pod: Option<Arc<Pod>>) -> Option<String> {
 }
 
 #[test]
-fn the_most_important_is_first_then_the_one_that_waits_longest() {
+fn pods_are_ordered_by_priority_and_then_by_age() {
     let (mut queue, start) = (Queue::default(), Instant::now());
     for (at, (name, priority)) in [("a", 0), ("b", 5), ("c", 5), ("d", 9)]
         .into_iter()
@@ -32,7 +32,7 @@ fn the_most_important_is_first_then_the_one_that_waits_longest() {
 }
 
 #[test]
-fn refused_pods_wait_for_help_and_then_pause() {
+fn unschedulable_pods_wait_for_an_event_and_then_back_off() {
     let (mut queue, start) = (Queue::default(), Instant::now());
     queue.set(with("a", 0), start);
     queue.set(with("b", 0), start);
@@ -47,14 +47,14 @@ fn refused_pods_wait_for_help_and_then_pause() {
     queue.hear(start, |_, unschedulable_plugins| {
         unschedulable_plugins.contains("X")
     });
-    // It pauses while others want to be served.
+    // It backs off while other pods are active.
     assert_eq!(queue.next(), Some(start + second(1)));
     assert_eq!(name(queue.take(start)), Some("c".to_owned()));
     assert_eq!(name(queue.take(start)), Some("a".to_owned()));
 }
 
 #[test]
-fn pauses_grow_and_failures_are_never_cut_short() {
+fn the_backoff_grows_and_is_never_skipped_after_an_error() {
     let (mut queue, mut now) = (Queue::default(), Instant::now());
     queue.set(with("a", 0), now);
     for expected in [1, 2, 4, 8, 10, 10] {
@@ -67,7 +67,7 @@ fn pauses_grow_and_failures_are_never_cut_short() {
 }
 
 #[test]
-fn gated_pods_are_not_served() {
+fn gated_pods_are_not_scheduled() {
     let (mut queue, now) = (Queue::default(), Instant::now());
     let gated = pod("a", json!({"schedulingGates": [{"name": "g"}]}));
     queue.set(Arc::new(gated), now);
@@ -78,7 +78,7 @@ fn gated_pods_are_not_served() {
 }
 
 #[test]
-fn whoever_makes_room_is_served_afterwards() {
+fn a_preemptor_is_scheduled_after_its_preemption() {
     let (mut queue, now) = (Queue::default(), Instant::now());
     queue.set(with("a", 0), now);
     queue.take(now);
@@ -91,7 +91,7 @@ fn whoever_makes_room_is_served_afterwards() {
 }
 
 #[test]
-fn nobody_is_forgotten() {
+fn unschedulable_pods_are_retried_after_a_timeout() {
     let (mut queue, now) = (Queue::default(), Instant::now());
     queue.set(with("a", 0), now);
     queue.take(now);

@@ -23,7 +23,7 @@ impl Csi {
         self.drivers.get(name).copied().unwrap_or_default()
     }
 
-    /// Whether there is room for a new volume on a node with these labels, as far as the driver says.
+    /// Whether the driver reports enough capacity for a new volume on a node with these labels.
     pub(crate) fn has_capacity(&self, class: &Class, size: i64, node: &Labels) -> bool {
         !self.driver(&class.provisioner).reports_capacity
             || (self.capacities.values()).any(|it| it.fits(&class.name, size, node))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::view::affinity::Family;
 
-/// How many pods are on which slots, by slot.
+/// Pod counts by node slot.
 type SlotCounts = Vec<(usize, u32)>;
 type Counted = HashMap<Arc<Family>, SlotCounts>;
 
@@ -46,7 +46,7 @@ impl Families {
         }
     }
 
-    /// All, with the slots they are on and how many are there.
+    /// All groups of similar pods, with their pod counts by node slot.
     pub fn all(&self) -> impl Iterator<Item = (&Family, &[(usize, u32)])> {
         self.by_namespace.values().flat_map(each)
     }

@@ -21,7 +21,7 @@ impl Namespaces {
         self.0.remove(name);
     }
 
-    /// Whether one is selected; one that is not known has no labels.
+    /// Whether a namespace matches a selector. An unknown one has no labels.
     #[must_use]
     pub fn is_selected(&self, name: &str, selector: &LabelSelector) -> bool {
         match self.0.get(name) {

@@ -56,7 +56,7 @@ impl Storage {
         }
     }
 
-    /// Whether a volume has been given to another claim.
+    /// Whether a PV is assumed to be bound to another PVC.
     #[must_use]
     pub fn is_given_away(&self, volume: &Volume, claim: &Claim) -> bool {
         self.given
@@ -64,7 +64,7 @@ impl Storage {
             .is_some_and(|uid| *uid != claim.uid)
     }
 
-    /// The node that a claim is wanted on, if one has been chosen.
+    /// The selected node of a PVC, if it has one.
     #[must_use]
     pub fn node_of<'a>(&'a self, claim: &'a Claim) -> Option<&'a str> {
         claim

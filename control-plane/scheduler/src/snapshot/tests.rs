@@ -19,7 +19,7 @@ fn placed(name: &str, on: &str) -> Arc<Pod> {
     ))
 }
 
-/// What is counted is what would be counted anew.
+/// Checks the incremental counts against a recount.
 fn check(world: &Snapshot) {
     let mut families = 0;
     for host in world.hosts() {
@@ -51,7 +51,7 @@ fn check(world: &Snapshot) {
 }
 
 #[test]
-fn sums_stay_right_whatever_comes_and_goes() {
+fn counts_stay_consistent_under_random_changes() {
     let mut random = StdRng::seed_from_u64(7);
     let mut world = Snapshot::default();
     for _ in 0..3000 {
@@ -72,7 +72,7 @@ fn sums_stay_right_whatever_comes_and_goes() {
 }
 
 #[test]
-fn pods_wait_for_their_nodes() {
+fn pods_may_be_added_before_their_nodes() {
     let mut world = Snapshot::default();
     world.set_pod(placed("a", "later"));
     assert_eq!(world.families.all().count(), 0);
@@ -85,7 +85,7 @@ fn pods_wait_for_their_nodes() {
 }
 
 #[test]
-fn zones_take_turns() {
+fn nodes_are_ordered_round_robin_by_zone() {
     let at = |name: &str, zone: &str| {
         node(
             name,
@@ -103,7 +103,7 @@ fn zones_take_turns() {
 }
 
 #[test]
-fn pods_of_a_workload_know_each_other() {
+fn workloads_yield_the_default_spread_selector() {
     let mut workloads = Workloads::default();
     let selector = |labels: Value| Some(LabelSelector::from_map(&labels));
     workloads.set_service("n", "s", selector(json!({"app": "a"})));

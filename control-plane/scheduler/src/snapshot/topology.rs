@@ -10,10 +10,10 @@ use crate::view::Labels;
 
 /// No value: the node does not have the label, or there is no node.
 const NONE: u32 = u32::MAX;
-/// Numbers of values that are gone are kept until there are this many more than nodes.
+/// Unused domain IDs are kept until there are this many more IDs than nodes.
 const SPARE: usize = 1024;
 
-/// The values that one label has on nodes.
+/// The topology domain of each node for one label.
 #[derive(Clone, Debug, Default)]
 pub struct Column {
     by_slot: Vec<u32>,
@@ -21,14 +21,14 @@ pub struct Column {
 }
 
 impl Column {
-    /// The number of the value on the node of a slot, if it has one.
+    /// The domain ID of the node in a slot, if it has the label.
     #[must_use]
     pub fn value(&self, slot: usize) -> Option<usize> {
         let number = self.by_slot.get(slot).copied().unwrap_or(NONE);
         (number != NONE).then_some(number as usize)
     }
 
-    /// All numbers are below this.
+    /// An exclusive upper bound of the domain IDs.
     #[must_use]
     pub fn bound(&self) -> usize {
         self.numbers.len()
@@ -50,12 +50,12 @@ impl Column {
     }
 }
 
-/// The columns that have been asked for, by label.
+/// The columns that have been used so far, by label.
 #[derive(Debug, Default)]
 pub(super) struct Columns(RwLock<HashMap<String, Arc<Column>>>);
 
 impl Columns {
-    /// The column of a label; made if it is not there.
+    /// The column of a label, which is built on first use.
     pub(super) fn get<'a, H: Iterator<Item = &'a NodeInfo>>(
         &self,
         label: &str,
@@ -77,7 +77,7 @@ impl Columns {
         column
     }
 
-    /// The node of a slot has other labels, or there is none any more.
+    /// Updates a slot after its node was relabeled or deleted.
     pub(super) fn set(&mut self, slot: usize, labels: Option<&Labels>) {
         let columns = self.0.get_mut();
         columns.retain(|_, column| column.numbers.len() <= column.by_slot.len() + SPARE);

@@ -27,7 +27,7 @@ pub struct Workloads {
 }
 
 impl Workloads {
-    /// What a service selects; nothing if it is gone or has no selector.
+    /// Sets a Service's selector; `None` if it is deleted or has none.
     pub fn set_service(&mut self, namespace: &str, name: &str, selector: Option<LabelSelector>) {
         match selector {
             Some(selector) => {
@@ -45,7 +45,7 @@ impl Workloads {
         }
     }
 
-    /// What an owner selects; nothing if it is gone.
+    /// Sets a controller's selector; `None` if it is deleted.
     pub fn set_owner(&mut self, owner: Owner, selector: Option<LabelSelector>) {
         match selector {
             Some(selector) => drop(self.owners.insert(owner, selector)),

@@ -34,7 +34,7 @@ fn told(work: Option<Work>) -> Verdict {
 }
 
 #[test]
-fn a_pod_counts_on_its_node_from_the_decision_on() {
+fn an_assumed_pod_counts_on_its_node() {
     let mut state = state();
     add_node(&mut state, "a");
     add_pod(&mut state, "x", json!({}));
@@ -47,19 +47,19 @@ fn a_pod_counts_on_its_node_from_the_decision_on() {
          1 No preemption victims found for incoming pod."
     );
     assert!(state.step(Instant::now()).is_none());
-    // It did not get there: the other one can.
+    // Its binding failed, so the other pod fits.
     assert!(state.not_bound(&first, Instant::now()));
     let (second, _) = bound(state.step(Instant::now()));
     assert_ne!(first.name, second.name);
 }
 
 #[test]
-fn what_arrives_is_not_decided_again() {
+fn a_bound_pod_is_not_scheduled_again() {
     let mut state = state();
     add_node(&mut state, "a");
     add_pod(&mut state, "x", json!({}));
     let (first, _) = bound(state.step(Instant::now()));
-    // News of the pod without its node are old.
+    // An event without the node name is stale.
     add_pod(&mut state, "x", json!({}));
     assert!(state.step(Instant::now()).is_none());
     add_pod(&mut state, "x", json!({"nodeName": "a"}));
@@ -68,7 +68,7 @@ fn what_arrives_is_not_decided_again() {
 }
 
 #[test]
-fn a_pod_that_is_deleted_on_its_way_is_not_tried_again() {
+fn a_pod_deleted_during_binding_is_not_retried() {
     let mut state = state();
     add_node(&mut state, "a");
     add_pod(&mut state, "x", json!({}));
@@ -88,7 +88,7 @@ fn a_pod_that_is_deleted_on_its_way_is_not_tried_again() {
 }
 
 #[test]
-fn a_refused_pod_is_tried_again_when_something_helps() {
+fn an_unschedulable_pod_is_retried_after_a_relevant_event() {
     let mut state = state();
     add_pod(&mut state, "x", json!({}));
     let none = "no nodes available to schedule pods";
@@ -99,7 +99,7 @@ fn a_refused_pod_is_tried_again_when_something_helps() {
 }
 
 #[test]
-fn the_more_important_makes_room_and_takes_it() {
+fn a_higher_priority_pod_preempts_and_is_bound() {
     let mut state = state();
     add_node(&mut state, "a");
     add_pod(&mut state, "low", json!({"nodeName": "a"}));
@@ -112,7 +112,7 @@ fn the_more_important_makes_room_and_takes_it() {
     );
     assert_eq!(verdict.nominated.as_deref(), Some("a"));
     assert_eq!(verdict.plan.unwrap().victims[0].name, "low");
-    // Gone before the request is answered.
+    // The victim is gone before its delete request returns.
     state.remove_pod(&pod("low", json!({"nodeName": "a"})), Instant::now());
     assert!(state.step(Instant::now()).is_none());
     state.made_room(&pod("high", json!({})), true, Instant::now());

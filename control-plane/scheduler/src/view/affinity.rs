@@ -22,7 +22,7 @@ pub struct Term {
 impl Term {
     fn read(term: &PodAffinityTerm, namespace: &str, labels: &Labels) -> Self {
         let (own, others) = (&term.match_label_keys, &term.mismatch_label_keys);
-        // Newer API servers have done this already; twice is no different.
+        // Newer API servers have already merged the label keys; doing it again is harmless.
         let mut wanted = term.label_selector.clone();
         for (keys, operator) in [(own, "In"), (others, "NotIn")] {
             let keys = keys.as_deref().unwrap_or_default();
@@ -65,7 +65,7 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// Reads those of a pod in this namespace and with these labels.
+    /// Parses the terms of a pod with this namespace and these labels.
     #[must_use]
     pub fn read(affinity: Option<&Affinity>, namespace: &str, labels: &Labels) -> Self {
         let near = affinity.and_then(|affinity| affinity.pod_affinity.as_ref());

@@ -38,7 +38,7 @@ impl From<PodDisruptionBudget> for Budget {
 }
 
 impl Budget {
-    /// Whether the end of a pod is charged to it. An empty selector means no pods here.
+    /// Whether evicting a pod counts against this PDB. An empty selector matches no pods here.
     #[must_use]
     pub fn counts(&self, pod: &Pod) -> bool {
         let family = &pod.family;

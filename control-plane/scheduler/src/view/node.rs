@@ -44,7 +44,7 @@ impl From<Written> for Node {
 }
 
 impl Node {
-    /// Where it is, for taking nodes of different zones in turn; the older names of the labels go first.
+    /// Its region and zone. The deprecated labels take precedence.
     #[must_use]
     pub fn zone(&self) -> (&str, &str) {
         let label = |old: &str, new: &str| {

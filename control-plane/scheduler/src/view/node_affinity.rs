@@ -11,14 +11,14 @@ use super::{Labels, Node};
 #[derive(Clone, Debug)]
 pub struct Term {
     labels: Vec<Requirement>,
-    /// Names that the node has to have, or must not.
+    /// The `matchFields` requirements on the node's name.
     names: Vec<Requirement>,
-    /// Something in it means nothing: no node matches.
+    /// The term is invalid, and matches no node.
     is_void: bool,
 }
 
 impl Term {
-    /// Reads one; none if it asks for nothing, since that selects no node.
+    /// Parses a term; `None` for an empty one, which matches no node.
     fn read(term: &NodeSelectorTerm) -> Option<Self> {
         let labels = term.match_expressions.as_deref().unwrap_or_default();
         let names = term.match_fields.as_deref().unwrap_or_default();
@@ -52,7 +52,7 @@ impl Term {
             && self.names.iter().all(|it| it.matches(Some(name)))
     }
 
-    /// The only names that can match, if it names any: one, or none if it names several.
+    /// The node names that can match, if the term restricts them: one, or none if its requirements conflict.
     fn named(&self) -> Option<Vec<&str>> {
         let wanted = self.names.iter().filter(|it| it.operator == Operator::In);
         let mut names: Vec<&str> = wanted
@@ -129,7 +129,7 @@ pub struct NodeAffinity {
 }
 
 impl NodeAffinity {
-    /// Reads it from the two places of a pod's spec.
+    /// Parses a pod's `nodeSelector` and node affinity.
     #[must_use]
     pub fn read(selector: Option<&Labels>, affinity: Option<&Written>) -> Self {
         let required = affinity.and_then(|affinity| {
@@ -155,13 +155,13 @@ impl NodeAffinity {
         }
     }
 
-    /// Whether any node will do.
+    /// Whether every node matches.
     #[must_use]
     pub fn takes_all(&self) -> bool {
         self.selector.is_empty() && self.required.is_none()
     }
 
-    /// Whether a node will do.
+    /// Whether a node matches.
     #[must_use]
     pub fn takes(&self, node: &Node) -> bool {
         let mut selector = self.selector.iter();
@@ -172,8 +172,7 @@ impl NodeAffinity {
                 .is_none_or(|terms| terms.matches(&node.name, &node.labels))
     }
 
-    /// The names of the only nodes that can do, if the pod names nodes in each of its terms. None are left if
-    /// the terms contradict themselves.
+    /// The names of the only nodes that can match, if each term names nodes. Empty if the terms are contradictory.
     #[must_use]
     pub fn named(&self) -> Option<Vec<&str>> {
         let terms = &self.required.as_ref()?.0;

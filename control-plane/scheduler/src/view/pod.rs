@@ -15,7 +15,7 @@ use super::requests::{self, Requests};
 use super::spread::Constraint;
 use super::volumes::{self, Claim, Disk};
 
-/// The name of the condition that tells whether a pod has a node.
+/// The type of the condition that reports whether a pod is scheduled.
 pub const SCHEDULED: &str = "PodScheduled";
 
 /// A host port that a pod uses.
@@ -27,7 +27,7 @@ pub struct Port {
 }
 
 impl Port {
-    /// Whether both cannot be had on one node: one that listens on all addresses is in the way of all.
+    /// Whether the ports conflict on one node. The wildcard address conflicts with every address.
     #[must_use]
     pub fn conflicts(&self, other: &Self) -> bool {
         let is_any = |address: &str| address == "0.0.0.0";
@@ -40,15 +40,15 @@ impl Port {
 /// The fields of a Pod that scheduling needs.
 #[derive(Clone, Debug)]
 pub struct Pod {
-    /// Its name; the namespace is its family's.
+    /// `metadata.name`. The namespace is in `family`.
     pub name: String,
     /// `metadata.uid`.
     pub uid: Arc<str>,
-    /// Its version, as events name it.
+    /// `metadata.resourceVersion`, for Events.
     pub resource_version: String,
-    /// How often its spec has changed.
+    /// `metadata.generation`.
     pub generation: i64,
-    /// What it has in common with others.
+    /// The namespace, labels and pod affinity terms, which replicas share.
     pub family: Arc<Family>,
     /// Its node; empty if it has none yet.
     pub node: String,
@@ -84,9 +84,9 @@ pub struct Pod {
     pub images: Vec<String>,
     /// The PVCs it uses.
     pub claims: Vec<Claim>,
-    /// The disks it names.
+    /// Its inline disk volumes.
     pub disks: Vec<Disk>,
-    /// Whether it wants devices by way of resource claims.
+    /// Whether it has `spec.resourceClaims`.
     pub wants_devices: bool,
     /// The ownerReference of its controller.
     pub owner: Option<OwnerReference>,
@@ -187,7 +187,7 @@ impl Pod {
     }
 }
 
-/// The ports of the node that containers take for as long as the pod lives.
+/// The host ports of the containers and sidecars.
 fn ports(first: &[Container], all: &[Container]) -> Vec<Port> {
     let staying = first
         .iter()

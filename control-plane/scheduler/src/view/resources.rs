@@ -4,27 +4,27 @@ use std::collections::BTreeMap;
 
 use api::quantity::Quantity;
 
-/// Amounts by the names of resources, exact.
+/// Exact quantities by resource name.
 pub type Amounts = BTreeMap<String, Quantity>;
 
-/// Amounts as the scheduler counts them: each is rounded up once. Sums wrap around as upstream's do, so that
-/// what was added can always be taken away again.
+/// Resource amounts, each rounded up once. Sums wrap on overflow as in Kubernetes, so that an addition can always be
+/// undone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resources {
-    /// Thousandths of a CPU.
+    /// Millicores.
     pub cpu: i64,
     /// Bytes of memory.
     pub memory: i64,
     /// Bytes of ephemeral storage.
     pub storage: i64,
-    /// How many pods a node takes.
+    /// A node's allocatable pods.
     pub pods: i64,
-    /// Huge pages, devices and other things with names of their own, by name.
+    /// Huge pages and extended resources, by name.
     pub others: Vec<(Box<str>, i64)>,
 }
 
 impl Resources {
-    /// Counts amounts. Names that mean nothing to the scheduler are left out.
+    /// Converts quantities, and skips resources that the scheduler does not count.
     #[must_use]
     pub fn of(amounts: &Amounts) -> Self {
         let mut counted = Self::default();

@@ -18,14 +18,14 @@ pub struct Constraint {
     pub selector: LabelSelector,
     /// `minDomains`: with fewer domains, the global minimum counts as 0.
     pub min_domains: usize,
-    /// Whether only nodes count that the pod's node affinity takes.
+    /// Whether `nodeAffinityPolicy` is `Honor`.
     pub honors_affinity: bool,
-    /// Whether only nodes count whose taints the pod tolerates.
+    /// Whether `nodeTaintsPolicy` is `Honor`.
     pub honors_taints: bool,
 }
 
 impl Constraint {
-    /// Reads one of a pod with these labels.
+    /// Parses a constraint of a pod with these labels.
     #[must_use]
     pub fn read(written: &TopologySpreadConstraint, labels: &Labels) -> Self {
         let keys = written.match_label_keys.as_deref().unwrap_or_default();

@@ -10,11 +10,11 @@ use reconcile::pod_resources;
 use super::node_affinity::Terms;
 use super::{Labels, selector};
 
-/// Where a claim says its class, if it does so in the old way.
+/// The deprecated annotation with a PVC's StorageClass.
 const CLASS: &str = "volume.beta.kubernetes.io/storage-class";
-/// Where a claim says on which node it is wanted.
+/// The annotation with the node that a PVC is provisioned for.
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
-/// What a claim has once its volume is its own.
+/// The annotation of a PVC whose binding has completed.
 const IS_BOUND: &str = "pv.kubernetes.io/bind-completed";
 
 /// A PersistentVolumeClaim.
@@ -28,25 +28,25 @@ pub struct Claim {
     pub uid: String,
     /// Its class; empty for none.
     pub class: String,
-    /// The volume it has, or is to have; empty for none.
+    /// `spec.volumeName`; empty for none.
     pub volume: String,
     /// Whether the binding is complete.
     pub is_bound: bool,
-    /// Whether its volume is gone.
+    /// Whether its phase is `Lost`.
     pub is_lost: bool,
     /// Whether it is being deleted.
     pub is_leaving: bool,
-    /// The node it is wanted on, if one has been chosen.
+    /// Its selected node, if it has one.
     pub node: Option<String>,
-    /// How many bytes it asks for.
+    /// The requested storage in bytes.
     pub size: i64,
-    /// Which volumes will do.
+    /// The selector for PVs.
     pub selector: Option<LabelSelector>,
     /// `accessModes`.
     pub modes: BTreeSet<String>,
     /// `volumeMode`: `Filesystem` or `Block`.
     pub form: String,
-    /// The identity of its owner, for one that was made for a pod.
+    /// The UID of its controller, which for an ephemeral PVC is the pod.
     pub owner: Option<String>,
     /// `volumeAttributesClassName`; empty for none.
     pub attributes: String,
@@ -111,7 +111,7 @@ pub struct Volume {
     pub modes: BTreeSet<String>,
     /// `volumeMode`: `Filesystem` or `Block`.
     pub form: String,
-    /// The nodes it can be used on, if not all.
+    /// Its required node affinity.
     pub nodes: Option<Terms>,
     /// `volumeAttributesClassName`; empty for none.
     pub attributes: String,
@@ -152,7 +152,7 @@ impl From<PersistentVolume> for Volume {
 }
 
 impl Volume {
-    /// Whether it is kept for a claim, which may not know of it yet.
+    /// Whether it is pre-bound or bound to a PVC.
     #[must_use]
     pub fn is_for(&self, claim: &Claim) -> bool {
         self.claim.as_ref().is_some_and(|(namespace, name, uid)| {
@@ -172,8 +172,7 @@ pub struct Class {
     pub provisioner: String,
     /// Whether its binding mode is `WaitForFirstConsumer`.
     pub waits: bool,
-    /// Where volumes can be made: one of these has to match, if there are any. Each is a list of labels and
-    /// the values they may have.
+    /// `allowedTopologies`: terms of labels and their allowed values. If there are any, one has to match.
     pub topologies: Vec<Vec<(String, Vec<String>)>>,
 }
 
@@ -199,7 +198,7 @@ impl From<StorageClass> for Class {
 }
 
 impl Class {
-    /// Whether volumes can be made for a node with these labels.
+    /// Whether volumes can be provisioned for a node with these labels.
     #[must_use]
     pub fn reaches(&self, labels: &Labels) -> bool {
         let matches = |term: &Vec<(String, Vec<String>)>| {

@@ -7,18 +7,18 @@ use k8s_openapi::api::core::v1::{Pod, Volume};
 pub struct Claim {
     /// Its name, in the pod's namespace.
     pub name: String,
-    /// Whether it is made for this pod alone.
+    /// Whether it belongs to a generic ephemeral volume.
     pub is_ephemeral: bool,
 }
 
-/// A disk that a pod names itself, and that cannot be used everywhere at a time.
+/// An inline disk volume whose use by several pods is restricted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Disk {
     /// The disk's type and ID.
     identity: String,
-    /// Servers that know it; it is the same if they have one in common. Empty if there are none.
+    /// The Ceph monitors; two disks are the same if they share one. Empty for other types.
     servers: Vec<String>,
-    /// Whether others may read it, too.
+    /// Whether it is read-only.
     is_shared: bool,
 }
 

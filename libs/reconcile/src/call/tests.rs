@@ -17,7 +17,7 @@ fn paths_follow_group_and_scope() {
 }
 
 #[test]
-fn deletions_name_their_conditions() {
+fn delete_options_have_preconditions() {
     let none = delete_options(Propagation::Background, "", "");
     assert_eq!(none.get("preconditions"), None);
     assert_eq!(none["propagationPolicy"], "Background");

@@ -20,7 +20,7 @@ pub struct Resource {
     pub plural: String,
     /// Its kind, such as `Pod`.
     pub kind: String,
-    /// Whether its objects lie in namespaces.
+    /// Whether it is namespaced.
     pub namespaced: bool,
     /// The verbs it supports.
     pub verbs: BTreeSet<String>,
@@ -50,7 +50,7 @@ impl Resource {
         }
     }
 
-    /// Whether all these can be done with it.
+    /// Whether it supports all of these verbs.
     #[must_use]
     pub fn has_verbs(&self, verbs: &[&str]) -> bool {
         verbs.iter().all(|verb| self.verbs.contains(*verb))
@@ -140,7 +140,7 @@ impl Catalog {
             .find(|resource| resource.group == group && resource.plural == plural)
     }
 
-    /// What could not be read in the words of client-go; `None` if all could.
+    /// client-go's message for the groups that failed; `None` if none did.
     #[must_use]
     pub fn failure(&self) -> Option<String> {
         if self.failures.is_empty() {

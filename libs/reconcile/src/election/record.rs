@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::integer;
 use crate::call::text;
 
-/// A Lease as it was seen to change last.
+/// The last observed change of a Lease.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Observed {
     spec: Value,
@@ -16,7 +16,7 @@ pub(super) struct Observed {
 }
 
 impl Observed {
-    /// Notes when what a Lease says is other than before.
+    /// Records the time if the Lease has changed.
     pub(super) fn see(&mut self, lease: &Value, now: Instant) {
         let spec = lease.get("spec").cloned().unwrap_or_default();
         if self.at.is_none() || self.spec != spec {
@@ -25,12 +25,12 @@ impl Observed {
         }
     }
 
-    /// Whether this is who was last seen to hold it.
+    /// Whether `identity` is the last observed holder.
     pub(super) fn is_held_by(&self, identity: &str) -> bool {
         text(&self.spec, "/holderIdentity") == identity
     }
 
-    /// Whether the holder has not been seen to renew it for as long as it holds.
+    /// Whether no renewal was observed within the Lease's duration.
     fn has_expired(&self, now: Instant) -> bool {
         let seconds = u64::try_from(integer(&self.spec, "/leaseDurationSeconds")).unwrap_or(0);
         self.at
@@ -58,7 +58,7 @@ pub(super) enum Decision {
     Update(Value),
 }
 
-/// Decides by the Lease as it was read and as it was observed; `time` is now, as a Lease has it.
+/// Decides from the current Lease and the observed one. `time` is the current time in a Lease's format.
 pub(super) fn decide(
     terms: &Terms<'_>,
     live: Option<Value>,

@@ -26,7 +26,7 @@ fn held() -> Value {
 }
 
 #[test]
-fn a_lease_that_is_not_there_is_created() {
+fn a_missing_lease_is_created() {
     let lease = held();
     assert_eq!(
         lease["spec"],
@@ -61,7 +61,7 @@ fn others_wait_until_no_renewal_was_seen_for_the_duration() {
         decide(&terms("b"), Some(held()), &observed, at(14), "t"),
         Decision::Wait
     );
-    // The same again is no renewal.
+    // An unchanged Lease is no renewal.
     observed.see(&held(), at(14));
     let taken = decide(&terms("b"), Some(held()), &observed, at(15), "t2");
     let Decision::Update(lease) = taken else {
@@ -80,7 +80,7 @@ fn others_wait_until_no_renewal_was_seen_for_the_duration() {
 }
 
 #[test]
-fn what_was_given_up_is_taken_at_once() {
+fn a_released_lease_is_acquired_at_once() {
     let mut lease = held();
     give_up(&mut lease, "t1");
     let mut observed = Observed::default();

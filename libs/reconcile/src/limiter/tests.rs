@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn pauses_double_up_to_the_longest() {
+fn the_backoff_doubles_up_to_its_maximum() {
     let now = Instant::now();
     let mut limiter = Limiter::new(Duration::from_millis(60), now);
     let pauses: Vec<u128> = (0..6)

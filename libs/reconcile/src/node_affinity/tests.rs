@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn terms_choose_by_labels_and_names() {
+fn terms_match_labels_and_names() {
     let node = json!({"metadata": {"name": "n", "labels": {"a": "1", "b": "x"}}});
     let node: Node = serde_json::from_value(node).unwrap();
     for (terms, expected) in [

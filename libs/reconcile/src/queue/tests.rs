@@ -8,7 +8,7 @@ fn taken(queue: &Queue<&'static str>) -> Option<&'static str> {
 }
 
 #[tokio::test]
-async fn a_key_comes_once() {
+async fn keys_are_deduplicated() {
     let queue = Queue::default();
     queue.add("a");
     queue.add("b");
@@ -19,7 +19,7 @@ async fn a_key_comes_once() {
 }
 
 #[tokio::test]
-async fn a_key_that_is_worked_on_waits_for_its_worker() {
+async fn an_active_key_waits_for_its_worker() {
     let queue = Queue::default();
     queue.add("a");
     assert_eq!(taken(&queue), Some("a"));
@@ -32,7 +32,7 @@ async fn a_key_that_is_worked_on_waits_for_its_worker() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_earlier_time_counts() {
+async fn the_earlier_of_two_delays_applies() {
     let queue = Queue::default();
     let start = Instant::now();
     queue.add_after("a", Duration::from_secs(9));
@@ -48,7 +48,7 @@ async fn the_earlier_time_counts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_fails_comes_again_until_it_is_done() {
+async fn a_failed_key_is_retried_until_it_succeeds() {
     let queue = Queue::default();
     let tries = AtomicUsize::new(0);
     queue.add("a");

@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn what_fails_or_panics_is_started_again_after_growing_pauses() {
+async fn a_failed_or_panicked_controller_is_restarted_with_backoff() {
     let stop = CancellationToken::new();
     let starts = Arc::new(AtomicUsize::new(0));
     let begin = Instant::now();
@@ -30,7 +30,7 @@ async fn what_fails_or_panics_is_started_again_after_growing_pauses() {
 }
 
 #[tokio::test]
-async fn a_stop_ends_work_that_would_not_end() {
+async fn a_stop_cancels_endless_work() {
     let stop = CancellationToken::new();
     stop.cancel();
     assert!(until(&stop, std::future::pending()).await.is_ok());

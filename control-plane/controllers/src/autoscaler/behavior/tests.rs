@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn sizes_grow_fast_and_shrink_late() {
+fn by_default_scaling_up_is_fast_and_scaling_down_is_delayed() {
     let start: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
     let at = |seconds| start + SignedDuration::from_secs(seconds);
     let mut past = Past::default();
@@ -21,7 +21,7 @@ fn sizes_grow_fast_and_shrink_late() {
 }
 
 #[test]
-fn users_set_the_pace() {
+fn behavior_overrides_the_default_policies() {
     let behavior = json!({"scaleDown": {"stabilizationWindowSeconds": 0, "policies": [
                               {"type": "Pods", "value": 1, "periodSeconds": 60}, {"type": "Percent", "value": 50, "periodSeconds": 60}],
                               "selectPolicy": "Min"},

@@ -4,7 +4,7 @@ use super::*;
 
 const NOW: &str = "2026-01-01T01:00:00Z";
 
-/// `name phase`, with a request of half a processor, started an hour ago.
+/// Pods from `name phase`, each requesting 500m CPU and started an hour ago.
 fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
     let pod = |text: &&str| {
         let (name, phase) = text.split_once(' ').unwrap();
@@ -28,15 +28,15 @@ fn usage(all: &[(&str, &str)]) -> BTreeMap<String, Usage> {
 }
 
 #[test]
-fn the_size_follows_from_what_is_used() {
+fn replicas_are_proportional_to_usage() {
     let two = ["a Running", "b Running"];
     for (there, used, expected) in [
         (&two[..], vec![("a", "250m"), ("b", "250m")], Ok((2, 50))),
         (&two[..], vec![("a", "500m"), ("b", "500m")], Ok((4, 100))),
         (&two[..], vec![("a", "50m"), ("b", "50m")], Ok((1, 10))),
-        // Within a tenth nothing changes.
+        // Within the tolerance of 10%.
         (&two[..], vec![("a", "270m"), ("b", "270m")], Ok((2, 54))),
-        // One that nobody knows of uses nothing when there is too little, and all it may when there is too much.
+        // A pod without metrics counts as idle when scaling up, and as fully used when scaling down.
         (&two[..], vec![("a", "500m")], Ok((2, 100))),
         (&two[..], vec![("a", "50m")], Ok((2, 10))),
         (

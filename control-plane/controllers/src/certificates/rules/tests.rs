@@ -5,7 +5,7 @@ fn usages(all: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn kubelets_have_what_kubelets_need() {
+fn kubelet_requests_are_validated() {
     let node = Request {
         common_name: "system:node:n".to_owned(),
         organizations: vec!["system:nodes".to_owned()],

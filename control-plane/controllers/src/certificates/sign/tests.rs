@@ -3,7 +3,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa};
 use super::*;
 use crate::certificates::rules::Request;
 
-/// An authority on disk, and what it is.
+/// Writes a CA to disk and returns its signer.
 fn authority(folder: &std::path::Path) -> Signer {
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::default();
@@ -22,7 +22,7 @@ fn authority(folder: &std::path::Path) -> Signer {
 }
 
 #[test]
-fn a_certificate_is_what_was_asked_for() {
+fn a_certificate_matches_its_request() {
     let folder = tempfile::tempdir().unwrap();
     let signer = authority(folder.path());
     let key = KeyPair::generate().unwrap();
@@ -65,7 +65,7 @@ fn a_certificate_is_what_was_asked_for() {
         .unwrap()
         .value;
     assert_eq!(names.general_names.len(), 1);
-    // The authority vouches for it.
+    // It is signed by the CA.
     let authority = std::fs::read(&signer.certificate).unwrap();
     let (_, authority) = x509_parser::pem::parse_x509_pem(&authority).unwrap();
     let authority = authority.parse_x509().unwrap();

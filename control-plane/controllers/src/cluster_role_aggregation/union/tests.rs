@@ -32,7 +32,7 @@ fn union(admin: &Role, others: &[(&str, &Role)]) -> Result<Option<Vec<Value>>, S
 }
 
 #[test]
-fn rules_come_by_selector_then_name_each_once() {
+fn rules_are_ordered_by_selector_and_name_without_duplicates() {
     let (a, b, c) = (
         role(&[("to", "admin")], &[rule("pods"), rule("nodes")]),
         role(&[("to", "edit")], &[rule("jobs")]),
@@ -48,7 +48,7 @@ fn rules_come_by_selector_then_name_each_once() {
 }
 
 #[test]
-fn who_aggregates_nothing_is_left_alone() {
+fn a_role_without_an_aggregation_rule_is_unchanged() {
     let plain = role(&[], &[rule("x")]);
     assert_eq!(union(&plain, &[]).unwrap(), None);
     let none = admin(&json!([{"matchLabels": {"to": "nobody"}}]));
@@ -56,7 +56,7 @@ fn who_aggregates_nothing_is_left_alone() {
 }
 
 #[test]
-fn an_empty_list_is_as_good_as_none() {
+fn an_empty_list_equals_an_absent_one() {
     let mut same = rule("pods");
     same["resourceNames"] = json!([]);
     let (a, b) = (

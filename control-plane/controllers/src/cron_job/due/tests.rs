@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn the_latest_time_since_the_last_job_counts() {
+fn the_most_recent_missed_time_is_due() {
     let schedule = Schedule::parse("0 * * * *", None).unwrap();
     let now: Timestamp = "2026-01-01T10:30:00Z".parse().unwrap();
     for (last, deadline, expected, is_many) in [

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn daemons_bear_troubles_but_not_all_taints() {
+fn daemon_pods_tolerate_node_conditions_but_not_other_taints() {
     let spec = |more: serde_json::Value| -> PodSpec {
         let mut spec = json!({"containers": []});
         spec.as_object_mut()

@@ -46,7 +46,7 @@ fn shown(plan: &Plan) -> (String, String) {
 }
 
 #[test]
-fn each_fit_node_has_one() {
+fn each_eligible_node_gets_one_pod() {
     let spec = spec(json!({"maxUnavailable": 1}));
     let (nodes, now) = (nodes(&["a", "b", "c", "x"]), Timestamp::UNIX_EPOCH);
     let pods = pods(&["a 1 True", "a 2 True", "b 1 Failed", "x 1 True"]);
@@ -67,7 +67,7 @@ fn each_fit_node_has_one() {
 }
 
 #[test]
-fn old_ones_are_replaced_as_far_as_they_may() {
+fn a_rolling_update_stays_within_its_bounds() {
     let nodes = nodes(&["a", "b", "c"]);
     for (rolling, there, created, deleted) in [
         (
@@ -82,7 +82,7 @@ fn old_ones_are_replaced_as_far_as_they_may() {
             "",
             "a-1-True b-1-True",
         ),
-        // One is on its way already; what does not work goes in any case.
+        // One is already being replaced; an unavailable old pod is deleted regardless.
         (
             json!({"maxUnavailable": 1}),
             vec!["a 2 False", "b 1 True", "c 1 True"],

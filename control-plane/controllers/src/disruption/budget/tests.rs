@@ -19,7 +19,7 @@ fn budget(spec: Value, status: Value) -> PodDisruptionBudget {
 }
 
 #[test]
-fn what_is_healthy_beyond_what_is_needed_may_go() {
+fn healthy_pods_beyond_the_minimum_may_be_disrupted() {
     let now = Timestamp::UNIX_EPOCH;
     for (spec, ready, expected, desired, allowed) in [
         (json!({"minAvailable": 2}), vec![true, true, true], 3, 2, 1),
@@ -59,7 +59,7 @@ fn what_is_healthy_beyond_what_is_needed_may_go() {
 }
 
 #[test]
-fn an_evicted_pod_counts_as_gone_for_a_while() {
+fn an_evicted_pod_counts_as_disrupted_until_a_timeout() {
     let now: Timestamp = "2026-01-01T00:01:00Z".parse().unwrap();
     let evicted = |at: &str| {
         budget(

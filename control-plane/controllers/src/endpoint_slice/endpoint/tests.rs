@@ -34,7 +34,7 @@ fn node(_: &str) -> Option<Arc<Node>> {
 }
 
 #[test]
-fn a_pod_is_told_with_all_that_is_known() {
+fn an_endpoint_has_address_ports_node_zone_and_hostname() {
     let wanted = wanted(&service(json!({})), &[pod("True", &[])], node, "IPv4");
     assert_eq!(wanted.len(), 1);
     assert_eq!(
@@ -78,7 +78,7 @@ fn conditions_follow_the_pod_and_the_service() {
 }
 
 #[test]
-fn short_ways_are_told_by_hints() {
+fn traffic_distribution_sets_hints() {
     for (distribution, expected) in [
         ("PreferSameZone", json!({"forZones": [{"name": "z"}]})),
         (

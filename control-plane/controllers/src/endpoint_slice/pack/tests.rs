@@ -32,7 +32,7 @@ fn wanted(number: i32, names: std::ops::Range<usize>) -> Wanted {
     }
 }
 
-/// What there is after a plan has been carried out, and how many writes that took.
+/// Applies the plan to `existing`, and returns the number of writes.
 fn apply(wanted: Vec<Wanted>, existing: &mut Vec<Arc<EndpointSlice>>) -> (Vec<usize>, usize) {
     let plan = packing(wanted).plan(existing);
     let writes = plan.create.len() + plan.update.len() + plan.delete.len();
@@ -56,18 +56,18 @@ fn apply(wanted: Vec<Wanted>, existing: &mut Vec<Arc<EndpointSlice>>) -> (Vec<us
 }
 
 #[test]
-fn little_is_written_for_little_change() {
+fn a_small_change_needs_few_writes() {
     let mut slices = Vec::new();
     for (names, sizes, writes) in [
         (0..0, vec![0], 1),
         (0..0, vec![0], 0),
         (0..250, vec![50, 100, 100], 4),
         (0..250, vec![50, 100, 100], 0),
-        // One more goes where there is space.
+        // An added endpoint is put into the slice with free capacity.
         (0..251, vec![51, 100, 100], 1),
-        // Two go, of the same slice.
+        // Two are removed from the same slice.
         (2..251, vec![51, 98, 100], 1),
-        // What comes fills the only one that has space for all.
+        // Added endpoints fill the only slice that can hold them all.
         (2..260, vec![60, 98, 100], 1),
         (0..0, vec![0], 4),
     ] {
@@ -80,7 +80,7 @@ fn little_is_written_for_little_change() {
 }
 
 #[test]
-fn other_ports_are_other_slices() {
+fn different_ports_need_different_slices() {
     let mut slices = Vec::new();
     assert_eq!(
         apply(vec![wanted(1, 0..3), wanted(2, 3..5)], &mut slices),

@@ -14,7 +14,7 @@ fn pod(name: &str, ready: &str, port: &str) -> Arc<Pod> {
 }
 
 #[test]
-fn addresses_are_sorted_by_what_they_serve() {
+fn addresses_are_grouped_by_ports_and_readiness() {
     let service = json!({"metadata": {"name": "s"}, "spec": {"clusterIP": "10.96.0.1", "ports": [
         {"name": "web", "port": 80, "targetPort": "web"}, {"name": "plain", "port": 81}]}});
     let service: Service = serde_json::from_value(service).unwrap();

@@ -5,8 +5,8 @@ use std::collections::HashSet;
 use super::Node;
 use crate::garbage::identity::Identity;
 
-/// Those that name an owner by `identity`, and those that name its UID otherwise. A dependent with two
-/// references may be both.
+/// The dependents whose reference matches `identity`, and those whose reference matches only its UID. A dependent with
+/// two references may be in both.
 pub(super) fn partition<'a>(
     dependents: impl Iterator<Item = &'a Node>,
     identity: &Identity,
@@ -33,8 +33,8 @@ pub(super) fn partition<'a>(
     (matching, others)
 }
 
-/// By which other identity an absent owner may be there: the next in order after the absent one, or the
-/// first one, so that all are tried in turn.
+/// Another identity under which an absent owner may exist: the next in order after the absent one, or else the first,
+/// so that all are tried in turn.
 pub(super) fn alternate(dependents: &[&Node], absent: &Identity) -> Option<Identity> {
     let of_cluster = absent.namespace.is_empty();
     let mut known = HashSet::from([absent.clone()]);

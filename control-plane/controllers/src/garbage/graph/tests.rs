@@ -35,7 +35,7 @@ fn examine(name: &str) -> Effect {
 }
 
 #[test]
-fn an_owner_that_was_not_seen_is_examined_and_its_absence_told() {
+fn an_unobserved_owner_is_examined_and_its_absence_propagated() {
     let mut graph = Graph::default();
     assert_eq!(
         graph.observe(&seen("d", &[owner("o", false)])),
@@ -61,7 +61,7 @@ fn a_virtual_owner_becomes_real() {
 }
 
 #[test]
-fn dependents_of_what_goes_are_examined() {
+fn dependents_of_a_deleted_owner_are_examined() {
     let mut graph = Graph::default();
     graph.observe(&seen("o", &[]));
     assert_eq!(graph.observe(&seen("d", &[owner("o", false)])), []);
@@ -72,7 +72,7 @@ fn dependents_of_what_goes_are_examined() {
 }
 
 #[test]
-fn references_come_and_go() {
+fn added_and_removed_references_update_the_graph() {
     let mut graph = Graph::default();
     for name in ["a", "b"] {
         graph.observe(&seen(name, &[]));
@@ -113,7 +113,7 @@ fn foreground_deletion_examines_dependents_once() {
         .map(|node| &*node.identity.uid)
         .collect();
     assert_eq!(blocking, ["d"]);
-    // The owner is looked at again when a dependent goes.
+    // The owner is examined again when a dependent is deleted.
     assert_eq!(graph.vanish(&identity("n", "d")), [examine("o")]);
 }
 
@@ -135,7 +135,7 @@ fn orphaning_begins_once() {
 }
 
 #[test]
-fn what_is_seen_first_while_it_orphans_is_orphaned() {
+fn an_object_first_observed_with_the_orphan_finalizer_is_processed() {
     let mut graph = Graph::default();
     let deleting = Seen {
         deleting: true,
@@ -148,7 +148,7 @@ fn what_is_seen_first_while_it_orphans_is_orphaned() {
 }
 
 #[test]
-fn an_owner_in_another_namespace_is_told() {
+fn an_owner_in_another_namespace_is_reported() {
     let mut graph = Graph::default();
     graph.observe(&Seen {
         identity: identity("other", "o"),
@@ -235,7 +235,7 @@ fn identities_of_an_absent_owner_are_tried_in_turn() {
 }
 
 #[test]
-fn a_cycle_is_held_without_harm() {
+fn an_ownership_cycle_is_tolerated() {
     let mut graph = Graph::default();
     graph.observe(&seen("a", &[owner("b", true)]));
     graph.observe(&seen("b", &[owner("a", true)]));
@@ -296,9 +296,9 @@ mod at_random {
     }
 
     proptest! {
-        /// Who is known as a dependent is there and names the owner, and nothing virtual has owners.
+        /// Every dependent is a node that references its owner, and virtual nodes have no owners.
         #[test]
-        fn dependents_are_there_and_name_their_owners(steps in proptest::collection::vec(any_step(), 0..40)) {
+        fn dependents_exist_and_reference_their_owners(steps in proptest::collection::vec(any_step(), 0..40)) {
             let mut graph = Graph::default();
             for step in steps {
                 match step {
@@ -318,7 +318,7 @@ mod at_random {
                     prop_assert_eq!(uid, &node.identity.uid);
                     prop_assert!(!node.is_virtual || node.owners.is_empty());
                     for dependent in &node.dependents {
-                        // One that is gone itself has been taken out.
+                        // A deleted dependent has been removed from its owners.
                         let dependent = graph.node(dependent).unwrap();
                         prop_assert!(dependent.owners.iter().any(|owner| owner.uid == *uid));
                     }

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn events_and_what_cannot_be_watched_are_left_out() {
+fn events_and_unwatchable_resources_are_not_monitored() {
     let with = |group: &str, plural: &str, verbs: &[&str]| Resource {
         group: group.to_owned(),
         verbs: verbs.iter().map(|verb| (*verb).to_owned()).collect(),

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn references_are_taken_out_by_uid() {
+fn references_are_removed_by_uid() {
     let mut object = json!({"metadata": {"ownerReferences": [
         {"uid": "a", "name": "x"}, {"uid": "b", "name": "x"}, {"uid": "a", "name": "y"},
     ]}});
@@ -15,7 +15,7 @@ fn references_are_taken_out_by_uid() {
 }
 
 #[test]
-fn only_the_named_finalizer_goes() {
+fn only_the_named_finalizer_is_removed() {
     let mut object = json!({"metadata": {"finalizers": ["mine", "orphan"]}});
     assert!(without_finalizer(&mut object, ORPHAN));
     assert_eq!(object["metadata"]["finalizers"], json!(["mine"]));
@@ -23,7 +23,7 @@ fn only_the_named_finalizer_goes() {
 }
 
 #[test]
-fn owners_no_longer_wait() {
+fn block_owner_deletion_is_cleared() {
     let mut object = json!({"metadata": {"ownerReferences": [
         {"uid": "a", "blockOwnerDeletion": true}, {"uid": "b"},
     ]}});

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn the_event_is_upstreams() {
+fn the_event_matches_that_of_kubernetes() {
     let owner = Owner {
         api_version: "v1".to_owned(),
         kind: "ConfigMap".to_owned(),

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn ranges_grow_together() {
+fn adjacent_ranges_are_merged() {
     for (text, added, expected, count) in [
         ("", vec![], "", 0),
         ("", vec![3, 1, 2], "1-3", 3),
@@ -23,7 +23,7 @@ fn ranges_grow_together() {
 }
 
 #[test]
-fn what_is_missing_is_found_in_order() {
+fn missing_indexes_are_listed_in_order() {
     let all = Indexes::parse("1,3-5", 10);
     assert_eq!(all.missing(8).collect::<Vec<_>>(), [0, 2, 6, 7]);
     assert!(all.contains(4) && !all.contains(2) && !all.contains(6));

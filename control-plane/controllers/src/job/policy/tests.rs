@@ -4,7 +4,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn the_first_rule_that_is_met_decides() {
+fn the_first_matching_rule_decides() {
     let spec: JobSpec = serde_json::from_value(json!({"template": {}, "podFailurePolicy": {"rules": [
         {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]},
         {"action": "FailJob", "onExitCodes": {"containerName": "main", "operator": "In", "values": [42]}},
@@ -41,7 +41,7 @@ fn the_first_rule_that_is_met_decides() {
 }
 
 #[test]
-fn some_indexes_may_be_enough() {
+fn a_success_policy_can_be_met_by_some_indexes() {
     let spec = |rule: serde_json::Value| -> JobSpec {
         let policy = json!({"rules": [rule]});
         serde_json::from_value(json!({"template": {}, "completions": 10, "successPolicy": policy}))

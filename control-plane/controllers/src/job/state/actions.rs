@@ -16,24 +16,24 @@ use crate::replica_set::victims;
 
 /// The initial and the maximum backoff for creating pods after failures.
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
-/// Pods that are made or deleted at the same time.
+/// The most pods that one reconcile creates or deletes.
 const BURST: usize = 500;
 
-/// What is to be done with the pods.
+/// The pods that a reconcile creates and deletes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct PodActions {
     /// Pods to create.
     pub(crate) create: Vec<Pod>,
     /// Pods to delete.
     pub(crate) delete: Vec<Arc<PodSummary>>,
-    /// Whether deleted pods are to leave no trace in the numbers.
+    /// Whether the deleted pods do not count as failed.
     pub(crate) is_uncounted: bool,
     /// When to requeue the Job.
     pub(crate) next: Option<Duration>,
 }
 
 impl JobView<'_> {
-    /// What is to be done with the pods now.
+    /// The pods to create and delete now.
     pub(crate) fn actions(&self) -> PodActions {
         let mut actions = PodActions {
             next: self.time_left(),
@@ -83,7 +83,7 @@ impl JobView<'_> {
         actions
     }
 
-    /// Pods that are too many, and all but one of those that work on the same index.
+    /// The excess pods, including duplicates of an index.
     fn surplus(&self, least: usize) -> Vec<Arc<PodSummary>> {
         let mut surplus = Vec::new();
         let mut left = self.active.clone();

@@ -14,7 +14,7 @@ use crate::pod_summary::PodSummary;
 use crate::pods;
 
 impl JobView<'_> {
-    /// The status, and the pods that may go once it is written.
+    /// The status, and the pods whose finalizer can be removed once it is written.
     pub(crate) fn status(&self) -> (JobStatus, Vec<Arc<PodSummary>>) {
         let mut status = self.status.clone();
         let verdict = self.verdict();
@@ -84,7 +84,7 @@ impl JobView<'_> {
         (status, released)
     }
 
-    /// Tells that the job ends, and that it has ended once all its pods are counted.
+    /// Sets the interim condition, and the terminal one once all pods are counted.
     fn end(&self, status: &mut JobStatus, verdict: &Verdict, is_settled: bool) {
         let (target, last) = if verdict.is_success {
             ("SuccessCriteriaMet", "Complete")

@@ -19,7 +19,7 @@ fn job(more: Value, status: Value) -> Job {
     serde_json::from_value(job).unwrap()
 }
 
-/// `uid phase index`; with a `-` at its end its finalizer has gone.
+/// Pods from `uid phase index`; a trailing `-` means that the finalizer has been removed.
 fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
     let pod = |text: &&str| {
         let parts: Vec<_> = text.trim_end_matches('-').split(' ').collect();
@@ -47,7 +47,7 @@ fn now() -> Timestamp {
 }
 
 #[test]
-fn as_many_pods_run_as_are_wanted() {
+fn active_pods_follow_parallelism_and_completions() {
     for (there, created, deleted) in [
         (vec![], 2, 0),
         (vec!["a Running"], 1, 0),
@@ -76,7 +76,7 @@ fn each_pod_is_counted_once() {
     assert_eq!(waiting.succeeded, Some(vec!["a".to_owned()]));
     assert!(find(&status, "SuccessCriteriaMet").is_some() && find(&status, "Complete").is_none());
     job.status = Some(status.clone());
-    // The finalizer has not gone yet: nothing changes.
+    // Nothing changes until the finalizer is removed.
     assert_eq!(
         JobState::new(&job, &pods(&["a Succeeded"]), now())
             .status()
@@ -90,7 +90,7 @@ fn each_pod_is_counted_once() {
 }
 
 #[test]
-fn a_job_fails_when_too_many_pods_have() {
+fn a_job_fails_beyond_its_backoff_limit() {
     let mut job = job(json!({}), json!({"failed": 1}));
     let there = pods(&["a Failed", "b Running"]);
     let verdict = JobState::new(&job, &there, now()).verdict().unwrap();
@@ -107,7 +107,7 @@ fn a_job_fails_when_too_many_pods_have() {
 }
 
 #[test]
-fn indexes_are_worked_on_one_by_one() {
+fn each_index_gets_one_pod() {
     let job = job(
         json!({"completionMode": "Indexed", "parallelism": 3}),
         json!({"completedIndexes": "0"}),
@@ -128,14 +128,14 @@ fn indexes_are_worked_on_one_by_one() {
 }
 
 #[test]
-fn an_index_fails_for_itself() {
+fn indexes_fail_independently() {
     let spec = json!({"completionMode": "Indexed", "backoffLimitPerIndex": 1, "backoffLimit": i32::MAX,
                       "parallelism": 3, "completions": 2});
     let job = job(spec, json!({}));
     let once = pods(&["a Failed 0", "b Succeeded 1"]);
     let actions = JobState::new(&job, &once, now()).actions();
     assert_eq!(pod::failures(&actions.create[0]), (1, 0));
-    // The failed one stays until the next tells how often it was.
+    // The failed pod is kept until its replacement carries the failure count.
     let (_, released) = JobState::new(&job, &once, now()).status();
     assert_eq!(released.len(), 1);
     let mut twice = actions.create[0].clone();
@@ -147,7 +147,7 @@ fn an_index_fails_for_itself() {
 }
 
 #[test]
-fn pauses_grow_with_failures() {
+fn the_backoff_grows_with_failures() {
     let at = |seconds| now() + SignedDuration::from_secs(seconds);
     for (failures, passed, expected) in [
         (0, 0, None),

@@ -9,12 +9,12 @@ use crate::job::pod;
 use crate::job::policy::{self, Failure};
 use crate::pods;
 
-/// How a job ends.
+/// The outcome of a Job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
     /// Whether it has succeeded.
     pub is_success: bool,
-    /// The reason, in one word.
+    /// The reason of the condition.
     pub reason: String,
     /// The human-readable message of the condition.
     pub message: String,
@@ -31,7 +31,7 @@ impl Verdict {
 }
 
 impl JobView<'_> {
-    /// Whether the job is at its end, and which.
+    /// The outcome of the Job; `None` while it is running.
     pub(crate) fn verdict(&self) -> Option<Verdict> {
         let told = |kind: &str, is_success: bool| {
             let condition = find(&self.status, kind).filter(|it| it.status == "True")?;
@@ -102,7 +102,7 @@ impl JobView<'_> {
             .then(|| Verdict::failure("FailedIndexes", "Job has failed indexes"))
     }
 
-    /// How often containers of running pods were started again, if that is how the job tries again.
+    /// The container restarts of pending and running pods, if the restart policy is `OnFailure`.
     fn restarts(&self) -> Option<i32> {
         let spec = self.spec.template.spec.as_ref()?;
         if spec.restart_policy.as_deref() != Some("OnFailure") {
@@ -119,7 +119,7 @@ impl JobView<'_> {
         )
     }
 
-    /// How long the job may still take, if that has an end.
+    /// The time until `activeDeadlineSeconds` expires, if that applies.
     pub(super) fn time_left(&self) -> Option<Duration> {
         let seconds = self
             .spec

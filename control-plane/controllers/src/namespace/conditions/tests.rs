@@ -6,7 +6,7 @@ fn find<'a>(status: &'a Value, kind: &str) -> &'a Value {
 }
 
 #[test]
-fn all_is_well_in_upstreams_words() {
+fn success_has_the_messages_of_kubernetes() {
     let mut status = json!({"phase": "Terminating"});
     assert!(update(&mut status, &Outcome::default(), "t1"));
     let found: Vec<(&str, &str, &str)> = status["conditions"]
@@ -53,7 +53,7 @@ fn all_is_well_in_upstreams_words() {
 }
 
 #[test]
-fn what_is_left_is_counted() {
+fn remaining_content_is_counted() {
     let mut outcome = Outcome::default();
     outcome.remain("pods", "", 2);
     outcome.remain("deployments", "apps", 1);
@@ -77,7 +77,7 @@ fn what_is_left_is_counted() {
 }
 
 #[test]
-fn failures_are_told() {
+fn failures_are_reported() {
     let outcome = Outcome {
         discovery: Some((1, "unable".to_owned())),
         parsing: Some("odd".to_owned()),
@@ -101,7 +101,7 @@ fn failures_are_told() {
 }
 
 #[test]
-fn the_time_moves_with_the_status_only() {
+fn the_transition_time_changes_only_with_the_status() {
     let mut outcome = Outcome::default();
     let mut status = json!({"conditions": [{"type": "Other", "status": "True"}]});
     update(&mut status, &outcome, "t1");

@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 
 #[test]
-fn pods_that_ended_need_no_time() {
+fn finished_pods_need_no_grace_period() {
     let pod = |phase, grace| {
         json!({"status": {"phase": phase},
                    "spec": {"terminationGracePeriodSeconds": grace}})

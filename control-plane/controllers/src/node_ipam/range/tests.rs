@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn the_first_free_part_is_given() {
+fn the_first_free_cidr_is_allocated() {
     for (range, taken, expected) in [
         ("10.244.0.0/16", vec![], Some("10.244.0.0/24")),
         (

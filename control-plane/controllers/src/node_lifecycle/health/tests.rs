@@ -19,7 +19,7 @@ fn lease(second: i64) -> Lease {
 }
 
 #[test]
-fn a_node_is_lost_when_nothing_new_comes() {
+fn a_node_is_lost_without_heartbeats() {
     let at = |seconds| Timestamp::from_second(seconds).unwrap();
     let grace = Duration::from_secs(40);
     let first = node(Some("2020-01-01T00:00:00Z"));
@@ -37,12 +37,12 @@ fn a_node_is_lost_when_nothing_new_comes() {
         at(161),
     );
     assert!(!health.is_lost(grace, at(201)));
-    // One that has never spoken is judged from its creation.
+    // For a node that has never reported, the grace period starts at its creation.
     assert!(Health::new(&node(None), at(100)).is_lost(grace, at(100)));
 }
 
 #[test]
-fn what_is_not_known_is_told_once() {
+fn conditions_are_set_to_unknown_once() {
     let now = Timestamp::UNIX_EPOCH;
     let lost = unknown(&node(Some("2020-01-01T00:00:00Z")), now).unwrap();
     let shown: Vec<_> = lost

@@ -49,7 +49,7 @@ fn conditions_become_taints_and_other_taints_stay() {
 }
 
 #[test]
-fn pods_are_driven_away_for_one_reason_at_a_time() {
+fn not_ready_and_unreachable_taints_exclude_each_other() {
     let now = Timestamp::UNIX_EPOCH;
     let mut lost = node("Unknown", json!({}));
     assert!(!is_driving_away(&lost));

@@ -11,7 +11,7 @@ fn counts(all: &[(&str, usize, usize)]) -> BTreeMap<String, Count> {
 }
 
 #[test]
-fn one_node_at_a_time_is_emptied() {
+fn evictions_are_rate_limited() {
     let (mut zones, rates, start) = (Zones::default(), Rates::default(), Timestamp::UNIX_EPOCH);
     let at = |seconds| start + SignedDuration::from_secs(seconds);
     assert!(zones.update(&counts(&[("a", 3, 2)]), &rates, start));
@@ -22,7 +22,7 @@ fn one_node_at_a_time_is_emptied() {
 }
 
 #[test]
-fn where_most_are_silent_nothing_is_emptied() {
+fn evictions_stop_where_most_nodes_are_unreachable() {
     let (rates, now) = (Rates::default(), Timestamp::UNIX_EPOCH);
     for (all, zone, any_hope, may) in [
         (counts(&[("a", 1, 2)]), "a", true, true),

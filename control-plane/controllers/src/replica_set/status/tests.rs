@@ -22,7 +22,7 @@ fn pod(labels: serde_json::Value, ready: Option<&str>) -> Arc<Pod> {
 }
 
 #[test]
-fn pods_are_counted_by_what_they_are() {
+fn pods_are_counted_by_labels_readiness_and_availability() {
     let now: Timestamp = "2026-01-01T00:01:00Z".parse().unwrap();
     let full = json!({"a": "b", "hash": "1", "more": "x"});
     let pods = [
@@ -39,7 +39,7 @@ fn pods_are_counted_by_what_they_are() {
 }
 
 #[test]
-fn a_failure_is_told_until_all_goes_well() {
+fn a_failure_is_reported_until_a_reconcile_succeeds() {
     let now = Timestamp::UNIX_EPOCH;
     let first = status(&set(json!({"replicas": 0})), &[], None, Some("quota"), now);
     let told = first.conditions.clone().unwrap();

@@ -19,7 +19,7 @@ fn pod(name: &str, more: &[(&str, Value)]) -> Arc<Pod> {
     Arc::new(serde_json::from_value(pod).unwrap())
 }
 
-/// Who of two goes first, whatever their order.
+/// The name of the pod that is deleted first, in either input order.
 fn first(a: &Arc<Pod>, b: &Arc<Pod>, related: &[Arc<Pod>]) -> String {
     let now = NOW.parse().unwrap();
     let one = choose(&[a.clone(), b.clone()], related, 1, now);
@@ -29,7 +29,7 @@ fn first(a: &Arc<Pod>, b: &Arc<Pod>, related: &[Arc<Pod>]) -> String {
 }
 
 #[test]
-fn those_go_first_that_are_missed_least() {
+fn the_least_valuable_pods_are_deleted_first() {
     let stays = pod("stays", &[]);
     let not_ready = json!([{"type": "Ready", "status": "False"}]);
     let later =
@@ -60,8 +60,8 @@ fn those_go_first_that_are_missed_least() {
 }
 
 #[test]
-fn any_pods_have_one_order() {
-    // Some of these were ready at the same time, some about the same time, with restarts across.
+fn the_ranking_is_a_total_order() {
+    // A mix of equal and similar ready times, with varying restart counts.
     let pods: Vec<Arc<Pod>> = (0..200)
         .map(|at| {
             let since = format!("2026-01-01T23:{:02}:00Z", at * 7 % 60);
@@ -85,7 +85,7 @@ fn any_pods_have_one_order() {
 }
 
 #[test]
-fn of_those_beside_each_other_one_goes_first() {
+fn colocated_pods_are_deleted_first() {
     let (alone, together) = (pod("a", &[]), pod("b", &[]));
     let other = pod("c", &[("/spec/nodeName", json!("b"))]);
     let related = [alone.clone(), together.clone(), other];

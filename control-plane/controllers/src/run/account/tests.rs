@@ -1,7 +1,7 @@
 use super::names_object;
 
 #[test]
-fn collections_and_discovery_are_told_from_objects() {
+fn object_paths_are_distinguished_from_collections_and_discovery() {
     for path in [
         "/api",
         "/api/v1",

@@ -13,7 +13,7 @@ fn set(scaled: &str, deleted: &str) -> StatefulSet {
 }
 
 #[test]
-fn claims_go_with_whom_the_set_says() {
+fn claim_owners_follow_the_retention_policy() {
     let pod = |name: &str| -> Pod {
         serde_json::from_value(json!({"metadata": {"name": name, "uid": name}})).unwrap()
     };

@@ -19,7 +19,7 @@ fn revision(name: &str) -> ControllerRevision {
     serde_json::from_value(json!({"metadata": {"name": name}, "revision": 1})).unwrap()
 }
 
-/// `number revision state`, where the state is `ready`, `bad`, `ending` or `failed`.
+/// Pods from `ordinal revision state`, where the state is `ready`, `bad`, `ending` or `failed`.
 fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
     let pod = |text: &&str| {
         let parts: Vec<_> = text.split(' ').collect();
@@ -52,7 +52,7 @@ fn steps(set: &StatefulSet, there: &[&str]) -> String {
 }
 
 #[test]
-fn pods_come_and_go_one_after_the_other() {
+fn ordered_ready_creates_and_deletes_one_pod_at_a_time() {
     for (replicas, there, expected) in [
         (3, vec![], "+s-0:new"),
         (3, vec!["0 new bad"], ""),
@@ -73,7 +73,7 @@ fn pods_come_and_go_one_after_the_other() {
 }
 
 #[test]
-fn all_go_at_once_where_that_is_wanted() {
+fn parallel_handles_all_pods_at_once() {
     let parallel = |replicas| set(replicas, json!({"podManagementPolicy": "Parallel"}));
     assert_eq!(steps(&parallel(3), &["1 new bad"]), "+s-0:new +s-2:new");
     assert_eq!(
@@ -83,7 +83,7 @@ fn all_go_at_once_where_that_is_wanted() {
 }
 
 #[test]
-fn updates_go_from_the_last_one_down_to_the_partition() {
+fn updates_proceed_from_the_highest_ordinal_to_the_partition() {
     let all = ["0 old ready", "1 old ready", "2 old ready"];
     assert_eq!(steps(&set(3, json!({})), &all), "-s-2");
     assert_eq!(
@@ -106,7 +106,7 @@ fn updates_go_from_the_last_one_down_to_the_partition() {
         steps(&canary, &["0 old ready", "1 old ready", "2 new ready"]),
         ""
     );
-    // What is lost below the partition comes back as it was.
+    // A missing pod below the partition is recreated in the old revision.
     assert_eq!(steps(&canary, &["1 old ready", "2 new ready"]), "+s-0:old");
     let two = set(3, strategy(json!({"partition": 0, "maxUnavailable": 2})));
     assert_eq!(steps(&two, &all), "-s-2 -s-1");

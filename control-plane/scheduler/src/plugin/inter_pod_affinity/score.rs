@@ -71,7 +71,7 @@ pub(super) fn score(
     Some(normalize(&hosts.iter().map(sum).collect::<Vec<i64>>()))
 }
 
-/// From the worst to the best of them.
+/// Normalizes the scores between their minimum and maximum.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,

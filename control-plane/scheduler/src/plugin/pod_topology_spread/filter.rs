@@ -18,7 +18,7 @@ struct Parts {
     /// `None` for domains without an eligible node.
     counts: Vec<Option<i64>>,
     least: i64,
-    /// 1 if the pod counts itself.
+    /// 1 if the pod matches its own selector.
     own: i64,
 }
 

@@ -6,7 +6,7 @@ use crate::plugin::BEST;
 use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
-/// Scores nodes by rules of which there is at least one. With `needs_all`, nodes that lack a label are worst.
+/// Scores nodes by one or more constraints. With `needs_all`, nodes that lack a topology key score lowest.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
@@ -25,7 +25,7 @@ pub(super) fn score(
     for rule in rules {
         let column = &rule.column;
         let is_by_node = rule.constraint.topology == HOSTNAME;
-        // What is counted, by slot for nodes and by part for everything else.
+        // Matching pods are counted by slot for the hostname key, and by topology domain otherwise.
         let (there, parts) = if is_by_node {
             let slots = hosts.iter().map(|host| host.slot + 1).max().unwrap_or(0);
             let mut there = vec![0_i64; slots];
@@ -72,7 +72,7 @@ pub(super) fn score(
     normalize(&scores.collect::<Vec<_>>())
 }
 
-/// The fewer the better, as parts of the range that there is.
+/// Normalizes the scores so that fewer matching pods score higher.
 fn normalize(scores: &[Option<i64>]) -> Vec<i64> {
     let known = scores.iter().flatten();
     let least = known.clone().min().copied().unwrap_or(0);

@@ -35,7 +35,7 @@ fn volume(name: &str, size: &str, host: &str) -> Arc<Volume> {
     Arc::new(volume.into())
 }
 
-/// Nodes `a` and `b`, a class whose claims wait, and volumes for them.
+/// Nodes `a` and `b`, a `WaitForFirstConsumer` class, and these PVCs and PVs.
 fn cluster(claims: &[Arc<Claim>], volumes: &[Arc<Volume>], provisioner: &str) -> Snapshot {
     let mut world = world(["a", "b"].map(|name| node(name, &json!({}), &json!({}))));
     for claim in claims {
@@ -81,7 +81,7 @@ const NONE: &str = "kubernetes.io/no-provisioner";
 const NOT_FOUND: &str = "node(s) didn't find available persistent volumes to bind";
 
 #[test]
-fn claims_that_wait_get_the_smallest_volume_on_the_node() {
+fn unbound_claims_get_the_smallest_volume_on_the_node() {
     let volumes = [
         volume("big", "9Gi", "a"),
         volume("fit", "2Gi", "a"),
@@ -93,7 +93,7 @@ fn claims_that_wait_get_the_smallest_volume_on_the_node() {
     assert_eq!(on(&world, &pod, "b"), Err(NOT_FOUND.to_owned()));
     let bindings = bindings(&pod, &world.host("a").unwrap().node, &world.storage);
     assert_eq!(bindings.found[0].1.name, "fit");
-    // Half of it is asked for.
+    // Half of its capacity is requested.
     assert_eq!(worth(&bindings), 50);
 }
 
@@ -112,7 +112,7 @@ fn two_claims_get_two_volumes() {
 }
 
 #[test]
-fn what_has_been_given_is_not_given_again() {
+fn an_assumed_volume_is_not_matched_again() {
     let claims = [claim("c", &json!({})), claim("d", &json!({}))];
     let mut world = cluster(&claims, &[volume("v", "2Gi", "a")], NONE);
     world.storage.give("v", Some(&claims[0]));
@@ -121,7 +121,7 @@ fn what_has_been_given_is_not_given_again() {
 }
 
 #[test]
-fn volumes_that_can_be_made_are_made_for_the_node() {
+fn volumes_are_provisioned_for_the_selected_node() {
     let claims = [claim("c", &json!({}))];
     let mut world = cluster(&claims, &[], "example.com/maker");
     assert_eq!(on(&world, &using(&["c"]), "a"), Ok(()));
@@ -143,7 +143,7 @@ fn bound_claims_tie_the_pod_to_their_nodes() {
 }
 
 #[test]
-fn claims_that_are_not_ready_are_told() {
+fn unusable_claims_are_reported() {
     let world = cluster(
         &[claim("c", &json!({"storageClassName": "other"}))],
         &[],
@@ -158,7 +158,7 @@ fn claims_that_are_not_ready_are_told() {
 }
 
 #[test]
-fn volumes_are_provisioned_only_where_the_driver_reports_room() {
+fn volumes_are_provisioned_only_where_the_driver_reports_capacity() {
     let mut world = cluster(&[claim("c", &json!({}))], &[], "d");
     let driver = Driver {
         reports_capacity: true,

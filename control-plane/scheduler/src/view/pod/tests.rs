@@ -17,7 +17,7 @@ fn images_have_tags() {
 }
 
 #[test]
-fn only_ports_of_the_node_count_and_of_containers_that_stay() {
+fn only_host_ports_of_containers_and_sidecars_count() {
     let port = |port: i32| json!([{"containerPort": 1, "hostPort": port, "protocol": "TCP"}]);
     let pod = pod(
         "a",
@@ -50,7 +50,7 @@ fn ports_conflict_by_number_protocol_and_address() {
 }
 
 #[test]
-fn a_pod_goes_for_another_only_while_it_is_deleted() {
+fn only_a_terminating_pod_counts_as_preempted() {
     let target =
         json!({"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"});
     let pod = |deleted: Value| -> Pod {

@@ -14,7 +14,7 @@ fn requests(spec: Value, status: Value) -> Requests {
 }
 
 #[test]
-fn containers_count_together_and_the_largest_of_the_first_alone() {
+fn containers_are_summed_and_the_largest_init_container_is_the_minimum() {
     let spec = json!({
         "containers": [container("a", json!({"cpu": "1"})), container("b", json!({"cpu": "500m"}))],
         "initContainers": [container("c", json!({"cpu": "2", "memory": "1Mi"}))],
@@ -24,7 +24,7 @@ fn containers_count_together_and_the_largest_of_the_first_alone() {
 }
 
 #[test]
-fn containers_that_stay_count_with_those_after_them() {
+fn sidecars_add_to_later_init_containers() {
     let mut staying = container("b", json!({"cpu": "1"}));
     staying["restartPolicy"] = json!("Always");
     let spec = json!({
@@ -33,12 +33,12 @@ fn containers_that_stay_count_with_those_after_them() {
             container("a", json!({"cpu": "1700m"})), staying, container("c", json!({"cpu": "900m"})),
         ],
     });
-    // The third runs beside the second: more than all together later.
+    // The third runs together with the sidecar, which exceeds the later total.
     assert_eq!(requests(spec, json!({})).total.cpu, 1900);
 }
 
 #[test]
-fn what_is_not_asked_for_is_load_nevertheless() {
+fn missing_requests_get_defaults_for_scoring() {
     let spec = json!({"containers": [container("a", json!({"cpu": "1"})), container("b", json!({}))],
                       "overhead": {"cpu": "10m"}});
     let requests = requests(spec, json!({}));
@@ -48,13 +48,13 @@ fn what_is_not_asked_for_is_load_nevertheless() {
 }
 
 #[test]
-fn pods_can_ask_as_a_whole() {
+fn pod_level_requests_apply() {
     let spec = json!({"containers": [container("a", json!({"cpu": "1"}))],
                       "resources": {"requests": {"cpu": "3"}}});
     let requests = requests(spec, json!({}));
     assert_eq!(requests.total.cpu, 3000);
     assert_eq!(requests.load, (3000, 200 * MIB));
-    // As upstream ranks.
+    // As in Kubernetes, scoring ignores them.
     assert_eq!(requests.expected.cpu, 1000);
 }
 
@@ -67,7 +67,7 @@ fn a_pod_that_is_resized_has_the_larger_size() {
         ]})
     };
     assert_eq!(requests(spec.clone(), status(json!([]))).total.cpu, 2000);
-    // What cannot be had does not count.
+    // An infeasible resize does not count.
     let spec = json!({"containers": [container("a", json!({"cpu": "9"}))]});
     let infeasible =
         json!([{"type": "PodResizePending", "status": "True", "reason": "Infeasible"}]);

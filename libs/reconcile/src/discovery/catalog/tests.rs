@@ -81,7 +81,7 @@ fn references_may_name_any_version() {
 }
 
 #[test]
-fn what_cannot_be_read_is_named_as_upstream_does() {
+fn failures_have_the_message_of_client_go() {
     assert_eq!(
         catalog().failure().unwrap(),
         "unable to retrieve the complete list of server APIs: broken.example/v1: \
