@@ -9,7 +9,7 @@ use std::time::Instant;
 use anyhow::Context as _;
 use clap::Parser;
 use rand::SeedableRng as _;
-use scheduler::cycle::{Turn, decide};
+use scheduler::cycle::{SearchState, decide};
 use scheduler::profile::Profile;
 use scheduler::snapshot::Snapshot;
 use scheduler::view::{Node, Pod};
@@ -44,13 +44,13 @@ fn main() -> anyhow::Result<()> {
             .map(|at| pod(at, load))
             .collect::<anyhow::Result<_>>()?;
         let profile = Profile::default();
-        let mut turn = Turn {
+        let mut search_state = SearchState {
             start: 0,
             random: rand::rngs::StdRng::seed_from_u64(1),
         };
         let (start, mut placed) = (Instant::now(), 0);
         for pod in &pods {
-            if let Ok(placement) = decide(&profile, pod, &world, &mut turn) {
+            if let Ok(placement) = decide(&profile, pod, &world, &mut search_state) {
                 world.set_pod(Arc::new(pod.on(&placement.node)));
                 placed += 1;
             }

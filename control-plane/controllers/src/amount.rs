@@ -19,9 +19,9 @@ pub(crate) fn amount(value: &IntOrString, total: i32, round: Round) -> Option<i3
         IntOrString::String(text) => text.strip_suffix('%')?.parse::<i64>().ok()?,
     };
     let product = i64::from(total) * percent;
-    let part = match round {
+    let rounded = match round {
         Round::Down => product.div_euclid(100),
         Round::Up => (product + 99).div_euclid(100),
     };
-    i32::try_from(part).ok()
+    i32::try_from(rounded).ok()
 }

@@ -51,7 +51,7 @@ pub(crate) struct AttachDetach {
 
 /// What one run of the controller remembers between reconciliations.
 #[derive(Default)]
-struct Memory {
+struct Tracked {
     /// Since when each VolumeAttachment has been waiting to be detached.
     waiting: HashMap<String, Instant>,
     /// The pod UIDs and messages of the Events that still apply.
@@ -72,9 +72,9 @@ impl AttachDetach {
         &self,
         client: &Client,
         events: &Recorder,
-        memory: &Mutex<Memory>,
+        tracked: &Mutex<Tracked>,
     ) -> Result<Next, Error> {
-        let (actions, next) = self.decide(events, &mut memory.lock());
+        let (actions, next) = self.decide(events, &mut tracked.lock());
         let writes = actions
             .into_iter()
             .map(|action| self.apply(client, action).boxed());
@@ -87,7 +87,7 @@ impl AttachDetach {
         Ok(next)
     }
 
-    fn decide(&self, events: &Recorder, memory: &mut Memory) -> (Vec<Action>, Next) {
+    fn decide(&self, events: &Recorder, tracked: &mut Tracked) -> (Vec<Action>, Next) {
         let now = Instant::now();
         let cluster = Cluster {
             pods: self.informers.pod_summaries().values(),
@@ -97,11 +97,11 @@ impl AttachDetach {
             attachments: self.attachments.values(),
             drivers: self.drivers.values(),
         };
-        let since = |name: &str| memory.waiting.get(name).copied().unwrap_or(now);
+        let since = |name: &str| tracked.waiting.get(name).copied().unwrap_or(now);
         let plan = plan::plan(&cluster, |name| now - since(name) >= MAX_WAIT_FOR_UNMOUNT);
         let waiting = plan.waiting.iter().map(|name| (name.clone(), since(name)));
-        memory.waiting = waiting.collect();
-        let earlier = std::mem::take(&mut memory.recorded);
+        tracked.waiting = waiting.collect();
+        let earlier = std::mem::take(&mut tracked.recorded);
         for Notice {
             pod,
             is_failure,
@@ -116,9 +116,9 @@ impl AttachDetach {
                 };
                 events.record_ref(pod.object_ref(), event_type, reason, message);
             }
-            memory.recorded.insert(key);
+            tracked.recorded.insert(key);
         }
-        let next = match memory.waiting.is_empty() {
+        let next = match tracked.waiting.is_empty() {
             true => Next::Done,
             false => Next::After(RESYNC),
         };
@@ -197,10 +197,10 @@ impl Controller for AttachDetach {
             self.drivers.synced(),
         );
         let events = Recorder::new(&client, "attachdetach-controller");
-        let memory = Mutex::default();
+        let tracked = Mutex::default();
         let keys = || vec![()];
         work(&stop, &queue, 1, NAME, keys, |()| {
-            self.sync(&client, &events, &memory)
+            self.sync(&client, &events, &tracked)
         })
         .await
     }

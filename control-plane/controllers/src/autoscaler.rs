@@ -29,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
-use behavior::Past;
+use behavior::ScalingHistory;
 use metrics::Workload;
 use selectors::Selectors;
 use status::{is_true, reason, set};
@@ -80,7 +80,7 @@ impl Controller for Autoscalers {
             events: Recorder::new(&client, "horizontal-pod-autoscaler"),
             informers: &self.informers,
             client,
-            past: Mutex::default(),
+            history: Mutex::default(),
             selectors: Mutex::default(),
             failures: FailureLog::default(),
         };
@@ -96,7 +96,7 @@ struct Sync<'a> {
     client: Client,
     events: Recorder,
     informers: &'a SharedInformers,
-    past: Mutex<HashMap<Key, Past>>,
+    history: Mutex<HashMap<Key, ScalingHistory>>,
     selectors: Mutex<Selectors>,
     failures: FailureLog,
 }
@@ -104,7 +104,7 @@ struct Sync<'a> {
 impl Sync<'_> {
     async fn sync(&self, key: Key) -> Result<Next, Error> {
         let Some(known) = self.informers.autoscalers.get(&key) else {
-            self.past.lock().remove(&key);
+            self.history.lock().remove(&key);
             self.selectors.lock().remove(&key);
             return Ok(Next::Done);
         };
@@ -232,7 +232,7 @@ impl Sync<'_> {
                 set(autoscaler, SCALED_TO_ZERO, true, SCALED_TO_ZERO, message);
             }
             let now = Timestamp::now();
-            self.past
+            self.history
                 .lock()
                 .entry(key.clone())
                 .or_default()
@@ -382,9 +382,9 @@ impl Sync<'_> {
             autoscaler.spec.max_replicas,
         );
         let decision = {
-            let mut past = self.past.lock();
-            let past = past.entry(key.clone()).or_default();
-            past.decide(
+            let mut history = self.history.lock();
+            let history = history.entry(key.clone()).or_default();
+            history.decide(
                 behavior.as_ref(),
                 current,
                 recommended,

@@ -30,9 +30,9 @@ pub use sign::Signer;
 
 const NAME: &str = "certificatesigningrequest-controller";
 /// How long a CSR is kept after it was approved, denied or has failed.
-const DECIDED: Duration = Duration::from_secs(60 * 60);
+const DECIDED_TTL: Duration = Duration::from_secs(60 * 60);
 /// How long a pending CSR is kept.
-const PENDING: Duration = Duration::from_secs(24 * 60 * 60);
+const PENDING_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The controller that approves, signs and cleans up CSRs.
 #[derive(Debug)]
@@ -63,7 +63,7 @@ impl Certificates {
         let Some(request) = self.informers.requests.find("", &name) else {
             return Ok(Next::Done);
         };
-        let left = left(&request, Timestamp::now());
+        let left = time_left(&request, Timestamp::now());
         if left.is_zero() {
             match self
                 .informers
@@ -125,10 +125,10 @@ impl Certificates {
             if review["status"]["allowed"] != true {
                 continue;
             }
-            let approved = with(request, "Approved", "AutoApproved", message);
+            let approved = with_condition(request, "Approved", "AutoApproved", message);
             self.informers
                 .requests
-                .replace_part(client, &approved, "approval")
+                .replace_subresource(client, &approved, "approval")
                 .await?;
             return Ok(());
         }
@@ -151,7 +151,7 @@ impl Certificates {
         let usages = spec.usages.clone().unwrap_or_default();
         let parsed = Request::parse(&spec.request.0).map_err(Error::Malformed)?;
         let changed = match parsed.check(&spec.signer_name, &usages) {
-            Err(why) => with(request, "Failed", "SignerValidationFailure", &why),
+            Err(why) => with_condition(request, "Failed", "SignerValidationFailure", &why),
             Ok(()) => {
                 let now = Timestamp::now();
                 let seconds = spec.expiration_seconds;
@@ -199,7 +199,7 @@ fn condition<'a>(
     all.find(|condition| condition.type_ == kind)
 }
 
-fn with(
+fn with_condition(
     request: &CertificateSigningRequest,
     kind: &str,
     reason: &str,
@@ -221,7 +221,7 @@ fn with(
 }
 
 /// The time until a CSR is deleted.
-fn left(request: &CertificateSigningRequest, now: Timestamp) -> Duration {
+fn time_left(request: &CertificateSigningRequest, now: Timestamp) -> Duration {
     let passed = |since: Option<&Time>| {
         let since = since.map_or(now, |time| time.0);
         Duration::try_from(since.duration_until(now)).unwrap_or_default()
@@ -233,7 +233,7 @@ fn left(request: &CertificateSigningRequest, now: Timestamp) -> Duration {
     let decided = conditions.into_iter().flatten();
     let decided = decided.map(|condition| passed(condition.last_update_time.as_ref()));
     match decided.max() {
-        Some(passed) => DECIDED.saturating_sub(passed),
-        None => PENDING.saturating_sub(passed(request.creation_timestamp().as_ref())),
+        Some(passed) => DECIDED_TTL.saturating_sub(passed),
+        None => PENDING_TTL.saturating_sub(passed(request.creation_timestamp().as_ref())),
     }
 }

@@ -115,7 +115,7 @@ struct Sync<'a> {
 }
 
 /// A Job's terminal condition, `Complete` or `Failed`, if it has one.
-fn end(job: &Job) -> Option<&str> {
+fn terminal_condition(job: &Job) -> Option<&str> {
     let mut conditions = job.status.as_ref()?.conditions.iter().flatten();
     let is_end = |kind: &str| matches!(kind, "Complete" | "Failed");
     let found = conditions.find(|condition| is_end(&condition.type_) && condition.status == "True");
@@ -165,15 +165,16 @@ impl Sync<'_> {
                     .record(cron, EventType::Normal, "MissingJob", message);
                 return false;
             };
-            if let Some(condition) = end(job) {
+            if let Some(condition) = terminal_condition(job) {
                 let message = format!("Saw completed job: {name}, condition: {condition}");
                 self.events
                     .record(cron, EventType::Normal, "SawCompletedJob", message);
             }
-            end(job).is_none()
+            terminal_condition(job).is_none()
         });
         for job in jobs {
-            let is_running = end(job).is_none() && job.metadata.deletion_timestamp.is_none();
+            let is_running =
+                terminal_condition(job).is_none() && job.metadata.deletion_timestamp.is_none();
             if is_running && active.iter().all(|entry| entry.uid != job.metadata.uid) {
                 let name = job.name_any();
                 let message =
@@ -182,7 +183,9 @@ impl Sync<'_> {
                     .record(cron, EventType::Warning, "UnexpectedJob", message);
             }
         }
-        let completed = jobs.iter().filter(|job| end(job) == Some("Complete"));
+        let completed = jobs
+            .iter()
+            .filter(|job| terminal_condition(job) == Some("Complete"));
         let completed = completed.filter_map(|job| job.status.as_ref()?.completion_time.clone());
         let last = completed
             .chain(status.last_successful_time.take())
@@ -203,9 +206,9 @@ impl Sync<'_> {
             ("Failed", spec.failed_jobs_history_limit),
         ] {
             let Some(limit) = limit else { continue };
-            let ended = jobs
-                .iter()
-                .filter(|job| end(job) == Some(kind) && job.metadata.deletion_timestamp.is_none());
+            let ended = jobs.iter().filter(|job| {
+                terminal_condition(job) == Some(kind) && job.metadata.deletion_timestamp.is_none()
+            });
             let mut ended: Vec<_> = ended.collect();
             ended.sort_by_key(|job| {
                 let start = job
@@ -302,12 +305,12 @@ impl Sync<'_> {
             _ => {}
         }
         let job = job(cron, &name, time, &schedule);
-        let made = match self.informers.jobs.create(&self.client, &job).await {
-            Ok(made) => {
+        let created = match self.informers.jobs.create(&self.client, &job).await {
+            Ok(created) => {
                 let message = format!("Created job {name}");
                 self.events
                     .record(cron, EventType::Normal, "SuccessfulCreate", message);
-                made
+                created
             }
             Err(error) if error.is_already_exists() => {
                 let namespace = cron.namespace().unwrap_or_default();
@@ -326,7 +329,10 @@ impl Sync<'_> {
             }
         };
         let status = cron.status.get_or_insert_default();
-        status.active.get_or_insert_default().push(reference(&made));
+        status
+            .active
+            .get_or_insert_default()
+            .push(reference(&created));
         status.last_schedule_time =
             Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(time));
         Ok(next)

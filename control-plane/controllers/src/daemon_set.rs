@@ -107,9 +107,9 @@ impl Controller for DaemonSets {
         });
         let (add, all) = (queue.clone(), daemon_sets.clone());
         let _nodes = nodes.listen(&client, move |change: &Change<Node>| {
-            let told =
+            let relevant =
                 |node: &Arc<Node>| (node.labels().clone(), crate::nodes::taints(node).to_vec());
-            if change.old.as_ref().map(told) != change.new.as_ref().map(told) {
+            if change.old.as_ref().map(relevant) != change.new.as_ref().map(relevant) {
                 all.all().into_iter().for_each(|(key, _)| add.add(key));
             }
         });
@@ -165,7 +165,7 @@ impl Sync<'_> {
         let now = Timestamp::now();
         let state = DaemonSetView::new(&spec, &nodes, &pods, &hash, now);
         let mut plan = state.missing_and_surplus();
-        let waits = self.hold_failed(&set, &mut plan);
+        let waits = self.back_off_failed(&set, &mut plan);
         if plan.is_empty() && plan::is_rolling(&spec) {
             plan = state.rolling();
         }
@@ -268,26 +268,26 @@ impl Sync<'_> {
 
     /// Delays replacing failed pods with exponential backoff, so that a pod that always fails causes no hot loop.
     /// Returns the remaining delays.
-    fn hold_failed(&self, set: &DaemonSet, plan: &mut PodActions) -> Vec<Duration> {
+    fn back_off_failed(&self, set: &DaemonSet, plan: &mut PodActions) -> Vec<Duration> {
         let uid = set.uid().unwrap_or_default();
         let (mut waits, now) = (Vec::new(), Instant::now());
         let mut failures = self.failures.lock();
         // The backoff is reset after a period without failures.
-        failures.retain(|_, (until, pause)| now < *until + *pause * 2);
+        failures.retain(|_, (until, backoff)| now < *until + *backoff * 2);
         plan.delete.retain(|pod| {
             let name = pod.metadata().key();
             let node = plan::target_node(pod).unwrap_or_default();
             match pods::phase(pod) {
                 "Failed" => {
-                    let (until, pause) = failures
+                    let (until, backoff) = failures
                         .entry((uid.clone(), node.clone()))
                         .or_insert((now, BACKOFF.0));
                     if now < *until {
                         waits.push(*until - now);
                         return false;
                     }
-                    *until = now + *pause;
-                    *pause = (*pause * 2).min(BACKOFF.1);
+                    *until = now + *backoff;
+                    *backoff = (*backoff * 2).min(BACKOFF.1);
                     let message = format!(
                         "Found failed daemon pod {name} on node {node}, will try to kill it"
                     );
@@ -319,7 +319,7 @@ impl Sync<'_> {
             (&self.client, &self.informers.pod_summaries(), &self.events);
         let template = fit::template(set, spec, hash);
         let nodes: Vec<String> = plan.create.into_iter().take(BURST).collect();
-        let made = pods::slow_start(nodes.len(), async |at| {
+        let created = pods::slow_start(nodes.len(), async |at| {
             let mut pod = pods::from_template(&template, set);
             fit::bind(&mut pod, &nodes[at]);
             pods::create(client, informer, events, set, &pod)
@@ -332,13 +332,13 @@ impl Sync<'_> {
             let is_its_node = |node: &ObjectMeta| node.name.as_deref() == Some(pods::node(pod));
             self.informers.nodes.check_decodable(is_its_node).is_ok()
         };
-        let ending = plan.delete.iter().filter(is_node_known).take(BURST);
-        let ending = ending.map(|pod| pods::delete(client, informer, events, set, pod));
-        let ended: Result<(), Error> = futures::future::join_all(ending)
+        let deletions = plan.delete.iter().filter(is_node_known).take(BURST);
+        let deletions = deletions.map(|pod| pods::delete(client, informer, events, set, pod));
+        let deleted: Result<(), Error> = futures::future::join_all(deletions)
             .await
             .into_iter()
             .collect();
-        made.and(ended)
+        created.and(deleted)
     }
 }
 

@@ -73,9 +73,12 @@ impl Controller for Deployments {
         let add = queue.clone();
         let _deployments = deployments.listen(&client, move |change| add.add(change.key.clone()));
         let (add, known) = (queue.clone(), deployments.clone());
-        let _sets = replica_sets.listen(&client, move |change| wake(change, &known, &add));
+        let _sets =
+            replica_sets.listen(&client, move |change| enqueue_owners(change, &known, &add));
         let (add, sets, known) = (queue.clone(), replica_sets.clone(), deployments.clone());
-        let _pods = pods.listen(&client, move |change| ended(change, &sets, &known, &add));
+        let _pods = pods.listen(&client, move |change| {
+            on_pod_finished(change, &sets, &known, &add)
+        });
         tokio::join!(deployments.synced(), replica_sets.synced(), pods.synced());
         let sync = sync::Sync {
             events: Recorder::new(&client, NAME),
@@ -91,7 +94,11 @@ impl Controller for Deployments {
 }
 
 /// Enqueues a ReplicaSet's Deployment, or for an orphan the Deployments that may adopt it.
-fn wake(change: &Change<ReplicaSet>, deployments: &SharedInformer<Deployment>, queue: &Queue<Key>) {
+fn enqueue_owners(
+    change: &Change<ReplicaSet>,
+    deployments: &SharedInformer<Deployment>,
+    queue: &Queue<Key>,
+) {
     for set in change.states() {
         if let Some(key) = owner::controller_key::<Deployment>(&set.metadata) {
             queue.add(key);
@@ -109,7 +116,7 @@ fn wake(change: &Change<ReplicaSet>, deployments: &SharedInformer<Deployment>, q
 }
 
 /// Enqueues a `Recreate` Deployment when one of its old pods terminates.
-fn ended(
+fn on_pod_finished(
     change: &Change<PodSummary>,
     sets: &SharedInformer<ReplicaSet>,
     deployments: &SharedInformer<Deployment>,

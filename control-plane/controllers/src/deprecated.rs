@@ -2,6 +2,7 @@
 
 #![allow(deprecated, reason = "aliases refer to each other")]
 
+pub(crate) mod functions;
 pub(crate) mod whole_pods;
 
 pub(crate) mod in_cron_job_schedule {
@@ -128,6 +129,12 @@ pub(crate) mod in_autoscaler {
     pub mod pace {
         pub use crate::autoscaler::behavior::*;
     }
+}
+
+pub(crate) mod in_autoscaler_behavior {
+    /// The former name of `ScalingHistory`.
+    #[deprecated(note = "renamed to `ScalingHistory`")]
+    pub type Past = crate::autoscaler::behavior::ScalingHistory;
 }
 
 pub(crate) mod in_job {

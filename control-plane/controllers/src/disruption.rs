@@ -119,7 +119,7 @@ impl Controller for Disruption {
         work(&stop, &queue, WORKERS, NAME, keys, |work: Work| async {
             match work {
                 Work::Budget(key) => sync.sync(key).await,
-                Work::Pod(key) => sync.unmark(key).await,
+                Work::Pod(key) => sync.reset_stale_condition(key).await,
             }
         })
         .await
@@ -292,7 +292,7 @@ impl Sync<'_> {
     }
 
     /// Resets a stale `DisruptionTarget` condition.
-    async fn unmark(&self, key: Key) -> Result<Next, Error> {
+    async fn reset_stale_condition(&self, key: Key) -> Result<Next, Error> {
         let Some(pod) = self.informers.pod_summaries().get(&key) else {
             return Ok(Next::Done);
         };

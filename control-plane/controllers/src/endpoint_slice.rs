@@ -133,7 +133,9 @@ impl Controller for EndpointSlices {
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), services.clone());
         let batcher = Batcher::default();
-        let _pods = pods.listen(&client, move |change| wake(change, &all, &batcher, &add));
+        let _pods = pods.listen(&client, move |change| {
+            on_pod_change(change, &all, &batcher, &add)
+        });
         let add = queue.clone();
         let _slices = slices.listen(&client, move |change: &Change<EndpointSlice>| {
             for slice in change.states() {
@@ -177,7 +179,7 @@ impl Controller for EndpointSlices {
 }
 
 /// Enqueues the Services that select or selected a pod, if the change affects their endpoints.
-pub(crate) fn wake(
+pub(crate) fn on_pod_change(
     change: &Change<PodSummary>,
     services: &SharedInformer<Service>,
     batcher: &Batcher,

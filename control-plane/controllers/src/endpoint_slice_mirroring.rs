@@ -35,7 +35,7 @@ const OWN_ANNOTATIONS: [&str; 2] = [
 ];
 const LEADER: &str = "control-plane.alpha.kubernetes.io/leader";
 /// The most addresses of one subset that are mirrored.
-const MOST: usize = 1000;
+const MAX_ADDRESSES: usize = 1000;
 
 /// The EndpointSlice mirroring controller.
 #[derive(Debug)]
@@ -170,7 +170,7 @@ fn wanted(endpoints: &Endpoints, kind: &str) -> Vec<Wanted> {
         };
         let mut found = of(&subset.addresses, true);
         found.extend(of(&subset.not_ready_addresses, false));
-        found.truncate(MOST);
+        found.truncate(MAX_ADDRESSES);
         if found.is_empty() {
             continue;
         }

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::batch::Batcher;
 use crate::endpoint_slice::endpoint::is_headless;
-use crate::endpoint_slice::{pack::HEADLESS, wake};
+use crate::endpoint_slice::{on_pod_change, pack::HEADLESS};
 use crate::shared_informer::{Change, Grace};
 use crate::shared_informers::SharedInformers;
 use crate::work::{WORKERS, work};
@@ -120,7 +120,9 @@ impl Controller for EndpointsController {
         let _services = services.listen(&client, move |change| add.add(change.key.clone()));
         let (add, all) = (queue.clone(), services.clone());
         let batcher = Batcher::default();
-        let _pods = pods.listen(&client, move |change| wake(change, &all, &batcher, &add));
+        let _pods = pods.listen(&client, move |change| {
+            on_pod_change(change, &all, &batcher, &add)
+        });
         let (add, all) = (queue.clone(), services.clone());
         let _endpoints = endpoints.listen(&client, move |change: &Change<Endpoints>| {
             // A user may create Endpoints before their Service, and they must not be deleted.

@@ -73,7 +73,7 @@ impl Controller for SharedGarbageCollector {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        let (reports, told) = tokio::sync::mpsc::channel(REPORTS);
+        let (reports, received) = tokio::sync::mpsc::channel(REPORTS);
         let collector = Arc::new(Collector {
             client: client.clone(),
             informers: self.informers.clone(),
@@ -92,13 +92,13 @@ impl Controller for SharedGarbageCollector {
             let _ = ready.wait_for(|synced| *synced).await;
             let handle = |uid: Uid| {
                 let (ready, collector) = (ready.clone(), collector.clone());
-                gate(ready, async move { collector.examine_one(uid).await })
+                after_sync(ready, async move { collector.examine_one(uid).await })
             };
             let keys = || collector.graph.lock().unsettled();
             let examining = resync::run(&collector.examine, WORKERS, keys, handle);
             let handle = |uid: Uid| {
                 let (ready, collector) = (ready.clone(), collector.clone());
-                gate(ready, async move { collector.orphan_one(uid).await })
+                after_sync(ready, async move { collector.orphan_one(uid).await })
             };
             let keys = || collector.graph.lock().orphaning();
             let orphaning = resync::run(&collector.orphan, WORKERS, keys, handle);
@@ -111,7 +111,7 @@ impl Controller for SharedGarbageCollector {
             tokio::select! {
                 ended = discovery::follow(&client, &collector.catalog) => ended,
                 () = monitors::run(collector.clone(), synced.clone()) => Ok(()),
-                () = report::run(&client, told) => Ok(()),
+                () = report::run(&client, received) => Ok(()),
                 ended = working => ended,
             }
         })
@@ -120,7 +120,7 @@ impl Controller for SharedGarbageCollector {
 }
 
 /// Holds `work` until all monitors have synced, so that no dependent is overlooked.
-async fn gate(mut ready: watch::Receiver<bool>, work: impl Future<Output = Next>) -> Next {
+async fn after_sync(mut ready: watch::Receiver<bool>, work: impl Future<Output = Next>) -> Next {
     let _ = ready.wait_for(|synced| *synced).await;
     work.await
 }
@@ -134,7 +134,7 @@ struct Collector {
     absent: AbsentOwners,
     examine: Queue<Uid>,
     orphan: Queue<Uid>,
-    reports: tokio::sync::mpsc::Sender<report::Misplaced>,
+    reports: tokio::sync::mpsc::Sender<report::InvalidNamespace>,
     failures: FailureLog,
 }
 
@@ -147,8 +147,8 @@ impl Collector {
                 Effect::ExamineLater(uid) => self.examine.add_limited(uid),
                 Effect::Orphan(uid) => self.orphan.add(uid),
                 Effect::Absent(identity) => self.absent.add(identity),
-                Effect::Misplaced { dependent, owner } => {
-                    let report = report::Misplaced { dependent, owner };
+                Effect::InvalidNamespace { dependent, owner } => {
+                    let report = report::InvalidNamespace { dependent, owner };
                     if self.reports.try_send(report).is_err() {
                         tracing::debug!(
                             "event queue is full, dropping OwnerRefInvalidNamespace event"

@@ -226,23 +226,23 @@ impl Sync<'_> {
     async fn apply(&self, job: &Job, actions: PodActions) -> Result<(), Error> {
         let (client, informer, events) =
             (&self.client, &self.informers.pod_summaries(), &self.events);
-        let ending = actions.delete.iter().map(|pod| async {
+        let deletions = actions.delete.iter().map(|pod| async {
             if actions.is_uncounted {
                 self.release(pod).await?;
             }
             pods::delete(client, informer, events, job, pod).await
         });
-        let ended: Result<(), Error> = futures::future::join_all(ending)
+        let deleted: Result<(), Error> = futures::future::join_all(deletions)
             .await
             .into_iter()
             .collect();
         let create = &actions.create;
-        let made = pods::slow_start(create.len(), async |at| {
+        let created = pods::slow_start(create.len(), async |at| {
             pods::create(client, informer, events, job, &create[at])
                 .await
                 .map(drop)
         });
-        ended.and(made.await)
+        deleted.and(created.await)
     }
 
     /// Removes the tracking finalizer from a pod whose Job is finished, deleted, or no longer tracks it.

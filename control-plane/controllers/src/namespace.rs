@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::object::now;
 use crate::resync;
 use conditions::Outcome;
-use content::Left;
+use content::RemainingContent;
 use reconcile::call::{self, array, text};
 use reconcile::discovery::{self, Resource};
 use reconcile::informer::{self, Change, Key, Store};
@@ -30,7 +30,7 @@ use wake::Remaining;
 /// The finalizer that keeps a namespace until this controller has emptied it.
 const FINALIZER: &str = "kubernetes";
 /// The maximum backoff after failures.
-const LONGEST: Duration = Duration::from_secs(60);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
 /// Namespaces that are emptied at the same time; upstream's default of `--concurrent-namespace-syncs`.
 const WORKERS: usize = 10;
 /// The capacity of the queue of namespaces whose remaining content is to be watched.
@@ -61,7 +61,7 @@ impl Controller for Namespaces {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let failures = &FailureLog::default();
-        let queue = Queue::new(LONGEST).named("namespace");
+        let queue = Queue::new(MAX_BACKOFF).named("namespace");
         let resource = namespaces();
         let store = Store::default();
         let following = informer::follow(
@@ -77,12 +77,12 @@ impl Controller for Namespaces {
                 }
             },
         );
-        let (ask, asked) = mpsc::channel(WATCHED);
-        let waking = wake::run(client.clone(), asked, &queue);
+        let (watch_requests, requests) = mpsc::channel(WATCHED);
+        let waking = wake::run(client.clone(), requests, &queue);
         let working = async {
             store.synced().await;
             let handle = |name: String| {
-                let (client, store, ask) = (&client, &store, &ask);
+                let (client, store, watch_requests) = (&client, &store, &watch_requests);
                 async move {
                     let key = Key {
                         name: name.clone(),
@@ -92,13 +92,13 @@ impl Controller for Namespaces {
                         return Next::Done;
                     }
                     let next = empty(client, &name).await.map(|left| match left {
-                        Left { seconds: 0, .. } => Next::Done,
-                        Left { seconds, resources } => {
+                        RemainingContent { seconds: 0, .. } => Next::Done,
+                        RemainingContent { seconds, resources } => {
                             let seconds = u64::try_from(seconds / 2 + 1).unwrap_or(1);
                             let time = Duration::from_secs(seconds);
                             let namespace = name.clone();
                             // If the queue is full, the namespace is reconciled after the delay anyway.
-                            let _ = ask.try_send(Remaining {
+                            let _ = watch_requests.try_send(Remaining {
                                 namespace,
                                 resources,
                                 time,
@@ -124,13 +124,13 @@ impl Controller for Namespaces {
 }
 
 /// Deletes what is in a namespace, and finalises it if nothing is left.
-async fn empty(client: &Client, name: &str) -> Result<Left, Error> {
+async fn empty(client: &Client, name: &str) -> Result<RemainingContent, Error> {
     let path = namespaces().object("", name);
     let Some(namespace) = mark_terminating(client, &path).await? else {
-        return Ok(Left::default());
+        return Ok(RemainingContent::default());
     };
     if array(&namespace, "/spec/finalizers").is_empty() {
-        return Ok(Left::default());
+        return Ok(RemainingContent::default());
     }
     let mut outcome = Outcome::default();
     let mut errors = Vec::new();
@@ -157,7 +157,7 @@ async fn empty(client: &Client, name: &str) -> Result<Left, Error> {
         return Ok(left);
     }
     finalize(client, &path, &uid).await?;
-    Ok(Left::default())
+    Ok(RemainingContent::default())
 }
 
 /// The namespace with the phase `Terminating`; `None` if it is gone or is not to be deleted.

@@ -56,7 +56,7 @@ impl NodeIpam {
         let Some(node) = self.informers.nodes.find("", &name) else {
             return Ok(Next::Done);
         };
-        if !given(&node).is_empty() {
+        if !pod_cidrs(&node).is_empty() {
             return Ok(Next::Done);
         }
         let free = |range: &Range| range.free_among(allocated.lock().values().flatten().copied());
@@ -74,7 +74,7 @@ impl NodeIpam {
     }
 }
 
-fn given(node: &Node) -> &[String] {
+fn pod_cidrs(node: &Node) -> &[String] {
     let Some(spec) = &node.spec else { return &[] };
     let all = spec.pod_cidrs.as_deref().filter(|all| !all.is_empty());
     all.unwrap_or(spec.pod_cidr.as_slice())
@@ -92,7 +92,7 @@ impl Controller for NodeIpam {
         let (add, record) = (queue.clone(), allocated.clone());
         let on_change = move |change: &Change<Node>| {
             let name = &change.key.name;
-            match change.new.as_deref().map(given) {
+            match change.new.as_deref().map(pod_cidrs) {
                 None => drop(record.lock().remove(name)),
                 Some([]) => {
                     record.lock().remove(name);
@@ -107,7 +107,13 @@ impl Controller for NodeIpam {
         let _nodes = self.informers.nodes.listen(&client, on_change);
         self.informers.nodes.synced().await;
         let events = Recorder::new(&client, "cidrAllocator");
-        let keys = || resync::names(self.informers.nodes.keys_where(|it| given(it).is_empty()));
+        let keys = || {
+            resync::names(
+                self.informers
+                    .nodes
+                    .keys_where(|it| pod_cidrs(it).is_empty()),
+            )
+        };
         work(&stop, &queue, WORKERS, NAME, keys, |name| {
             self.sync(&client, &events, &allocated, name)
         })

@@ -52,11 +52,11 @@ impl PodGc {
 
 /// Why a pod is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Why {
+enum Cause {
     /// Its node is gone.
     Orphaned,
     /// It is terminated and above the threshold, or terminating without a kubelet to finish that.
-    Useless,
+    Obsolete,
 }
 
 #[async_trait]
@@ -104,8 +104,8 @@ impl PodGc {
                 gone.insert(name);
             }
         }
-        for (pod, why) in useless(&all, node, &gone, self.threshold) {
-            if let Err(error) = self.end(client, &pod, why).await
+        for (pod, cause) in collectable(&all, node, &gone, self.threshold) {
+            if let Err(error) = self.force_delete(client, &pod, cause).await
                 && !error.is_not_found()
             {
                 failures.warn("delete a pod", pod.metadata().key(), error);
@@ -114,12 +114,17 @@ impl PodGc {
     }
 
     /// Marks a pod as failed, which no kubelet will do, and force-deletes it.
-    async fn end(&self, client: &Client, pod: &PodSummary, why: Why) -> Result<(), Error> {
+    async fn force_delete(
+        &self,
+        client: &Client,
+        pod: &PodSummary,
+        cause: Cause,
+    ) -> Result<(), Error> {
         let informer = &self.informers.pod_summaries();
         if !pods::is_finished(pod) {
             let message = "PodGC: node no longer exists";
             let condition = ("DisruptionTarget", "True", "DeletionByPodGC", message);
-            let condition = (why == Why::Orphaned).then_some(condition);
+            let condition = (cause == Cause::Orphaned).then_some(condition);
             pods::set_condition(client, informer, pod, condition, Some("Failed")).await?;
         }
         informer.delete(client, pod, Grace::None).await
@@ -133,13 +138,13 @@ async fn is_gone(client: &Client, name: &str) -> bool {
 }
 
 /// The pods to delete.
-fn useless(
+fn collectable(
     all: &[Arc<PodSummary>],
     node: impl Fn(&str) -> Option<Arc<Node>>,
     gone: &HashSet<&str>,
     threshold: usize,
-) -> Vec<(Arc<PodSummary>, Why)> {
-    let mut ending = Vec::new();
+) -> Vec<(Arc<PodSummary>, Cause)> {
+    let mut to_delete = Vec::new();
     let mut finished = Vec::new();
     for pod in all {
         let (on, is_deleted) = (pods::node(pod), pod.deletion_timestamp.is_some());
@@ -150,9 +155,9 @@ fn useless(
             })
         };
         if gone.contains(on) {
-            ending.push((pod.clone(), Why::Orphaned));
+            to_delete.push((pod.clone(), Cause::Orphaned));
         } else if is_deleted && (on.is_empty() || is_out_of_service()) {
-            ending.push((pod.clone(), Why::Useless));
+            to_delete.push((pod.clone(), Cause::Obsolete));
         } else if pods::is_finished(pod) {
             finished.push(pod.clone());
         }
@@ -162,7 +167,7 @@ fn useless(
         finished
             .sort_by_cached_key(|pod| (!is_evicted(pod), pod.creation_timestamp, pod.name.clone()));
         finished.truncate(finished.len() - threshold);
-        ending.extend(finished.into_iter().map(|pod| (pod, Why::Useless)));
+        to_delete.extend(finished.into_iter().map(|pod| (pod, Cause::Obsolete)));
     }
-    ending
+    to_delete
 }

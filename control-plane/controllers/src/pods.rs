@@ -20,7 +20,7 @@ use crate::pod_summary::PodSummary;
 use crate::shared_informer::{Grace, Kind, SharedInformer};
 
 /// The longest valid `generateName`.
-const LONGEST_PREFIX: usize = 253;
+const MAX_PREFIX_LENGTH: usize = 253;
 
 /// The phase of a pod; empty if it has none.
 pub(crate) fn phase(pod: &PodSummary) -> &str {
@@ -93,7 +93,7 @@ pub(crate) fn claim_names(pod: &PodSummary) -> impl Iterator<Item = String> {
 pub(crate) fn from_template<O: Kind>(template: &PodTemplateSpec, parent: &O) -> Pod {
     let of = template.metadata.clone().unwrap_or_default();
     let mut prefix = format!("{}-", parent.name_any());
-    if prefix.len() > LONGEST_PREFIX {
+    if prefix.len() > MAX_PREFIX_LENGTH {
         prefix = parent.name_any();
     }
     Pod {
@@ -124,10 +124,10 @@ pub(crate) async fn create<O: Kind>(
     pod: &Pod,
 ) -> Result<Option<PodSummary>, Error> {
     match informer.create(client, pod).await {
-        Ok(made) => {
-            let message = format!("Created pod: {}", made.name);
+        Ok(created) => {
+            let message = format!("Created pod: {}", created.name);
             events.record(parent, EventType::Normal, "SuccessfulCreate", message);
-            Ok(Some(made))
+            Ok(Some(created))
         }
         Err(error) if error.is_namespace_terminating() => Ok(None),
         Err(error) => {
@@ -209,17 +209,17 @@ pub(crate) async fn set_condition(
 ) -> Result<PodSummary, Error> {
     let mut patch = json!({"metadata": {"uid": pod.uid}, "status": {}});
     if let Some((kind, status, reason, message)) = condition {
-        let mut told = json!({
+        let mut updated = json!({
             "type": kind,
             "status": status,
             "observedGeneration": pod.generation,
             "lastTransitionTime": crate::object::now(),
         });
         if !reason.is_empty() {
-            told["reason"] = reason.into();
-            told["message"] = message.into();
+            updated["reason"] = reason.into();
+            updated["message"] = message.into();
         }
-        patch["status"]["conditions"] = json!([told]);
+        patch["status"]["conditions"] = json!([updated]);
     }
     if let Some(phase) = phase {
         patch["status"]["phase"] = phase.into();

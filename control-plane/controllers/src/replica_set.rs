@@ -68,7 +68,9 @@ impl<K: Replicated> Controller for Replicas<K> {
         let _pods = self
             .informers
             .pod_summaries()
-            .listen(&client, move |change| wake(change, &owners, &batcher, &add));
+            .listen(&client, move |change| {
+                enqueue_owners(change, &owners, &batcher, &add)
+            });
         let sync = Sync {
             events: Recorder::new(&client, K::SOURCE),
             informers: &self.informers,
@@ -89,7 +91,7 @@ impl<K: Replicated> Controller for Replicas<K> {
 }
 
 /// Enqueues a pod's owner, or for an orphan the owners that may adopt it.
-fn wake<K: Replicated>(
+fn enqueue_owners<K: Replicated>(
     change: &Change<PodSummary>,
     owners: &SharedInformer<K>,
     batcher: &Batcher,
@@ -204,10 +206,10 @@ impl<K: Replicated> Sync<'_, K> {
         }
         let related = self.related(owner, set);
         let victims = victims::select(active, &related, surplus, Timestamp::now());
-        let ending = victims
+        let deletions = victims
             .iter()
             .map(|pod| pods::delete(client, informer, events, owner, pod));
-        futures::future::join_all(ending)
+        futures::future::join_all(deletions)
             .await
             .into_iter()
             .collect()

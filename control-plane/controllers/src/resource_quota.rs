@@ -52,7 +52,7 @@ impl Controller for ResourceQuotas {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let failures = &FailureLog::default();
-        let (wanted, asked) = mpsc::channel(PENDING_MONITORS);
+        let (wanted, requested) = mpsc::channel(PENDING_MONITORS);
         let state = State {
             client: client.clone(),
             resource: Resource::core("resourcequotas", "ResourceQuota", true),
@@ -88,7 +88,7 @@ impl Controller for ResourceQuotas {
             tokio::select! {
                 () = following => Ok(()),
                 ended = discovery::follow(&client, &catalog) => ended,
-                () = state.monitor(asked, catalog.subscribe()) => Ok(()),
+                () = state.monitor(requested, catalog.subscribe()) => Ok(()),
                 never = working => match never {},
             }
         })
@@ -161,14 +161,14 @@ impl State {
     /// Starts an informer for each requested resource, once discovery knows it.
     async fn monitor(
         &self,
-        mut asked: mpsc::Receiver<Evaluator>,
+        mut requested: mpsc::Receiver<Evaluator>,
         mut catalog: watch::Receiver<Arc<Catalog>>,
     ) {
         let mut running = FuturesUnordered::new();
         let mut waiting: Vec<Evaluator> = Vec::new();
         loop {
             tokio::select! {
-                evaluator = asked.recv() => {
+                evaluator = requested.recv() => {
                     let Some(evaluator) = evaluator else { return };
                     if !waiting.contains(&evaluator) {
                         waiting.push(evaluator);
@@ -207,7 +207,7 @@ impl State {
         store: Store<Interned<Value>>,
     ) {
         let interner = Interner::default();
-        let tell = |change: Change<Interned<Value>>| match change {
+        let on_change = |change: Change<Interned<Value>>| match change {
             Change::Applied(..) if !store.is_synced() => {}
             Change::Applied(key, _) => {
                 self.enqueue(&evaluator, self.quotas.within(&key.namespace), SETTLE);
@@ -226,7 +226,7 @@ impl State {
             let api = informer::object_api(&self.client, &resource, "");
             let extract = |object| interner.share(charged::fields(&evaluator, object));
             let config = informer::config();
-            informer::follow_without_managed_fields(api, config, store.clone(), extract, tell)
+            informer::follow_without_managed_fields(api, config, store.clone(), extract, on_change)
                 .await;
         } else {
             let api = informer::metadata_api(&self.client, &resource, "");
@@ -235,7 +235,7 @@ impl State {
                 informer::config(),
                 store.clone(),
                 |_| interner.share(Value::Null),
-                tell,
+                on_change,
             )
             .await;
         }

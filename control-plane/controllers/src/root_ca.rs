@@ -125,7 +125,7 @@ impl RootCa {
         key: &Key,
         known: Option<&Value>,
     ) -> Result<(), Error> {
-        if known.is_some_and(|map| is_right(map, &self.certificates)) {
+        if known.is_some_and(|map| is_up_to_date(map, &self.certificates)) {
             return Ok(());
         }
         if known.is_some() {
@@ -160,14 +160,14 @@ impl RootCa {
 }
 
 /// Whether a ConfigMap has exactly these certificates, and any description.
-fn is_right(map: &Value, certificates: &str) -> bool {
+fn is_up_to_date(map: &Value, certificates: &str) -> bool {
     map.get("data") == Some(&json!({"ca.crt": certificates}))
         && !text(map, DESCRIPTION_POINTER).is_empty()
 }
 
 /// Repairs a ConfigMap, and returns whether it changed.
 fn correct(map: &mut Value, certificates: &str) -> bool {
-    if is_right(map, certificates) {
+    if is_up_to_date(map, certificates) {
         return false;
     }
     map["data"] = json!({"ca.crt": certificates});

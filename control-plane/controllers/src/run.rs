@@ -91,8 +91,8 @@ async fn lead(options: &Options, stop: CancellationToken) -> Result<(), Failure>
     let work = |stop: CancellationToken| async move {
         let mut running = tokio::task::JoinSet::new();
         if let Some(tokens) = tokens {
-            let loops: Vec<Arc<dyn Controller>> = vec![Arc::new(tokens)];
-            running.spawn(supervise(loops, client.clone(), stop.clone()));
+            let token_controllers: Vec<Arc<dyn Controller>> = vec![Arc::new(tokens)];
+            running.spawn(supervise(token_controllers, client.clone(), stop.clone()));
         }
         let mut all = all_with(settings, flags.is_enabled(names::CSR_APPROVING));
         all.push(("bootstrap-signer", Arc::new(BootstrapSigner)));
@@ -106,8 +106,8 @@ async fn lead(options: &Options, stop: CancellationToken) -> Result<(), Failure>
             } else {
                 client.clone()
             };
-            let loops: Vec<Arc<dyn Controller>> = vec![one];
-            running.spawn(supervise(loops, client, stop.clone()));
+            let token_controllers: Vec<Arc<dyn Controller>> = vec![one];
+            running.spawn(supervise(token_controllers, client, stop.clone()));
         }
         while running.join_next().await.is_some() {}
     };
@@ -183,7 +183,7 @@ fn settings(options: &Options) -> Result<Settings, Failure> {
             flags.node_cidr_mask_size_ipv6
         };
         cluster_cidrs.push(match of_kind.or(flags.node_cidr_mask_size) {
-            Some(part) => range.with_part(part)?,
+            Some(node_mask) => range.with_node_mask(node_mask)?,
             None => range,
         });
     }

@@ -171,8 +171,8 @@ impl Sync<'_> {
         done.and(retained)?;
         let is_used = |revision: &ControllerRevision| {
             let name = revision.name_any();
-            let is_it = |pod: &Arc<PodSummary>| pod::revision_name(pod) == name;
-            name == current.name_any() || pods.iter().any(is_it)
+            let uses_revision = |pod: &Arc<PodSummary>| pod::revision_name(pod) == name;
+            name == current.name_any() || pods.iter().any(uses_revision)
         };
         let limit = spec.revision_history_limit;
         history::trim(
@@ -250,18 +250,18 @@ impl Sync<'_> {
                 if !self.prepare_claims(set, pod.metadata()).await? {
                     return Ok(());
                 }
-                let made = self.informers.pod_summaries().create(&self.client, pod).await;
-                self.record_event(set, "create", &pod.name_any(), made.map(drop))
+                let created = self.informers.pod_summaries().create(&self.client, pod).await;
+                self.record_event(set, "create", &pod.name_any(), created.map(drop))
             }
             PodAction::Delete(pod) => {
                 if !self.may_delete(set, pod.metadata()).await? {
                     return Ok(());
                 }
-                let ended = self
+                let deleted = self
                     .informers.pod_summaries()
                     .delete(&self.client, &**pod, Grace::Own)
                     .await;
-                self.record_event(set, "delete", &pod.name, ended)
+                self.record_event(set, "delete", &pod.name, deleted)
             }
             PodAction::Correct(pod) => {
                 self.create_claims(set, pod.metadata()).await?;

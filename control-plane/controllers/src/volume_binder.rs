@@ -103,12 +103,12 @@ impl Controller for VolumeBinder {
                     .spec
                     .as_ref()
                     .and_then(|spec| spec.claim_ref.as_ref());
-                let is_it = |claim: &k8s_openapi::api::core::v1::ObjectReference| {
+                let is_match = |claim: &k8s_openapi::api::core::v1::ObjectReference| {
                     claim.name.as_deref() == Some(&change.key.name)
                         && claim.namespace.as_deref() == Some(&change.key.namespace)
                 };
                 let is_named = change.states().any(|it| claim::volume_name(it) == key.name);
-                if is_named || claim.is_some_and(is_it) {
+                if is_named || claim.is_some_and(is_match) {
                     add.add(Work::Volume(key.name));
                 }
             }

@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 /// A generous timeout for every wait.
-const LIMIT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An API server with its store; both are stopped on drop.
 struct Cluster {
@@ -69,7 +69,7 @@ impl Cluster {
         config.accept_invalid_certs = true;
         config.auth_info.token = Some("admin".to_owned().into());
         let client = Client::try_from(config).unwrap();
-        let ready = eventually_async(LIMIT, async || {
+        let ready = eventually_async(TIMEOUT, async || {
             call::get(&client, "/api/v1/namespaces").await.is_ok()
         });
         assert!(ready.await, "the server is not ready");
@@ -88,17 +88,17 @@ async fn create(client: &Client, path: &str, object: Value) -> Value {
     call::create(client, path, &object).await.unwrap()
 }
 
-async fn comes(client: &Client, path: &str, what: impl Fn(&Value) -> bool) {
-    let found = eventually_async(LIMIT, async || {
+async fn wait_for(client: &Client, path: &str, predicate: impl Fn(&Value) -> bool) {
+    let found = eventually_async(TIMEOUT, async || {
         call::get(client, path)
             .await
-            .is_ok_and(|object| what(&object))
+            .is_ok_and(|object| predicate(&object))
     });
     assert!(found.await, "{path}: {:?}", call::get(client, path).await);
 }
 
-async fn goes(client: &Client, path: &str) {
-    let gone = eventually_async(LIMIT, async || {
+async fn wait_for_deletion(client: &Client, path: &str) {
+    let gone = eventually_async(TIMEOUT, async || {
         call::get(client, path)
             .await
             .is_err_and(|error| error.is_not_found())
@@ -133,7 +133,7 @@ async fn controllers_reconcile_against_a_real_server() {
     let client = cluster.client().await;
     create(&client, "/api/v1/namespaces", namespace("early")).await;
     let stop = CancellationToken::new();
-    let loops: Vec<Arc<dyn Controller>> = vec![
+    let controllers: Vec<Arc<dyn Controller>> = vec![
         Arc::new(Namespaces {
             grace: Duration::ZERO,
         }),
@@ -144,7 +144,7 @@ async fn controllers_reconcile_against_a_real_server() {
         Arc::new(ResourceQuotas),
         Arc::new(TtlAfterFinished),
     ];
-    let running = tokio::spawn(supervise(loops, client.clone(), stop.clone()));
+    let running = tokio::spawn(supervise(controllers, client.clone(), stop.clone()));
     create(&client, "/api/v1/namespaces", namespace("a")).await;
     accounts_and_certificates(&client).await;
     quotas(&client).await;
@@ -158,18 +158,21 @@ async fn controllers_reconcile_against_a_real_server() {
     finished_jobs(&client).await;
     namespaces(&client).await;
     stop.cancel();
-    tokio::time::timeout(LIMIT, running).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, running)
+        .await
+        .unwrap()
+        .unwrap();
 }
 
 async fn accounts_and_certificates(client: &Client) {
     let account = "/api/v1/namespaces/a/serviceaccounts/default";
     let published = "/api/v1/namespaces/a/configmaps/kube-root-ca.crt";
-    comes(client, account, |_| true).await;
-    comes(client, published, |map| {
+    wait_for(client, account, |_| true).await;
+    wait_for(client, published, |map| {
         map["data"]["ca.crt"] == "certificates"
     })
     .await;
-    comes(
+    wait_for(
         client,
         "/api/v1/namespaces/early/serviceaccounts/default",
         |_| true,
@@ -178,7 +181,7 @@ async fn accounts_and_certificates(client: &Client) {
     // Deleted objects are recreated, and changes are reverted.
     let old = call::get(client, account).await.unwrap();
     delete(client, account, "Background").await;
-    comes(client, account, |new| {
+    wait_for(client, account, |new| {
         new["metadata"]["uid"] != old["metadata"]["uid"]
     })
     .await;
@@ -188,7 +191,7 @@ async fn accounts_and_certificates(client: &Client) {
     })
     .await
     .unwrap();
-    comes(client, published, |map| {
+    wait_for(client, published, |map| {
         map["data"] == json!({"ca.crt": "certificates"})
     })
     .await;
@@ -203,21 +206,21 @@ async fn quotas(client: &Client) {
         let used = json!({"configmaps": maps, "count/secrets": "0"});
         move |quota: &Value| quota["status"]["used"] == used
     };
-    comes(client, path, used("1")).await;
+    wait_for(client, path, used("1")).await;
     create(
         client,
         "/api/v1/namespaces/a/configmaps",
         map("counted", &json!({})),
     )
     .await;
-    comes(client, path, used("2")).await;
+    wait_for(client, path, used("2")).await;
     delete(
         client,
         "/api/v1/namespaces/a/configmaps/counted",
         "Background",
     )
     .await;
-    comes(client, path, used("1")).await;
+    wait_for(client, path, used("1")).await;
 }
 
 async fn aggregation(client: &Client) {
@@ -227,11 +230,11 @@ async fn aggregation(client: &Client) {
     all["aggregationRule"] = json!({"clusterRoleSelectors": [{"matchLabels": {"to": "all"}}]});
     create(client, roles, all).await;
     let rules = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]);
-    let mut part = role("part");
-    part["metadata"]["labels"] = json!({"to": "all"});
-    part["rules"] = rules.clone();
-    create(client, roles, part).await;
-    comes(client, &format!("{roles}/all"), |role| {
+    let mut component = role("part");
+    component["metadata"]["labels"] = json!({"to": "all"});
+    component["rules"] = rules.clone();
+    create(client, roles, component).await;
+    wait_for(client, &format!("{roles}/all"), |role| {
         role["rules"] == rules
     })
     .await;
@@ -258,11 +261,11 @@ async fn collection(client: &Client) {
     secret["kind"] = json!("Secret");
     create(client, "/api/v1/namespaces/a/secrets", secret).await;
     delete(client, &path("first"), "Background").await;
-    goes(client, &path("child")).await;
-    goes(client, &path("grandchild")).await;
-    goes(client, "/api/v1/namespaces/a/secrets/secret").await;
+    wait_for_deletion(client, &path("child")).await;
+    wait_for_deletion(client, &path("grandchild")).await;
+    wait_for_deletion(client, "/api/v1/namespaces/a/secrets/secret").await;
     let left = owner(&second, false);
-    comes(client, &path("shared"), |map| {
+    wait_for(client, &path("shared"), |map| {
         let owners = &map["metadata"]["ownerReferences"];
         owners.as_array().is_some_and(|owners| owners.len() == 1) && owners[0]["uid"] == left["uid"]
     })
@@ -271,7 +274,7 @@ async fn collection(client: &Client) {
     let mut never = owner(&second, false);
     never["uid"] = json!("00000000-0000-0000-0000-000000000000");
     create(client, maps, map("lost", &owned(json!([never])))).await;
-    goes(client, &path("lost")).await;
+    wait_for_deletion(client, &path("lost")).await;
 }
 
 async fn orphans(client: &Client) {
@@ -280,8 +283,8 @@ async fn orphans(client: &Client) {
     let owned = json!({"ownerReferences": [owner(&parent, true)]});
     create(client, maps, map("orphan", &owned)).await;
     delete(client, &format!("{maps}/parent"), "Orphan").await;
-    goes(client, &format!("{maps}/parent")).await;
-    comes(client, &format!("{maps}/orphan"), |map| {
+    wait_for_deletion(client, &format!("{maps}/parent")).await;
+    wait_for(client, &format!("{maps}/orphan"), |map| {
         map["metadata"]["ownerReferences"]
             .as_array()
             .is_none_or(Vec::is_empty)
@@ -297,11 +300,11 @@ async fn foreground(client: &Client) {
     create(client, maps, map("held", &owned)).await;
     delete(client, &format!("{maps}/head"), "Foreground").await;
     let held = format!("{maps}/held");
-    comes(client, &held, |map| {
+    wait_for(client, &held, |map| {
         !map["metadata"]["deletionTimestamp"].is_null()
     })
     .await;
-    comes(client, &format!("{maps}/head"), |map| {
+    wait_for(client, &format!("{maps}/head"), |map| {
         map["metadata"]["finalizers"] == json!(["foregroundDeletion"])
     })
     .await;
@@ -311,8 +314,8 @@ async fn foreground(client: &Client) {
     })
     .await
     .unwrap();
-    goes(client, &held).await;
-    goes(client, &format!("{maps}/head")).await;
+    wait_for_deletion(client, &held).await;
+    wait_for_deletion(client, &format!("{maps}/head")).await;
 }
 
 async fn cycles(client: &Client) {
@@ -328,8 +331,8 @@ async fn cycles(client: &Client) {
         .await
         .unwrap();
         delete(client, &format!("{maps}/ring"), propagation).await;
-        goes(client, &format!("{maps}/ring")).await;
-        goes(client, &format!("{maps}/round")).await;
+        wait_for_deletion(client, &format!("{maps}/ring")).await;
+        wait_for_deletion(client, &format!("{maps}/round")).await;
     }
 }
 
@@ -339,14 +342,14 @@ async fn misplaced(client: &Client) {
     let owned = json!({"ownerReferences": [owner(&far, false)]});
     let maps = "/api/v1/namespaces/a/configmaps";
     create(client, maps, map("misplaced", &owned)).await;
-    goes(client, &format!("{maps}/misplaced")).await;
-    let told = |events: &Value| {
+    wait_for_deletion(client, &format!("{maps}/misplaced")).await;
+    let reported = |events: &Value| {
         let events = call::array(events, "/items").iter();
         let mut reasons = events.map(|event| call::text(event, "/reason"));
         reasons.any(|reason| reason == "OwnerRefInvalidNamespace")
     };
-    comes(client, "/api/v1/namespaces/a/events", told).await;
-    comes(client, &format!("{elsewhere}/far"), |_| true).await;
+    wait_for(client, "/api/v1/namespaces/a/events", reported).await;
+    wait_for(client, &format!("{elsewhere}/far"), |_| true).await;
 }
 
 async fn finished_jobs(client: &Client) {
@@ -377,35 +380,35 @@ async fn finished_jobs(client: &Client) {
     })
     .await
     .unwrap();
-    goes(client, &path).await;
+    wait_for_deletion(client, &path).await;
 }
 
 async fn elections(client: &Client) {
-    let (tell, mut told) = tokio::sync::mpsc::channel(4);
-    let stand = |identity: &'static str, stop: &CancellationToken| {
-        let (client, tell, stop) = (client.clone(), tell.clone(), stop.clone());
+    let (report, mut reported) = tokio::sync::mpsc::channel(4);
+    let campaign = |identity: &'static str, stop: &CancellationToken| {
+        let (client, report, stop) = (client.clone(), report.clone(), stop.clone());
         let election = Election {
             retry_period: Duration::from_millis(20),
             ..Election::new("early", "lease", identity)
         };
         tokio::spawn(async move {
             let lead = |term: CancellationToken| async move {
-                tell.send(identity).await.unwrap();
+                report.send(identity).await.unwrap();
                 term.cancelled().await;
             };
             election.run(&client, &stop, lead).await
         })
     };
     let stop = CancellationToken::new();
-    let one = stand("one", &stop);
-    assert_eq!(told.recv().await, Some("one"));
-    let two = stand("two", &CancellationToken::new());
+    let one = campaign("one", &stop);
+    assert_eq!(reported.recv().await, Some("one"));
+    let two = campaign("two", &CancellationToken::new());
     // A leader that stops releases the Lease at once.
     stop.cancel();
     assert!(!one.await.unwrap(), "the lease was released");
-    assert_eq!(told.recv().await, Some("two"));
+    assert_eq!(reported.recv().await, Some("two"));
     let lease = "/apis/coordination.k8s.io/v1/namespaces/early/leases/lease";
-    comes(client, lease, |lease| {
+    wait_for(client, lease, |lease| {
         lease["spec"]["holderIdentity"] == "two"
     })
     .await;
@@ -427,7 +430,7 @@ async fn namespaces(client: &Client) {
     )
     .await;
     delete(client, "/api/v1/namespaces/a", "Background").await;
-    comes(client, "/api/v1/namespaces/a", |namespace| {
+    wait_for(client, "/api/v1/namespaces/a", |namespace| {
         let conditions = call::array(namespace, "/status/conditions");
         let mut messages = conditions.iter().map(|one| call::text(one, "/message"));
         namespace["status"]["phase"] == "Terminating"
@@ -444,7 +447,7 @@ async fn namespaces(client: &Client) {
     })
     .await
     .unwrap();
-    goes(client, "/api/v1/namespaces/a").await;
+    wait_for_deletion(client, "/api/v1/namespaces/a").await;
     let maps = call::list(client, "/api/v1/namespaces/a/configmaps")
         .await
         .unwrap();

@@ -46,8 +46,8 @@ impl Actor {
         if executed.await.is_err() {
             let now = Instant::now();
             self.shared.change(|state| {
-                state.not_bound(&pod, now);
-                state.made_room(&pod, false, now);
+                state.forget_assumed(&pod, now);
+                state.finish_preemption(&pod, false, now);
             });
         }
     }
@@ -98,10 +98,10 @@ impl Actor {
         self.shared
             .failures
             .transient("bind the pod", object, &message);
-        let still_wants = self
+        let is_pending = self
             .shared
-            .change(|state| state.not_bound(pod, Instant::now()));
-        if still_wants {
+            .change(|state| state.forget_assumed(pod, Instant::now()));
+        if is_pending {
             let verdict = Verdict {
                 is_failure: true,
                 message,
@@ -156,13 +156,13 @@ impl Actor {
             }
         }
         if let Some(plan) = verdict.plan {
-            let made = self.preempt(pod, &plan).await;
-            if let Err(error) = &made {
+            let preempted = self.preempt(pod, &plan).await;
+            if let Err(error) = &preempted {
                 self.failed("preempt pods", pod, error);
             }
             let now = Instant::now();
             self.shared
-                .change(|state| state.made_room(pod, made.is_ok(), now));
+                .change(|state| state.finish_preemption(pod, preempted.is_ok(), now));
         }
     }
 

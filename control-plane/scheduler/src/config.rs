@@ -87,7 +87,7 @@ struct File {
     #[serde(default)]
     pod_max_backoff_seconds: Option<u64>,
     #[serde(default)]
-    profiles: Vec<Written>,
+    profiles: Vec<ProfileConfig>,
     #[serde(default)]
     extenders: Vec<Value>,
     // Accepted, but without effect in this implementation.
@@ -121,7 +121,7 @@ struct ClientConnection {
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-struct Written {
+struct ProfileConfig {
     scheduler_name: Option<String>,
     percentage_of_nodes_to_score: Option<usize>,
     /// Enabled and disabled plugins, by extension point.
@@ -194,15 +194,15 @@ impl Loaded {
         let warnings = ignored::check(&serde_norway::from_str(text).unwrap_or_default(), &file);
         let (version, kind) = (&file.api_version, &file.kind);
         if version != "kubescheduler.config.k8s.io/v1" || kind != "KubeSchedulerConfiguration" {
-            let told = format!("no kind {kind:?} is registered for version {version:?}");
-            return Err(ConfigError::Meaning(told));
+            let message = format!("no kind {kind:?} is registered for version {version:?}");
+            return Err(ConfigError::Meaning(message));
         }
         if !file.extenders.is_empty() {
-            let told = "extenders are not supported";
-            return Err(ConfigError::Meaning(told.to_owned()));
+            let message = "extenders are not supported";
+            return Err(ConfigError::Meaning(message.to_owned()));
         }
-        let usual = Backoff::default();
-        let pause = |seconds: Option<u64>, usual| seconds.map_or(usual, Duration::from_secs);
+        let default = Backoff::default();
+        let backoff = |seconds: Option<u64>, default| seconds.map_or(default, Duration::from_secs);
         let percentage = file.percentage_of_nodes_to_score.unwrap_or(0);
         let is_only = file.profiles.len() == 1;
         let mut profiles = Vec::new();
@@ -219,8 +219,8 @@ impl Loaded {
         let config = Config {
             profiles,
             pauses: Backoff {
-                first: pause(file.pod_initial_backoff_seconds, usual.first),
-                longest: pause(file.pod_max_backoff_seconds, usual.longest),
+                first: backoff(file.pod_initial_backoff_seconds, default.first),
+                longest: backoff(file.pod_max_backoff_seconds, default.longest),
             },
             kubeconfig: (!kubeconfig.is_empty()).then_some(kubeconfig),
             elects: file.leader_election.leader_elect,
@@ -233,7 +233,7 @@ impl Loaded {
     }
 }
 
-fn profile(written: Written, percentage: usize, is_only: bool) -> Result<Profile, String> {
+fn profile(written: ProfileConfig, percentage: usize, is_only: bool) -> Result<Profile, String> {
     let name = written
         .scheduler_name
         .or_else(|| is_only.then(|| DEFAULT.to_owned()));
@@ -268,12 +268,12 @@ fn disable(profile: &mut Profile, point: &str, name: &str) -> Result<(), String>
     if matches!(point, "multiPoint" | "postFilter") && matches!(name, "*" | PREEMPTION) {
         profile.preempts = false;
     }
-    let meant = |entry: &&mut Entry| name == "*" || entry.plugin.name() == name;
-    let meant = profile.plugins.iter_mut().filter(meant);
+    let is_named = |entry: &&mut Entry| name == "*" || entry.plugin.name() == name;
+    let is_named = profile.plugins.iter_mut().filter(is_named);
     match point {
-        "multiPoint" => meant.for_each(|entry| (entry.filters, entry.weight) = (false, 0)),
-        "preFilter" | "filter" => meant.for_each(|entry| entry.filters = false),
-        "preScore" | "score" => meant.for_each(|entry| entry.weight = 0),
+        "multiPoint" => is_named.for_each(|entry| (entry.filters, entry.weight) = (false, 0)),
+        "preFilter" | "filter" => is_named.for_each(|entry| entry.filters = false),
+        "preScore" | "score" => is_named.for_each(|entry| entry.weight = 0),
         "postFilter" => {}
         _ => {
             return Err(format!(
@@ -292,9 +292,9 @@ fn enable(profile: &mut Profile, point: &str, plugin: &Named) -> Result<(), Stri
     if BUILT_IN.contains(&name) {
         return Ok(());
     }
-    let mut usual = plugin::all().into_iter();
-    let usual = usual.find(|entry| entry.plugin.name() == name);
-    let Some(usual) = usual else {
+    let mut default = plugin::all().into_iter();
+    let default = default.find(|entry| entry.plugin.name() == name);
+    let Some(default) = default else {
         return Err(format!("plugin {name:?} does not exist"));
     };
     let mut entries = profile.plugins.iter_mut();
@@ -303,7 +303,7 @@ fn enable(profile: &mut Profile, point: &str, plugin: &Named) -> Result<(), Stri
         return Ok(());
     };
     let scores = matches!(point, "multiPoint" | "score");
-    if scores && (usual.weight != 0) {
+    if scores && (default.weight != 0) {
         entry.weight = plugin.weight.max(1);
     }
     if matches!(point, "multiPoint" | "preFilter" | "filter") {

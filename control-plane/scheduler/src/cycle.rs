@@ -25,7 +25,7 @@ pub use crate::deprecated::in_cycle::*;
 
 /// State carried from one scheduling cycle to the next.
 #[derive(Clone, Debug)]
-pub struct Turn {
+pub struct SearchState {
     /// The index of the node at which the next search starts, so that all nodes of a large cluster are considered.
     pub start: usize,
     /// Breaks ties between nodes with equal scores.
@@ -54,7 +54,7 @@ pub fn decide(
     profile: &Profile,
     pod: &Pod,
     world: &Snapshot,
-    turn: &mut Turn,
+    search_state: &mut SearchState,
 ) -> Result<Placement, Box<FitError>> {
     if world.is_empty() {
         return Err(Box::new(FitError::without_nodes()));
@@ -67,19 +67,19 @@ pub fn decide(
         feasible,
     };
     // The nominated node is tried first.
-    if let Some(host) = world.hoped_for(pod)
+    if let Some(host) = world.nominated_node(pod)
         && checks.fits(host).is_ok()
     {
         return Ok(placement(host, 1, 1));
     }
-    let (found, refused) = search(profile, world, &checks, turn);
+    let (found, refused) = search(profile, world, &checks, search_state);
     let evaluated = found.len() + refused.len();
     match found[..] {
         [] => Err(Box::new(checks.fit_error(refused))),
         [only] => Ok(placement(only, evaluated, 1)),
         _ => {
             let scores = score(profile, pod, world, &found);
-            let best = pick(&scores, turn);
+            let best = pick(&scores, search_state);
             Ok(placement(found[best], evaluated, found.len()))
         }
     }
@@ -90,17 +90,17 @@ fn search<'w>(
     profile: &Profile,
     world: &'w Snapshot,
     checks: &Checks<'_>,
-    turn: &mut Turn,
+    search_state: &mut SearchState,
 ) -> (Vec<&'w NodeInfo>, Vec<RejectedNode>) {
-    let all = world.in_turn();
+    let all = world.node_order();
     let named: Option<Vec<usize>> = checks.among().map(|names| {
         let hosts = names.iter().filter_map(|name| world.host(name));
         hosts.map(|host| host.slot).collect()
     });
     let slots = named.as_deref().unwrap_or(all);
-    let enough = profile.enough(slots.len());
+    let enough = profile.feasible_nodes_to_find(slots.len());
     let (mut found, mut refused) = (Vec::with_capacity(enough), Vec::new());
-    let start = turn.start.checked_rem(slots.len()).unwrap_or(0);
+    let start = search_state.start.checked_rem(slots.len()).unwrap_or(0);
     let (later, first) = slots.split_at(start);
     for host in first.iter().chain(later).filter_map(|slot| world.at(*slot)) {
         match checks.fits(host) {
@@ -115,7 +115,7 @@ fn search<'w>(
             break;
         }
     }
-    turn.start = (turn.start + found.len() + refused.len()) % all.len().max(1);
+    search_state.start = (search_state.start + found.len() + refused.len()) % all.len().max(1);
     (found, refused)
 }
 
@@ -133,9 +133,9 @@ pub fn score(profile: &Profile, pod: &Pod, world: &Snapshot, hosts: &[&NodeInfo]
 }
 
 /// The index of the highest score.
-fn pick(scores: &[i64], turn: &mut Turn) -> usize {
+fn pick(scores: &[i64], search_state: &mut SearchState) -> usize {
     let highest = scores.iter().max();
     let best = || (0..scores.len()).filter(|at| Some(&scores[*at]) == highest);
-    let chosen = turn.random.random_range(0..best().count().max(1));
+    let chosen = search_state.random.random_range(0..best().count().max(1));
     best().nth(chosen).unwrap_or(0)
 }

@@ -2,6 +2,8 @@
 
 #![allow(deprecated, reason = "aliases refer to each other")]
 
+mod methods;
+
 pub(crate) mod in_view_requests {
     use api::resource_list::ResourceList;
     use reconcile::pod_resources::{RawList, parse};
@@ -27,6 +29,10 @@ pub(crate) mod in_root {
 }
 
 pub(crate) mod in_cycle {
+    /// The former name of `SearchState`.
+    #[deprecated(note = "renamed to `SearchState`")]
+    pub type Turn = crate::cycle::SearchState;
+
     /// The former name of `FitError`.
     #[deprecated(note = "renamed to `FitError`")]
     pub type Unfit = crate::cycle::FitError;
@@ -37,6 +43,10 @@ pub(crate) mod in_cycle {
 }
 
 pub(crate) mod in_plugin {
+    /// The former name of `MAX_SCORE`.
+    #[deprecated(note = "renamed to `MAX_SCORE`")]
+    pub const BEST: i64 = crate::plugin::MAX_SCORE;
+
     /// The former name of `Unschedulable`.
     #[deprecated(note = "renamed to `Unschedulable`")]
     pub type Refusal = crate::plugin::Unschedulable;

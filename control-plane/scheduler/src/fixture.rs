@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::cycle::Turn;
+use crate::cycle::SearchState;
 use crate::snapshot::Snapshot;
 use crate::view::partial::PartialPod;
 use crate::view::{Node, Pod};
@@ -45,9 +45,9 @@ pub(crate) fn node(name: &str, labels: &Value, more: &Value) -> Node {
         "spec": {},
         "status": {"allocatable": allocatable},
     });
-    for (part, fields) in more.as_object().into_iter().flatten() {
+    for (section, fields) in more.as_object().into_iter().flatten() {
         for (field, value) in fields.as_object().into_iter().flatten() {
-            object[part][field] = value.clone();
+            object[section][field] = value.clone();
         }
     }
     let node: k8s_openapi::api::core::v1::Node = read(object);
@@ -64,8 +64,8 @@ pub(crate) fn world(nodes: impl IntoIterator<Item = Node>) -> Snapshot {
 }
 
 /// A fixed random seed.
-pub(crate) fn turn() -> Turn {
-    Turn {
+pub(crate) fn search_state() -> SearchState {
+    SearchState {
         start: 0,
         random: rand::SeedableRng::seed_from_u64(1),
     }

@@ -40,7 +40,7 @@ use crate::view::Pod;
 pub use crate::deprecated::in_plugin::*;
 
 /// The maximum node score.
-pub const BEST: i64 = 100;
+pub const MAX_SCORE: i64 = 100;
 
 /// Why a plugin rejects a node, or all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub struct Unschedulable {
 
 impl Unschedulable {
     /// A rejection that preemption cannot resolve.
-    pub fn lasting(reason: impl Into<Cow<'static, str>>) -> Self {
+    pub fn unresolvable(reason: impl Into<Cow<'static, str>>) -> Self {
         Self {
             reasons: vec![reason.into()],
             is_final: true,
@@ -61,7 +61,7 @@ impl Unschedulable {
     }
 
     /// A rejection that preemption may resolve.
-    pub fn passing(reason: impl Into<Cow<'static, str>>) -> Self {
+    pub fn resolvable(reason: impl Into<Cow<'static, str>>) -> Self {
         Self {
             reasons: vec![reason.into()],
             is_final: false,
@@ -123,7 +123,7 @@ pub trait Plugin: Debug + Send + Sync {
         Ok(Scope::default())
     }
 
-    /// Score: one score from 0 to [`BEST`] for each node, in order; `None` if all are equal.
+    /// Score: one score from 0 to [`MAX_SCORE`] for each node, in order; `None` if all are equal.
     fn score(&self, _pod: &Pod, _world: &Snapshot, _hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
         None
     }
@@ -172,15 +172,19 @@ pub fn all() -> Vec<Entry> {
     ]
 }
 
-/// Scales scores so that the largest is [`BEST`]; inverts them if `reverse`.
+/// Scales scores so that the largest is [`MAX_SCORE`]; inverts them if `reverse`.
 fn normalize(mut scores: Vec<i64>, reverse: bool) -> Vec<i64> {
     let largest = scores.iter().copied().max().unwrap_or(0).max(0);
     for score in &mut scores {
-        let part = match largest {
+        let normalized = match largest {
             0 => 0,
-            _ => BEST * *score / largest,
+            _ => MAX_SCORE * *score / largest,
         };
-        *score = if reverse { BEST - part } else { part };
+        *score = if reverse {
+            MAX_SCORE - normalized
+        } else {
+            normalized
+        };
     }
     scores
 }

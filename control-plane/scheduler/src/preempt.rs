@@ -11,7 +11,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use rand::Rng as _;
 
-use crate::cycle::{Checks, FitError, RejectedNode, Turn};
+use crate::cycle::{Checks, FitError, RejectedNode, SearchState};
 use crate::plugin::Unschedulable;
 use crate::profile::Profile;
 use crate::snapshot::{NodeInfo, Snapshot};
@@ -21,7 +21,7 @@ use crate::view::Pod;
 pub use crate::deprecated::in_preempt::*;
 
 /// The minimum number of candidate nodes.
-const LEAST_NODES: usize = 100;
+const MIN_CANDIDATES: usize = 100;
 /// The percentage of nodes that are candidates in large clusters.
 const PERCENTAGE: usize = 10;
 
@@ -55,28 +55,28 @@ pub fn plan(
     pod: &Pod,
     world: &Snapshot,
     fit_error: &FitError,
-    turn: &mut Turn,
+    search_state: &mut SearchState,
 ) -> Result<Plan, PreemptionFailed> {
     may_preempt(pod, world, fit_error).map_err(|reason| PreemptionFailed {
         reason: reason.to_owned(),
         is_hopeful: true,
     })?;
     let failed = |refused| PreemptionFailed {
-        reason: FitError::even_so(world.len(), refused).to_string(),
+        reason: FitError::after_preemption(world.len(), refused).to_string(),
         is_hopeful: false,
     };
-    let passing = fit_error
+    let resolvable = fit_error
         .refused
         .iter()
         .filter(|refused| !refused.refusal.is_final);
-    let hosts: Vec<&NodeInfo> = passing
+    let hosts: Vec<&NodeInfo> = resolvable
         .filter_map(|refused| world.at(refused.slot))
         .collect();
     let Ok(checks) = Checks::prepare(profile, pod, world) else {
         return Err(failed(Vec::new()));
     };
-    let enough = (hosts.len() * PERCENTAGE / 100).max(LEAST_NODES);
-    let start = turn.random.random_range(0..hosts.len().max(1));
+    let enough = (hosts.len() * PERCENTAGE / 100).max(MIN_CANDIDATES);
+    let start = search_state.random.random_range(0..hosts.len().max(1));
     let (later, first) = hosts.split_at(start.min(hosts.len()));
     let (mut plans, mut refused) = (Vec::new(), Vec::new());
     for host in first.iter().chain(later) {
@@ -92,7 +92,7 @@ pub fn plan(
             break;
         }
     }
-    let best = plans.into_iter().min_by_key(harm);
+    let best = plans.into_iter().min_by_key(cost);
     best.ok_or_else(|| failed(refused))
 }
 
@@ -101,7 +101,7 @@ fn may_preempt(pod: &Pod, world: &Snapshot, fit_error: &FitError) -> Result<(), 
     if !pod.preempts {
         return Err("not eligible due to preemptionPolicy=Never.");
     }
-    let Some(host) = world.hoped_for(pod) else {
+    let Some(host) = world.nominated_node(pod) else {
         return Ok(());
     };
     let here = fit_error
@@ -133,7 +133,7 @@ fn on_host(
     let mut possible: Vec<Arc<Pod>> = less.cloned().collect();
     if possible.is_empty() {
         let reason = "No preemption victims found for incoming pod";
-        return Err(("DefaultPreemption", Unschedulable::lasting(reason)));
+        return Err(("DefaultPreemption", Unschedulable::unresolvable(reason)));
     }
     let (mut checks, mut host) = (checks.clone(), host.clone());
     for victim in &possible {
@@ -141,17 +141,17 @@ fn on_host(
     }
     checks.fits(&host)?;
     possible.sort_by_key(importance);
-    let exceeding = exceeding(&possible, world);
+    let violating = violating(&possible, world);
     // Pods whose eviction would violate a PDB are reprieved first.
     let (guarded, others): (Vec<_>, Vec<_>) = possible
         .into_iter()
-        .partition(|victim| exceeding.contains(&victim.uid));
+        .partition(|victim| violating.contains(&victim.uid));
     let (mut victims, mut violations) = (Vec::new(), 0);
     for victim in guarded.into_iter().chain(others) {
         checks.add(&victim, &mut host);
         if checks.fits(&host).is_err() {
             checks.remove(&victim, &mut host);
-            violations += usize::from(exceeding.contains(&victim.uid));
+            violations += usize::from(violating.contains(&victim.uid));
             victims.push(victim);
         }
     }
@@ -159,7 +159,7 @@ fn on_host(
     if victims.is_empty() {
         // The pod fits without victims: the cluster has changed since it was rejected.
         let reason = "No preemption victims found for incoming pod";
-        return Err(("DefaultPreemption", Unschedulable::lasting(reason)));
+        return Err(("DefaultPreemption", Unschedulable::unresolvable(reason)));
     }
     Ok(Plan {
         node: host.node.name.clone(),
@@ -179,7 +179,7 @@ fn started(pod: &Pod) -> Timestamp {
 }
 
 /// The pods among these whose deletion, in this order, would violate a PodDisruptionBudget.
-fn exceeding(pods: &[Arc<Pod>], world: &Snapshot) -> BTreeSet<Arc<str>> {
+fn violating(pods: &[Arc<Pod>], world: &Snapshot) -> BTreeSet<Arc<str>> {
     let mut left: Vec<_> = world
         .budgets
         .values()
@@ -200,7 +200,7 @@ fn exceeding(pods: &[Arc<Pod>], world: &Snapshot) -> BTreeSet<Arc<str>> {
 
 /// The cost of a plan, compared in this order: PDB violations, the highest victim priority, the sum of priorities, the
 /// number of victims, and the run time of the oldest highest-priority victim.
-fn harm(plan: &Plan) -> (usize, i32, i64, usize, Reverse<Timestamp>) {
+fn cost(plan: &Plan) -> (usize, i32, i64, usize, Reverse<Timestamp>) {
     let highest = plan
         .victims
         .iter()
@@ -212,8 +212,8 @@ fn harm(plan: &Plan) -> (usize, i32, i64, usize, Reverse<Timestamp>) {
         .victims
         .iter()
         .map(|pod| i64::from(pod.priority) + (1 << 31));
-    let foremost = plan.victims.iter().filter(|pod| pod.priority == highest);
-    let oldest = foremost
+    let highest_victims = plan.victims.iter().filter(|pod| pod.priority == highest);
+    let oldest = highest_victims
         .map(|pod| started(pod))
         .min()
         .unwrap_or(Timestamp::MAX);

@@ -5,9 +5,9 @@ use crate::plugin::{self, Entry};
 /// The scheduler of pods that name none.
 pub const DEFAULT: &str = "default-scheduler";
 /// The minimum number of feasible nodes to search for.
-const LEAST_NODES: usize = 100;
+const MIN_NODES: usize = 100;
 /// The minimum percentage of feasible nodes to search for in large clusters.
-const LEAST_PERCENTAGE: usize = 5;
+const MIN_PERCENTAGE: usize = 5;
 
 /// A scheduling profile.
 #[derive(Clone, Debug)]
@@ -36,14 +36,14 @@ impl Default for Profile {
 impl Profile {
     /// How many feasible nodes end the search.
     #[must_use]
-    pub fn enough(&self, nodes: usize) -> usize {
-        if nodes < LEAST_NODES {
+    pub fn feasible_nodes_to_find(&self, nodes: usize) -> usize {
+        if nodes < MIN_NODES {
             return nodes;
         }
         let percentage = match self.percentage {
-            0 => 50_usize.saturating_sub(nodes / 125).max(LEAST_PERCENTAGE),
+            0 => 50_usize.saturating_sub(nodes / 125).max(MIN_PERCENTAGE),
             percentage => percentage,
         };
-        (nodes * percentage / 100).clamp(LEAST_NODES, nodes)
+        (nodes * percentage / 100).clamp(MIN_NODES, nodes)
     }
 }

@@ -30,7 +30,7 @@ use crate::view::Pod;
 pub use crate::deprecated::in_queue::*;
 
 /// An unschedulable pod is retried after this long even without a cluster event, in case one was missed.
-const LONGEST_WAIT: Duration = Duration::from_secs(5 * 60);
+const MAX_UNSCHEDULABLE_TIME: Duration = Duration::from_secs(5 * 60);
 
 /// The plugins that rejected a pod; empty after an error.
 pub type UnschedulablePlugins = BTreeSet<&'static str>;
@@ -56,7 +56,7 @@ impl Default for Backoff {
 /// The scheduling queue.
 #[derive(Debug, Default)]
 pub struct Queue {
-    pauses: Backoff,
+    backoff: Backoff,
     entries: HashMap<Arc<str>, Entry>,
     /// The active queue, ordered by priority and time.
     ready: BTreeSet<(Reverse<i32>, Instant, Arc<str>)>,
@@ -75,13 +75,13 @@ struct Entry {
     since: Instant,
     /// How often it has been popped, and when first.
     attempts: Option<(u32, Instant)>,
-    refusals: u32,
+    rejections: u32,
     failures: u32,
     unschedulable_plugins: UnschedulablePlugins,
     /// Whether its preemption is in flight; until that ends it is not scheduled.
     is_busy: bool,
     /// Whether a helpful cluster event arrived meanwhile.
-    is_helped: bool,
+    is_requeued: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,9 +96,9 @@ enum QueueState {
 impl Queue {
     /// Creates an empty queue with the given backoff.
     #[must_use]
-    pub fn new(pauses: Backoff) -> Self {
+    pub fn new(backoff: Backoff) -> Self {
         Self {
-            pauses,
+            backoff,
             ..Self::default()
         }
     }
@@ -113,11 +113,11 @@ impl Queue {
                 state: QueueState::Gated,
                 since: now,
                 attempts: None,
-                refusals: 0,
+                rejections: 0,
                 failures: 0,
                 unschedulable_plugins: UnschedulablePlugins::new(),
                 is_busy: false,
-                is_helped: false,
+                is_requeued: false,
             };
             self.entries.insert(uid.clone(), entry);
             self.put(
@@ -132,7 +132,7 @@ impl Queue {
         };
         let state = entry.state;
         // Its position in the queue depends on the old version.
-        self.lift(&uid);
+        self.unlink(&uid);
         let entry = self.entries.get_mut(&uid)?;
         let old = std::mem::replace(&mut entry.pod, pod);
         let next = match state {
@@ -148,7 +148,7 @@ impl Queue {
 
     /// Removes a pod and returns it.
     pub fn remove(&mut self, uid: &str) -> Option<Arc<Pod>> {
-        self.lift(uid);
+        self.unlink(uid);
         self.entries.remove(uid).map(|entry| entry.pod)
     }
 
@@ -194,15 +194,18 @@ impl Queue {
     #[must_use]
     pub fn next(&self) -> Option<Instant> {
         let paused = self.backing_off.first().map(|(until, _)| *until);
-        let waited = self.waiting.first().map(|(since, _)| *since + LONGEST_WAIT);
+        let waited = self
+            .waiting
+            .first()
+            .map(|(since, _)| *since + MAX_UNSCHEDULABLE_TIME);
         paused.into_iter().chain(waited).min()
     }
 
     /// Marks a popped pod as unschedulable.
-    pub fn refused(&mut self, uid: &str, by: UnschedulablePlugins, now: Instant) {
-        self.lift(uid);
+    pub fn mark_unschedulable(&mut self, uid: &str, by: UnschedulablePlugins, now: Instant) {
+        self.unlink(uid);
         if let Some(entry) = self.entries.get_mut(uid) {
-            entry.refusals += 1;
+            entry.rejections += 1;
             entry.failures = 0;
             entry.unschedulable_plugins = by;
             entry.since = now;
@@ -212,7 +215,7 @@ impl Queue {
 
     /// Requeues a popped pod with backoff after an error.
     pub fn failed(&mut self, uid: &str, now: Instant) {
-        self.lift(uid);
+        self.unlink(uid);
         if let Some(entry) = self.entries.get_mut(uid) {
             entry.failures += 1;
             entry.unschedulable_plugins.clear();
@@ -225,7 +228,7 @@ impl Queue {
     /// the backoff grows with the refusals.
     pub(crate) fn preemption_failed(&mut self, uid: &str, now: Instant) {
         if let Some(entry) = self.entries.get_mut(uid) {
-            entry.failures = entry.failures.max(entry.refusals);
+            entry.failures = entry.failures.max(entry.rejections);
             self.wake(uid, now);
         }
     }
@@ -236,24 +239,24 @@ impl Queue {
             return;
         };
         entry.is_busy = is_busy;
-        if !is_busy && std::mem::take(&mut entry.is_helped) {
+        if !is_busy && std::mem::take(&mut entry.is_requeued) {
             self.wake(uid, now);
         }
     }
 
     /// Handles a cluster event: requeues the pods for which `helps`, given the pod and its rejecting plugins, is true.
-    pub fn hear(
+    pub fn handle_event(
         &mut self,
         now: Instant,
         mut helps: impl FnMut(&Pod, &UnschedulablePlugins) -> bool,
     ) {
         let waiting = self.waiting.iter().map(|(_, uid)| uid);
-        let helped = waiting.filter(|uid| {
+        let requeued = waiting.filter(|uid| {
             let entry = self.entries.get(*uid);
             entry.is_some_and(|entry| helps(&entry.pod, &entry.unschedulable_plugins))
         });
-        let helped: Vec<Arc<str>> = helped.cloned().collect();
-        for uid in helped {
+        let requeued: Vec<Arc<str>> = requeued.cloned().collect();
+        for uid in requeued {
             self.wake(&uid, now);
         }
     }
@@ -264,26 +267,26 @@ impl Queue {
             return;
         };
         if entry.is_busy {
-            entry.is_helped = true;
+            entry.is_requeued = true;
             return;
         }
         let count = entry.failures.max(if entry.failures == 0 {
-            entry.refusals
+            entry.rejections
         } else {
             0
         });
         let factor = 1_u32
             .checked_shl(count.saturating_sub(1))
             .unwrap_or(u32::MAX);
-        let pause = match count {
+        let delay = match count {
             0 => Duration::ZERO,
             _ => self
-                .pauses
+                .backoff
                 .first
                 .saturating_mul(factor)
-                .min(self.pauses.longest),
+                .min(self.backoff.longest),
         };
-        let until = entry.since + pause;
+        let until = entry.since + delay;
         self.put(
             uid,
             if until > now {
@@ -302,13 +305,13 @@ impl Queue {
             self.put(&uid, QueueState::Ready);
         }
         while let Some((since, uid)) = self.waiting.first().cloned()
-            && since + LONGEST_WAIT <= now
+            && since + MAX_UNSCHEDULABLE_TIME <= now
         {
             self.put(&uid, QueueState::Ready);
         }
     }
 
-    fn lift(&mut self, uid: &str) {
+    fn unlink(&mut self, uid: &str) {
         let Some(entry) = self.entries.get(uid) else {
             return;
         };
@@ -327,7 +330,7 @@ impl Queue {
     }
 
     fn put(&mut self, uid: &str, state: QueueState) {
-        self.lift(uid);
+        self.unlink(uid);
         let Some(entry) = self.entries.get_mut(uid) else {
             return;
         };

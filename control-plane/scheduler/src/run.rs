@@ -119,7 +119,7 @@ async fn schedule(
 
 /// Takes from the config file the election settings that the command line does not give.
 fn merge_election(flags: &mut Flags, file: LeaderElection, warnings: &mut Warnings) {
-    for (name, field, value, place) in [
+    for (name, field, value, target) in [
         (
             "lease-duration",
             "leaseDuration",
@@ -159,11 +159,11 @@ fn merge_election(flags: &mut Flags, file: LeaderElection, warnings: &mut Warnin
             Some(text)
                 if name.starts_with("resource") || duration::parse_non_negative(text).is_ok() =>
             {
-                text.clone_into(place)
+                text.clone_into(target)
             }
             _ => warnings.add_field(
                 format_args!("leaderElection.{field}"),
-                format_args!("{value} is invalid, so {place} is used"),
+                format_args!("{value} is invalid, so {target} is used"),
             ),
         }
     }

@@ -22,7 +22,7 @@ use crate::{events, source};
 use in_order::InOrder;
 
 /// Maximum concurrent binding cycles without volumes to bind; at the limit the next scheduling cycle waits.
-const AT_ONCE: usize = 64;
+const MAX_BINDINGS: usize = 64;
 /// Scheduling cycles between two yields. On a busy runtime a yield takes ten times as long as a cycle.
 const BATCH: usize = 16;
 
@@ -44,19 +44,19 @@ impl Controller for Scheduler {
         let shared = Arc::new(Shared::new(state));
         let (recorder, writer) = events::new(client.clone());
         // Dropping the set aborts the tasks.
-        let mut followers = JoinSet::new();
-        followers.spawn(writer);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(writer);
         let actor = Actor {
             client: client.clone(),
             shared: shared.clone(),
             recorder,
         };
         until(&stop, async {
-            source::follow(&client, &shared, &mut followers).await;
+            source::follow(&client, &shared, &mut tasks).await;
             tokio::select! {
                 () = work(actor) => Ok(()),
                 // These tasks exit only by a panic.
-                Some(Err(error)) = followers.join_next() => {
+                Some(Err(error)) = tasks.join_next() => {
                     Err(Error::Several(format!("scheduler task exited: {error}")))
                 }
             }
@@ -67,12 +67,12 @@ impl Controller for Scheduler {
 
 /// Runs one scheduling cycle after another, for as long as it is polled.
 async fn work(actor: Actor) {
-    let places = Arc::new(Semaphore::new(AT_ONCE));
+    let permits = Arc::new(Semaphore::new(MAX_BINDINGS));
     let mut acting = InOrder::default();
     let pending = PendingPods::new();
     let mut cycles = 0;
     loop {
-        let Ok(place) = places.clone().acquire_owned().await else {
+        let Ok(permit) = permits.clone().acquire_owned().await else {
             return;
         };
         let started = Instant::now();
@@ -85,12 +85,12 @@ async fn work(actor: Actor) {
             metrics::decided(started);
             // Provisioning may take minutes, and must not keep other pods from being scheduled.
             let awaits_volumes = matches!(&work, Work::Bind(_, it) if !it.volumes.is_empty());
-            let place = (!awaits_volumes).then_some(place);
+            let permit = (!awaits_volumes).then_some(permit);
             let actor = actor.clone();
             let (Work::Bind(pod, _) | Work::Tell(pod, _)) = &work;
             acting.spawn(pod.uid.clone(), async move {
                 actor.act(work, started).await;
-                drop(place);
+                drop(permit);
             });
             cycles = (cycles + 1) % BATCH;
             if cycles == 0 {
@@ -98,7 +98,7 @@ async fn work(actor: Actor) {
             }
             continue;
         }
-        drop(place);
+        drop(permit);
         let wait = async {
             match next {
                 Some(next) => tokio::time::sleep_until(next).await,

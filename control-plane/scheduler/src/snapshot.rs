@@ -45,7 +45,7 @@ pub struct Snapshot {
     /// All assigned pods, by UID.
     pods: HashMap<Arc<str>, Arc<Pod>>,
     /// The assigned pods whose node is unknown, by node name.
-    astray: HashMap<String, Vec<Arc<Pod>>>,
+    without_node: HashMap<String, Vec<Arc<Pod>>>,
     order: OnceLock<Vec<usize>>,
     columns: Columns,
     /// Assigned pods, counted by family.
@@ -85,7 +85,7 @@ impl Snapshot {
 
     /// The node that a pod is nominated for.
     #[must_use]
-    pub fn hoped_for(&self, pod: &Pod) -> Option<&NodeInfo> {
+    pub fn nominated_node(&self, pod: &Pod) -> Option<&NodeInfo> {
         self.host(match self.nominated.node(&pod.uid) {
             "" => &pod.nominated,
             known => known,
@@ -104,7 +104,7 @@ impl Snapshot {
     }
 
     /// All node slots in the order of evaluation: round-robin across zones.
-    pub fn in_turn(&self) -> &[usize] {
+    pub fn node_order(&self) -> &[usize] {
         self.order.get_or_init(|| {
             let mut zones: Vec<Vec<usize>> = Vec::new();
             let mut known = HashMap::new();
@@ -158,9 +158,9 @@ impl Snapshot {
         self.columns.set(slot, Some(&node.labels));
         self.order.take();
         self.slots.insert(node.name.clone(), slot);
-        let astray = self.astray.remove(&node.name).unwrap_or_default();
+        let without_node = self.without_node.remove(&node.name).unwrap_or_default();
         self.hosts[slot] = Some(NodeInfo::new(slot, node));
-        for pod in astray {
+        for pod in without_node {
             self.put(&pod);
         }
     }
@@ -180,7 +180,7 @@ impl Snapshot {
             self.families.remove(&pod.family, slot);
         }
         if !host.pods.is_empty() {
-            self.astray.insert(name.to_owned(), host.pods);
+            self.without_node.insert(name.to_owned(), host.pods);
         }
     }
 
@@ -203,10 +203,10 @@ impl Snapshot {
         if let Some(host) = host {
             host.remove(uid);
             self.families.remove(&pod.family, host.slot);
-        } else if let Some(astray) = self.astray.get_mut(&pod.node) {
-            astray.retain(|known| *known.uid != *uid);
-            if astray.is_empty() {
-                self.astray.remove(&pod.node);
+        } else if let Some(without_node) = self.without_node.get_mut(&pod.node) {
+            without_node.retain(|known| *known.uid != *uid);
+            if without_node.is_empty() {
+                self.without_node.remove(&pod.node);
             }
         }
         Some(pod)
@@ -229,7 +229,7 @@ impl Snapshot {
                 self.families.add(&pod.family, host.slot);
             }
             None => self
-                .astray
+                .without_node
                 .entry(pod.node.clone())
                 .or_default()
                 .push(pod.clone()),

@@ -33,35 +33,35 @@ use crate::view::storage::{Claim, Class, Volume};
 use crate::view::{self, Labels};
 
 /// The field selector for pods that hold resources; terminated ones do not.
-const LIVING: &str = "status.phase!=Succeeded,status.phase!=Failed";
+const NOT_TERMINATED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
 /// Spawns an informer for each kind, and returns when all have synced.
 pub(crate) async fn follow(client: &Client, shared: &Arc<Shared>, tasks: &mut JoinSet<()>) {
-    let mut following = Following {
+    let mut informers = Informers {
         client,
         shared,
         tasks,
         synced: Vec::new(),
     };
-    following.infrastructure();
-    following.workloads();
-    following.storage();
-    following.csi();
+    informers.infrastructure();
+    informers.workloads();
+    informers.storage();
+    informers.csi();
     // Last, so that pods find their nodes.
-    following.pods();
-    futures::future::join_all(following.synced).await;
+    informers.pods();
+    futures::future::join_all(informers.synced).await;
 }
 
-struct Following<'a> {
+struct Informers<'a> {
     client: &'a Client,
     shared: &'a Arc<Shared>,
     tasks: &'a mut JoinSet<()>,
     synced: Vec<futures::future::BoxFuture<'static, ()>>,
 }
 
-impl Following<'_> {
+impl Informers<'_> {
     /// Spawns one informer: `read` projects an object, and `apply` updates the state.
-    fn one<K, T>(
+    fn watch<K, T>(
         &mut self,
         fields: &str,
         read: impl Fn(K) -> T + Send + 'static,
@@ -79,8 +79,8 @@ impl Following<'_> {
             "" => informer::config(),
             fields => informer::config().fields(fields),
         };
-        let following = async move {
-            let tell = move |change: Change<T>| match change {
+        let informer = async move {
+            let on_change = move |change: Change<T>| match change {
                 Change::Applied(key, object) => {
                     shared.change(|state| apply(state, key, Some(object.clone()), &object));
                 }
@@ -89,35 +89,35 @@ impl Following<'_> {
                 }
                 Change::Synced => {}
             };
-            informer::follow_without_managed_fields(api, config, store, read, tell).await;
+            informer::follow_without_managed_fields(api, config, store, read, on_change).await;
         };
         // Boxed, so that all kinds share one type of task.
-        self.tasks.spawn(following.boxed());
+        self.tasks.spawn(informer.boxed());
     }
 
     fn pods(&mut self) {
         let compactor = Mutex::new(Compactor::default());
         let read = move |pod: PartialPod| compactor.lock().compact(pod.into());
-        self.one(LIVING, read, |state, _, pod, old| match pod {
+        self.watch(NOT_TERMINATED, read, |state, _, pod, old| match pod {
             Some(pod) => state.set_pod(pod, Instant::now()),
             None => state.remove_pod(old, Instant::now()),
         });
     }
 
     fn infrastructure(&mut self) {
-        self.one::<Node, view::Node>("", Into::into, |state, _, node, old| match node {
+        self.watch::<Node, view::Node>("", Into::into, |state, _, node, old| match node {
             Some(node) => state.set_node(node, Instant::now()),
             None => state.remove_node(old, Instant::now()),
         });
         let labels = |namespace: Namespace| namespace.metadata.labels.unwrap_or_default();
-        self.one("", labels, |state, key, labels: Option<Arc<Labels>>, _| {
+        self.watch("", labels, |state, key, labels: Option<Arc<Labels>>, _| {
             let namespaces = &mut state.world.namespaces;
             match labels {
                 Some(labels) => namespaces.set(key.name, Labels::clone(&labels)),
                 None => namespaces.remove(&key.name),
             }
         });
-        self.one::<PodDisruptionBudget, Budget>("", Into::into, |state, key, budget, _| {
+        self.watch::<PodDisruptionBudget, Budget>("", Into::into, |state, key, budget, _| {
             let key = (key.namespace, key.name);
             match budget {
                 Some(budget) => drop(state.world.budgets.insert(key, Budget::clone(&budget))),
@@ -128,7 +128,7 @@ impl Following<'_> {
 
     fn workloads(&mut self) {
         let selected = |service: Service| labels(service.spec.and_then(|spec| spec.selector));
-        self.one("", selected, |state, key, selector, _| {
+        self.watch("", selected, |state, key, selector, _| {
             let selector = selector.and_then(|selector| Option::clone(&selector));
             state
                 .world
@@ -138,16 +138,16 @@ impl Following<'_> {
         let selected = |controller: ReplicationController| {
             labels(controller.spec.and_then(|spec| spec.selector))
         };
-        self.one("", selected, owner("ReplicationController"));
+        self.watch("", selected, owner("ReplicationController"));
         let selected = |set: ReplicaSet| Some(view::selector(Some(&set.spec.selector)));
-        self.one("", selected, owner("ReplicaSet"));
+        self.watch("", selected, owner("ReplicaSet"));
         let selected = |set: StatefulSet| Some(view::selector(Some(&set.spec.selector)));
-        self.one("", selected, owner("StatefulSet"));
+        self.watch("", selected, owner("StatefulSet"));
     }
 
     fn storage(&mut self) {
         let changed = self.shared.clone();
-        self.one::<PersistentVolumeClaim, Claim>("", Into::into, move |state, key, claim, _| {
+        self.watch::<PersistentVolumeClaim, Claim>("", Into::into, move |state, key, claim, _| {
             match claim {
                 Some(claim) => state.set_claim(claim, Instant::now()),
                 None => drop(
@@ -161,7 +161,7 @@ impl Following<'_> {
             changed.storage.send_replace(());
         });
         let read = |volume: PersistentVolume| (Handle::of(&volume), Arc::new(Volume::from(volume)));
-        self.one("", read, |state, key, volume, _| {
+        self.watch("", read, |state, key, volume, _| {
             let handle = volume.as_ref().and_then(|it| it.0.as_ref());
             put(
                 &mut state.world.storage.csi.handles,
@@ -173,14 +173,14 @@ impl Following<'_> {
                 None => drop(state.world.storage.volumes.remove(&key.name)),
             }
         });
-        self.one::<StorageClass, Class>("", Into::into, |state, key, class, _| match class {
+        self.watch::<StorageClass, Class>("", Into::into, |state, key, class, _| match class {
             Some(class) => state.set_class(class, Instant::now()),
             None => drop(state.world.storage.classes.remove(&key.name)),
         });
     }
 
     fn csi(&mut self) {
-        self.one::<CSINode, _>("", csi::limits, |state, key, limits, _| {
+        self.watch::<CSINode, _>("", csi::limits, |state, key, limits, _| {
             state.update_csi(
                 |csi| put(&mut csi.limits, key.name, limits.as_deref()),
                 Instant::now(),
@@ -188,7 +188,7 @@ impl Following<'_> {
         });
         let needed = Arc::new(Notify::new());
         let notify = needed.clone();
-        self.one::<CSIDriver, Driver>("", Into::into, move |state, key, driver, known| {
+        self.watch::<CSIDriver, Driver>("", Into::into, move |state, key, driver, known| {
             if known.reports_capacity {
                 notify.notify_one();
             }
@@ -202,19 +202,19 @@ impl Following<'_> {
         self.tasks.spawn(async move {
             needed.notified().await;
             let mut tasks = JoinSet::new();
-            let mut following = Following {
+            let mut informers = Informers {
                 client: &client,
                 shared: &shared,
                 tasks: &mut tasks,
                 synced: Vec::new(),
             };
-            following.capacities();
+            informers.capacities();
             tasks.join_all().await;
         });
     }
 
     fn capacities(&mut self) {
-        self.one::<CSIStorageCapacity, Capacity>("", Into::into, |state, key, capacity, _| {
+        self.watch::<CSIStorageCapacity, Capacity>("", Into::into, |state, key, capacity, _| {
             let key = (key.namespace, key.name);
             state.update_csi(
                 |csi| put(&mut csi.capacities, key, capacity.as_deref()),

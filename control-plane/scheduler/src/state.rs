@@ -1,7 +1,7 @@
 //! The scheduler's state machine, without a clock or I/O: informer events go in, work items come out.
 //!
 //! A pod is assumed on its node as soon as the node is chosen. If the binding fails, that is undone
-//! ([`State::not_bound`]); if it succeeds, the pod's watch event confirms it.
+//! ([`State::forget_assumed`]); if it succeeds, the pod's watch event confirms it.
 
 #[cfg(test)]
 mod tests;
@@ -15,7 +15,7 @@ use rand::rngs::StdRng;
 use tokio::time::Instant;
 
 use crate::cluster_event::{ClusterEvent, Storage as Change};
-use crate::cycle::{self, FitError, Placement, Turn};
+use crate::cycle::{self, FitError, Placement, SearchState};
 use crate::metrics;
 use crate::plugin::volume_binding::Bindings;
 use crate::preempt::{self, Plan};
@@ -56,7 +56,7 @@ pub struct State {
     /// The cache of nodes, assigned pods and related objects.
     pub world: Snapshot,
     queue: Queue,
-    turn: Turn,
+    search_state: SearchState,
     /// Assumed pods whose binding is in flight.
     binding: HashMap<Arc<str>, Placement>,
 }
@@ -64,12 +64,12 @@ pub struct State {
 impl State {
     /// Creates a state with an empty cache and queue.
     #[must_use]
-    pub fn new(profiles: Vec<Profile>, pauses: Backoff) -> Self {
+    pub fn new(profiles: Vec<Profile>, backoff: Backoff) -> Self {
         Self {
             profiles,
             world: Snapshot::default(),
-            queue: Queue::new(pauses),
-            turn: Turn {
+            queue: Queue::new(backoff),
+            search_state: SearchState {
                 start: 0,
                 random: StdRng::from_os_rng(),
             },
@@ -95,13 +95,15 @@ impl State {
         let mut profiles = self.profiles.iter();
         let profile = profiles.find(|profile| profile.name == pod.scheduler);
         let profile = profile.filter(|_| !pod.family.is_leaving)?;
-        let decision = cycle::decide(profile, pod, &self.world, &mut self.turn);
+        let decision = cycle::decide(profile, pod, &self.world, &mut self.search_state);
         Some(match decision {
             Ok(placement) => {
-                self.place(pod, &placement);
+                self.assume(pod, &placement);
                 Work::Bind(pod.clone(), placement)
             }
-            Err(fit_error) => Work::Tell(pod.clone(), self.refuse(pod, fit_error, now)),
+            Err(fit_error) => {
+                Work::Tell(pod.clone(), self.handle_unschedulable(pod, fit_error, now))
+            }
         })
     }
 
@@ -121,11 +123,11 @@ impl State {
         self.queue.attempts(&pod.uid)
     }
 
-    fn place(&mut self, pod: &Arc<Pod>, placement: &Placement) {
+    fn assume(&mut self, pod: &Arc<Pod>, placement: &Placement) {
         self.world.nominated.remove(&pod.uid);
         self.world.set_pod(Arc::new(pod.on(&placement.node)));
         for (claim, volume) in &placement.volumes.found {
-            self.world.storage.give(&volume.name, Some(claim));
+            self.world.storage.assume_binding(&volume.name, Some(claim));
         }
         for claim in &placement.volumes.made {
             self.world.storage.choose(claim, Some(&placement.node));
@@ -133,7 +135,12 @@ impl State {
         self.binding.insert(pod.uid.clone(), placement.clone());
     }
 
-    fn refuse(&mut self, pod: &Arc<Pod>, mut fit_error: Box<FitError>, now: Instant) -> Verdict {
+    fn handle_unschedulable(
+        &mut self,
+        pod: &Arc<Pod>,
+        mut fit_error: Box<FitError>,
+        now: Instant,
+    ) -> Verdict {
         let mut verdict = Verdict {
             nominated: Some(String::new()),
             ..Verdict::default()
@@ -144,7 +151,13 @@ impl State {
             .find(|profile| profile.name == pod.scheduler);
         if let Some(profile) = profile.filter(|profile| profile.preempts && !self.world.is_empty())
         {
-            let planned = preempt::plan(profile, pod, &self.world, &fit_error, &mut self.turn);
+            let planned = preempt::plan(
+                profile,
+                pod,
+                &self.world,
+                &fit_error,
+                &mut self.search_state,
+            );
             metrics::preempted(planned.as_ref().ok().map(|plan| plan.victims.len()));
             match planned {
                 Ok(plan) => {
@@ -153,8 +166,8 @@ impl State {
                         "preemption: found a potential placement for pod on node {node}, preempting {count} victims"
                     );
                     verdict.nominated = Some(node.clone());
-                    let hoping = self.world.nominated.on(node).iter();
-                    let losers = hoping.filter(|other| other.priority < pod.priority);
+                    let nominees = self.world.nominated.on(node).iter();
+                    let losers = nominees.filter(|other| other.priority < pod.priority);
                     verdict.losers = losers.cloned().collect();
                     verdict.plan = Some(plan);
                 }
@@ -173,14 +186,15 @@ impl State {
         if let Some(node) = &verdict.nominated {
             self.world.nominated.set(pod, node);
         }
-        self.queue.refused(&pod.uid, fit_error.plugins, now);
+        self.queue
+            .mark_unschedulable(&pod.uid, fit_error.plugins, now);
         // Until the victims are deleted, another attempt would choose more.
         self.queue.set_busy(&pod.uid, verdict.plan.is_some(), now);
         verdict
     }
 
     /// Records that a pod's preemption has finished or failed.
-    pub fn made_room(&mut self, pod: &Pod, has_succeeded: bool, now: Instant) {
+    pub fn finish_preemption(&mut self, pod: &Pod, has_succeeded: bool, now: Instant) {
         self.queue.set_busy(&pod.uid, false, now);
         if !has_succeeded {
             self.queue.preemption_failed(&pod.uid, now);
@@ -188,7 +202,7 @@ impl State {
     }
 
     /// Forgets an assumed pod whose binding failed. Returns whether the pod is still pending.
-    pub fn not_bound(&mut self, pod: &Pod, now: Instant) -> bool {
+    pub fn forget_assumed(&mut self, pod: &Pod, now: Instant) -> bool {
         let Some(placement) = self.binding.remove(&pod.uid) else {
             return false;
         };
@@ -230,7 +244,7 @@ impl State {
 
     fn release(&mut self, placement: &Placement) {
         for (_, volume) in &placement.volumes.found {
-            self.world.storage.give(&volume.name, None);
+            self.world.storage.assume_binding(&volume.name, None);
         }
         for claim in &placement.volumes.made {
             self.world.storage.choose(claim, None);
@@ -271,14 +285,15 @@ impl State {
             return;
         };
         let event = ClusterEvent::Itself(&old, &pod);
-        let mut is_helped = false;
+        let mut is_requeued = false;
         let (profiles, world) = (&self.profiles, &self.world);
-        self.queue.hear(now, |waiting, unschedulable_plugins| {
-            let helps = waiting.uid == pod.uid
-                && helps(profiles, world, waiting, unschedulable_plugins, &event);
-            is_helped |= helps;
-            helps
-        });
+        self.queue
+            .handle_event(now, |waiting, unschedulable_plugins| {
+                let helps = waiting.uid == pod.uid
+                    && helps(profiles, world, waiting, unschedulable_plugins, &event);
+                is_requeued |= helps;
+                helps
+            });
         if !is_same && !old.nominated.is_empty() {
             self.requeue_for(&ClusterEvent::PodGone(&old), now);
         }
@@ -304,14 +319,14 @@ impl State {
     /// Handles a deleted or terminated pod.
     pub fn remove_pod(&mut self, pod: &Pod, now: Instant) {
         self.queue.remove(&pod.uid);
-        let was_hoping = !self.world.nominated.node(&pod.uid).is_empty();
+        let was_nominated = !self.world.nominated.node(&pod.uid).is_empty();
         self.world.nominated.remove(&pod.uid);
         if let Some(placement) = self.binding.remove(&pod.uid) {
             self.release(&placement);
         }
         match self.world.remove_pod(&pod.uid) {
             Some(gone) => self.requeue_for(&ClusterEvent::PodGone(&gone), now),
-            None if was_hoping => self.requeue_for(&ClusterEvent::PodGone(pod), now),
+            None if was_nominated => self.requeue_for(&ClusterEvent::PodGone(pod), now),
             None => {}
         }
     }
@@ -364,7 +379,7 @@ impl State {
 
     fn requeue_for(&mut self, event: &ClusterEvent<'_>, now: Instant) {
         let (profiles, world) = (&self.profiles, &self.world);
-        self.queue.hear(now, |pod, unschedulable_plugins| {
+        self.queue.handle_event(now, |pod, unschedulable_plugins| {
             helps(profiles, world, pod, unschedulable_plugins, event)
         });
     }

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 use api::selector::LabelSelector;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
-    LabelSelector as Written, LabelSelectorRequirement,
+    LabelSelector as ApiSelector, LabelSelectorRequirement,
 };
 
 pub use node::Node;
@@ -32,7 +32,7 @@ pub type Labels = BTreeMap<String, String>;
 /// Parses a label selector: `None` selects nothing, an empty one everything. An invalid one, which the API server
 /// rejects, selects nothing too.
 #[must_use]
-pub fn selector(written: Option<&Written>) -> LabelSelector {
+pub fn selector(written: Option<&ApiSelector>) -> LabelSelector {
     let object = serde_json::to_value(written).unwrap_or_default();
     LabelSelector::from_object(&object).unwrap_or_else(|_| LabelSelector::nothing())
 }
@@ -46,11 +46,11 @@ pub fn selects(selector: &LabelSelector, labels: &Labels) -> bool {
 /// Adds `matchLabelKeys` (`operator` `In`) or `mismatchLabelKeys` (`NotIn`) to a selector. Keys that `labels` lacks are
 /// skipped.
 fn with_keys(
-    written: Option<&Written>,
+    written: Option<&ApiSelector>,
     keys: &[String],
     operator: &str,
     labels: &Labels,
-) -> Option<Written> {
+) -> Option<ApiSelector> {
     let mut written = written.cloned()?;
     let found = keys.iter().filter_map(|key| Some((key, labels.get(key)?)));
     let wanted = found.map(|(key, value)| LabelSelectorRequirement {

@@ -43,13 +43,13 @@ struct Verdict {
 }
 
 impl Verdict {
-    fn refused(refusal: &Unschedulable) -> Self {
-        let mut reasons: Vec<String> = refusal.reasons.iter().map(ToString::to_string).collect();
+    fn rejected(rejection: &Unschedulable) -> Self {
+        let mut reasons: Vec<String> = rejection.reasons.iter().map(ToString::to_string).collect();
         // Kubernetes lists them in random order.
         reasons.sort();
         Self {
             reasons,
-            is_final: refusal.is_final,
+            is_final: rejection.is_final,
             scores: BTreeMap::new(),
         }
     }
@@ -85,7 +85,7 @@ fn world(case: &Case) -> Snapshot {
 }
 
 /// The results of Pintle's plugins.
-fn judge(case: &Case) -> BTreeMap<String, Verdict> {
+fn evaluate(case: &Case) -> BTreeMap<String, Verdict> {
     let world = world(case);
     let pod: view::Pod = case.pod.clone().into();
     let plugins = plugin::all();
@@ -96,9 +96,9 @@ fn judge(case: &Case) -> BTreeMap<String, Verdict> {
     let all = || world.hosts().map(|host| host.node.name.clone());
     let scopes = match scopes {
         Ok(scopes) => scopes,
-        Err(refusal) => {
+        Err(rejection) => {
             return all()
-                .map(|name| (name, Verdict::refused(&refusal)))
+                .map(|name| (name, Verdict::rejected(&rejection)))
                 .collect();
         }
     };
@@ -116,7 +116,7 @@ fn judge(case: &Case) -> BTreeMap<String, Verdict> {
         let mut checks = scopes.iter().filter_map(|scope| scope.check.as_ref());
         match checks.try_for_each(|check| check.fits(host)) {
             Ok(()) => fitting.push(host),
-            Err(refusal) => drop(verdicts.insert(name.clone(), Verdict::refused(&refusal))),
+            Err(rejection) => drop(verdicts.insert(name.clone(), Verdict::rejected(&rejection))),
         }
     }
     for host in &fitting {
@@ -144,13 +144,13 @@ fn all_plugins_agree_with_kubernetes() {
     assert!(cases.len() >= 100);
     let (mut differences, mut scored) = (Vec::new(), 0);
     for (at, case) in cases.iter().enumerate() {
-        let ours = judge(case);
+        let ours = evaluate(case);
         for (name, expected) in &case.verdicts {
             let mut expected_reasons = expected.reasons.clone();
             expected_reasons.sort();
             let Some(verdict) = ours.get(name) else {
                 differences.push(format!(
-                    "case {at}, {name}: ours is not asked, wanted {expected:?}"
+                    "case {at}, {name}: not evaluated, expected {expected:?}"
                 ));
                 continue;
             };

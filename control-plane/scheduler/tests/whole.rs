@@ -15,7 +15,7 @@ use reconcile::{call, process};
 use serde_json::{Value, json};
 
 /// A generous timeout for every wait.
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
@@ -42,14 +42,14 @@ fn start(arguments: &[String]) -> Running {
 
 /// A cluster without nodes; its scheduler is part of it.
 struct Cluster {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     _up: Running,
 }
 
 impl Cluster {
     async fn start() -> (Self, Client) {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
         let (store, api) = (harness::free_port().unwrap(), harness::free_port().unwrap());
         let up = start(&[
             "up".to_owned(),
@@ -61,19 +61,19 @@ impl Cluster {
         ]);
         let kubeconfig = data.join("admin.kubeconfig");
         assert!(
-            harness::eventually(LIMIT, || kubeconfig.exists()),
+            harness::eventually(TIMEOUT, || kubeconfig.exists()),
             "the cluster is not up"
         );
         let client = process::client(Some(&kubeconfig), None).await.unwrap();
         // Pods cannot be created before the default ServiceAccount exists.
         let account = "/api/v1/namespaces/default/serviceaccounts/default";
-        comes(&client, account, |_| true).await;
-        let cluster = Self { folder, _up: up };
+        wait_for(&client, account, |_| true).await;
+        let cluster = Self { directory, _up: up };
         (cluster, client)
     }
 
     fn kubeconfig(&self) -> PathBuf {
-        self.folder.path().join("data").join("admin.kubeconfig")
+        self.directory.path().join("data").join("admin.kubeconfig")
     }
 
     fn hollow_nodes(&self, count: u32) -> Running {
@@ -86,8 +86,8 @@ impl Cluster {
     }
 }
 
-async fn comes(client: &Client, path: &str, what: impl Fn(&Value) -> bool) -> Value {
-    let found = eventually_async(LIMIT, async || {
+async fn wait_for(client: &Client, path: &str, what: impl Fn(&Value) -> bool) -> Value {
+    let found = eventually_async(TIMEOUT, async || {
         call::get(client, path)
             .await
             .is_ok_and(|object| what(&object))
@@ -97,13 +97,13 @@ async fn comes(client: &Client, path: &str, what: impl Fn(&Value) -> bool) -> Va
 }
 
 /// Waits for `count` nodes and removes their taints, as the node lifecycle controller would.
-async fn open(client: &Client, count: usize) {
-    let all_there = eventually_async(LIMIT, async || {
+async fn untaint_nodes(client: &Client, count: usize) {
+    let all_registered = eventually_async(TIMEOUT, async || {
         call::list(client, "/api/v1/nodes")
             .await
             .is_ok_and(|nodes| nodes.len() == count)
     });
-    assert!(all_there.await, "the nodes do not register");
+    assert!(all_registered.await, "the nodes do not register");
     for node in call::list(client, "/api/v1/nodes").await.unwrap() {
         let path = format!("/api/v1/nodes/{}", call::text(&node, "/metadata/name"));
         let opened = call::edit(client, &path, |node| {
@@ -133,13 +133,13 @@ fn condition<'a>(pod: &'a Value, kind: &str) -> &'a Value {
 }
 
 async fn has_event(client: &Client, name: &str, reason: &str, note: &str) {
-    let told = eventually_async(LIMIT, async || {
+    let reported = eventually_async(TIMEOUT, async || {
         let events = call::list(client, "/apis/events.k8s.io/v1/namespaces/default/events").await;
         events.unwrap_or_default().iter().any(|event| {
             event["regarding"]["name"] == name && event["reason"] == reason && event["note"] == note
         })
     });
-    assert!(told.await, "{name} {reason} {note}");
+    assert!(reported.await, "{name} {reason} {note}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -149,17 +149,17 @@ async fn pods_are_bound_or_marked_unschedulable() {
         .await
         .unwrap();
     let path = |name: &str| format!("{PODS}/{name}");
-    let waiting = comes(&client, &path("first"), |pod| {
+    let waiting = wait_for(&client, &path("first"), |pod| {
         !condition(pod, "PodScheduled").is_null()
     })
     .await;
-    let told = condition(&waiting, "PodScheduled");
-    assert_eq!(told["reason"], "Unschedulable");
-    assert_eq!(told["message"], "no nodes available to schedule pods");
+    let reported = condition(&waiting, "PodScheduled");
+    assert_eq!(reported["reason"], "Unschedulable");
+    assert_eq!(reported["message"], "no nodes available to schedule pods");
     // Once a node registers, the pod is bound, runs and gets an IP.
     let _nodes = cluster.hollow_nodes(1);
-    open(&client, 1).await;
-    let running = comes(&client, &path("first"), |pod| {
+    untaint_nodes(&client, 1).await;
+    let running = wait_for(&client, &path("first"), |pod| {
         pod["status"]["phase"] == "Running"
     })
     .await;
@@ -169,7 +169,7 @@ async fn pods_are_bound_or_marked_unschedulable() {
     let note = "Successfully assigned default/first to hollow-0";
     has_event(&client, "first", "Scheduled", note).await;
     volumes(&client).await;
-    refusal(&client).await;
+    unschedulable_pod(&client).await;
     preemption(&client).await;
     gates(&client).await;
 }
@@ -186,7 +186,7 @@ async fn volumes(client: &Client) {
     let volume = json!({"metadata": {"name": "small"}, "spec": {"storageClassName": "late",
         "capacity": {"storage": "1Mi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/nowhere"}}});
     create("/api/v1/persistentvolumes", volume).await;
-    comes(client, "/api/v1/persistentvolumes/small", |it| {
+    wait_for(client, "/api/v1/persistentvolumes/small", |it| {
         it["status"]["phase"] == "Available"
     })
     .await;
@@ -197,22 +197,22 @@ async fn volumes(client: &Client) {
         let volumes = json!([{"name": "v", "persistentVolumeClaim": {"claimName": name}}]);
         create(PODS, pod(name, "0", json!({"volumes": volumes}))).await;
     }
-    comes(client, &format!("{PODS}/small"), |pod| {
+    wait_for(client, &format!("{PODS}/small"), |pod| {
         pod["spec"]["nodeName"] == "hollow-0"
     })
     .await;
     let large = format!("{CLAIMS}/large");
     let is_selected = |claim: &Value| claim["metadata"]["annotations"][SELECTED] == "hollow-0";
-    comes(client, &large, is_selected).await;
-    let given_back = call::edit(client, &large, |claim| {
+    wait_for(client, &large, is_selected).await;
+    let unselected = call::edit(client, &large, |claim| {
         Ok(claim["metadata"]["annotations"]
             .as_object_mut()
             .unwrap()
             .remove(SELECTED)
             .is_some())
     });
-    given_back.await.unwrap();
-    comes(client, &large, is_selected).await;
+    unselected.await.unwrap();
+    wait_for(client, &large, is_selected).await;
     // More pods wait for a provisioner than there are concurrent binding cycles.
     let mut names = Vec::from_iter((0..65).map(|it| format!("waiting-{it}")));
     for name in &names {
@@ -220,7 +220,7 @@ async fn volumes(client: &Client) {
         create(PODS, pod(name, "0", json!({"volumes": volumes}))).await;
     }
     create(PODS, pod("without", "0", json!({}))).await;
-    comes(client, &format!("{PODS}/without"), |pod| {
+    wait_for(client, &format!("{PODS}/without"), |pod| {
         pod["spec"]["nodeName"] == "hollow-0"
     })
     .await;
@@ -233,17 +233,17 @@ async fn volumes(client: &Client) {
     }
 }
 
-async fn refusal(client: &Client) {
+async fn unschedulable_pod(client: &Client) {
     call::create(client, PODS, &pod("second", "2", json!({})))
         .await
         .unwrap();
-    let told = "0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available: \
+    let reported = "0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available: \
                 1 No preemption victims found for incoming pod.";
-    comes(client, &format!("{PODS}/second"), |pod| {
-        condition(pod, "PodScheduled")["message"] == told
+    wait_for(client, &format!("{PODS}/second"), |pod| {
+        condition(pod, "PodScheduled")["message"] == reported
     })
     .await;
-    has_event(client, "second", "FailedScheduling", told).await;
+    has_event(client, "second", "FailedScheduling", reported).await;
     let options = json!({"apiVersion": "v1", "kind": "DeleteOptions"});
     call::delete(client, &format!("{PODS}/second"), &options)
         .await
@@ -256,16 +256,16 @@ async fn gates(client: &Client) {
         "100m",
         json!({"schedulingGates": [{"name": "example.com/g"}]}),
     );
-    let made = call::create(client, PODS, &gated).await.unwrap();
-    let told = condition(&made, "PodScheduled");
-    assert_eq!(told["reason"], "SchedulingGated");
+    let created = call::create(client, PODS, &gated).await.unwrap();
+    let reported = condition(&created, "PodScheduled");
+    assert_eq!(reported["reason"], "SchedulingGated");
     let path = format!("{PODS}/gated");
     let opened = call::edit(client, &path, |pod| {
         pod["spec"]["schedulingGates"] = Value::Null;
         Ok(true)
     });
     opened.await.unwrap();
-    comes(client, &path, |pod| pod["status"]["phase"] == "Running").await;
+    wait_for(client, &path, |pod| pod["status"]["phase"] == "Running").await;
 }
 
 async fn preemption(client: &Client) {
@@ -275,7 +275,7 @@ async fn preemption(client: &Client) {
     call::create(client, classes, &class).await.unwrap();
     let high = pod("high", "7", json!({"priorityClassName": "high"}));
     call::create(client, PODS, &high).await.unwrap();
-    comes(client, &format!("{PODS}/high"), |pod| {
+    wait_for(client, &format!("{PODS}/high"), |pod| {
         pod["status"]["phase"] == "Running"
     })
     .await;
@@ -288,7 +288,7 @@ async fn preemption(client: &Client) {
 async fn many_pods_are_spread_evenly() {
     let (cluster, client) = Cluster::start().await;
     let _nodes = cluster.hollow_nodes(100);
-    open(&client, 100).await;
+    untaint_nodes(&client, 100).await;
     let creating = (0..1000).map(|at| {
         let client = &client;
         async move {
@@ -302,7 +302,7 @@ async fn many_pods_are_spread_evenly() {
         .await;
     for at in 0..1000 {
         let path = format!("{PODS}/p{at}");
-        comes(&client, &path, |pod| pod["status"]["phase"] == "Running").await;
+        wait_for(&client, &path, |pod| pod["status"]["phase"] == "Running").await;
     }
     let mut counts = std::collections::BTreeMap::new();
     for pod in call::list(&client, PODS).await.unwrap() {

@@ -38,9 +38,9 @@ const VERSION: &str = "v1beta1";
 /// How long scraped metrics are reused; the scrape interval of metrics-server.
 const MAX_AGE: Duration = Duration::from_secs(15);
 /// Older metrics are discarded, even as the start of a window.
-const LONGEST: Duration = Duration::from_secs(60);
+const MAX_WINDOW: Duration = Duration::from_secs(60);
 /// The window of the first metrics after an idle period.
-const SHORT: Duration = Duration::from_secs(1);
+const FIRST_WINDOW: Duration = Duration::from_secs(1);
 
 /// A get or list request for `NodeMetrics` or `PodMetrics`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -157,10 +157,10 @@ impl Usage {
             return cache.metrics.clone();
         }
         let mut before = cache.metrics.clone();
-        if age.is_none_or(|age| age > LONGEST) {
+        if age.is_none_or(|age| age > MAX_WINDOW) {
             let samples = source::scrape(&self.client, &self.failures).await;
             before = Arc::new(Storage::default().next(samples));
-            tokio::time::sleep(SHORT).await;
+            tokio::time::sleep(FIRST_WINDOW).await;
         }
         let samples = source::scrape(&self.client, &self.failures).await;
         *cache = Cache {

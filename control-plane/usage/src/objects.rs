@@ -10,7 +10,7 @@ use crate::storage::{Storage, Used};
 /// The usage of the node with this metadata, if it is known.
 pub(crate) fn node(metrics: &Storage, metadata: &Value, now: Timestamp) -> Option<Value> {
     let used = metrics.node(metadata["name"].as_str()?)?;
-    let mut object = begun(metadata, &used, now);
+    let mut object = common_fields(metadata, &used, now);
     object.insert("usage".to_owned(), usage(&used));
     Some(object.into())
 }
@@ -24,14 +24,14 @@ pub(crate) fn pod(metrics: &Storage, metadata: &Value, now: Timestamp) -> Option
         .iter()
         .map(|(_, used)| used)
         .min_by_key(|used| used.at)?;
-    let mut object = begun(metadata, oldest, now);
+    let mut object = common_fields(metadata, oldest, now);
     let containers = containers.iter();
     let containers = containers.map(|(name, used)| json!({"name": name, "usage": usage(used)}));
     object.insert("containers".to_owned(), containers.collect());
     Some(object.into())
 }
 
-fn begun(of: &Value, used: &Used, now: Timestamp) -> Map<String, Value> {
+fn common_fields(of: &Value, used: &Used, now: Timestamp) -> Map<String, Value> {
     let mut metadata = Map::new();
     for key in ["name", "namespace", "labels"] {
         if let Some(value) = of.get(key) {

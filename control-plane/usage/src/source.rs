@@ -13,7 +13,7 @@ use reconcile::{FailureLog, call};
 use crate::sample::{self, Sample};
 
 /// Maximum concurrent scrapes.
-const AT_ONCE: usize = 64;
+const CONCURRENCY: usize = 64;
 /// The timeout of one scrape; the request waits for the slowest.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -31,18 +31,18 @@ pub(crate) async fn scrape(client: &Client, failures: &FailureLog) -> Vec<(Strin
         .collect();
     let query = stream::iter(names).map(|name| async {
         let path = format!("{}/proxy/metrics/resource", nodes.object("", &name));
-        let query = tokio::time::timeout(SCRAPE_TIMEOUT, one(client, &path));
+        let query = tokio::time::timeout(SCRAPE_TIMEOUT, scrape_node(client, &path));
         let sample = query
             .await
             .unwrap_or_else(|_| Err("request timed out".to_owned()));
         failures.track("scrape the kubelet's metrics", &name, &sample);
         sample.ok().map(|sample| (name, sample))
     });
-    let told = query.buffer_unordered(AT_ONCE);
-    told.filter_map(std::future::ready).collect().await
+    let samples = query.buffer_unordered(CONCURRENCY);
+    samples.filter_map(std::future::ready).collect().await
 }
 
-async fn one(client: &Client, path: &str) -> Result<Sample, String> {
+async fn scrape_node(client: &Client, path: &str) -> Result<Sample, String> {
     let request = Request::get(path).body(Vec::new());
     let request = request.map_err(|error| error.to_string())?;
     let text = client.request_text(request).await;

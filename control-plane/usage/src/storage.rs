@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::sample::{Point, Sample};
 
 /// A container's minimum age, in milliseconds, for its start to serve as the first point.
-const STARTED: i64 = 10_000;
+const MIN_START_AGE: i64 = 10_000;
 /// The age, in milliseconds, from which its start is too old for that.
 const MAX_START_AGE: i64 = 60_000;
 
@@ -47,11 +47,13 @@ impl Pair {
             Some(known) if known.last.at < last.at => Some(known.last),
             // The kubelet has no newer sample.
             Some(known) => known.before.filter(|before| before.at < last.at),
-            None if last.since > 0 && (STARTED..MAX_START_AGE).contains(&age) => Some(Point {
-                at: last.since,
-                cpu: 0,
-                ..last
-            }),
+            None if last.since > 0 && (MIN_START_AGE..MAX_START_AGE).contains(&age) => {
+                Some(Point {
+                    at: last.since,
+                    cpu: 0,
+                    ..last
+                })
+            }
             None => None,
         };
         Self { last, before }
@@ -75,7 +77,7 @@ impl Pair {
 impl Storage {
     /// The state after these samples, by node name. Nodes and pods that they lack are dropped.
     pub(crate) fn next(&self, samples: Vec<(String, Sample)>) -> Self {
-        let mut made = Self::default();
+        let mut next = Self::default();
         for (node, sample) in samples {
             for (pod, containers) in sample.pods {
                 let known = self.pods.get(&pod);
@@ -85,14 +87,14 @@ impl Storage {
                     (name, pair)
                 };
                 let containers = containers.into_iter().map(pair).collect();
-                made.pods.insert(pod, containers);
+                next.pods.insert(pod, containers);
             }
             if let Some(point) = sample.node {
                 let pair = Pair::new(self.nodes.get(&node), point);
-                made.nodes.insert(node, pair);
+                next.nodes.insert(node, pair);
             }
         }
-        made
+        next
     }
 
     /// The usage of a node.

@@ -13,7 +13,7 @@ use crate::sample::{Point, Sample, read};
 use crate::storage::Used;
 
 /// An excerpt of a kubelet's resource metrics.
-const TOLD: &str = r#"# HELP container_cpu_usage_seconds_total [STABLE] Cumulative cpu time
+const METRICS: &str = r#"# HELP container_cpu_usage_seconds_total [STABLE] Cumulative cpu time
 # TYPE container_cpu_usage_seconds_total counter
 container_cpu_usage_seconds_total{container="a",namespace="n",pod="p"} 4.5 1700000001000
 container_cpu_usage_seconds_total{container="b",namespace="n",pod="p"} 1e-05 1700000001500
@@ -34,7 +34,7 @@ fn pod(name: &str) -> (String, String) {
 
 #[test]
 fn kubelet_metrics_are_parsed() {
-    let Sample { node, pods } = read(TOLD, 7);
+    let Sample { node, pods } = read(METRICS, 7);
     let point = |at, since, cpu, memory| Point {
         at,
         since,
@@ -87,8 +87,8 @@ fn usage_is_the_rate_between_two_points() {
     assert_eq!(second.next(sample(115, 10, 8000)), second);
     // A restarted container counts from zero at its start, once it has run long enough.
     assert_eq!(cpu(&second.next(sample(130, 125, 1000))), None);
-    let anew = second.next(sample(130, 120, 1000));
-    assert_eq!(cpu(&anew), Some((10_000, 100_000_000)));
+    let restarted = second.next(sample(130, 120, 1000));
+    assert_eq!(cpu(&restarted), Some((10_000, 100_000_000)));
     // A start long ago cannot open the window.
     assert_eq!(cpu(&none.next(sample(130, 70, 1000))), None);
     // Entries without a sample are dropped.
@@ -98,17 +98,17 @@ fn usage_is_the_rate_between_two_points() {
 /// An API server with a node and two pods, of which the kubelet reports one. Each scrape is a second after the previous
 /// one, and adds half a second of CPU time.
 fn server() -> (Client, Arc<AtomicU64>) {
-    let looks = Arc::new(AtomicU64::new(0));
-    let counted = looks.clone();
-    let answer = move |request: Request<Body>| {
+    let scrapes = Arc::new(AtomicU64::new(0));
+    let counted = scrapes.clone();
+    let respond = move |request: Request<Body>| {
         let named = |name: &str, namespace: &str| json!({"metadata": {"name": name, "namespace": namespace, "labels": {"a": "b"}}});
         let path = request.uri().path();
         let (code, body) = match path {
             "/api/v1/nodes" => (200, json!({"items": [named("one", "")]}).to_string()),
             "/api/v1/nodes/one" => (200, named("one", "").to_string()),
             "/api/v1/nodes/one/proxy/metrics/resource" => {
-                let look = counted.fetch_add(1, Ordering::Relaxed);
-                let (at, cpu) = (1_700_000_000 + look, look + 1);
+                let scrape = counted.fetch_add(1, Ordering::Relaxed);
+                let (at, cpu) = (1_700_000_000 + scrape, scrape + 1);
                 let text = format!(
                     "node_cpu_usage_seconds_total {cpu}.5 {at}000\nnode_memory_working_set_bytes 1048576 {at}000\n\
                      container_cpu_usage_seconds_total{{container=\"c\",namespace=\"n\",pod=\"p\"}} {} {at}000\n\
@@ -135,14 +135,14 @@ fn server() -> (Client, Arc<AtomicU64>) {
         let response = response.body(Body::from(body.into_bytes())).unwrap();
         std::future::ready(Ok::<_, Infallible>(response))
     };
-    (Client::new(tower::service_fn(answer), "default"), looks)
+    (Client::new(tower::service_fn(respond), "default"), scrapes)
 }
 
 #[tokio::test(start_paused = true)]
 async fn kubelets_are_scraped_on_demand() {
-    let (client, looks) = server();
+    let (client, scrapes) = server();
     let usage = Usage::new(client);
-    let looks = || looks.load(Ordering::Relaxed);
+    let scrapes = || scrapes.load(Ordering::Relaxed);
     let nodes = usage.serve(&Query::default()).await.unwrap();
     let node = &nodes["items"][0];
     assert_eq!(
@@ -154,7 +154,7 @@ async fn kubelets_are_scraped_on_demand() {
         (&node["window"], &node["timestamp"]),
         (&json!("1s"), &json!("2023-11-14T22:13:21Z"))
     );
-    assert_eq!(looks(), 2);
+    assert_eq!(scrapes(), 2);
 
     // The scrape is cached for other requests.
     let pods = Query {
@@ -171,21 +171,21 @@ async fn kubelets_are_scraped_on_demand() {
         items[0]["containers"],
         json!([{"name": "c", "usage": {"cpu": "500m", "memory": "4Ki"}}])
     );
-    assert_eq!(looks(), 2);
+    assert_eq!(scrapes(), 2);
 
     let one = |name: &str| Query {
         name: name.to_owned(),
         labels: String::new(),
         ..pods.clone()
     };
-    let refused = async |name: &str| usage.serve(&one(name)).await.unwrap_err();
-    let gone = refused("gone").await;
+    let error_of = async |name: &str| usage.serve(&one(name)).await.unwrap_err();
+    let gone = error_of("gone").await;
     assert_eq!(
         (gone.code, &*gone.message),
         (404, "pods \"gone\" not found")
     );
     assert_eq!(
-        refused("new").await.message,
+        error_of("new").await.message,
         "podmetrics.metrics.k8s.io \"n/new\" not found"
     );
 
@@ -196,8 +196,8 @@ async fn kubelets_are_scraped_on_demand() {
         ..Query::default()
     };
     assert_eq!(usage.serve(&node).await.unwrap()["kind"], "NodeMetrics");
-    assert_eq!(looks(), 3);
-    tokio::time::advance(LONGEST + SHORT).await;
+    assert_eq!(scrapes(), 3);
+    tokio::time::advance(MAX_WINDOW + FIRST_WINDOW).await;
     usage.serve(&node).await.unwrap();
-    assert_eq!(looks(), 5);
+    assert_eq!(scrapes(), 5);
 }

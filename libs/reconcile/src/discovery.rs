@@ -18,7 +18,7 @@ use crate::{Error, FailureLog, call};
 pub use catalog::{Catalog, Resource};
 
 /// The delays at which discovery is repeated after a CRD or an APIService changes.
-const FOLLOWS: [Duration; 3] = [
+const REFRESH_DELAYS: [Duration; 3] = [
     Duration::from_millis(100),
     Duration::from_secs(1),
     Duration::from_secs(5),
@@ -91,18 +91,18 @@ pub async fn follow(client: &Client, catalog: &watch::Sender<Arc<Catalog>>) -> R
                 () = changed.notified() => {}
                 () = tokio::time::sleep(RETRY), if failing => {}
             }
-            for pause in FOLLOWS {
-                tokio::time::sleep(pause).await;
+            for delay in REFRESH_DELAYS {
+                tokio::time::sleep(delay).await;
                 let found = discover(client).await;
                 failures.track("discover API resources", "/apis", &found);
                 is_stale = found.is_err();
                 if let Ok(now) = found {
                     catalog.send_if_modified(|known| {
-                        let news = **known != now;
-                        if news {
+                        let has_changed = **known != now;
+                        if has_changed {
                             *known = Arc::new(now);
                         }
-                        news
+                        has_changed
                     });
                 }
             }

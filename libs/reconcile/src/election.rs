@@ -154,7 +154,7 @@ impl Election {
             Err(error) => return Err(error),
         };
         if let Some(live) = &live {
-            observed.see(live, Instant::now());
+            observed.observe(live, Instant::now());
         }
         let terms = record::Terms {
             name: &self.name,
@@ -167,12 +167,12 @@ impl Election {
             Decision::Create(lease) => {
                 let path = resource.collection(&self.namespace);
                 let lease = call::create(client, &path, &lease).await?;
-                observed.see(&lease, Instant::now());
+                observed.observe(&lease, Instant::now());
                 Ok(true)
             }
             Decision::Update(lease) => {
                 let lease = call::replace(client, &path, &lease).await?;
-                observed.see(&lease, Instant::now());
+                observed.observe(&lease, Instant::now());
                 Ok(true)
             }
         }

@@ -47,8 +47,8 @@ impl<K: Eq + Hash> Limiter<K> {
         let failures = self.failures.entry(key).or_insert(0);
         let factor = 1u32.checked_shl(*failures).unwrap_or(u32::MAX);
         *failures = failures.saturating_add(1);
-        let pause = self.base.saturating_mul(factor).min(self.longest);
-        pause.max(self.bucket.take(now))
+        let backoff = self.base.saturating_mul(factor).min(self.longest);
+        backoff.max(self.bucket.take(now))
     }
 
     /// Resets the backoff of a key after a success.

@@ -101,13 +101,13 @@ impl<K: Clone + Eq + Hash> Queue<K> {
     }
 
     /// Enqueues a key after a delay; of two pending delays, the earlier applies.
-    pub fn add_after(&self, key: K, pause: Duration) {
-        if pause.is_zero() {
+    pub fn add_after(&self, key: K, delay: Duration) {
+        if delay.is_zero() {
             return self.add(key);
         }
         self.state
             .lock()
-            .add_at(key, Instant::now() + pause.min(MAX_DELAY));
+            .add_at(key, Instant::now() + delay.min(MAX_DELAY));
         self.wake.notify_one();
     }
 
@@ -116,8 +116,8 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         let now = Instant::now();
         {
             let mut state = self.state.lock();
-            let pause = state.limiter.failed(key.clone(), now);
-            state.add_at(key, now + pause);
+            let delay = state.limiter.failed(key.clone(), now);
+            state.add_at(key, now + delay);
         }
         self.wake.notify_one();
     }
@@ -174,7 +174,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         match next {
             Next::Done => {}
             Next::Retry => self.add_limited(key.clone()),
-            Next::After(pause) => self.add_after(key.clone(), pause),
+            Next::After(delay) => self.add_after(key.clone(), delay),
         }
     }
 

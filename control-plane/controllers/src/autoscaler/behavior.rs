@@ -9,12 +9,15 @@ use k8s_openapi::api::autoscaling::v2::{
     HPAScalingPolicy, HPAScalingRules, HorizontalPodAutoscalerBehavior,
 };
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_autoscaler_behavior::*;
+
 /// The default scale-down stabilization window, in seconds.
-const SHRINK_WINDOW: i32 = 300;
+const SCALE_DOWN_WINDOW: i32 = 300;
 
 /// An HPA's recent recommendations and scale events.
 #[derive(Clone, Debug, Default)]
-pub struct Past {
+pub struct ScalingHistory {
     recommended: Vec<(Timestamp, i32)>,
     changed: Vec<(Timestamp, i32)>,
 }
@@ -51,12 +54,12 @@ fn rules(behavior: Option<&HorizontalPodAutoscalerBehavior>, grows: bool) -> HPA
         .policies
         .filter(|it| !it.is_empty())
         .or_else(|| Some(all[..count].to_vec()));
-    let window = if grows { 0 } else { SHRINK_WINDOW };
+    let window = if grows { 0 } else { SCALE_DOWN_WINDOW };
     rules.stabilization_window_seconds.get_or_insert(window);
     rules
 }
 
-impl Past {
+impl ScalingHistory {
     /// Records a scale event.
     pub fn change(&mut self, by: i32, now: Timestamp) {
         self.changed.push((now, by));
@@ -169,8 +172,8 @@ impl Past {
             let by = if policy.type_ == "Pods" {
                 policy.value
             } else {
-                let part = i64::from(start) * i64::from(policy.value);
-                i32::try_from((part + 99) / 100).unwrap_or(i32::MAX)
+                let scaled = i64::from(start) * i64::from(policy.value);
+                i32::try_from((scaled + 99) / 100).unwrap_or(i32::MAX)
             };
             if grows {
                 start.saturating_add(by)

@@ -17,9 +17,9 @@ use kube::ResourceExt;
 use serde_json::Value;
 
 /// The CPU initialization period: how long after its start a pod's CPU usage may be due to startup.
-const STARTING: SignedDuration = SignedDuration::from_mins(5);
+const CPU_INITIALIZATION_PERIOD: SignedDuration = SignedDuration::from_mins(5);
 /// How long after its start a pod may become ready for the first time.
-const INITIAL: SignedDuration = SignedDuration::from_secs(30);
+const INITIAL_READINESS_DELAY: SignedDuration = SignedDuration::from_secs(30);
 
 /// A pod's usage in milli-units, and when it was measured.
 #[derive(Clone, Copy, Debug)]
@@ -132,10 +132,11 @@ fn state(pod: &Pod, usage: Option<&Usage>, resource: &str, now: Timestamp) -> St
         .as_ref()
         .map_or(start.0, |time| time.0);
     let is_ready = ready.status == "True";
-    let is_starting = reconcile::time::add(start.0, STARTING) > now;
+    let is_starting = reconcile::time::add(start.0, CPU_INITIALIZATION_PERIOD) > now;
     let is_measured = usage.at >= reconcile::time::add(since, usage.window);
-    let was_never = reconcile::time::add(start.0, INITIAL) > since;
-    if (is_starting && !(is_ready && is_measured)) || (!is_starting && !is_ready && was_never) {
+    let was_never_ready = reconcile::time::add(start.0, INITIAL_READINESS_DELAY) > since;
+    if (is_starting && !(is_ready && is_measured)) || (!is_starting && !is_ready && was_never_ready)
+    {
         return State::NotReady;
     }
     State::Ready(usage.value)
@@ -144,9 +145,9 @@ fn state(pod: &Pod, usage: Option<&Usage>, resource: &str, now: Timestamp) -> St
 /// A pod's request of a resource, in milli-units.
 fn request(pod: &Pod, resource: &str, container: &str) -> Result<i64, String> {
     let spec = pod.spec.clone().unwrap_or_default();
-    let beside = spec.init_containers.unwrap_or_default().into_iter();
-    let beside = beside.filter(|it| it.restart_policy.as_deref() == Some("Always"));
-    let all = spec.containers.into_iter().chain(beside);
+    let sidecars = spec.init_containers.unwrap_or_default().into_iter();
+    let sidecars = sidecars.filter(|it| it.restart_policy.as_deref() == Some("Always"));
+    let all = spec.containers.into_iter().chain(sidecars);
     let mut all = all
         .filter(|it| container.is_empty() || it.name == container)
         .peekable();
@@ -256,6 +257,6 @@ pub fn propose(
         reason = "a number of pods"
     )]
     let replicas = (second * guessed.len() as f64).ceil() as i32;
-    let is_turned = (second < 1.0 && replicas > current) || (second > 1.0 && replicas < current);
-    Ok(proposal(if is_turned { current } else { replicas }))
+    let is_reversed = (second < 1.0 && replicas > current) || (second > 1.0 && replicas < current);
+    Ok(proposal(if is_reversed { current } else { replicas }))
 }

@@ -38,10 +38,10 @@ pub struct Request {
 ///
 /// If it is not a PEM certificate request.
 pub fn decode(pem: &[u8]) -> Result<Vec<u8>, String> {
-    let wrong = || "PEM block type must be CERTIFICATE REQUEST".to_owned();
-    let (_, block) = x509_parser::pem::parse_x509_pem(pem).map_err(|_| wrong())?;
+    let invalid = || "PEM block type must be CERTIFICATE REQUEST".to_owned();
+    let (_, block) = x509_parser::pem::parse_x509_pem(pem).map_err(|_| invalid())?;
     if block.label != "CERTIFICATE REQUEST" {
-        return Err(wrong());
+        return Err(invalid());
     }
     Ok(block.contents)
 }
@@ -122,7 +122,7 @@ impl Request {
         let needed = BTreeSet::from(["digital signature", purpose]);
         let mut usual = needed.clone();
         usual.insert("key encipherment");
-        let told = if self.organizations != ["system:nodes"] {
+        let message = if self.organizations != ["system:nodes"] {
             "subject organization is not system:nodes"
         } else if is_server && self.dns == 0 && self.addresses == 0 {
             "DNS or IP subjectAltName is required"
@@ -142,6 +142,6 @@ impl Request {
         } else {
             return Ok(());
         };
-        Err(told.to_owned())
+        Err(message.to_owned())
     }
 }

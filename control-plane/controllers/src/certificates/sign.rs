@@ -26,9 +26,9 @@ use yasna::{DERWriter, Tag};
 /// How far `NotBefore` is backdated, to tolerate clock skew.
 const BACKDATE: SignedDuration = SignedDuration::from_mins(5);
 /// The expiry of certificates with a shorter lifetime than this is not backdated.
-const SHORT: SignedDuration = SignedDuration::from_hours(8);
+const SHORT_LIFETIME: SignedDuration = SignedDuration::from_hours(8);
 /// The minimum `expirationSeconds`.
-const LEAST: SignedDuration = SignedDuration::from_mins(10);
+const MIN_LIFETIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// A signing CA. Its files are read for each certificate, so that they can be rotated.
 #[derive(Clone, Debug)]
@@ -42,7 +42,7 @@ pub struct Signer {
 }
 
 /// Key usages, with their bits in the extension.
-const BITS: [(&str, u8); 10] = [
+const KEY_USAGES: [(&str, u8); 10] = [
     ("signing", 0),
     ("digital signature", 0),
     ("content commitment", 1),
@@ -55,7 +55,7 @@ const BITS: [(&str, u8); 10] = [
     ("decipher only", 8),
 ];
 /// Extended key usages, with their OIDs below `id-kp`.
-const PURPOSES: [(&str, u64); 10] = [
+const EXTENDED_KEY_USAGES: [(&str, u64); 10] = [
     ("server auth", 1),
     ("client auth", 2),
     ("code signing", 3),
@@ -89,16 +89,16 @@ impl Signer {
         let key = KeyPair::from_pem(&pki::to_pkcs8(&key)?).map_err(|error| error.to_string())?;
         let (_, certificate) =
             x509_parser::pem::parse_x509_pem(&certificate).map_err(|error| error.to_string())?;
-        let authority = certificate
+        let ca = certificate
             .parse_x509()
             .map_err(|error| error.to_string())?;
         let der = super::rules::decode(request)?;
         let (_, request) =
             X509CertificationRequest::from_der(&der).map_err(|error| error.to_string())?;
-        let validity = self.validity(seconds, &authority, now)?;
+        let validity = self.validity(seconds, &ca, now)?;
         let algorithm = algorithm(&key)?;
         let body = yasna::construct_der(|writer| {
-            write_body(writer, &algorithm, &authority, &request, validity, usages);
+            write_body(writer, &algorithm, &ca, &request, validity, usages);
         });
         let signature = key.sign(&body).map_err(|error| error.to_string())?;
         let der = yasna::construct_der(|writer| {
@@ -116,18 +116,18 @@ impl Signer {
     fn validity(
         &self,
         seconds: Option<i32>,
-        authority: &X509Certificate<'_>,
+        ca: &X509Certificate<'_>,
         now: Timestamp,
     ) -> Result<(Timestamp, Timestamp), String> {
         let most = SignedDuration::try_from(self.duration).unwrap_or(SignedDuration::MAX);
-        let asked = seconds.map(|seconds| SignedDuration::from_secs(seconds.into()));
-        let length = asked.map_or(most, |asked| asked.max(LEAST).min(most));
-        let end = if length < SHORT {
+        let requested = seconds.map(|seconds| SignedDuration::from_secs(seconds.into()));
+        let length = requested.map_or(most, |requested| requested.max(MIN_LIFETIME).min(most));
+        let end = if length < SHORT_LIFETIME {
             length
         } else {
             length - BACKDATE
         };
-        let last = authority.validity().not_after.timestamp();
+        let last = ca.validity().not_after.timestamp();
         let last = Timestamp::from_second(last).map_err(|error| error.to_string())?;
         if now >= last {
             return Err(format!("the signer has expired: NotAfter={last}"));
@@ -174,7 +174,7 @@ fn algorithm(key: &KeyPair) -> Result<Vec<u8>, String> {
 fn write_body(
     writer: DERWriter<'_>,
     algorithm: &[u8],
-    authority: &X509Certificate<'_>,
+    ca: &X509Certificate<'_>,
     request: &X509CertificationRequest<'_>,
     (start, end): (Timestamp, Timestamp),
     usages: &[String],
@@ -190,7 +190,7 @@ fn write_body(
             .next()
             .write_bigint_bytes(&serial.to_be_bytes(), true);
         writer.next().write_der(algorithm);
-        writer.next().write_der(authority.subject().as_raw());
+        writer.next().write_der(ca.subject().as_raw());
         writer.next().write_sequence(|writer| {
             write_time(writer.next(), start);
             write_time(writer.next(), end);
@@ -203,7 +203,7 @@ fn write_body(
                 write_extension(writer, &[2, 5, 29, 19], true, |writer| {
                     writer.write_sequence(|_| {})
                 });
-                if let Some(id) = key_id(authority) {
+                if let Some(id) = key_id(ca) {
                     write_extension(writer, &[2, 5, 29, 35], false, |writer| {
                         writer.write_sequence(|writer| {
                             writer
@@ -227,7 +227,7 @@ fn write_body(
 
 fn write_usages(writer: &mut yasna::DERWriterSeq<'_>, usages: &[String]) {
     let is_wanted = |name: &str| usages.iter().any(|usage| usage == name);
-    let bits: Vec<u8> = BITS
+    let bits: Vec<u8> = KEY_USAGES
         .iter()
         .filter(|(name, _)| is_wanted(name))
         .map(|(_, bit)| *bit)
@@ -241,7 +241,9 @@ fn write_usages(writer: &mut yasna::DERWriterSeq<'_>, usages: &[String]) {
             writer.write_bitvec_bytes(&set[..length.div_ceil(8)], length);
         });
     }
-    let purposes = PURPOSES.iter().filter(|(name, _)| is_wanted(name));
+    let purposes = EXTENDED_KEY_USAGES
+        .iter()
+        .filter(|(name, _)| is_wanted(name));
     let mut purposes: Vec<u64> = purposes.map(|(_, number)| *number).collect();
     purposes.dedup();
     if !purposes.is_empty() {
@@ -285,8 +287,8 @@ fn write_time(writer: DERWriter<'_>, time: Timestamp) {
 }
 
 /// The CA's subject key identifier.
-fn key_id(authority: &X509Certificate<'_>) -> Option<Vec<u8>> {
-    let extension = authority
+fn key_id(ca: &X509Certificate<'_>) -> Option<Vec<u8>> {
+    let extension = ca
         .get_extension_unique(&OID_X509_EXT_SUBJECT_KEY_IDENTIFIER)
         .ok()??;
     yasna::parse_der(extension.value, |reader| reader.read_bytes()).ok()
@@ -296,7 +298,7 @@ fn key_id(authority: &X509Certificate<'_>) -> Option<Vec<u8>> {
 fn names<'a>(request: &'a X509CertificationRequest<'_>) -> Option<&'a [u8]> {
     let attributes = request.certification_request_info.iter_attributes();
     let mut extensions = attributes.filter_map(|attribute| match attribute.parsed_attribute() {
-        ParsedCriAttribute::ExtensionRequest(asked) => Some(&asked.extensions),
+        ParsedCriAttribute::ExtensionRequest(requested) => Some(&requested.extensions),
         _ => None,
     });
     let mut all = extensions.next()?.iter();

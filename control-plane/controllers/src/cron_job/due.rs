@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::CronJob;
 
 /// The number of missed start times that triggers a warning.
-const MANY: usize = 100;
+const TOO_MANY_MISSED: usize = 100;
 
 /// The most recent scheduled time since the last Job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
     let since = since(cron);
     let passed_after = |time: &Timestamp| schedule.after(*time).filter(|next| *next <= now);
     let first = passed_after(&earliest.map_or(since, |earliest| earliest.max(since)));
-    let missed = std::iter::successors(first, passed_after).take(MANY + 1);
+    let missed = std::iter::successors(first, passed_after).take(TOO_MANY_MISSED + 1);
     let Some((skipped, mut time)) = missed.enumerate().last() else {
         return Due::default();
     };
@@ -56,7 +56,7 @@ pub fn latest(cron: &CronJob, schedule: &Schedule, now: Timestamp) -> Due {
     }
     Due {
         time: Some(time),
-        is_many: skipped == MANY,
+        is_many: skipped == TOO_MANY_MISSED,
     }
 }
 

@@ -46,15 +46,15 @@ pub fn fit(spec: &PodSpec, node: &Node) -> Fit {
         return Fit::Not;
     }
     let tolerations = tolerations(spec);
-    let unborne = |effect: &str| {
+    let untolerated = |effect: &str| {
         let mut taints = nodes::taints(node)
             .iter()
             .filter(|taint| taint.effect == effect);
         taints.any(|taint| !is_tolerated(&tolerations, taint))
     };
-    if unborne(NO_EXECUTE) {
+    if untolerated(NO_EXECUTE) {
         Fit::Not
-    } else if unborne(NO_SCHEDULE) {
+    } else if untolerated(NO_SCHEDULE) {
         Fit::Stays
     } else {
         Fit::Runs

@@ -151,13 +151,13 @@ impl<'a> DaemonSetView<'a> {
         let mut plan = PodActions::default();
         let surges = is_rolling(self.spec) && self.bounds().0 > 0;
         for (node, fit) in &self.nodes {
-            let there = self.on(node);
-            let staying = there
+            let existing = self.on(node);
+            let staying = existing
                 .iter()
                 .copied()
                 .filter(|pod| pod.deletion_timestamp.is_none());
             match fit {
-                Fit::Runs if there.is_empty() => plan.create.push(node.name_any()),
+                Fit::Runs if existing.is_empty() => plan.create.push(node.name_any()),
                 Fit::Not => plan.delete.extend(staying.cloned()),
                 Fit::Runs | Fit::Stays => {
                     let (ended, running): (Vec<&Arc<PodSummary>>, Vec<&Arc<PodSummary>>) =
@@ -203,25 +203,27 @@ impl<'a> DaemonSetView<'a> {
         let (surge, unavailable) = self.bounds();
         let mut plan = PodActions::default();
         let (mut missing, mut extra) = (0, 0);
-        let (mut useless, mut working) = (Vec::new(), Vec::new());
+        let (mut old_unavailable, mut old_available) = (Vec::new(), Vec::new());
         // An old pod is also removed from a node that takes no new one.
         let nodes = self
             .nodes
             .iter()
             .filter(|(node, fit)| *fit == Fit::Runs || !self.on(node).is_empty());
         for (node, fit) in nodes {
-            let there = self.on(node).iter().copied();
-            let there = there.filter(|pod| pod.deletion_timestamp.is_none());
+            let existing = self.on(node).iter().copied();
+            let existing = existing.filter(|pod| pod.deletion_timestamp.is_none());
             let (new, old): (Vec<&Arc<PodSummary>>, Vec<&Arc<PodSummary>>) =
-                there.partition(|pod| self.is_new(pod));
+                existing.partition(|pod| self.is_new(pod));
             match (new.first(), old.first()) {
                 (Some(new), None) if self.is_available(new) => {}
                 (Some(_), Some(_)) => extra += 1,
                 (_, None) => missing += 1,
-                (None, Some(old)) if self.is_available(old) => working.push((node, fit, *old)),
+                (None, Some(old)) if self.is_available(old) => {
+                    old_available.push((node, fit, *old))
+                }
                 (None, Some(old)) => {
                     missing += 1;
-                    useless.push((node, fit, *old));
+                    old_unavailable.push((node, fit, *old));
                 }
             }
         }
@@ -230,7 +232,10 @@ impl<'a> DaemonSetView<'a> {
         } else {
             unavailable.saturating_sub(missing)
         };
-        for (node, fit, old) in useless.into_iter().chain(working.into_iter().take(free)) {
+        for (node, fit, old) in old_unavailable
+            .into_iter()
+            .chain(old_available.into_iter().take(free))
+        {
             if surge > 0 && *fit == Fit::Runs {
                 plan.create.push(node.name_any());
             } else {

@@ -68,7 +68,7 @@ pub(super) fn remove(status: &mut DeploymentStatus, kind: &str) {
 }
 
 /// Sets the condition of a paused or resumed Deployment, so that paused time does not count towards the deadline.
-pub(super) fn pause(deployment: &mut Deployment, now: Timestamp) {
+pub(super) fn sync_paused(deployment: &mut Deployment, now: Timestamp) {
     if deadline(deployment).is_none() {
         return;
     }

@@ -11,7 +11,7 @@ use crate::owner;
 use crate::template::{self, HASH};
 
 /// The longest name of an object.
-const LONGEST: usize = 253;
+const MAX_NAME_LENGTH: usize = 253;
 
 /// The ReplicaSet for the current template. `others` is the sum of the old ReplicaSets' replicas.
 pub(super) fn new_set(deployment: &Deployment, others: i32, revision: i64) -> ReplicaSet {
@@ -29,7 +29,7 @@ pub(super) fn new_set(deployment: &Deployment, others: i32, revision: i64) -> Re
     let selected: &mut BTreeMap<_, _> = selector.match_labels.get_or_insert_default();
     selected.insert(HASH.to_owned(), hash.clone());
     let mut name = deployment.name_any();
-    name.truncate(LONGEST - 1 - hash.len());
+    name.truncate(MAX_NAME_LENGTH - 1 - hash.len());
     let set = ReplicaSet {
         metadata: ObjectMeta {
             name: Some(format!("{name}-{hash}")),

@@ -16,7 +16,7 @@ pub(super) const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
 /// Those replicas plus `maxSurge`.
 pub(super) const MAX: &str = "deployment.kubernetes.io/max-replicas";
 /// The annotations that are not copied from the Deployment.
-const OWN: [&str; 6] = [
+const NOT_COPIED: [&str; 6] = [
     "kubectl.kubernetes.io/last-applied-configuration",
     REVISION,
     HISTORY,
@@ -25,7 +25,7 @@ const OWN: [&str; 6] = [
     "deprecated.deployment.rollback.to",
 ];
 /// The longest history, in characters.
-const LONGEST: usize = 2000;
+const MAX_HISTORY_LENGTH: usize = 2000;
 
 /// The revision of a set; 0 if it has none.
 pub(super) fn of(set: &ReplicaSet) -> i64 {
@@ -46,7 +46,7 @@ pub(super) fn annotations(
 ) -> BTreeMap<String, String> {
     let mut all = set.annotations().clone();
     for (key, value) in deployment.annotations() {
-        if !OWN.contains(&key.as_str()) {
+        if !NOT_COPIED.contains(&key.as_str()) {
             all.insert(key.clone(), value.clone());
         }
     }
@@ -64,7 +64,7 @@ pub(super) fn annotations(
 /// The history with one more revision, without the first ones if it gets too long.
 fn history(known: &str, old: &str) -> String {
     let mut known = known;
-    while !known.is_empty() && known.len() + 1 + old.len() > LONGEST {
+    while !known.is_empty() && known.len() + 1 + old.len() > MAX_HISTORY_LENGTH {
         known = known.split_once(',').map_or("", |(_, rest)| rest);
     }
     if known.is_empty() {

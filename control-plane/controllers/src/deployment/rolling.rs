@@ -56,12 +56,12 @@ fn shrink(
     let mut old: Vec<_> = old.iter().map(|set| (set, size(set))).collect();
     old.sort_by_key(|(set, _)| (set.creation_timestamp(), set.name_any()));
     for (set, next) in &mut old {
-        let useless = (*next - available(set)).clamp(0, surplus);
-        *next -= useless;
-        surplus -= useless;
+        let unhealthy = (*next - available(set)).clamp(0, surplus);
+        *next -= unhealthy;
+        surplus -= unhealthy;
     }
-    let there: i32 = old.iter().map(|(set, _)| available(set)).sum();
-    let mut unneeded = (there + available(new) - least).max(0);
+    let old_available: i32 = old.iter().map(|(set, _)| available(set)).sum();
+    let mut unneeded = (old_available + available(new) - least).max(0);
     for (_, next) in &mut old {
         let ends = (*next).min(unneeded);
         *next -= ends;

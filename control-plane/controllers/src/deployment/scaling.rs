@@ -37,8 +37,8 @@ pub(super) fn sizes(
         return only.map(|set| (set.clone(), wanted)).into_iter().collect();
     }
     if new.is_some_and(|new| is_saturated(deployment, new)) {
-        let ending = old.iter().filter(|set| size(set) > 0);
-        return ending.map(|set| (set.clone(), 0)).collect();
+        let remaining = old.iter().filter(|set| size(set) > 0);
+        return remaining.map(|set| (set.clone(), 0)).collect();
     }
     if bounds::is_recreated(deployment) {
         return Vec::new();
@@ -58,14 +58,14 @@ pub(super) fn sizes(
     let mut left = change;
     let mut sizes: Vec<Resize> = Vec::new();
     for set in active {
-        let part = part(deployment, set);
-        let part = match change {
+        let proportion = proportion(deployment, set);
+        let proportion = match change {
             0 => 0,
-            1.. => part.min(left),
-            ..0 => part.max(left),
+            1.. => proportion.min(left),
+            ..0 => proportion.max(left),
         };
-        left -= part;
-        sizes.push((set.clone(), size(set) + part));
+        left -= proportion;
+        sizes.push((set.clone(), size(set) + proportion));
     }
     if let Some((_, first)) = sizes.first_mut() {
         *first = (*first + left).max(0);
@@ -74,7 +74,7 @@ pub(super) fn sizes(
 }
 
 /// A ReplicaSet's change of replicas under proportional scaling.
-fn part(deployment: &Deployment, set: &ReplicaSet) -> i32 {
+fn proportion(deployment: &Deployment, set: &ReplicaSet) -> i32 {
     let wanted = bounds::wanted(deployment);
     if wanted == 0 {
         return -size(set);

@@ -48,8 +48,8 @@ pub(super) fn plain(
         let message = "Deployment does not have minimum availability.";
         ("False", "MinimumReplicasUnavailable", message)
     };
-    let told = condition("Available", is_available, reason, message, now);
-    conditions::set(&mut status, told);
+    let updated_condition = condition("Available", is_available, reason, message, now);
+    conditions::set(&mut status, updated_condition);
     status
 }
 
@@ -117,24 +117,25 @@ fn progress(
     deadline: i32,
     now: Timestamp,
 ) {
-    let who = match new {
+    let subject = match new {
         Some(set) => format!("ReplicaSet {:?}", set.name_any()),
         None => format!("Deployment {:?}", deployment.name_any()),
     };
     if is_complete(deployment, status) {
-        let message = format!("{who} has successfully progressed.");
+        let message = format!("{subject} has successfully progressed.");
         conditions::set(status, condition(PROGRESSING, "True", DONE, message, now));
     } else if has_progressed(old, status) {
-        let message = format!("{who} is progressing.");
-        let mut told = condition(PROGRESSING, "True", "ReplicaSetUpdated", message, now);
+        let message = format!("{subject} is progressing.");
+        let mut updated_condition =
+            condition(PROGRESSING, "True", "ReplicaSetUpdated", message, now);
         if let Some(known) = known.filter(|known| known.status.as_deref() == Some("True")) {
-            told.last_transition_time = known.last_transition_time;
+            updated_condition.last_transition_time = known.last_transition_time;
         }
         // Set again each time, since the deadline counts from the last update.
         conditions::remove(status, PROGRESSING);
-        conditions::set(status, told);
+        conditions::set(status, updated_condition);
     } else if has_timed_out(status, deadline, now) {
-        let message = format!("{who} has timed out progressing.");
+        let message = format!("{subject} has timed out progressing.");
         conditions::set(
             status,
             condition(PROGRESSING, "False", TIMED_OUT, message, now),

@@ -54,8 +54,8 @@ impl Rollout {
 
     fn replace(&mut self, set: ReplicaSet) {
         let set = Arc::new(set);
-        let is_it = |known: &&mut Arc<ReplicaSet>| known.uid() == set.uid();
-        if let Some(known) = self.old.iter_mut().chain(&mut self.new).find(is_it) {
+        let has_uid = |known: &&mut Arc<ReplicaSet>| known.uid() == set.uid();
+        if let Some(known) = self.old.iter_mut().chain(&mut self.new).find(has_uid) {
             *known = set;
         }
     }
@@ -90,9 +90,9 @@ impl Sync<'_> {
         let mut rollout = Rollout::new(Deployment::clone(&known), sets);
         let ended = self.step(&mut rollout).await;
         // The status is written after a failure too, to report its cause.
-        let told = self.finish(&known, &rollout.deployment).await;
+        let reported = self.finish(&known, &rollout.deployment).await;
         ended?;
-        told
+        reported
     }
 
     /// Writes the status and the revision annotation if they changed.
@@ -125,14 +125,14 @@ impl Sync<'_> {
             );
             return Ok(());
         }
-        conditions::pause(&mut rollout.deployment, now);
+        conditions::sync_paused(&mut rollout.deployment, now);
         self.annotate(rollout).await?;
         let is_paused = rollout.deployment.spec.paused == Some(true);
         if is_paused || scaling::is_scaled(&rollout.deployment, &rollout.all()) {
             let sizes = scaling::sizes(&rollout.deployment, rollout.new.as_ref(), &rollout.old);
             self.resize(rollout, sizes, true).await?;
             if is_paused {
-                self.forget(rollout).await?;
+                self.clean_up(rollout).await?;
             }
             *rollout.status() = status::plain(
                 &rollout.deployment,
@@ -149,7 +149,7 @@ impl Sync<'_> {
         };
         let status = rollout.deployment.status.clone().unwrap_or_default();
         if !is_busy && status::is_complete(&rollout.deployment, &status) {
-            self.forget(rollout).await?;
+            self.clean_up(rollout).await?;
         }
         let now = Timestamp::now();
         *rollout.status() = status::rolling(
@@ -170,8 +170,8 @@ impl Sync<'_> {
 
     /// Scales the old ReplicaSets to zero, waits for their pods to terminate, and scales the new one up.
     async fn recreate(&self, rollout: &mut Rollout) -> Result<bool, Error> {
-        let ending = rollout.old.iter().map(|set| (set.clone(), 0)).collect();
-        if self.resize(rollout, ending, false).await? || self.has_old_pods(rollout) {
+        let to_zero = rollout.old.iter().map(|set| (set.clone(), 0)).collect();
+        if self.resize(rollout, to_zero, false).await? || self.has_old_pods(rollout) {
             return Ok(true);
         }
         let new = self.new_set(rollout).await?;
@@ -250,8 +250,8 @@ impl Sync<'_> {
             + 1;
         let others = bounds::total(rollout.old.iter().map(|set| &**set));
         let set = create::new_set(&rollout.deployment, others, next);
-        let made = match self.informers.replica_sets.create(&self.client, &set).await {
-            Ok(made) => made,
+        let created = match self.informers.replica_sets.create(&self.client, &set).await {
+            Ok(created) => created,
             Err(error) if error.is_already_exists() => {
                 // A hash collision, or the ReplicaSet of a Deployment that was just deleted.
                 *rollout.status().collision_count.get_or_insert_default() += 1;
@@ -266,15 +266,15 @@ impl Sync<'_> {
                 let reason = "ReplicaSetCreateError";
                 if conditions::deadline(&rollout.deployment).is_some() {
                     let now = Timestamp::now();
-                    let told = condition(PROGRESSING, "False", reason, message.clone(), now);
-                    conditions::set(rollout.status(), told);
+                    let reported = condition(PROGRESSING, "False", reason, message.clone(), now);
+                    conditions::set(rollout.status(), reported);
                 }
                 self.events
                     .record(&rollout.deployment, EventType::Warning, reason, message);
                 return Err(error);
             }
         };
-        let (name, size) = (made.name_any(), bounds::size(&made));
+        let (name, size) = (created.name_any(), bounds::size(&created));
         if size > 0 {
             let message = format!("Scaled up replica set {name} from 0 to {size}");
             self.events.record(
@@ -284,7 +284,7 @@ impl Sync<'_> {
                 message,
             );
         }
-        let new = Arc::new(made);
+        let new = Arc::new(created);
         rollout.new = Some(new.clone());
         let message = format!("Created new replica set {name:?}");
         self.revise(rollout, "NewReplicaSetCreated", message, true);
@@ -311,9 +311,10 @@ impl Sync<'_> {
             rollout.replace(written);
             let before = bounds::size(&set);
             if before != next {
-                let way = if before < next { "up" } else { "down" };
+                let direction = if before < next { "up" } else { "down" };
                 let name = set.name_any();
-                let message = format!("Scaled {way} replica set {name} from {before} to {next}");
+                let message =
+                    format!("Scaled {direction} replica set {name} from {before} to {next}");
                 self.events.record(
                     &rollout.deployment,
                     EventType::Normal,
@@ -327,8 +328,8 @@ impl Sync<'_> {
     }
 
     /// Deletes the oldest empty ReplicaSets beyond `revisionHistoryLimit`.
-    async fn forget(&self, rollout: &mut Rollout) -> Result<(), Error> {
-        for set in forgotten(&rollout.deployment, &rollout.old) {
+    async fn clean_up(&self, rollout: &mut Rollout) -> Result<(), Error> {
+        for set in beyond_history_limit(&rollout.deployment, &rollout.old) {
             match self
                 .informers
                 .replica_sets
@@ -344,15 +345,18 @@ impl Sync<'_> {
 }
 
 /// The old ReplicaSets beyond `revisionHistoryLimit`.
-pub(super) fn forgotten(deployment: &Deployment, old: &[Arc<ReplicaSet>]) -> Vec<Arc<ReplicaSet>> {
+pub(super) fn beyond_history_limit(
+    deployment: &Deployment,
+    old: &[Arc<ReplicaSet>],
+) -> Vec<Arc<ReplicaSet>> {
     let limit = deployment.spec.revision_history_limit;
     let Some(limit) = limit.filter(|limit| *limit != i32::MAX) else {
         return Vec::new();
     };
-    let there = old
+    let existing = old
         .iter()
         .filter(|set| set.metadata.deletion_timestamp.is_none());
-    let mut sets: Vec<_> = there.cloned().collect();
+    let mut sets: Vec<_> = existing.cloned().collect();
     sets.sort_by_key(|set| (revision::of(set), set.creation_timestamp(), set.name_any()));
     let surplus = sets
         .len()

@@ -67,8 +67,8 @@ fn a_rollout_respects_max_surge_and_max_unavailable() {
                     new = size;
                 } else {
                     let available = new + size;
-                    let told = format!("{wanted} {surge} {unavailable}: {available}");
-                    assert!(available >= least, "{told}");
+                    let case = format!("{wanted} {surge} {unavailable}: {available}");
+                    assert!(available >= least, "{case}");
                     old = size;
                 }
             }
@@ -138,7 +138,7 @@ fn a_new_replica_set_has_the_metadata_of_its_deployment() {
 fn the_oldest_empty_replica_sets_are_cleaned_up() {
     let deployment = deployment(1, json!(1), json!(0));
     let old = [set(3, 0, 0), set(1, 0, 0), set(2, 1, 1)];
-    let gone: Vec<_> = sync::forgotten(&deployment, &old)
+    let gone: Vec<_> = sync::beyond_history_limit(&deployment, &old)
         .iter()
         .map(|set| set.name_any())
         .collect();
@@ -151,9 +151,9 @@ fn progress_is_reported_until_the_rollout_is_complete() {
     let now: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
     let mut rollout = |sets: &[Arc<ReplicaSet>], seconds: i64| {
         let now = now + jiff::SignedDuration::from_secs(seconds);
-        let told = status::rolling(&deployment, sets, sets.last().map(|set| &**set), now);
-        deployment.status = Some(told.clone());
-        let progress = conditions::find(&told, "Progressing").cloned().unwrap();
+        let case = status::rolling(&deployment, sets, sets.last().map(|set| &**set), now);
+        deployment.status = Some(case.clone());
+        let progress = conditions::find(&case, "Progressing").cloned().unwrap();
         (progress.reason.unwrap(), progress.message.unwrap())
     };
     let (reason, message) = rollout(&[set(1, 2, 2), set(2, 1, 0)], 0);

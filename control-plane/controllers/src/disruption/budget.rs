@@ -38,18 +38,18 @@ pub(crate) fn compute_status(
 ) -> (PodDisruptionBudgetStatus, Option<Duration>) {
     let spec = budget.spec.clone().unwrap_or_default();
     let old = budget.status.clone().unwrap_or_default();
-    let part = |value: &IntOrString| amount(value, expected, Round::Up).unwrap_or_default();
+    let resolve = |value: &IntOrString| amount(value, expected, Round::Up).unwrap_or_default();
     let desired = match (&spec.max_unavailable, &spec.min_available) {
-        (Some(most), _) => (expected - part(most)).max(0),
-        (None, Some(least)) => part(least),
+        (Some(max_unavailable), _) => (expected - resolve(max_unavailable)).max(0),
+        (None, Some(min_available)) => resolve(min_available),
         (None, None) => 0,
     };
     // The API server records evicted pods that are not terminating yet, so that they do not count as healthy.
     let mut disrupted = old.disrupted_pods.unwrap_or_default();
     let staying = |pod: &&Arc<PodSummary>| pod.deletion_timestamp.is_none();
     disrupted.retain(|name, since| {
-        let is_there = pods.iter().filter(staying).any(|pod| pod.name == *name);
-        is_there && reconcile::time::add(since.0, DELETION_TIMEOUT) >= now
+        let exists = pods.iter().filter(staying).any(|pod| pod.name == *name);
+        exists && reconcile::time::add(since.0, DELETION_TIMEOUT) >= now
     });
     let next = disrupted
         .values()

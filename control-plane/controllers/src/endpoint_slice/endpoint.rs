@@ -36,9 +36,9 @@ pub(crate) fn relevant_fields(pod: &PodSummary) -> impl PartialEq {
 }
 
 /// Whether a pod is listed in endpoints at all.
-pub(crate) fn is_listed(pod: &PodSummary, also_ending: bool) -> bool {
-    let is_ending = pod.deletion_timestamp.is_some();
-    !pods::is_finished(pod) && !pod.ips.is_empty() && (also_ending || !is_ending)
+pub(crate) fn is_listed(pod: &PodSummary, with_terminating: bool) -> bool {
+    let is_terminating = pod.deletion_timestamp.is_some();
+    !pods::is_finished(pod) && !pod.ips.is_empty() && (with_terminating || !is_terminating)
 }
 
 /// Whether a Service has no ClusterIP.

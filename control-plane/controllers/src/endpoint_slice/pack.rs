@@ -16,7 +16,7 @@ pub(crate) const SERVICE: &str = "kubernetes.io/service-name";
 pub(crate) const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 pub(crate) const HEADLESS: &str = "service.kubernetes.io/headless";
 /// The most endpoints in one slice.
-const MOST: usize = 100;
+const MAX_ENDPOINTS: usize = 100;
 
 /// Endpoints that have the same ports.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -66,10 +66,10 @@ impl Packing<'_> {
         let mut rest = own;
         for wanted in &self.wanted {
             let ports = ports(&wanted.ports);
-            let is_it = |slice: &Arc<EndpointSlice>| {
+            let is_match = |slice: &Arc<EndpointSlice>| {
                 self::ports(slice.ports.as_deref().unwrap_or_default()) == ports
             };
-            let (same, others) = rest.into_iter().partition(is_it);
+            let (same, others) = rest.into_iter().partition(is_match);
             rest = others;
             self.spread(wanted, same, &mut plan);
         }
@@ -116,13 +116,13 @@ impl Packing<'_> {
             .iter_mut()
             .filter(|it| it.has_changed && !it.endpoints.is_empty())
         {
-            let space = MOST.saturating_sub(known.endpoints.len());
+            let space = MAX_ENDPOINTS.saturating_sub(known.endpoints.len());
             known.endpoints.extend(left.by_ref().take(space));
         }
         // An unchanged slice is updated only if all remaining endpoints fit into it.
         let count = left.len();
         let fits = |known: &&mut ExistingSlice| {
-            !known.has_changed && known.endpoints.len() + count <= MOST
+            !known.has_changed && known.endpoints.len() + count <= MAX_ENDPOINTS
         };
         if count > 0
             && let Some(known) = known.iter_mut().find(fits)
@@ -140,7 +140,7 @@ impl Packing<'_> {
         while left.len() > 0 {
             let mut slice = self.template.clone();
             slice.ports = Some(wanted.ports.clone());
-            slice.endpoints = Some(left.by_ref().take(MOST).collect());
+            slice.endpoints = Some(left.by_ref().take(MAX_ENDPOINTS).collect());
             plan.create.push(slice);
         }
     }

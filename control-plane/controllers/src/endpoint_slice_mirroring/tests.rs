@@ -10,7 +10,7 @@ fn endpoints_are_mirrored_by_address_type() {
                      "ports": [{"port": 80}]}],
     }))
     .unwrap();
-    let told = |kind| -> Vec<_> {
+    let mirrored = |kind| -> Vec<_> {
         let wanted = wanted(&endpoints, kind);
         let all = wanted.iter().flat_map(|wanted| &wanted.endpoints);
         let ready = |endpoint: &Endpoint| endpoint.conditions.as_ref().unwrap().ready.unwrap();
@@ -18,13 +18,13 @@ fn endpoints_are_mirrored_by_address_type() {
             .collect()
     };
     assert_eq!(
-        told("IPv4"),
+        mirrored("IPv4"),
         [
             ("10.0.0.1".to_owned(), true),
             ("10.0.0.2".to_owned(), false)
         ]
     );
-    assert_eq!(told("IPv6"), [("fd00::1".to_owned(), true)]);
+    assert_eq!(mirrored("IPv6"), [("fd00::1".to_owned(), true)]);
 }
 
 #[test]

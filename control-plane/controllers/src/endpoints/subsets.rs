@@ -16,7 +16,7 @@ use crate::pods;
 pub use crate::deprecated::whole_pods::in_endpoints_subsets::*;
 
 /// The most addresses in one object. Beyond that, ready ones are preferred.
-const MOST: usize = 1000;
+const MAX_ADDRESSES: usize = 1000;
 
 /// The subsets of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -33,7 +33,7 @@ type Ports = Vec<(Option<String>, i32, String, Option<String>)>;
 /// The subsets of the pods that a service selects.
 pub(crate) fn build(service: &Service, pods: &[Arc<PodSummary>]) -> Subsets {
     let all = publishes_all(service);
-    let mut told: Vec<(bool, EndpointAddress, Ports)> = pods
+    let mut entries: Vec<(bool, EndpointAddress, Ports)> = pods
         .iter()
         .filter(|pod| is_listed(pod, all))
         .filter_map(|pod| {
@@ -41,11 +41,11 @@ pub(crate) fn build(service: &Service, pods: &[Arc<PodSummary>]) -> Subsets {
             Some((ready, address(service, pod)?, ports(service, pod)?))
         })
         .collect();
-    told.sort_by(|a, b| (!a.0, &a.1.ip).cmp(&(!b.0, &b.1.ip)));
-    let is_cut = told.len() > MOST;
-    told.truncate(MOST);
+    entries.sort_by(|a, b| (!a.0, &a.1.ip).cmp(&(!b.0, &b.1.ip)));
+    let is_cut = entries.len() > MAX_ADDRESSES;
+    entries.truncate(MAX_ADDRESSES);
     let mut subsets: BTreeMap<Ports, EndpointSubset> = BTreeMap::new();
-    for (ready, address, ports) in told {
+    for (ready, address, ports) in entries {
         let subset = subsets.entry(ports).or_default();
         let addresses = if ready {
             &mut subset.addresses

@@ -158,9 +158,9 @@ impl Collector {
     ) -> Result<Option<Owners>, Error> {
         let mut owners = Owners::default();
         for reference in references {
-            let anywhere = reference.within("");
-            let beside = reference.within(&dependent.namespace);
-            if self.absent.has(&anywhere) || self.absent.has(&beside) {
+            let cluster_scoped = reference.within("");
+            let namespaced = reference.within(&dependent.namespace);
+            if self.absent.has(&cluster_scoped) || self.absent.has(&namespaced) {
                 owners.dangling.push(reference.uid.clone());
                 continue;
             }
@@ -171,9 +171,9 @@ impl Collector {
             match self.owner(&resource, dependent, reference).await? {
                 None => {
                     let absent = if resource.namespaced {
-                        beside
+                        namespaced
                     } else {
-                        anywhere
+                        cluster_scoped
                     };
                     self.absent.add(absent);
                     owners.dangling.push(reference.uid.clone());
@@ -213,14 +213,14 @@ impl Collector {
         let uid = text(latest, "/metadata/uid");
         let version = text(latest, "/metadata/resourceVersion");
         let options = delete_options(propagation, uid, version);
-        let refused = match call::delete(&self.client, path, &options).await {
+        let conflict = match call::delete(&self.client, path, &options).await {
             Ok(_) => return Ok(()),
             Err(error) if error.is_conflict() && !version.is_empty() => error,
             Err(error) => return Err(error),
         };
         let live = match call::get_metadata(&self.client, path).await {
             Err(error) if error.is_not_found() => return Err(error),
-            Err(_) => return Err(refused),
+            Err(_) => return Err(conflict),
             Ok(live) => live,
         };
         let references = "/metadata/ownerReferences";
@@ -228,7 +228,7 @@ impl Collector {
             && text(&live, "/metadata/resourceVersion") != version
             && call::array(&live, references) == call::array(latest, references);
         if !only_the_rest_changed {
-            return Err(refused);
+            return Err(conflict);
         }
         let options = delete_options(propagation, uid, "");
         call::delete(&self.client, path, &options).await?;

@@ -14,7 +14,7 @@ mod tests;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::identity::{Identity, Owner, Seen, Uid};
+use super::identity::{Identity, Observed, Owner, Uid};
 use partition::{alternate, partition};
 
 /// A work item that a graph update results in.
@@ -29,7 +29,7 @@ pub(crate) enum Effect {
     /// Add this to the cache of absent owners.
     Absent(Identity),
     /// Report that the dependent references an owner in another namespace.
-    Misplaced { dependent: Identity, owner: Owner },
+    InvalidNamespace { dependent: Identity, owner: Owner },
 }
 
 /// An object in the graph, with its owners and dependents.
@@ -106,32 +106,32 @@ impl Graph {
     }
 
     /// Handles an object that was added or updated.
-    pub(crate) fn observe(&mut self, seen: &Seen) -> Vec<Effect> {
+    pub(crate) fn observe(&mut self, observed: &Observed) -> Vec<Effect> {
         let mut effects = Vec::new();
-        let uid = seen.identity.uid.clone();
+        let uid = observed.identity.uid.clone();
         if self.nodes.contains_key(&uid) {
-            self.unveil(&seen.identity, &mut effects);
-            self.update_owners(seen, &mut effects);
+            self.make_real(&observed.identity, &mut effects);
+            self.update_owners(observed, &mut effects);
         } else {
             self.nodes.insert(
                 uid.clone(),
                 Node {
-                    owners: self.shared(&seen.owners),
+                    owners: self.shared(&observed.owners),
                     is_virtual: false,
-                    ..Node::named(seen.identity.clone())
+                    ..Node::named(observed.identity.clone())
                 },
             );
-            self.add_to_owners(&seen.identity, &seen.owners, &mut effects);
+            self.add_to_owners(&observed.identity, &observed.owners, &mut effects);
         }
-        self.note_transitions(seen, &mut effects);
+        self.note_transitions(observed, &mut effects);
         effects
     }
 
     /// Handles a deletion that an informer reported.
-    pub(crate) fn vanish(&mut self, identity: &Identity) -> Vec<Effect> {
+    pub(crate) fn observe_deletion(&mut self, identity: &Identity) -> Vec<Effect> {
         let mut effects = Vec::new();
         if self.nodes.contains_key(&identity.uid) {
-            self.unveil(identity, &mut effects);
+            self.make_real(identity, &mut effects);
             self.remove(identity, &mut effects);
         }
         effects
@@ -179,7 +179,7 @@ impl Graph {
     }
 
     /// Makes a virtual node real. Its identity may differ from the one that dependents gave it.
-    fn unveil(&mut self, identity: &Identity, effects: &mut Vec<Effect>) {
+    fn make_real(&mut self, identity: &Identity, effects: &mut Vec<Effect>) {
         let Some(node) = self.nodes.get(&identity.uid) else {
             return;
         };
@@ -189,10 +189,10 @@ impl Graph {
         if node.identity != *identity {
             let (_, others) = partition(self.dependents(node), identity);
             for dependent in others {
-                let misplaced = !identity.namespace.is_empty()
+                let cross_namespace = !identity.namespace.is_empty()
                     && dependent.identity.namespace != identity.namespace;
-                if misplaced {
-                    effects.extend(misplacement(dependent, &identity.uid));
+                if cross_namespace {
+                    effects.extend(invalid_namespace(dependent, &identity.uid));
                 }
                 effects.push(Effect::Examine(dependent.identity.uid.clone()));
             }
@@ -203,17 +203,17 @@ impl Graph {
         }
     }
 
-    fn update_owners(&mut self, seen: &Seen, effects: &mut Vec<Effect>) {
-        let Some(node) = self.nodes.get_mut(&seen.identity.uid) else {
+    fn update_owners(&mut self, observed: &Observed, effects: &mut Vec<Effect>) {
+        let Some(node) = self.nodes.get_mut(&observed.identity.uid) else {
             return;
         };
-        if node.owners == seen.owners {
+        if node.owners == observed.owners {
             return;
         }
-        let old = std::mem::replace(&mut node.owners, seen.owners.clone());
+        let old = std::mem::replace(&mut node.owners, observed.owners.clone());
         // Of several references with one UID the last counts, as in Kubernetes.
         let before: HashMap<&str, &Owner> = old.iter().map(|owner| (&*owner.uid, owner)).collect();
-        let after: HashMap<&str, &Owner> = seen
+        let after: HashMap<&str, &Owner> = observed
             .owners
             .iter()
             .map(|owner| (&*owner.uid, owner))
@@ -224,20 +224,20 @@ impl Graph {
                 effects.push(Effect::Examine(owner.uid.clone()));
             }
         }
-        let added: Vec<Owner> = seen
+        let added: Vec<Owner> = observed
             .owners
             .iter()
             .filter(|owner| !before.contains_key(&*owner.uid))
             .cloned()
             .collect();
-        self.add_to_owners(&seen.identity, &added, effects);
+        self.add_to_owners(&observed.identity, &added, effects);
         for owner in old.iter().filter(|owner| !after.contains_key(&*owner.uid)) {
-            self.forget_dependent(&owner.uid, &seen.identity.uid);
+            self.forget_dependent(&owner.uid, &observed.identity.uid);
         }
     }
 
     fn add_to_owners(&mut self, dependent: &Identity, owners: &[Owner], effects: &mut Vec<Effect>) {
-        let mut doubtful = false;
+        let mut has_invalid_owner = false;
         for owner in owners {
             let is_new = !self.nodes.contains_key(&owner.uid);
             let node = self
@@ -249,48 +249,48 @@ impl Graph {
                 effects.push(Effect::Examine(owner.uid.clone()));
                 continue;
             }
-            if doubtful {
+            if has_invalid_owner {
                 continue;
             }
             let namespace = &node.identity.namespace;
             let elsewhere = *namespace != dependent.namespace;
             if !namespace.is_empty() && elsewhere {
                 if !node.is_virtual {
-                    effects.push(Effect::Misplaced {
+                    effects.push(Effect::InvalidNamespace {
                         dependent: dependent.clone(),
                         owner: owner.clone(),
                     });
                 }
-                doubtful = true;
+                has_invalid_owner = true;
             } else if !owner.names(&node.identity) {
-                doubtful = true;
+                has_invalid_owner = true;
             } else if elsewhere && node.is_virtual {
                 // A cluster-scoped dependent created the virtual node, so its namespace is unknown.
-                doubtful = true;
+                has_invalid_owner = true;
             }
         }
-        if doubtful {
+        if has_invalid_owner {
             effects.push(Effect::Examine(dependent.uid.clone()));
         }
     }
 
-    fn note_transitions(&mut self, seen: &Seen, effects: &mut Vec<Effect>) {
-        let Some(node) = self.nodes.get_mut(&seen.identity.uid) else {
+    fn note_transitions(&mut self, observed: &Observed, effects: &mut Vec<Effect>) {
+        let Some(node) = self.nodes.get_mut(&observed.identity.uid) else {
             return;
         };
-        node.deleting |= seen.deleting;
-        let orphans = seen.deleting && seen.orphan;
-        let foreground = seen.deleting && seen.foreground;
+        node.deleting |= observed.deleting;
+        let orphans = observed.deleting && observed.orphan;
+        let foreground = observed.deleting && observed.foreground;
         let starts_orphaning = orphans && !node.orphans;
         let starts_foreground = foreground && !node.foreground;
         node.orphans = orphans;
         node.foreground = foreground;
         if starts_orphaning {
-            effects.push(Effect::Orphan(seen.identity.uid.clone()));
+            effects.push(Effect::Orphan(observed.identity.uid.clone()));
         } else if starts_foreground {
             node.deletes_dependents = true;
             effects.extend(node.dependents.iter().cloned().map(Effect::Examine));
-            effects.push(Effect::Examine(seen.identity.uid.clone()));
+            effects.push(Effect::Examine(observed.identity.uid.clone()));
         }
     }
 
@@ -320,9 +320,9 @@ impl Graph {
     }
 }
 
-fn misplacement(dependent: &Node, owner: &str) -> Option<Effect> {
+fn invalid_namespace(dependent: &Node, owner: &str) -> Option<Effect> {
     let owner = dependent.owners.iter().find(|one| &*one.uid == owner)?;
-    Some(Effect::Misplaced {
+    Some(Effect::InvalidNamespace {
         dependent: dependent.identity.clone(),
         owner: owner.clone(),
     })

@@ -87,7 +87,7 @@ impl Owner {
 
 /// The state of an object as an informer observed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct Observed {
     pub(crate) identity: Identity,
     pub(crate) owners: Arc<[Owner]>,
     pub(crate) deleting: bool,
@@ -97,7 +97,7 @@ pub(crate) struct Seen {
     pub(crate) foreground: bool,
 }
 
-impl Seen {
+impl Observed {
     pub(crate) fn of(resource: &Resource, metadata: Metadata<'_>) -> Self {
         let has = |name: &str| metadata.finalizers.iter().any(|it| it == name);
         let owners = metadata.owners.iter().map(|owner| Owner {

@@ -19,7 +19,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
 use super::Collector;
-use super::identity::Seen;
+use super::identity::Observed;
 use crate::object::{Metadata, Object};
 use crate::pod_summary::PodSummary;
 use crate::shared_informer::{SharedInformer, Subscription};
@@ -150,12 +150,15 @@ async fn subscribe<K: Object>(
 ) -> Subscription {
     let (client, collector) = (&collector.client, collector.clone());
     let subscription = informer.listen(client, move |change| {
-        let seen = |metadata| Seen::of(&resource, metadata);
+        let observed = |metadata| Observed::of(&resource, metadata);
         let effects = match [&change.old, &change.new].map(|it| it.as_deref().map(metadata)) {
             [old, Some(new)] if old.is_none_or(|old| affects_graph(old, new)) => {
-                collector.graph.lock().observe(&seen(new))
+                collector.graph.lock().observe(&observed(new))
             }
-            [Some(old), None] => collector.graph.lock().vanish(&seen(old).identity),
+            [Some(old), None] => collector
+                .graph
+                .lock()
+                .observe_deletion(&observed(old).identity),
             _ => return,
         };
         collector.apply(effects);
@@ -170,12 +173,15 @@ fn affects_graph(old: Metadata<'_>, new: Metadata<'_>) -> bool {
 
 async fn watch_metadata(collector: &Collector, resource: &Resource, on_synced: impl Fn()) {
     let api = informer::metadata_api(&collector.client, resource, "");
-    let extract =
-        |object: PartialObjectMeta<DynamicObject>| Seen::of(resource, (&object.metadata).into());
-    let on_change = move |change: Change<Seen>| {
+    let extract = |object: PartialObjectMeta<DynamicObject>| {
+        Observed::of(resource, (&object.metadata).into())
+    };
+    let on_change = move |change: Change<Observed>| {
         let effects = match change {
-            Change::Applied(_, seen) => collector.graph.lock().observe(&seen),
-            Change::Deleted(_, seen) => collector.graph.lock().vanish(&seen.identity),
+            Change::Applied(_, observed) => collector.graph.lock().observe(&observed),
+            Change::Deleted(_, observed) => {
+                collector.graph.lock().observe_deletion(&observed.identity)
+            }
             Change::Synced => return on_synced(),
         };
         collector.apply(effects);

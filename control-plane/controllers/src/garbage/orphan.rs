@@ -14,7 +14,7 @@ use reconcile::call::{self, text};
 use reconcile::queue::Next;
 
 /// The dependents of one owner that are patched concurrently.
-const AT_ONCE: usize = 10;
+const CONCURRENCY: usize = 10;
 
 impl Collector {
     /// Removes the ownerReferences to an object from its dependents, and then its `orphan` finalizer.
@@ -47,7 +47,7 @@ impl Collector {
             })
             .collect();
         let changed: Vec<Result<(), Error>> = futures::stream::iter(changes)
-            .buffer_unordered(AT_ONCE)
+            .buffer_unordered(CONCURRENCY)
             .collect()
             .await;
         let failed = changed.into_iter().filter_map(Result::err);
@@ -106,7 +106,7 @@ fn is(object: &Value, uid: &str) -> bool {
 }
 
 /// Removes the items of a list that match `gone`, and returns whether there were any.
-fn take_out(object: &mut Value, pointer: &str, gone: impl Fn(&Value) -> bool) -> bool {
+fn remove_items(object: &mut Value, pointer: &str, gone: impl Fn(&Value) -> bool) -> bool {
     let Some(Value::Array(items)) = object.pointer_mut(pointer) else {
         return false;
     };
@@ -116,13 +116,13 @@ fn take_out(object: &mut Value, pointer: &str, gone: impl Fn(&Value) -> bool) ->
 }
 
 fn without_owners(object: &mut Value, gone: &[Uid]) -> bool {
-    take_out(object, "/metadata/ownerReferences", |owner| {
+    remove_items(object, "/metadata/ownerReferences", |owner| {
         gone.iter().any(|uid| text(owner, "/uid") == &**uid)
     })
 }
 
 fn without_finalizer(object: &mut Value, finalizer: &str) -> bool {
-    take_out(object, "/metadata/finalizers", |one| one == finalizer)
+    remove_items(object, "/metadata/finalizers", |one| one == finalizer)
 }
 
 fn unblocked(object: &mut Value) -> bool {

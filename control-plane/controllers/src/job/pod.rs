@@ -29,8 +29,8 @@ pub(crate) fn has_tracking_finalizer(pod: &PodSummary) -> bool {
 /// Whether a pod counts as failed. A terminating one does, unless `podReplacementPolicy` is `Failed`.
 pub(crate) fn is_failed(spec: &JobSpec, pod: &PodSummary) -> bool {
     let waits = spec.pod_replacement_policy.as_deref() == Some("Failed");
-    let is_ending = pod.deletion_timestamp.is_some() && pods::phase(pod) != "Succeeded";
-    pods::phase(pod) == "Failed" || (is_ending && !waits)
+    let is_deleted = pod.deletion_timestamp.is_some() && pods::phase(pod) != "Succeeded";
+    pods::phase(pod) == "Failed" || (is_deleted && !waits)
 }
 
 /// When a pod finished, or the closest time that is known.

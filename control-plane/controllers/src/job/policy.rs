@@ -11,6 +11,9 @@ use super::indexes::Indexes;
 use crate::object::Object as _;
 use crate::pod_summary::PodSummary;
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::functions::in_job_policy::*;
+
 pub use crate::deprecated::whole_pods::in_job_policy::*;
 
 /// The `podFailurePolicy` action for a failed pod.
@@ -84,7 +87,7 @@ fn matches_exit(
 
 /// The message that names the first `successPolicy` rule which the succeeded indexes meet, if any.
 #[must_use]
-pub fn is_enough(spec: &JobSpec, succeeded: &Indexes) -> Option<String> {
+pub fn match_success_policy(spec: &JobSpec, succeeded: &Indexes) -> Option<String> {
     let policy = spec.success_policy.as_ref()?;
     let completions = spec.completions.unwrap_or_default();
     let is_met = |rule: &k8s_openapi::api::batch::v1::SuccessPolicyRule| {
@@ -94,9 +97,9 @@ pub fn is_enough(spec: &JobSpec, succeeded: &Indexes) -> Option<String> {
                 .is_some_and(|count| succeeded.count() >= count);
         };
         let wanted = Indexes::parse(wanted, completions);
-        let there = wanted.common(succeeded);
+        let met = wanted.common(succeeded);
         wanted.count() > 0
-            && (there == wanted.count() || rule.succeeded_count.is_some_and(|count| there >= count))
+            && (met == wanted.count() || rule.succeeded_count.is_some_and(|count| met >= count))
     };
     if succeeded.count() == 0 {
         return None;

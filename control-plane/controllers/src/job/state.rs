@@ -55,7 +55,7 @@ impl<'a> JobView<'a> {
             .filter(|it| pod::has_tracking_finalizer(it))
             .map(|it| it.uid.clone())
             .collect();
-        let uncounted = count_gone(&mut status, &tracked);
+        let uncounted = count_released(&mut status, &tracked);
         let completions = spec.completions.unwrap_or_default();
         let parse = |text: &Option<String>| {
             Indexes::parse(text.as_deref().unwrap_or_default(), completions)
@@ -77,7 +77,7 @@ impl<'a> JobView<'a> {
             now,
         };
         if state.is_indexed() {
-            state.see_indexes();
+            state.track_indexes();
         }
         state
     }
@@ -100,7 +100,7 @@ impl<'a> JobView<'a> {
                 .is_some_and(|index| index < completions)
     }
 
-    fn see_indexes(&mut self) {
+    fn track_indexes(&mut self) {
         let tracked = self
             .pods
             .iter()
@@ -174,7 +174,7 @@ impl<'a> JobView<'a> {
             return self.succeeded.count();
         }
         let fresh = self.fresh(|pod| pods::phase(pod) == "Succeeded").count();
-        self.status.succeeded.unwrap_or_default() + waiting(&self.status).0 + number(fresh)
+        self.status.succeeded.unwrap_or_default() + uncounted_pods(&self.status).0 + number(fresh)
     }
 
     fn failures(&self) -> i32 {
@@ -182,12 +182,12 @@ impl<'a> JobView<'a> {
             pod::is_failed(&self.spec, pod) && policy::evaluate(&self.spec, pod) != Failure::Ignored
         });
         let fresh = number(fresh.count());
-        self.status.failed.unwrap_or_default() + waiting(&self.status).1 + fresh
+        self.status.failed.unwrap_or_default() + uncounted_pods(&self.status).1 + fresh
     }
 }
 
 /// Moves the UIDs of pods without the tracking finalizer into the counters, and returns the remaining UIDs.
-fn count_gone(status: &mut JobStatus, tracked: &BTreeSet<String>) -> BTreeSet<String> {
+fn count_released(status: &mut JobStatus, tracked: &BTreeSet<String>) -> BTreeSet<String> {
     let waiting = status.uncounted_terminated_pods.get_or_insert_default();
     let mut left = BTreeSet::new();
     let mut settle = |uids: &mut Option<Vec<String>>, count: &mut Option<i32>| {
@@ -205,7 +205,7 @@ fn count_gone(status: &mut JobStatus, tracked: &BTreeSet<String>) -> BTreeSet<St
 }
 
 /// The numbers of succeeded and failed pods in `uncountedTerminatedPods`.
-fn waiting(status: &JobStatus) -> (i32, i32) {
+fn uncounted_pods(status: &JobStatus) -> (i32, i32) {
     let waiting = status.uncounted_terminated_pods.clone().unwrap_or_default();
     let count = |uids: Option<Vec<String>>| number(uids.map_or(0, |uids| uids.len()));
     (count(waiting.succeeded), count(waiting.failed))

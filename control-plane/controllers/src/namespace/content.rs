@@ -15,11 +15,11 @@ use reconcile::call::{self, Propagation, array, delete_options, text};
 use reconcile::discovery::{Catalog, Resource};
 
 /// How long objects with finalizers are expected to need, in seconds.
-const FINALIZERS_NEED: i64 = 15;
+const FINALIZER_ESTIMATE: i64 = 15;
 
 /// The remaining content of a namespace.
 #[derive(Debug, Default)]
-pub(super) struct Left {
+pub(super) struct RemainingContent {
     /// Seconds until it is expected to be gone; 0 if nothing is expected any more.
     pub(super) seconds: i64,
     /// The resources that still have objects.
@@ -28,7 +28,7 @@ pub(super) struct Left {
 
 /// The remaining objects of one resource.
 #[derive(Debug, Default)]
-struct Rest {
+struct RemainingObjects {
     /// Seconds until it is expected to be gone.
     estimate: i64,
     objects: usize,
@@ -42,8 +42,8 @@ pub(super) async fn delete_all(
     (namespace, deleted_at): (&str, &str),
     outcome: &mut Outcome,
     errors: &mut Vec<String>,
-) -> Left {
-    let mut left = Left::default();
+) -> RemainingContent {
+    let mut left = RemainingContent::default();
     let mut resources: Vec<&Resource> = Vec::new();
     for resource in &catalog.preferred {
         if !resource.namespaced || !resource.has_verbs(&["delete"]) {
@@ -74,7 +74,7 @@ pub(super) async fn delete_all(
             continue;
         }
         left.resources.push(resource.clone());
-        outcome.remain(&resource.plural, &resource.group, rest.objects);
+        outcome.add_remaining(&resource.plural, &resource.group, rest.objects);
         for (finalizer, objects) in rest.finalizers {
             *outcome.finalizers.entry(finalizer).or_insert(0) += objects;
         }
@@ -94,8 +94,8 @@ async fn delete_one(
     resource: &Resource,
     namespace: &str,
     deleted_at: &str,
-) -> (Rest, Option<String>) {
-    let mut rest = Rest::default();
+) -> (RemainingObjects, Option<String>) {
+    let mut rest = RemainingObjects::default();
     let error = delete_resource(client, resource, namespace, deleted_at, &mut rest).await;
     (rest, error.err().map(|error| error.to_string()))
 }
@@ -105,7 +105,7 @@ async fn delete_resource(
     resource: &Resource,
     namespace: &str,
     deleted_at: &str,
-    rest: &mut Rest,
+    rest: &mut RemainingObjects,
 ) -> Result<(), Error> {
     let path = resource.collection(namespace);
     if is_pods(resource) {
@@ -142,7 +142,7 @@ async fn delete_resource(
         return Ok(());
     }
     if !rest.finalizers.is_empty() {
-        rest.estimate = FINALIZERS_NEED;
+        rest.estimate = FINALIZER_ESTIMATE;
         return Ok(());
     }
     Err(Error::Malformed(format!(

@@ -27,14 +27,14 @@ pub(super) struct Remaining {
 /// Watches the received namespaces, and enqueues each when one of its resources is empty. None is watched twice.
 pub(super) async fn run(
     client: Client,
-    mut asked: mpsc::Receiver<Remaining>,
+    mut requests: mpsc::Receiver<Remaining>,
     queue: &Queue<String>,
 ) {
     let mut running = FuturesUnordered::new();
     let mut watched = HashSet::new();
     loop {
         tokio::select! {
-            remaining = asked.recv() => {
+            remaining = requests.recv() => {
                 let Some(remaining) = remaining else { return };
                 if watched.insert(remaining.namespace.clone()) {
                     running.push(watch(client.clone(), remaining).boxed());

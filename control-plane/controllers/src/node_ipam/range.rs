@@ -13,7 +13,7 @@ use ipnet::IpNet;
 pub struct Range {
     network: IpNet,
     /// The prefix length of a node CIDR.
-    part: u8,
+    node_mask: u8,
     /// The Service CIDR, which no node CIDR may overlap.
     services: Option<IpNet>,
 }
@@ -24,15 +24,15 @@ impl FromStr for Range {
     /// Parses a CIDR such as `10.244.0.0/16`. Node CIDRs default to /24 for IPv4 and /64 for IPv6.
     fn from_str(text: &str) -> Result<Self, String> {
         let network = parse(text).ok_or_else(|| format!("invalid CIDR {text}"))?;
-        let part = if network.addr().is_ipv4() { 24 } else { 64 };
-        if network.prefix_len() > part {
+        let node_mask = if network.addr().is_ipv4() { 24 } else { 64 };
+        if network.prefix_len() > node_mask {
             return Err(format!(
-                "CIDR {text} is too small for node CIDRs of /{part}"
+                "CIDR {text} is too small for node CIDRs of /{node_mask}"
             ));
         }
         Ok(Self {
             network,
-            part,
+            node_mask,
             services: None,
         })
     }
@@ -44,14 +44,14 @@ impl Range {
     /// # Errors
     ///
     /// If the node mask is shorter than the cluster CIDR's, or longer than an address.
-    pub fn with_part(self, part: u8) -> Result<Self, String> {
-        if part < self.network.prefix_len() || part > self.network.max_prefix_len() {
+    pub fn with_node_mask(self, node_mask: u8) -> Result<Self, String> {
+        if node_mask < self.network.prefix_len() || node_mask > self.network.max_prefix_len() {
             return Err(format!(
-                "node CIDR mask size /{part} is invalid for a cluster CIDR of /{}",
+                "node CIDR mask size /{node_mask} is invalid for a cluster CIDR of /{}",
                 self.network.prefix_len()
             ));
         }
-        Ok(Self { part, ..self })
+        Ok(Self { node_mask, ..self })
     }
 
     /// Keeps node CIDRs out of a Service CIDR; one of the other IP family changes nothing.
@@ -80,16 +80,16 @@ impl Range {
         // Another allocator may have assigned subnets of other sizes.
         let (mut occupied, mut larger) = (HashSet::new(), Vec::new());
         for subnet in taken.chain(self.services) {
-            if subnet.prefix_len() < self.part {
+            if subnet.prefix_len() < self.node_mask {
                 larger.push(subnet);
-            } else if let Ok(enclosing) = IpNet::new(subnet.addr(), self.part) {
+            } else if let Ok(enclosing) = IpNet::new(subnet.addr(), self.node_mask) {
                 occupied.insert(enclosing.trunc());
             }
         }
         let is_free = |subnet: &IpNet| {
             !occupied.contains(subnet) && !larger.iter().any(|other| other.contains(subnet))
         };
-        let subnet = self.network.subnets(self.part).ok()?.find(is_free)?;
+        let subnet = self.network.subnets(self.node_mask).ok()?.find(is_free)?;
         Some(subnet.to_string())
     }
 }

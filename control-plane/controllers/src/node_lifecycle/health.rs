@@ -20,7 +20,7 @@ const KUBELET_CONDITIONS: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure"
 /// The last observed heartbeat of a node.
 #[derive(Clone, Debug)]
 pub struct Health {
-    heard: Timestamp,
+    last_observed: Timestamp,
     heartbeat: Option<Time>,
     renewed: Option<MicroTime>,
     /// Whether the node was ready at the last check.
@@ -32,9 +32,9 @@ impl Health {
     #[must_use]
     pub fn new(node: &Node, now: Timestamp) -> Self {
         let created = node.metadata.creation_timestamp.as_ref().map(|time| time.0);
-        let has_spoken = nodes::ready(node).is_some();
+        let has_reported = nodes::ready(node).is_some();
         Self {
-            heard: created.filter(|_| !has_spoken).unwrap_or(now),
+            last_observed: created.filter(|_| !has_reported).unwrap_or(now),
             heartbeat: heartbeat(node),
             renewed: None,
             was_ready: nodes::ready(node) == Some("True"),
@@ -42,22 +42,22 @@ impl Health {
     }
 
     /// Records the node's current status and Lease.
-    pub fn see(&mut self, node: &Node, lease: Option<&Lease>, now: Timestamp) {
+    pub fn observe(&mut self, node: &Node, lease: Option<&Lease>, now: Timestamp) {
         let heartbeat = heartbeat(node);
         if heartbeat != self.heartbeat {
             self.heartbeat = heartbeat;
-            self.heard = now;
+            self.last_observed = now;
         }
         let renewed = renewed(lease);
         if renewed.is_some() && renewed != self.renewed {
             self.renewed = renewed;
-            self.heard = now;
+            self.last_observed = now;
         }
     }
 
     /// Whether the Lease has a renewal that was not observed yet.
     #[must_use]
-    pub fn is_news(&self, lease: &Lease) -> bool {
+    pub fn is_renewed(&self, lease: &Lease) -> bool {
         renewed(Some(lease)) != self.renewed
     }
 
@@ -65,7 +65,7 @@ impl Health {
     #[must_use]
     pub fn is_lost(&self, grace: Duration, now: Timestamp) -> bool {
         let grace = SignedDuration::try_from(grace).unwrap_or(SignedDuration::MAX);
-        self.heard.duration_until(now) > grace
+        self.last_observed.duration_until(now) > grace
     }
 }
 

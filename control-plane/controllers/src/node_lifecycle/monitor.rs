@@ -65,8 +65,8 @@ impl<'a> Monitor<'a> {
     async fn check_nodes(&mut self) {
         let all = self.informers.nodes.all();
         self.known.retain(|name, _| {
-            let is_there = all.binary_search_by(|(key, _)| key.name.cmp(name)).is_ok();
-            if !is_there {
+            let exists = all.binary_search_by(|(key, _)| key.name.cmp(name)).is_ok();
+            if !exists {
                 tracing::info!(node = name, "node removed");
                 let mut node = Node::default();
                 node.metadata.name = Some(name.clone());
@@ -74,7 +74,7 @@ impl<'a> Monitor<'a> {
                 self.events
                     .record(&node, EventType::Normal, "RemovingNode", message);
             }
-            is_there
+            exists
         });
         let mut counts: BTreeMap<String, Count> = BTreeMap::new();
         let mut lost = Vec::new();
@@ -100,15 +100,15 @@ impl<'a> Monitor<'a> {
             }
         }
         let now = Timestamp::now();
-        let any_hope = self.zones.update(&counts, &self.settings.rates, now);
+        let any_ready = self.zones.update(&counts, &self.settings.rates, now);
         for node in lost {
             // A node that is already tainted has its taint swapped at once; the others are rate-limited.
-            let is_next = any_hope
+            let is_next = any_ready
                 && nodes::ready(&node).is_some()
-                && (taints::is_driving_away(&node) || self.zones.take(&zones::of(&node), now));
-            let change = |node: &Node| match any_hope {
-                false => taints::letting_stay(node),
-                true if is_next => taints::driving_away(node, now),
+                && (taints::has_no_execute(&node) || self.zones.take(&zones::of(&node), now));
+            let change = |node: &Node| match any_ready {
+                false => taints::without_no_execute(node),
+                true if is_next => taints::with_no_execute(node, now),
                 true => None,
             };
             let (name, nodes) = (node.name_any(), &self.informers.nodes);
@@ -131,7 +131,7 @@ impl<'a> Monitor<'a> {
             return Ok(node);
         };
         let lease = self.informers.leases.find(LEASES, &name);
-        health.see(&node, lease.as_deref(), now);
+        health.observe(&node, lease.as_deref(), now);
         let grace = match nodes::ready(&node) {
             Some(_) => self.settings.grace,
             None => self.settings.startup_grace,
@@ -142,9 +142,9 @@ impl<'a> Monitor<'a> {
         {
             // A live read, since the informer may be stale.
             if let Some(lease) = live_lease(&self.client, &name).await?
-                && health.is_news(&lease)
+                && health.is_renewed(&lease)
             {
-                health.see(&node, Some(&lease), now);
+                health.observe(&node, Some(&lease), now);
                 return Ok(node);
             }
             let written = self

@@ -11,11 +11,14 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use crate::nodes::{self, NO_EXECUTE, NO_SCHEDULE};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::functions::in_node_lifecycle_taints::*;
+
 pub(super) const NOT_READY: &str = "node.kubernetes.io/not-ready";
 pub(super) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 /// The type and status of each node condition that causes a taint, and the taint's key.
-const TROUBLES: [(&str, &str, &str); 6] = [
+const CONDITION_TAINTS: [(&str, &str, &str); 6] = [
     ("Ready", "False", NOT_READY),
     ("Ready", "Unknown", UNREACHABLE),
     (
@@ -41,7 +44,7 @@ const OLD_LABELS: [(&str, &str); 2] = [
 /// `NoExecute` for readiness once it is ready again.
 #[must_use]
 pub fn by_conditions(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
-    let mut wanted: Vec<&str> = TROUBLES
+    let mut wanted: Vec<&str> = CONDITION_TAINTS
         .iter()
         .filter(|(kind, status, _)| {
             nodes::condition(node, kind).is_some_and(|condition| condition.status == *status)
@@ -50,7 +53,7 @@ pub fn by_conditions(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
         .collect();
     let is_cordoned = node.spec.as_ref().and_then(|spec| spec.unschedulable) == Some(true);
     wanted.extend(is_cordoned.then_some(UNSCHEDULABLE));
-    let is_own = |key: &str| key == UNSCHEDULABLE || TROUBLES.iter().any(|it| it.2 == key);
+    let is_own = |key: &str| key == UNSCHEDULABLE || CONDITION_TAINTS.iter().any(|it| it.2 == key);
     let is_ready = nodes::ready(node) == Some("True");
     let known = nodes::taints(node);
     let mut taints: Vec<Taint> = known
@@ -72,7 +75,7 @@ pub fn by_conditions(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
 
 /// The node's taints with the `NoExecute` taint for not-ready or unreachable added; `None` if it has it.
 #[must_use]
-pub fn driving_away(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
+pub fn with_no_execute(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
     let (key, other) = match nodes::ready(node)? {
         "False" => (NOT_READY, UNREACHABLE),
         "Unknown" => (UNREACHABLE, NOT_READY),
@@ -89,7 +92,7 @@ pub fn driving_away(node: &Node, now: Timestamp) -> Option<Vec<Taint>> {
 
 /// The node's taints without those `NoExecute` taints; `None` if it has neither.
 #[must_use]
-pub fn letting_stay(node: &Node) -> Option<Vec<Taint>> {
+pub fn without_no_execute(node: &Node) -> Option<Vec<Taint>> {
     let known = nodes::taints(node);
     let mut taints = known.to_vec();
     taints.retain(|it| ![NOT_READY, UNREACHABLE].contains(&&*it.key) || it.effect != NO_EXECUTE);
@@ -98,7 +101,7 @@ pub fn letting_stay(node: &Node) -> Option<Vec<Taint>> {
 
 /// Whether the node has the not-ready or the unreachable `NoExecute` taint.
 #[must_use]
-pub fn is_driving_away(node: &Node) -> bool {
+pub fn has_no_execute(node: &Node) -> bool {
     let taints = nodes::taints(node);
     has(taints, NOT_READY, NO_EXECUTE) || has(taints, UNREACHABLE, NO_EXECUTE)
 }

@@ -55,13 +55,13 @@ impl Count {
     fn state(self, threshold: f64) -> State {
         let all = self.ready + self.not_ready;
         #[allow(clippy::cast_precision_loss, reason = "numbers of nodes")]
-        let part = self.not_ready as f64 / all.max(1) as f64;
+        let fraction = self.not_ready as f64 / all.max(1) as f64;
         match self {
             Self {
                 ready: 0,
                 not_ready: 1..,
             } => State::Full,
-            Self { not_ready: 3.., .. } if part >= threshold => State::Partial,
+            Self { not_ready: 3.., .. } if fraction >= threshold => State::Partial,
             _ => State::Normal,
         }
     }
@@ -105,11 +105,11 @@ impl Zones {
     ) -> bool {
         self.all.retain(|zone, _| counts.contains_key(zone));
         let state = |count: &Count| count.state(rates.threshold);
-        let any_hope =
+        let any_ready =
             counts.is_empty() || counts.values().any(|count| state(count) != State::Full);
         for (zone, count) in counts {
             let rate = match state(count) {
-                _ if !any_hope => 0.0,
+                _ if !any_ready => 0.0,
                 State::Normal | State::Full => rates.normal,
                 State::Partial if count.ready + count.not_ready > rates.large => rates.reduced,
                 State::Partial => 0.0,
@@ -123,7 +123,7 @@ impl Zones {
             bucket.refill(now);
             bucket.rate = rate;
         }
-        any_hope
+        any_ready
     }
 
     /// Takes a token for evicting one node of a zone, if one is available.

@@ -35,13 +35,18 @@ fn orphaned_stuck_and_excess_pods_are_collected() {
                           "status": {"conditions": [{"type": "Ready", "status": ready}]}});
         Some(Arc::new(serde_json::from_value(node).unwrap()))
     };
-    let ending = useless(&all, node, &HashSet::from(["gone"]), 1);
-    let shown: Vec<_> = ending
+    let to_delete = collectable(&all, node, &HashSet::from(["gone"]), 1);
+    let shown: Vec<_> = to_delete
         .iter()
-        .map(|(pod, why)| (pod.name.clone(), *why))
+        .map(|(pod, cause)| (pod.name.clone(), *cause))
         .collect();
-    let useless = |name: &str| (name.to_owned(), Why::Useless);
-    let expected = [useless("c"), useless("d"), useless("f"), useless("ff")];
-    assert_eq!(shown[0], ("a".to_owned(), Why::Orphaned));
+    let collectable = |name: &str| (name.to_owned(), Cause::Obsolete);
+    let expected = [
+        collectable("c"),
+        collectable("d"),
+        collectable("f"),
+        collectable("ff"),
+    ];
+    assert_eq!(shown[0], ("a".to_owned(), Cause::Orphaned));
     assert_eq!(shown[1..], expected);
 }

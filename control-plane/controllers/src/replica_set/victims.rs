@@ -21,14 +21,14 @@ pub(crate) fn select(
     count: usize,
     now: Timestamp,
 ) -> Vec<Arc<PodSummary>> {
-    let mut beside: HashMap<&str, usize> = HashMap::new();
+    let mut colocated: HashMap<&str, usize> = HashMap::new();
     for pod in related {
-        *beside.entry(pods::node(pod)).or_default() += 1;
+        *colocated.entry(pods::node(pod)).or_default() += 1;
     }
     let mut ranked = pods.to_vec();
     ranked.sort_by_cached_key(|pod| {
-        let beside = beside.get(pods::node(pod)).copied().unwrap_or_default();
-        (rank(pod, beside), age(pod, now))
+        let colocated = colocated.get(pods::node(pod)).copied().unwrap_or_default();
+        (rank(pod, colocated), age(pod, now))
     });
     ranked.truncate(count);
     ranked
@@ -36,7 +36,7 @@ pub(crate) fn select(
 
 /// The criteria before age, in order: unscheduled, pending, unknown, not ready, lower deletion cost, more related pods
 /// on the node.
-fn rank(pod: &PodSummary, beside: usize) -> (bool, u8, bool, i32, Reverse<usize>) {
+fn rank(pod: &PodSummary, colocated: usize) -> (bool, u8, bool, i32, Reverse<usize>) {
     let phase = match pods::phase(pod) {
         "Unknown" => 1,
         "Running" => 2,
@@ -44,17 +44,23 @@ fn rank(pod: &PodSummary, beside: usize) -> (bool, u8, bool, i32, Reverse<usize>
     };
     let cost = pod.annotations.deletion_cost;
     let has_node = !pods::node(pod).is_empty();
-    (has_node, phase, pods::is_ready(pod), cost, Reverse(beside))
+    (
+        has_node,
+        phase,
+        pods::is_ready(pod),
+        cost,
+        Reverse(colocated),
+    )
 }
 
 /// Ready for a shorter time, restarted more often, younger. Ages are compared on a logarithmic scale and ties are
 /// broken by UID, so that deletions spread over nodes and zones.
 fn age(pod: &PodSummary, now: Timestamp) -> impl Ord + use<> {
     let ready = pods::ready_since(pod).map(|since| magnitude(since, now));
-    let made = pod.creation_timestamp;
-    let made = made.map(|made| magnitude(made, now));
+    let created = pod.creation_timestamp;
+    let created = created.map(|created| magnitude(created, now));
     let restarts = (pod.restarts.max_of_containers, pod.restarts.max_of_sidecars);
-    (ready, Reverse(restarts), made, pod.uid.clone())
+    (ready, Reverse(restarts), created, pod.uid.clone())
 }
 
 /// The binary logarithm of the elapsed nanoseconds; -1 for a future time.

@@ -9,9 +9,9 @@ fn data_is_repaired_and_other_fields_are_kept() {
     assert!(correct(&mut map, "pem"));
     assert_eq!(map["data"], json!({"ca.crt": "pem"}));
     assert_eq!(map["metadata"]["annotations"]["mine"], "1");
-    assert!(is_right(&map, "pem"));
+    assert!(is_up_to_date(&map, "pem"));
     assert!(!correct(&mut map, "pem"));
-    assert!(!is_right(&map, "new"));
+    assert!(!is_up_to_date(&map, "new"));
 }
 
 #[test]
@@ -20,8 +20,8 @@ fn any_description_is_accepted_but_one_is_required() {
         "metadata": {"annotations": {DESCRIPTION: "my words"}},
         "data": {"ca.crt": "pem"},
     });
-    assert!(is_right(&map, "pem"));
+    assert!(is_up_to_date(&map, "pem"));
     map["metadata"]["annotations"][DESCRIPTION] = json!("");
-    assert!(!is_right(&map, "pem"));
+    assert!(!is_up_to_date(&map, "pem"));
     assert!(correct(&mut json!({"metadata": {}}), "pem"));
 }

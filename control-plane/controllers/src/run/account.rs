@@ -79,8 +79,8 @@ impl Account {
             "kind": "TokenRequest",
             "spec": {"expirationSeconds": TOKEN_LIFETIME.as_secs()},
         });
-        let mut answer = call::create(&self.manager, &path, &request).await;
-        if answer.as_ref().is_err_and(Error::is_not_found) {
+        let mut response = call::create(&self.manager, &path, &request).await;
+        if response.as_ref().is_err_and(Error::is_not_found) {
             let account = json!({
                 "apiVersion": "v1",
                 "kind": "ServiceAccount",
@@ -90,9 +90,9 @@ impl Account {
                 Err(error) if !error.is_already_exists() => return Err(error),
                 Ok(_) | Err(_) => {}
             }
-            answer = call::create(&self.manager, &path, &request).await;
+            response = call::create(&self.manager, &path, &request).await;
         }
-        Ok(call::text(&answer?, "/status/token").to_owned())
+        Ok(call::text(&response?, "/status/token").to_owned())
     }
 }
 

@@ -86,19 +86,19 @@ async fn a_deleted_object_is_terminating_until_the_watch_reports_it() {
     let (informer, _) = recording();
     informer.on_event(object("a", "1", 10));
     informer.0.mark_deleting(&object("a", "1", 10));
-    let is_ending = |informer: &SharedInformer<ConfigMap>| {
+    let is_terminating = |informer: &SharedInformer<ConfigMap>| {
         let object = informer.find("", "a").unwrap();
         object.metadata.deletion_timestamp.is_some()
     };
-    assert!(is_ending(&informer));
+    assert!(is_terminating(&informer));
     // A change from before the deletion.
     informer.on_event(object("a", "1", 11));
-    assert!(is_ending(&informer));
+    assert!(is_terminating(&informer));
     informer
         .0
         .notify(Event::Deleted(object("a", "1", 12).metadata));
     informer.on_event(object("a", "2", 13));
-    assert!(!is_ending(&informer));
+    assert!(!is_terminating(&informer));
 }
 
 #[tokio::test]

@@ -42,7 +42,7 @@ impl<K: Object> SharedInformer<K> {
             })?;
         }
         let body = body(object)?;
-        let request = requests(object).create(&posting(), body);
+        let request = requests(object).create(&post_params(), body);
         self.send(client, request).await
     }
 
@@ -63,7 +63,7 @@ impl<K: Object> SharedInformer<K> {
     /// As [`SharedInformer::create`].
     pub async fn replace(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
         let body = update_body(client, object).await?;
-        let request = requests(object).replace(&object.name_any(), &posting(), body);
+        let request = requests(object).replace(&object.name_any(), &post_params(), body);
         self.send(client, request).await
     }
 
@@ -73,22 +73,23 @@ impl<K: Object> SharedInformer<K> {
     ///
     /// As [`SharedInformer::create`].
     pub async fn replace_status(&self, client: &Client, object: &K::Kind) -> Result<K, Error> {
-        self.replace_part(client, object, "status").await
+        self.replace_subresource(client, object, "status").await
     }
 
-    /// Updates the subresource `part` of an object; fails with a conflict if its resource version is stale.
+    /// Updates the subresource `subresource` of an object; fails with a conflict if its resource version is stale.
     ///
     /// # Errors
     ///
     /// As [`SharedInformer::create`].
-    pub async fn replace_part(
+    pub async fn replace_subresource(
         &self,
         client: &Client,
         object: &K::Kind,
-        part: &str,
+        subresource: &str,
     ) -> Result<K, Error> {
         let (name, body) = (object.name_any(), update_body(client, object).await?);
-        let request = requests(object).replace_subresource(part, &name, &posting(), body);
+        let request =
+            requests(object).replace_subresource(subresource, &name, &post_params(), body);
         self.send(client, request).await
     }
 
@@ -100,7 +101,7 @@ impl<K: Object> SharedInformer<K> {
     pub async fn patch(&self, client: &Client, object: &K, patch: &Value) -> Result<K, Error> {
         let request = requests(object).patch(
             object.metadata().name,
-            &patching(),
+            &patch_params(),
             &Patch::Strategic(patch),
         );
         self.send(client, request).await
@@ -118,7 +119,7 @@ impl<K: Object> SharedInformer<K> {
         patch: &Value,
     ) -> Result<K, Error> {
         let (name, patch) = (object.metadata().name, Patch::Strategic(patch));
-        let request = requests(object).patch_subresource("status", name, &patching(), &patch);
+        let request = requests(object).patch_subresource("status", name, &patch_params(), &patch);
         self.send(client, request).await
     }
 
@@ -187,14 +188,14 @@ async fn update_body<K: Kind>(client: &Client, object: &K) -> Result<Vec<u8>, Er
     Ok(value.to_string().into_bytes())
 }
 
-fn posting() -> PostParams {
+fn post_params() -> PostParams {
     PostParams {
         field_manager: Some(MANAGER.to_owned()),
         ..PostParams::default()
     }
 }
 
-fn patching() -> PatchParams {
+fn patch_params() -> PatchParams {
     PatchParams {
         field_manager: Some(MANAGER.to_owned()),
         ..PatchParams::default()

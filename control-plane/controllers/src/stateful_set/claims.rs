@@ -99,7 +99,7 @@ pub(super) fn retained(
 }
 
 /// Whether a pod of this name owns the claim.
-pub(super) fn goes_with(claim: &PersistentVolumeClaim, pod: Metadata<'_>) -> bool {
+pub(super) fn is_owned_by_pod(claim: &PersistentVolumeClaim, pod: Metadata<'_>) -> bool {
     let mut owners = claim.owner_references().iter();
     owners.any(|owner| is(owner, "Pod", pod.name))
 }

@@ -89,27 +89,27 @@ impl<'a> StatefulSetView<'a> {
     /// The next steps: with `OrderedReady` one pod at a time, with `Parallel` all at once.
     pub(crate) fn steps(&self) -> Vec<PodAction> {
         let policy = self.set.spec.pod_management_policy.as_deref();
-        let at_once = policy == Some("Parallel");
+        let is_parallel = policy == Some("Parallel");
         let mut steps = Vec::new();
-        if self.complete(at_once, &mut steps) || self.shrink(at_once, &mut steps) {
+        if self.complete(is_parallel, &mut steps) || self.shrink(is_parallel, &mut steps) {
             return steps;
         }
         if steps
             .iter()
             .all(|step| matches!(step, PodAction::Claims(_)))
         {
-            self.update(at_once, &mut steps);
+            self.update(is_parallel, &mut steps);
         }
         steps
     }
 
     /// Creates and repairs the desired pods. Returns whether later steps have to wait.
-    fn complete(&self, at_once: bool, steps: &mut Vec<PodAction>) -> bool {
+    fn complete(&self, is_parallel: bool, steps: &mut Vec<PodAction>) -> bool {
         let (mut created, mut burst) = (0, None);
         for ordinal in pod::ordinals(self.set) {
             let Ok(index) = self.pods.binary_search_by_key(&ordinal, |it| it.0) else {
                 steps.push(PodAction::Create(Box::new(self.new_pod(ordinal))));
-                if !at_once {
+                if !is_parallel {
                     return true;
                 }
                 created += 1;
@@ -123,7 +123,7 @@ impl<'a> StatefulSetView<'a> {
                 if pod.deletion_timestamp.is_none() {
                     steps.push(PodAction::Delete((*pod).clone()));
                 }
-                if at_once {
+                if is_parallel {
                     continue;
                 }
                 return true;
@@ -133,7 +133,7 @@ impl<'a> StatefulSetView<'a> {
             {
                 steps.push(PodAction::Claims((*pod).clone()));
             }
-            if !at_once && !self.is_available(pod) {
+            if !is_parallel && !self.is_available(pod) {
                 return true;
             }
             if !pod::has_identity(self.set, pod) {
@@ -153,7 +153,7 @@ impl<'a> StatefulSetView<'a> {
     }
 
     /// Deletes excess pods, highest ordinal first. Returns whether later steps have to wait.
-    fn shrink(&self, at_once: bool, steps: &mut Vec<PodAction>) -> bool {
+    fn shrink(&self, is_parallel: bool, steps: &mut Vec<PodAction>) -> bool {
         let wanted = pod::ordinals(self.set);
         let surplus = self
             .pods
@@ -166,17 +166,17 @@ impl<'a> StatefulSetView<'a> {
             .map(|pod| &pod.uid);
         for pod in surplus.iter().rev() {
             if pod.deletion_timestamp.is_some() {
-                if at_once {
+                if is_parallel {
                     continue;
                 }
                 return true;
             }
             // An unavailable pod blocks the scale-down, unless it is the unavailable one with the lowest ordinal.
-            if !at_once && !self.is_available(pod) && first_bad != Some(&pod.uid) {
+            if !is_parallel && !self.is_available(pod) && first_bad != Some(&pod.uid) {
                 return true;
             }
             steps.push(PodAction::Delete((*pod).clone()));
-            if !at_once {
+            if !is_parallel {
                 return true;
             }
         }
@@ -184,7 +184,7 @@ impl<'a> StatefulSetView<'a> {
     }
 
     /// Deletes pods of old revisions, highest ordinal first, within `maxUnavailable`.
-    fn update(&self, at_once: bool, steps: &mut Vec<PodAction>) {
+    fn update(&self, is_parallel: bool, steps: &mut Vec<PodAction>) {
         let (is_rolling, rolling) = self.strategy();
         if !is_rolling {
             return;
@@ -195,12 +195,12 @@ impl<'a> StatefulSetView<'a> {
             .max_unavailable
             .and_then(|it| amount(&it, count, Round::Down));
         let most = usize::try_from(most.unwrap_or(1).max(1)).unwrap_or(1);
-        let there: Vec<_> = self
+        let existing: Vec<_> = self
             .pods
             .iter()
             .filter(|(it, _)| wanted.contains(it))
             .collect();
-        let missing = there
+        let missing = existing
             .iter()
             .filter(|(_, pod)| !self.is_available(pod))
             .count();
@@ -208,14 +208,14 @@ impl<'a> StatefulSetView<'a> {
             .start
             .saturating_add(rolling.partition.unwrap_or_default());
         let name = self.update.name_any();
-        let old = there.into_iter().rev().filter(|(ordinal, pod)| {
+        let old = existing.into_iter().rev().filter(|(ordinal, pod)| {
             *ordinal >= first && pod::revision_name(pod) != name && pod.deletion_timestamp.is_none()
         });
         let (good, bad): (Vec<_>, Vec<_>) = old.partition(|(_, pod)| self.is_available(pod));
         let free = most.saturating_sub(missing);
-        let bad = bad.into_iter().filter(|_| at_once);
-        let ending = bad.chain(good.into_iter().take(free));
-        steps.extend(ending.map(|(_, pod)| PodAction::Delete((*pod).clone())));
+        let bad = bad.into_iter().filter(|_| is_parallel);
+        let to_delete = bad.chain(good.into_iter().take(free));
+        steps.extend(to_delete.map(|(_, pod)| PodAction::Delete((*pod).clone())));
     }
 
     /// A pod below the partition gets the current revision, any other the update revision.

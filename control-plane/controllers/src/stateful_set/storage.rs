@@ -1,6 +1,6 @@
 //! The StatefulSet controller's requests for PVCs: creates them, and applies the retention policy.
 //!
-//! The garbage collector deletes a PVC with its owner. So an owner is removed on the cache's word, but added only once
+//! The garbage collector deletes a PVC with its owner. So an owner is removed based on the cache, but added only once
 //! the API server has confirmed the StatefulSet's spec.
 
 use std::sync::Arc;
@@ -39,7 +39,7 @@ impl Sync<'_> {
         result
     }
 
-    /// Whether a pod can be deleted now: its PVCs then go with it exactly if the policy says so.
+    /// Whether a pod can be deleted now: its PVCs are then deleted with it exactly if the policy says so.
     pub(super) async fn may_delete(
         &self,
         set: &StatefulSet,
@@ -49,7 +49,7 @@ impl Sync<'_> {
             self.set_owner(set, Some(pod), &claim).await?;
         }
         let existing = self.existing_claims(set, pod);
-        let deletes_data = existing.iter().any(|it| claims::goes_with(it, pod));
+        let deletes_data = existing.iter().any(|it| claims::is_owned_by_pod(it, pod));
         Ok(!deletes_data || self.is_confirmed(set).await?)
     }
 
@@ -65,7 +65,7 @@ impl Sync<'_> {
                 let name = claim.name_any();
                 return Err(Error::Malformed(format!("pvc {name} is being deleted")));
             }
-            if claims::goes_with(&claim, pod) {
+            if claims::is_owned_by_pod(&claim, pod) {
                 return Ok(false);
             }
         }

@@ -9,7 +9,7 @@ fn the_shortest_toleration_of_any_taint_applies() {
         effect: NO_EXECUTE.to_owned(),
         ..Taint::default()
     };
-    let bears = |key: &str, seconds: Option<i64>| -> Toleration {
+    let toleration = |key: &str, seconds: Option<i64>| -> Toleration {
         serde_json::from_value(
             json!({"key": key, "operator": "Exists", "tolerationSeconds": seconds}),
         )
@@ -21,26 +21,30 @@ fn the_shortest_toleration_of_any_taint_applies() {
         (vec![], vec![], None),
         (
             vec![a.clone()],
-            vec![bears("", None), bears("a", Some(5))],
+            vec![toleration("", None), toleration("a", Some(5))],
             None,
         ),
         (
             vec![a.clone()],
-            vec![bears("a", Some(5)), bears("", None)],
+            vec![toleration("a", Some(5)), toleration("", None)],
             seconds(5),
         ),
         (vec![a.clone()], vec![], seconds(0)),
-        (vec![a.clone()], vec![bears("a", None)], None),
-        (vec![a.clone()], vec![bears("a", Some(300))], seconds(300)),
-        (vec![a.clone()], vec![bears("a", Some(-1))], seconds(0)),
+        (vec![a.clone()], vec![toleration("a", None)], None),
+        (
+            vec![a.clone()],
+            vec![toleration("a", Some(300))],
+            seconds(300),
+        ),
+        (vec![a.clone()], vec![toleration("a", Some(-1))], seconds(0)),
         (
             vec![a.clone(), b.clone()],
-            vec![bears("a", Some(300))],
+            vec![toleration("a", Some(300))],
             seconds(0),
         ),
         (
             vec![a, b],
-            vec![bears("a", Some(300)), bears("b", Some(30))],
+            vec![toleration("a", Some(300)), toleration("b", Some(30))],
             seconds(30),
         ),
     ] {

@@ -206,9 +206,9 @@ impl Sync<'_> {
         claim: &PersistentVolumeClaim,
         class: &StorageClass,
     ) -> Result<Next, Error> {
-        let who = &class.provisioner;
-        if who == NO_PROVISIONER {
-            let message = format!("no volume plugin matched name: {who}");
+        let provisioner = &class.provisioner;
+        if provisioner == NO_PROVISIONER {
+            let message = format!("no volume plugin matched name: {provisioner}");
             self.events
                 .record(claim, EventType::Warning, "ProvisioningFailed", message);
             return self.pending(claim).await;
@@ -217,7 +217,7 @@ impl Sync<'_> {
         for annotation in PROVISIONER {
             changed
                 .annotations_mut()
-                .insert(annotation.to_owned(), who.clone());
+                .insert(annotation.to_owned(), provisioner.clone());
         }
         if changed != *claim {
             self.informers
@@ -227,7 +227,7 @@ impl Sync<'_> {
             return Ok(Next::Done);
         }
         let message = format!(
-            "Waiting for a volume to be created either by the external provisioner '{who}' or manually by the system \
+            "Waiting for a volume to be created either by the external provisioner '{provisioner}' or manually by the system \
              administrator. If volume creation is delayed, please verify that the provisioner is running and \
              correctly registered."
         );

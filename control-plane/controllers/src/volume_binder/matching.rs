@@ -76,7 +76,7 @@ pub fn check(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Result
     let mode = |mode: Option<String>| mode.unwrap_or_else(|| "Filesystem".to_owned());
     let modes = spec.access_modes.unwrap_or_default();
     let needed = wanted.access_modes.unwrap_or_default();
-    let told = if volume.metadata.deletion_timestamp.is_some() {
+    let message = if volume.metadata.deletion_timestamp.is_some() {
         return Err(format!(
             "the volume is marked for deletion {:?}",
             volume.name_any()
@@ -96,7 +96,7 @@ pub fn check(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Result
     } else {
         return Ok(());
     };
-    Err(told.to_owned())
+    Err(message.to_owned())
 }
 
 /// The PV that is pre-bound to a PVC, or else the smallest match. With `is_delayed` (`WaitForFirstConsumer`), the

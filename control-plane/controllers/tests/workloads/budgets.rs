@@ -4,19 +4,19 @@ use serde_json::json;
 
 use crate::cluster::Cluster;
 
-pub(crate) async fn keep_pods(cluster: &Cluster) {
+pub(crate) async fn block_evictions(cluster: &Cluster) {
     cluster.kubectl("create deployment web --image=one --replicas=2");
     cluster.kubectl("create poddisruptionbudget web --selector=app=web --min-available=1");
     let path = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/web";
     cluster
-        .comes(path, |budget| budget["status"]["disruptionsAllowed"] == 1)
+        .wait_for(path, |budget| budget["status"]["disruptionsAllowed"] == 1)
         .await;
-    let part = |budget: &mut serde_json::Value| {
+    let use_percentage = |budget: &mut serde_json::Value| {
         budget["spec"]["minAvailable"] = json!("100%");
     };
-    cluster.edit(path, part).await;
+    cluster.edit(path, use_percentage).await;
     let budget = cluster
-        .comes(path, |budget| budget["status"]["disruptionsAllowed"] == 0)
+        .wait_for(path, |budget| budget["status"]["disruptionsAllowed"] == 0)
         .await;
     assert_eq!(budget["status"]["expectedPods"], 2);
     assert_eq!(
@@ -28,8 +28,8 @@ pub(crate) async fn keep_pods(cluster: &Cluster) {
     let eviction =
         json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}});
     let eviction_path = format!("/api/v1/namespaces/default/pods/{name}/eviction");
-    let refused = reconcile::call::create(&cluster.client, &eviction_path, &eviction).await;
-    assert_eq!(refused.unwrap_err().code(), Some(429));
+    let rejected = reconcile::call::create(&cluster.client, &eviction_path, &eviction).await;
+    assert_eq!(rejected.unwrap_err().code(), Some(429));
     cluster.delete(path).await;
     cluster.kubectl("delete deployment web");
     cluster.pods("", <[_]>::is_empty).await;

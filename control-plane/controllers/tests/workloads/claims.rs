@@ -23,7 +23,7 @@ pub(crate) async fn follow_the_retention_policy(cluster: &Cluster) {
     cluster.create(sets, set).await;
     let path = format!("{sets}/kept");
     cluster
-        .comes(&path, |set| set["status"]["readyReplicas"] == 4)
+        .wait_for(&path, |set| set["status"]["readyReplicas"] == 4)
         .await;
     let claim = |ordinal: u8| format!("{CLAIMS}/data-kept-{ordinal}");
     let change = async |replicas: usize, scaled: &str, deleted: &str| {
@@ -38,18 +38,18 @@ pub(crate) async fn follow_the_retention_policy(cluster: &Cluster) {
             .await;
     };
     let has_owner = async |ordinal, kind: &str| {
-        let is_it = |claim: &Value| {
+        let is_match = |claim: &Value| {
             claim.is_object() && call::text(claim, "/metadata/ownerReferences/0/kind") == kind
         };
-        cluster.comes(&claim(ordinal), is_it).await
+        cluster.wait_for(&claim(ordinal), is_match).await
     };
 
     // This PVC waits for the pod that is to go.
     cluster.delete(&claim(3)).await;
     change(3, "Retain", "Retain").await;
-    cluster.goes(&claim(3)).await;
+    cluster.wait_for_deletion(&claim(3)).await;
     change(2, "Delete", "Delete").await;
-    cluster.goes(&claim(2)).await;
+    cluster.wait_for_deletion(&claim(2)).await;
     has_owner(1, "StatefulSet").await;
     change(1, "Retain", "Delete").await;
     change(1, "Retain", "Retain").await;
@@ -70,14 +70,14 @@ pub(crate) async fn regain_their_volumes(cluster: &Cluster) {
     let claim = |name: &str| json!({"metadata": {"name": name}, "spec": claim_spec("again")});
     let has_phase = async |phase: &str| {
         cluster
-            .comes(&owner, |it| it["status"]["phase"] == phase)
+            .wait_for(&owner, |it| it["status"]["phase"] == phase)
             .await
     };
     let is_owned = async || {
         let is_bound =
             |it: &Value| it["status"]["phase"] == "Bound" && it["spec"]["claimRef"].is_object();
         assert_eq!(
-            cluster.comes(&path, is_bound).await["spec"]["claimRef"]["name"],
+            cluster.wait_for(&path, is_bound).await["spec"]["claimRef"]["name"],
             "owner"
         );
         has_phase("Bound").await;

@@ -15,12 +15,12 @@ use tokio::task::AbortHandle;
 use crate::machines;
 
 /// A generous timeout for every wait.
-pub(crate) const LIMIT: Duration = Duration::from_secs(40);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The processes of a cluster and their folder. They are killed when this is dropped.
 pub(crate) struct Processes {
     children: Vec<(&'static str, Child)>,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Drop for Processes {
@@ -45,34 +45,34 @@ impl Processes {
     pub(crate) fn new() -> Self {
         Self {
             children: Vec::new(),
-            folder: tempfile::tempdir().unwrap(),
+            directory: tempfile::tempdir().unwrap(),
         }
     }
 
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    pub(crate) fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     pub(crate) fn spawn(&mut self, name: &'static str, command: &mut Command) {
-        let log = File::create(self.folder().join(name)).unwrap();
+        let log = File::create(self.directory().join(name)).unwrap();
         let child = command.stdout(Stdio::null()).stderr(log).spawn().unwrap();
         self.children.push((name, child));
     }
 
     pub(crate) fn log(&self, name: &str) -> String {
-        String::from_utf8_lossy(&std::fs::read(self.folder().join(name)).unwrap()).into_owned()
+        String::from_utf8_lossy(&std::fs::read(self.directory().join(name)).unwrap()).into_owned()
     }
 
     /// The file by which clients find the cluster.
     fn kubeconfig(&self) -> PathBuf {
-        self.folder().join("data/admin.kubeconfig")
+        self.directory().join("data/admin.kubeconfig")
     }
 
     /// A client of the administrator.
     pub(crate) async fn admin(&self) -> Client {
         let path = self.kubeconfig();
         assert!(
-            eventually_async(LIMIT, async || path.is_file()).await,
+            eventually_async(TIMEOUT, async || path.is_file()).await,
             "it does not come up"
         );
         let file = Kubeconfig::read_from(&path).unwrap();
@@ -102,7 +102,7 @@ impl Cluster {
     /// Starts one with the nodes `a` and `b`.
     pub(crate) async fn start() -> Self {
         let mut processes = Processes::new();
-        let data = processes.folder().join("data");
+        let data = processes.directory().join("data");
         let [api, store] = [(); 2].map(|()| harness::free_port().unwrap());
         let mut up = Command::new(harness::binary("pintle").unwrap());
         up.args(["up", "--no-node"])
@@ -119,9 +119,9 @@ impl Cluster {
         let client = processes.admin().await;
         // Pods cannot be created before the default ServiceAccount exists.
         let account = "/api/v1/namespaces/default/serviceaccounts/default";
-        let is_there = async || call::get(&client, account).await.is_ok();
+        let exists = async || call::get(&client, account).await.is_ok();
         assert!(
-            eventually_async(LIMIT, is_there).await,
+            eventually_async(TIMEOUT, exists).await,
             "no account for pods"
         );
         let machines = tokio::spawn(machines::run(client.clone(), &["a", "b"]));
@@ -139,10 +139,10 @@ impl Cluster {
         command
             .args(line.split(' '))
             .env("KUBECONFIG", self.processes.kubeconfig())
-            .env("HOME", self.processes.folder());
-        let output = harness::output(&mut command, LIMIT).unwrap();
-        let told = [output.stdout, output.stderr].concat();
-        String::from_utf8_lossy(&told).trim().to_owned()
+            .env("HOME", self.processes.directory());
+        let output = harness::output(&mut command, TIMEOUT).unwrap();
+        let reported = [output.stdout, output.stderr].concat();
+        String::from_utf8_lossy(&reported).trim().to_owned()
     }
 
     pub(crate) async fn create(&self, path: &str, object: Value) -> Value {
@@ -169,19 +169,19 @@ impl Cluster {
     }
 
     /// Waits until an object meets a condition.
-    pub(crate) async fn comes(&self, path: &str, what: impl Fn(&Value) -> bool) -> Value {
+    pub(crate) async fn wait_for(&self, path: &str, predicate: impl Fn(&Value) -> bool) -> Value {
         let mut last = Value::Null;
-        let is_so = eventually_async(LIMIT, async || {
+        let is_met = eventually_async(TIMEOUT, async || {
             last = call::get(&self.client, path).await.unwrap_or_default();
-            what(&last)
+            predicate(&last)
         });
-        assert!(is_so.await, "{path}: {last:#}");
+        assert!(is_met.await, "{path}: {last:#}");
         last
     }
 
     /// Waits until an object is gone.
-    pub(crate) async fn goes(&self, path: &str) {
-        let gone = eventually_async(LIMIT, async || {
+    pub(crate) async fn wait_for_deletion(&self, path: &str) {
+        let gone = eventually_async(TIMEOUT, async || {
             let found = call::get(&self.client, path).await;
             found.is_err_and(|error| error.is_not_found())
         });
@@ -189,10 +189,14 @@ impl Cluster {
     }
 
     /// Waits until the pods of a selector meet a condition.
-    pub(crate) async fn pods(&self, selector: &str, what: impl Fn(&[Value]) -> bool) -> Vec<Value> {
+    pub(crate) async fn pods(
+        &self,
+        selector: &str,
+        predicate: impl Fn(&[Value]) -> bool,
+    ) -> Vec<Value> {
         let path = format!("/api/v1/namespaces/default/pods?labelSelector={selector}");
         let pods = self
-            .comes(&path, |list| what(call::array(list, "/items")))
+            .wait_for(&path, |list| predicate(call::array(list, "/items")))
             .await;
         call::array(&pods, "/items").to_vec()
     }

@@ -16,7 +16,7 @@ pub(crate) async fn far_dates(cluster: &Cluster) {
     let created = cluster.create(all, deployment).await;
     let path = format!("{all}/far");
     let ready = cluster
-        .comes(&path, |it| it["status"]["readyReplicas"] == 1)
+        .wait_for(&path, |it| it["status"]["readyReplicas"] == 1)
         .await;
     assert_eq!(ready["spec"], created["spec"]);
     let pods = cluster.pods("app=far", |pods| pods.len() == 1).await;
@@ -37,7 +37,7 @@ pub(crate) async fn far_dates(cluster: &Cluster) {
         .edit(&path, |it| it["spec"]["replicas"] = 2.into())
         .await;
     cluster
-        .comes(&path, |it| it["status"]["readyReplicas"] == 2)
+        .wait_for(&path, |it| it["status"]["readyReplicas"] == 2)
         .await;
     cluster.delete(&path).await;
     cluster.pods("", <[_]>::is_empty).await;
@@ -52,7 +52,7 @@ pub(crate) async fn long_deadlines(cluster: &Cluster) {
     cluster.create(all, cron).await;
     let jobs = "/apis/batch/v1/namespaces/default/jobs";
     cluster
-        .comes(jobs, |jobs| jobs["items"][0]["status"]["ready"] == 1)
+        .wait_for(jobs, |jobs| jobs["items"][0]["status"]["ready"] == 1)
         .await;
     cluster.delete(&format!("{all}/long")).await;
     cluster.pods("", <[_]>::is_empty).await;
@@ -71,7 +71,7 @@ pub(crate) async fn too_many_claim_templates(cluster: &Cluster) {
     let events = "/api/v1/namespaces/default/events?fieldSelector=involvedObject.name=wide";
     let expected = "failed to create a pod: 257 volumeClaimTemplates exceed the limit of 256";
     cluster
-        .comes(events, |events| events["items"][0]["message"] == expected)
+        .wait_for(events, |events| events["items"][0]["message"] == expected)
         .await;
     let claims = "/api/v1/namespaces/default/persistentvolumeclaims?labelSelector=app=wide";
     assert_eq!(cluster.get(claims).await["items"], json!([]));

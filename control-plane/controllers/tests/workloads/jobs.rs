@@ -24,7 +24,7 @@ fn has(job: &Value, kind: &str) -> bool {
         .any(|it| it["type"] == kind && it["status"] == "True")
 }
 
-pub(crate) async fn run_to_their_end(cluster: &Cluster) {
+pub(crate) async fn complete_or_fail(cluster: &Cluster) {
     cluster
         .create(
             JOBS,
@@ -43,12 +43,12 @@ pub(crate) async fn run_to_their_end(cluster: &Cluster) {
         .create(JOBS, job("indexed", "Succeeded", indexed))
         .await;
     let good = cluster
-        .comes(&format!("{JOBS}/good"), |job| has(job, "Complete"))
+        .wait_for(&format!("{JOBS}/good"), |job| has(job, "Complete"))
         .await;
     assert_eq!(good["status"]["succeeded"], 3);
     assert!(good["status"]["completionTime"].is_string());
     let bad = cluster
-        .comes(&format!("{JOBS}/bad"), |job| has(job, "Failed"))
+        .wait_for(&format!("{JOBS}/bad"), |job| has(job, "Failed"))
         .await;
     assert_eq!(bad["status"]["failed"], 1);
     assert_eq!(
@@ -56,7 +56,7 @@ pub(crate) async fn run_to_their_end(cluster: &Cluster) {
         "BackoffLimitExceeded"
     );
     let indexed = cluster
-        .comes(&format!("{JOBS}/indexed"), |job| has(job, "Complete"))
+        .wait_for(&format!("{JOBS}/indexed"), |job| has(job, "Complete"))
         .await;
     assert_eq!(indexed["status"]["completedIndexes"], "0-3");
     // The pods' finalizers are removed.
@@ -66,7 +66,7 @@ pub(crate) async fn run_to_their_end(cluster: &Cluster) {
     cluster.pods("", <[_]>::is_empty).await;
 }
 
-pub(crate) async fn come_at_their_times(cluster: &Cluster) {
+pub(crate) async fn cron_schedules(cluster: &Cluster) {
     let all = "/apis/batch/v1/namespaces/default/cronjobs";
     let template = json!({"spec": job("x", "Succeeded", json!({}))["spec"]});
     let cron = json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "tick"}, "spec": {
@@ -85,12 +85,12 @@ pub(crate) async fn come_at_their_times(cluster: &Cluster) {
         .edit(&path, |cron| cron["spec"]["suspend"] = false.into())
         .await;
     cluster
-        .comes(&path, |cron| {
+        .wait_for(&path, |cron| {
             cron["status"]["lastSuccessfulTime"].is_string()
         })
         .await;
     cluster.delete(&path).await;
     cluster
-        .comes(JOBS, |jobs| call::array(jobs, "/items").is_empty())
+        .wait_for(JOBS, |jobs| call::array(jobs, "/items").is_empty())
         .await;
 }

@@ -8,10 +8,10 @@ use kube::Client;
 use reconcile::{Error, call};
 use serde_json::json;
 
-use crate::cluster::LIMIT;
+use crate::cluster::TIMEOUT;
 
 /// The interval at which pods are polled.
-const PAUSE: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The interval of node heartbeats.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
@@ -21,39 +21,39 @@ pub(crate) async fn run(client: Client, nodes: &[&str]) {
         let object = json!({"apiVersion": "v1", "kind": "Node", "metadata": {
             "name": node, "labels": {"kubernetes.io/os": "linux", "topology.kubernetes.io/zone": format!("z-{node}")}}});
         // `eventually_async` would borrow in a way that a spawned task must not.
-        let made = tokio::time::timeout(LIMIT, async {
+        let registered = tokio::time::timeout(TIMEOUT, async {
             while call::create(&client, "/api/v1/nodes", &object)
                 .await
                 .is_err()
             {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
-        made.await.unwrap();
-        beat(&client, node).await.unwrap();
+        registered.await.unwrap();
+        report_ready(&client, node).await.unwrap();
     }
-    let (mut started, mut beaten) = (0, Instant::now());
+    let (mut started, mut last_heartbeat) = (0, Instant::now());
     loop {
-        if beaten.elapsed() > HEARTBEAT {
-            beaten = Instant::now();
+        if last_heartbeat.elapsed() > HEARTBEAT {
+            last_heartbeat = Instant::now();
             for node in nodes {
-                let _ = still_there(&client, node).await;
+                let _ = heartbeat(&client, node).await;
             }
         }
         // The next poll retries any failure.
-        let _ = look(&client, &mut started).await;
-        tokio::time::sleep(PAUSE).await;
+        let _ = sync_pods(&client, &mut started).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Reports a node as ready.
-pub(crate) async fn beat(client: &Client, node: &str) -> Result<(), Error> {
+pub(crate) async fn report_ready(client: &Client, node: &str) -> Result<(), Error> {
     let path = format!("/api/v1/nodes/{node}");
     call::edit_at(client, &path, &format!("{path}/status"), |node| {
         let now = now();
-        let room = json!({"cpu": "64", "memory": "64Gi", "pods": "500"});
-        node["status"]["allocatable"] = room.clone();
-        node["status"]["capacity"] = room;
+        let capacity = json!({"cpu": "64", "memory": "64Gi", "pods": "500"});
+        node["status"]["allocatable"] = capacity.clone();
+        node["status"]["capacity"] = capacity;
         node["status"]["conditions"] = json!([{"type": "Ready", "status": "True", "reason": "KubeletReady",
                                                "lastHeartbeatTime": now, "lastTransitionTime": now}]);
         Ok(true)
@@ -63,7 +63,7 @@ pub(crate) async fn beat(client: &Client, node: &str) -> Result<(), Error> {
 }
 
 /// Renews a node's heartbeat without changing its status.
-async fn still_there(client: &Client, node: &str) -> Result<(), Error> {
+async fn heartbeat(client: &Client, node: &str) -> Result<(), Error> {
     let path = format!("/api/v1/nodes/{node}");
     call::edit_at(client, &path, &format!("{path}/status"), |node| {
         node["status"]["conditions"][0]["lastHeartbeatTime"] = now().into();
@@ -79,7 +79,7 @@ fn now() -> String {
         .to_string()
 }
 
-async fn look(client: &Client, started: &mut usize) -> Result<(), Error> {
+async fn sync_pods(client: &Client, started: &mut usize) -> Result<(), Error> {
     for pod in call::list(client, "/api/v1/pods").await? {
         let text = |pointer| call::text(&pod, pointer);
         let path = format!(

@@ -40,18 +40,18 @@ async fn workloads_are_reconciled() {
 
 async fn scenarios(cluster: &Cluster) {
     sets::replicas(cluster).await;
-    sets::one_on_each_node(cluster).await;
-    sets::one_after_the_other(cluster).await;
+    sets::daemon_sets(cluster).await;
+    sets::stateful_sets(cluster).await;
     rollout::by_kubectl(cluster).await;
-    jobs::run_to_their_end(cluster).await;
-    jobs::come_at_their_times(cluster).await;
-    services::lead_to_pods(cluster).await;
-    budgets::keep_pods(cluster).await;
-    volumes::serve_claims(cluster).await;
+    jobs::complete_or_fail(cluster).await;
+    jobs::cron_schedules(cluster).await;
+    services::get_endpoints(cluster).await;
+    budgets::block_evictions(cluster).await;
+    volumes::bind_to_claims(cluster).await;
     volumes::are_provisioned_and_attached(cluster).await;
     claims::follow_the_retention_policy(cluster).await;
     claims::regain_their_volumes(cluster).await;
     nodes::certificates(cluster).await;
-    nodes::have_ranges(cluster).await;
-    nodes::are_told_to_be_lost(cluster).await;
+    nodes::get_pod_cidrs(cluster).await;
+    nodes::are_tainted_while_not_ready(cluster).await;
 }

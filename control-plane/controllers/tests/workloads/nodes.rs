@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 
-pub(crate) async fn have_ranges(cluster: &Cluster) {
+pub(crate) async fn get_pod_cidrs(cluster: &Cluster) {
     let mut ranges = Vec::new();
     for name in ["a", "b"] {
         let path = format!("/api/v1/nodes/{name}");
         let node = cluster
-            .comes(&path, |node| node["spec"]["podCIDR"].is_string())
+            .wait_for(&path, |node| node["spec"]["podCIDR"].is_string())
             .await;
         ranges.push(call::text(&node, "/spec/podCIDR").to_owned());
     }
@@ -34,11 +34,11 @@ pub(crate) async fn certificates(cluster: &Cluster) {
         "metadata": {"name": "jane"}, "spec": {"request": request, "usages": ["client auth"],
                                               "signerName": "kubernetes.io/kube-apiserver-client"}});
     cluster.create(all, request).await;
-    let told = cluster.kubectl("certificate approve jane");
-    assert!(told.ends_with("approved"), "{told}");
+    let reported = cluster.kubectl("certificate approve jane");
+    assert!(reported.ends_with("approved"), "{reported}");
     let path = format!("{all}/jane");
     cluster
-        .comes(&path, |request| {
+        .wait_for(&path, |request| {
             request["status"]["certificate"].is_string()
         })
         .await;
@@ -46,7 +46,7 @@ pub(crate) async fn certificates(cluster: &Cluster) {
 }
 
 /// The test writes the status of the unhealthy node `b` itself, to avoid waiting for the grace period.
-pub(crate) async fn are_told_to_be_lost(cluster: &Cluster) {
+pub(crate) async fn are_tainted_while_not_ready(cluster: &Cluster) {
     let taints = |node: &Value| -> Vec<String> {
         let all = call::array(node, "/spec/taints").iter();
         all.map(|taint| {
@@ -66,11 +66,13 @@ pub(crate) async fn are_told_to_be_lost(cluster: &Cluster) {
     .await
     .unwrap();
     cluster
-        .comes(path, |node| {
+        .wait_for(path, |node| {
             taints(node).contains(&"node.kubernetes.io/not-ready:NoSchedule".to_owned())
                 && taints(node).contains(&"node.kubernetes.io/not-ready:NoExecute".to_owned())
         })
         .await;
-    crate::machines::beat(&cluster.client, "b").await.unwrap();
-    cluster.comes(path, |node| taints(node).is_empty()).await;
+    crate::machines::report_ready(&cluster.client, "b")
+        .await
+        .unwrap();
+    cluster.wait_for(path, |node| taints(node).is_empty()).await;
 }

@@ -11,7 +11,7 @@ use kube::config::Kubeconfig;
 use reconcile::call;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, LIMIT, Processes};
+use crate::cluster::{Cluster, Processes, TIMEOUT};
 
 /// A stalled disk must not cost a role its leadership, which would end it.
 const LONG_LEASE: [&str; 2] = [
@@ -51,12 +51,12 @@ async fn no_request_of_a_separate_role_is_forbidden() {
         let is_warning = |line: &String| line.contains("WARN") && line.contains("failed to");
         forbidden("impostor").iter().any(is_warning)
     };
-    assert!(eventually_async(LIMIT, warns).await);
+    assert!(eventually_async(TIMEOUT, warns).await);
 }
 
 async fn start() -> (Processes, harness::Server) {
     let mut processes = Processes::new();
-    let data = processes.folder().join("data");
+    let data = processes.directory().join("data");
     let names = pki::Names {
         node: "test".to_owned(),
         host: "test".to_owned(),
@@ -121,7 +121,7 @@ async fn start() -> (Processes, harness::Server) {
         let request = http::Request::get("/readyz").body(Vec::new()).unwrap();
         admin.request_text(request).await.is_ok()
     };
-    assert!(eventually_async(LIMIT * 3, is_ready).await);
+    assert!(eventually_async(TIMEOUT * 3, is_ready).await);
 
     // At this verbosity every error response is logged, also one that a controller ignores.
     let mut manager = role("kube-controller-manager");
@@ -164,16 +164,16 @@ async fn namespace(cluster: &Cluster) {
         .create("/api/v1/namespaces", object("Namespace"))
         .await;
     cluster
-        .comes(&format!("{path}/serviceaccounts/default"), Value::is_object)
+        .wait_for(&format!("{path}/serviceaccounts/default"), Value::is_object)
         .await;
 
     let root_ca = format!("{path}/configmaps/kube-root-ca.crt");
-    let published = cluster.comes(&root_ca, Value::is_object).await;
+    let published = cluster.wait_for(&root_ca, Value::is_object).await;
     cluster
         .edit(&root_ca, |map| map["data"]["ca.crt"] = "wrong".into())
         .await;
     cluster
-        .comes(&root_ca, |map| map["data"] == published["data"])
+        .wait_for(&root_ca, |map| map["data"] == published["data"])
         .await;
 
     let mut quota = object("ResourceQuota");
@@ -183,17 +183,17 @@ async fn namespace(cluster: &Cluster) {
         .await;
     let used = json!({"configmaps": "1", "pods": "0"});
     cluster
-        .comes(&format!("{path}/resourcequotas/brief"), |it| {
+        .wait_for(&format!("{path}/resourcequotas/brief"), |it| {
             it["status"]["used"] == used
         })
         .await;
 
     let view = "/apis/rbac.authorization.k8s.io/v1/clusterroles/view";
     cluster
-        .comes(view, |role| !call::array(role, "/rules").is_empty())
+        .wait_for(view, |role| !call::array(role, "/rules").is_empty())
         .await;
     cluster.delete(path).await;
-    cluster.goes(path).await;
+    cluster.wait_for_deletion(path).await;
 }
 
 /// The garbage collector's patches, and the deletion of a finished Job.
@@ -212,7 +212,7 @@ async fn orphans(cluster: &Cluster) {
         "ttlSecondsAfterFinished": 0, "template": {"metadata": {"annotations": {"test/phase": "Succeeded"}},
         "spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}}});
     cluster.create(jobs, job).await;
-    cluster.goes(&format!("{jobs}/ttl")).await;
+    cluster.wait_for_deletion(&format!("{jobs}/ttl")).await;
     cluster.pods("", <[_]>::is_empty).await;
 }
 

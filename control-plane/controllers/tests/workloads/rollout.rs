@@ -12,23 +12,26 @@ pub(crate) async fn by_kubectl(cluster: &Cluster) {
         kubectl("create deployment web --image=one --replicas=4"),
         "deployment.apps/web created"
     );
-    let done = |told: String| {
+    let done = |reported: String| {
         assert!(
-            told.ends_with("deployment \"web\" successfully rolled out"),
-            "{told}"
+            reported.ends_with("deployment \"web\" successfully rolled out"),
+            "{reported}"
         );
     };
     done(kubectl("rollout status deployment/web --timeout=30s"));
     kubectl("set image deployment/web one=two");
     done(kubectl("rollout status deployment/web --timeout=30s"));
     let images = |pods: &[Value], image: &str| {
-        let is_it =
+        let is_match =
             |pod: &Value| pod["spec"]["containers"][0]["image"] == image && !call::is_deleting(pod);
-        pods.len() == 4 && pods.iter().all(is_it)
+        pods.len() == 4 && pods.iter().all(is_match)
     };
     cluster.pods("app=web", |pods| images(pods, "two")).await;
-    let told = kubectl("rollout history deployment/web");
-    assert!(told.contains("\n1 ") && told.contains("\n2 "), "{told}");
+    let reported = kubectl("rollout history deployment/web");
+    assert!(
+        reported.contains("\n1 ") && reported.contains("\n2 "),
+        "{reported}"
+    );
     assert_eq!(
         kubectl("rollout undo deployment/web"),
         "deployment.apps/web rolled back"
@@ -50,7 +53,7 @@ pub(crate) async fn by_kubectl(cluster: &Cluster) {
     kubectl("set image deployment/web one=three");
     kubectl("scale deployment/web --replicas=2");
     cluster
-        .comes(path, |web| {
+        .wait_for(path, |web| {
             web["status"]["replicas"] == 2 && web["status"]["updatedReplicas"].is_null()
         })
         .await;

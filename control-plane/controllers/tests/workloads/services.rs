@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 
-pub(crate) async fn lead_to_pods(cluster: &Cluster) {
+pub(crate) async fn get_endpoints(cluster: &Cluster) {
     let services = "/api/v1/namespaces/default/services";
     let endpoints = "/api/v1/namespaces/default/endpoints";
     let slices = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices?labelSelector=kubernetes.io/service-name";
@@ -18,7 +18,7 @@ pub(crate) async fn lead_to_pods(cluster: &Cluster) {
             .count()
     };
     let list = cluster
-        .comes(&format!("{slices}=web"), |list| {
+        .wait_for(&format!("{slices}=web"), |list| {
             ready(&list["items"][0]) == 3
         })
         .await;
@@ -32,14 +32,14 @@ pub(crate) async fn lead_to_pods(cluster: &Cluster) {
     let node = call::text(endpoint, "/nodeName");
     assert_eq!(endpoint["zone"], format!("z-{node}"));
     let three = |it: &Value| call::array(it, "/subsets/0/addresses").len() == 3;
-    cluster.comes(&format!("{endpoints}/web"), three).await;
+    cluster.wait_for(&format!("{endpoints}/web"), three).await;
     // Headless, with a name.
     let headless = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "headless"}, "spec": {
         "clusterIP": "None", "selector": {"app": "web"}}});
     cluster.create(services, headless).await;
     let label = "/metadata/labels/service.kubernetes.io~1headless";
     cluster
-        .comes(&format!("{slices}=headless"), |list| {
+        .wait_for(&format!("{slices}=headless"), |list| {
             ready(&list["items"][0]) == 3 && list["items"][0].pointer(label).is_some()
         })
         .await;
@@ -51,22 +51,24 @@ pub(crate) async fn lead_to_pods(cluster: &Cluster) {
         {"addresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 9376}]}]});
     cluster.create(endpoints, own).await;
     cluster
-        .comes(&format!("{slices}=free"), |list| {
+        .wait_for(&format!("{slices}=free"), |list| {
             list["items"][0]["endpoints"][0]["addresses"] == json!(["192.0.2.1"])
         })
         .await;
     cluster.kubectl("scale deployment web --replicas=0");
     cluster
-        .comes(&format!("{slices}=web"), |list| {
+        .wait_for(&format!("{slices}=web"), |list| {
             call::array(list, "/items").len() == 1
                 && call::array(&list["items"][0], "/endpoints").is_empty()
         })
         .await;
     for name in ["web", "headless", "free"] {
         cluster.delete(&format!("{services}/{name}")).await;
-        cluster.goes(&format!("{endpoints}/{name}")).await;
         cluster
-            .comes(&format!("{slices}={name}"), |list| {
+            .wait_for_deletion(&format!("{endpoints}/{name}"))
+            .await;
+        cluster
+            .wait_for(&format!("{slices}={name}"), |list| {
                 call::array(list, "/items").is_empty()
             })
             .await;

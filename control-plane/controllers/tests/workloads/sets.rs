@@ -32,7 +32,7 @@ pub(crate) async fn replicas(cluster: &Cluster) {
     cluster.create(controllers, controller).await;
     let path = format!("{sets}/rs");
     let set = cluster
-        .comes(&path, |set| set["status"]["availableReplicas"] == 5)
+        .wait_for(&path, |set| set["status"]["availableReplicas"] == 5)
         .await;
     assert_eq!(set["status"]["replicas"], 5);
     assert_eq!(set["status"]["fullyLabeledReplicas"], 5);
@@ -41,7 +41,7 @@ pub(crate) async fn replicas(cluster: &Cluster) {
         assert_eq!(set["status"]["terminatingReplicas"], 0);
     }
     cluster
-        .comes(&format!("{controllers}/rc"), |it| {
+        .wait_for(&format!("{controllers}/rc"), |it| {
             it["status"]["readyReplicas"] == 2
         })
         .await;
@@ -54,7 +54,7 @@ pub(crate) async fn replicas(cluster: &Cluster) {
         })
         .await;
     cluster
-        .comes("/api/v1/namespaces/default/pods/orphan", |pod| {
+        .wait_for("/api/v1/namespaces/default/pods/orphan", |pod| {
             pod["metadata"]["ownerReferences"].is_null()
         })
         .await;
@@ -68,12 +68,12 @@ pub(crate) async fn replicas(cluster: &Cluster) {
         .await;
     cluster.pods("app=rs", |pods| pods.len() == 1).await;
     cluster
-        .comes(&path, |set| set["status"]["replicas"] == 1)
+        .wait_for(&path, |set| set["status"]["replicas"] == 1)
         .await;
     // Four were created besides the orphan, one as a replacement, and four were deleted.
     let events = "/api/v1/namespaces/default/events?fieldSelector=involvedObject.name%3Drs";
     cluster
-        .comes(events, |events| call::array(events, "/items").len() == 9)
+        .wait_for(events, |events| call::array(events, "/items").len() == 9)
         .await;
     cluster.delete(&path).await;
     cluster.delete(&format!("{controllers}/rc")).await;
@@ -83,14 +83,14 @@ pub(crate) async fn replicas(cluster: &Cluster) {
     cluster.pods("", <[_]>::is_empty).await;
 }
 
-pub(crate) async fn one_on_each_node(cluster: &Cluster) {
+pub(crate) async fn daemon_sets(cluster: &Cluster) {
     let sets = "/apis/apps/v1/namespaces/default/daemonsets";
     let set = json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "ds"}, "spec": {
         "selector": {"matchLabels": {"app": "ds"}}, "template": template("ds")}});
     cluster.create(sets, set).await;
     let path = format!("{sets}/ds");
     cluster
-        .comes(&path, |set| set["status"]["numberAvailable"] == 2)
+        .wait_for(&path, |set| set["status"]["numberAvailable"] == 2)
         .await;
     let pods = cluster.pods("app=ds", |pods| pods.len() == 2).await;
     let mut nodes: Vec<_> = pods
@@ -104,13 +104,13 @@ pub(crate) async fn one_on_each_node(cluster: &Cluster) {
             set["spec"]["template"]["spec"]["containers"][0]["image"] = "j".into()
         })
         .await;
-    let told = cluster.kubectl("rollout status daemonset/ds --timeout=30s");
+    let reported = cluster.kubectl("rollout status daemonset/ds --timeout=30s");
     assert!(
-        told.ends_with("daemon set \"ds\" successfully rolled out"),
-        "{told}"
+        reported.ends_with("daemon set \"ds\" successfully rolled out"),
+        "{reported}"
     );
-    let told = cluster.kubectl("rollout undo daemonset/ds");
-    assert_eq!(told, "daemonset.apps/ds rolled back");
+    let reported = cluster.kubectl("rollout undo daemonset/ds");
+    assert_eq!(reported, "daemonset.apps/ds rolled back");
     let is_old = |pod: &Value| pod["spec"]["containers"][0]["image"] == "i" && is_ready(pod);
     cluster
         .pods("app=ds", |pods| pods.len() == 2 && pods.iter().all(is_old))
@@ -124,7 +124,7 @@ pub(crate) async fn one_on_each_node(cluster: &Cluster) {
     cluster.delete(&path).await;
 }
 
-pub(crate) async fn one_after_the_other(cluster: &Cluster) {
+pub(crate) async fn stateful_sets(cluster: &Cluster) {
     // Pods wait for their claims, and claims for volumes.
     for name in ["one", "two", "three"] {
         let volume = json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": {
@@ -139,10 +139,10 @@ pub(crate) async fn one_after_the_other(cluster: &Cluster) {
     cluster.create(sets, set).await;
     let path = format!("{sets}/db");
     cluster
-        .comes(&path, |set| set["status"]["availableReplicas"] == 3)
+        .wait_for(&path, |set| set["status"]["availableReplicas"] == 3)
         .await;
     let pods = cluster.pods("app=db", |pods| pods.len() == 3).await;
-    let told: Vec<_> = pods
+    let reported: Vec<_> = pods
         .iter()
         .map(|pod| {
             (
@@ -151,11 +151,14 @@ pub(crate) async fn one_after_the_other(cluster: &Cluster) {
             )
         })
         .collect();
-    assert_eq!(told, [("db-0", "db-0"), ("db-1", "db-1"), ("db-2", "db-2")]);
+    assert_eq!(
+        reported,
+        [("db-0", "db-0"), ("db-1", "db-1"), ("db-2", "db-2")]
+    );
     let volume = &pods[1]["spec"]["volumes"][0];
     assert_eq!(volume["persistentVolumeClaim"]["claimName"], "data-db-1");
     cluster
-        .comes(
+        .wait_for(
             "/api/v1/namespaces/default/persistentvolumeclaims/data-db-1",
             Value::is_object,
         )
@@ -172,7 +175,7 @@ pub(crate) async fn one_after_the_other(cluster: &Cluster) {
         })
         .await;
     let restored = cluster
-        .comes(pod, |pod| pod["metadata"]["labels"][label] == "db-1")
+        .wait_for(pod, |pod| pod["metadata"]["labels"][label] == "db-1")
         .await;
     assert_eq!(restored["metadata"]["annotations"]["kept"], "yes");
     assert_eq!(restored["spec"], pods[1]["spec"]);
@@ -182,11 +185,11 @@ pub(crate) async fn one_after_the_other(cluster: &Cluster) {
             set["spec"]["template"]["spec"]["containers"][0]["image"] = "j".into()
         })
         .await;
-    let told = cluster.kubectl("rollout status statefulset/db --timeout=30s");
+    let reported = cluster.kubectl("rollout status statefulset/db --timeout=30s");
     // The API server defaults the partition to 0, so kubectl reports a partitioned rollout.
     assert!(
-        told.ends_with("partitioned roll out complete: 3 new pods have been updated..."),
-        "{told}"
+        reported.ends_with("partitioned roll out complete: 3 new pods have been updated..."),
+        "{reported}"
     );
     let pods = cluster.pods("app=db", |pods| pods.len() == 3).await;
     assert!(pods[0]["metadata"]["uid"] != uid && pods[0]["spec"]["containers"][0]["image"] == "j");

@@ -16,7 +16,7 @@ use reconcile::Controller;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::LIMIT;
+use crate::cluster::TIMEOUT;
 
 const CLAIM: &str = "/api/v1/namespaces/n/persistentvolumeclaims/data-s-0";
 const VOLUME: &str = "/api/v1/persistentvolumes/v";
@@ -70,7 +70,7 @@ async fn writes(
             .filter(|it| it.1 == live_path)
             .count()
     };
-    let has_decided = eventually_async(LIMIT, async || reads() >= 2 || !written().is_empty());
+    let has_decided = eventually_async(TIMEOUT, async || reads() >= 2 || !written().is_empty());
     tokio::select! {
         ended = controller.run(Client::new(service, "n"), CancellationToken::new()) => panic!("{ended:?}"),
         has_decided = has_decided => assert!(has_decided, "{:?}", requests.lock()),

@@ -19,7 +19,7 @@ pub(crate) async fn follow_their_accounts(cluster: &Cluster) {
         .await;
     let path = format!("{namespace}/secrets/robot");
     let secret = cluster
-        .comes(&path, |secret| secret["data"]["token"].is_string())
+        .wait_for(&path, |secret| secret["data"]["token"].is_string())
         .await;
     assert!(credentials::secret_data(&secret, "ca.crt").contains("BEGIN CERTIFICATE"));
     let review = json!({"spec": {"token": credentials::secret_data(&secret, "token")}});
@@ -33,5 +33,5 @@ pub(crate) async fn follow_their_accounts(cluster: &Cluster) {
     cluster
         .delete(&format!("{namespace}/serviceaccounts/robot"))
         .await;
-    cluster.goes(&path).await;
+    cluster.wait_for_deletion(&path).await;
 }

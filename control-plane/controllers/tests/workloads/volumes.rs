@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 
-pub(crate) async fn serve_claims(cluster: &Cluster) {
+pub(crate) async fn bind_to_claims(cluster: &Cluster) {
     let volumes = "/api/v1/persistentvolumes";
     let claims = "/api/v1/namespaces/default/persistentvolumeclaims";
     for (name, size) in [("large", "10Gi"), ("small", "2Gi")] {
@@ -14,7 +14,7 @@ pub(crate) async fn serve_claims(cluster: &Cluster) {
             "hostPath": {"path": "/nowhere"}, "persistentVolumeReclaimPolicy": "Retain"}});
         cluster.create(volumes, volume).await;
         cluster
-            .comes(&format!("{volumes}/{name}"), |it| {
+            .wait_for(&format!("{volumes}/{name}"), |it| {
                 it["status"]["phase"] == "Available"
             })
             .await;
@@ -24,12 +24,12 @@ pub(crate) async fn serve_claims(cluster: &Cluster) {
     cluster.create(claims, claim).await;
     let path = format!("{claims}/c");
     let claim = cluster
-        .comes(&path, |claim| claim["status"]["phase"] == "Bound")
+        .wait_for(&path, |claim| claim["status"]["phase"] == "Bound")
         .await;
     assert_eq!(claim["spec"]["volumeName"], "small");
     assert_eq!(claim["status"]["capacity"]["storage"], "2Gi");
     cluster
-        .comes(&format!("{volumes}/small"), |it| {
+        .wait_for(&format!("{volumes}/small"), |it| {
             it["status"]["phase"] == "Bound"
         })
         .await;
@@ -46,15 +46,17 @@ pub(crate) async fn serve_claims(cluster: &Cluster) {
     cluster.delete(&path).await;
     assert!(cluster.get(&path).await["metadata"]["deletionTimestamp"].is_string());
     cluster.delete("/api/v1/namespaces/default/pods/user").await;
-    cluster.goes(&path).await;
+    cluster.wait_for_deletion(&path).await;
     cluster
-        .comes(&format!("{volumes}/small"), |it| {
+        .wait_for(&format!("{volumes}/small"), |it| {
             it["status"]["phase"] == "Released"
         })
         .await;
     for name in ["large", "small"] {
         cluster.delete(&format!("{volumes}/{name}")).await;
-        cluster.goes(&format!("{volumes}/{name}")).await;
+        cluster
+            .wait_for_deletion(&format!("{volumes}/{name}"))
+            .await;
     }
 }
 
@@ -117,23 +119,25 @@ pub(crate) async fn are_provisioned_and_attached(cluster: &Cluster) {
     };
     start("csi").await;
     let provisioner = "volume.kubernetes.io/storage-provisioner";
-    let handed = cluster
-        .comes(&claim, |it| {
+    let annotated = cluster
+        .wait_for(&claim, |it| {
             it["metadata"]["annotations"][provisioner] == "csi.example"
         })
         .await;
     assert_eq!(
-        handed["metadata"]["annotations"]["volume.kubernetes.io/selected-node"],
+        annotated["metadata"]["annotations"]["volume.kubernetes.io/selected-node"],
         "b"
     );
-    let made = json!({"metadata": {"name": "made", "annotations": {"pv.kubernetes.io/provisioned-by": "csi.example"}},
+    let registered = json!({"metadata": {"name": "made", "annotations": {"pv.kubernetes.io/provisioned-by": "csi.example"}},
         "spec": {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "storageClassName": "csi",
             "persistentVolumeReclaimPolicy": "Delete", "csi": {"driver": "csi.example", "volumeHandle": "h"},
-            "claimRef": {"namespace": "default", "name": "csi", "uid": handed["metadata"]["uid"]}}});
-    cluster.create("/api/v1/persistentvolumes", made).await;
+            "claimRef": {"namespace": "default", "name": "csi", "uid": annotated["metadata"]["uid"]}}});
+    cluster
+        .create("/api/v1/persistentvolumes", registered)
+        .await;
 
     let list = cluster
-        .comes(&attachments, |it| it["items"][0].is_object())
+        .wait_for(&attachments, |it| it["items"][0].is_object())
         .await;
     let spec = json!({"attacher": "csi.example", "nodeName": "b", "source": {"persistentVolumeName": "made"}});
     assert_eq!(list["items"][0]["spec"], spec);
@@ -143,7 +147,7 @@ pub(crate) async fn are_provisioned_and_attached(cluster: &Cluster) {
     );
     set_status(&attachment, "attached", true.into()).await;
     cluster
-        .comes(node, |it| {
+        .wait_for(node, |it| {
             it["status"]["volumesAttached"][0]["name"] == NAME
         })
         .await;
@@ -152,15 +156,15 @@ pub(crate) async fn are_provisioned_and_attached(cluster: &Cluster) {
     let is_full = |pod: &Value| {
         call::text(pod, "/status/conditions/0/message").contains("exceed max volume count")
     };
-    cluster.comes(&format!("{PODS}/excess"), is_full).await;
+    cluster.wait_for(&format!("{PODS}/excess"), is_full).await;
     for name in ["excess", "csi"] {
         cluster.delete(&format!("{PODS}/{name}")).await;
         cluster.delete(&format!("{CLAIMS}/{name}")).await;
     }
-    cluster.goes(&attachment).await;
+    cluster.wait_for_deletion(&attachment).await;
     assert!(cluster.get(node).await["status"]["volumesAttached"].is_null());
     cluster
-        .comes(volume, |it| it["status"]["phase"] == "Released")
+        .wait_for(volume, |it| it["status"]["phase"] == "Released")
         .await;
     cluster.delete(volume).await;
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use unenforced::{Rule, Warnings, no_effect};
 
-use super::{BUILT_IN, File, PREEMPTION, Written};
+use super::{BUILT_IN, File, PREEMPTION, ProfileConfig};
 use crate::plugin;
 
 #[rustfmt::skip]
@@ -57,7 +57,7 @@ pub(super) fn check(tree: &Value, file: &File) -> Warnings {
     warnings
 }
 
-fn plugins(path: &str, profile: &Written, warnings: &mut Warnings) {
+fn plugins(path: &str, profile: &ProfileConfig, warnings: &mut Warnings) {
     let all = plugin::all();
     for (point, set) in &profile.plugins {
         let path = format!("{path}.plugins.{point}");

@@ -72,7 +72,7 @@ impl<'a> Checks<'a> {
             return Err(FitError::everywhere(
                 self.world.len(),
                 plugin,
-                &Unschedulable::lasting(reason),
+                &Unschedulable::unresolvable(reason),
             ));
         }
         self.among = Some((names, plugins));
@@ -87,13 +87,13 @@ impl<'a> Checks<'a> {
     /// Whether the pod fits on a node, also with the nominated pods of equal or higher priority on it. The error names
     /// the rejecting plugin and its reason.
     pub(crate) fn fits(&self, host: &NodeInfo) -> Result<(), (&'static str, Unschedulable)> {
-        let hoping = self.world.nominated.on(&host.node.name).iter();
+        let nominees = self.world.nominated.on(&host.node.name).iter();
         let before =
             |other: &&Arc<Pod>| other.priority >= self.pod.priority && other.uid != self.pod.uid;
-        let mut hoping = hoping.filter(before).peekable();
-        if hoping.peek().is_some() {
+        let mut nominees = nominees.filter(before).peekable();
+        if nominees.peek().is_some() {
             let (mut checks, mut host) = (self.clone(), host.clone());
-            for pod in hoping {
+            for pod in nominees {
                 checks.add(pod, &mut host);
             }
             checks.fits_now(&host)?;

@@ -27,7 +27,7 @@ pub struct FitError {
     /// The nodes that were evaluated and rejected.
     pub refused: Vec<RejectedNode>,
     /// The reason for the nodes that were not evaluated.
-    unasked: Cow<'static, str>,
+    skipped_reason: Cow<'static, str>,
     /// The rejecting plugins; their queueing hints decide when the pod is retried.
     pub plugins: BTreeSet<&'static str>,
     /// The outcome of preemption (the PostFilter message).
@@ -54,33 +54,33 @@ impl FitError {
         })
     }
 
-    /// Each node was either rejected by a filter or, for the reason and by the plugins in `unasked`, excluded
+    /// Each node was either rejected by a filter or, for the reason and by the plugins in `skipped_reason`, excluded
     /// beforehand.
     pub(super) fn after(
         nodes: usize,
         refused: Vec<RejectedNode>,
-        unasked: Option<(String, &BTreeSet<&'static str>)>,
+        skipped_reason: Option<(String, &BTreeSet<&'static str>)>,
     ) -> Self {
         let mut plugins: BTreeSet<_> = refused.iter().map(|refused| refused.plugin).collect();
-        let reason = unasked.map(|(reason, by)| {
+        let reason = skipped_reason.map(|(reason, by)| {
             plugins.extend(by);
             reason
         });
         Self {
             nodes,
             refused,
-            unasked: reason.unwrap_or_default().into(),
+            skipped_reason: reason.unwrap_or_default().into(),
             plugins,
             ..Self::default()
         }
     }
 
-    /// Preemption does not help on the nodes in `refused`, nor on any other.
-    pub(crate) fn even_so(nodes: usize, refused: Vec<RejectedNode>) -> Self {
+    /// Preemption does not help on the nodes in `mark_unschedulable`, nor on any other.
+    pub(crate) fn after_preemption(nodes: usize, refused: Vec<RejectedNode>) -> Self {
         Self {
             nodes,
             refused,
-            unasked: "Preemption is not helpful for scheduling".into(),
+            skipped_reason: "Preemption is not helpful for scheduling".into(),
             ..Self::default()
         }
     }
@@ -95,16 +95,16 @@ impl FitError {
         {
             *counts.entry(reason).or_default() += 1;
         }
-        let unasked = self.nodes.saturating_sub(self.refused.len());
-        if unasked > 0 && !self.unasked.is_empty() {
-            *counts.entry(&self.unasked).or_default() += unasked;
+        let skipped_reason = self.nodes.saturating_sub(self.refused.len());
+        if skipped_reason > 0 && !self.skipped_reason.is_empty() {
+            *counts.entry(&self.skipped_reason).or_default() += skipped_reason;
         }
         let counts = counts.into_iter();
-        let mut told: Vec<String> = counts
+        let mut messages: Vec<String> = counts
             .map(|(reason, count)| format!("{count} {reason}"))
             .collect();
-        told.sort_unstable();
-        told.join(", ")
+        messages.sort_unstable();
+        messages.join(", ")
     }
 }
 

@@ -3,10 +3,10 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::*;
-use crate::fixture::{cpu, node, pod, turn, world};
+use crate::fixture::{cpu, node, pod, search_state, world};
 
-fn told(pod: &Pod, world: &Snapshot) -> String {
-    decide(&Profile::default(), pod, world, &mut turn())
+fn failure_message(pod: &Pod, world: &Snapshot) -> String {
+    decide(&Profile::default(), pod, world, &mut search_state())
         .unwrap_err()
         .to_string()
 }
@@ -20,7 +20,7 @@ fn reasons_are_counted_and_sorted() {
     };
     let world = world([plain("a"), tainted("b"), tainted("c")]);
     assert_eq!(
-        told(&pod("p", cpu("9")), &world),
+        failure_message(&pod("p", cpu("9")), &world),
         "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint(s)."
     );
 }
@@ -28,7 +28,7 @@ fn reasons_are_counted_and_sorted() {
 #[test]
 fn an_empty_cluster_has_its_own_message() {
     assert_eq!(
-        told(&pod("p", json!({})), &Snapshot::default()),
+        failure_message(&pod("p", json!({})), &Snapshot::default()),
         "no nodes available to schedule pods"
     );
 }
@@ -38,7 +38,7 @@ fn a_prefilter_rejection_is_reported_once() {
     let world = world(["a", "b"].map(|name| node(name, &json!({}), &json!({}))));
     let volume = json!({"name": "v", "persistentVolumeClaim": {"claimName": "c"}});
     assert_eq!(
-        told(&pod("p", json!({"volumes": [volume]})), &world),
+        failure_message(&pod("p", json!({"volumes": [volume]})), &world),
         "0/2 nodes are available: persistentvolumeclaim \"c\" not found."
     );
 }
@@ -52,7 +52,13 @@ fn affinity_by_name_limits_the_candidates() {
         pod("p", json!({"affinity": {"nodeAffinity": required}}))
     };
     let mut world = world(["a", "b", "c"].map(|name| node(name, &json!({}), &json!({}))));
-    let placement = decide(&Profile::default(), &named("b"), &world, &mut turn()).unwrap();
+    let placement = decide(
+        &Profile::default(),
+        &named("b"),
+        &world,
+        &mut search_state(),
+    )
+    .unwrap();
     assert_eq!(placement.node, "b");
     world.set_node(Arc::new(node(
         "b",
@@ -60,7 +66,7 @@ fn affinity_by_name_limits_the_candidates() {
         &json!({"spec": {"unschedulable": true}}),
     )));
     assert_eq!(
-        told(&named("b"), &world),
+        failure_message(&named("b"), &world),
         "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't satisfy plugin(s) [NodeAffinity]."
     );
 }
@@ -68,9 +74,14 @@ fn affinity_by_name_limits_the_candidates() {
 #[test]
 fn the_best_node_wins_and_ties_are_random() {
     let mut world = world(["a", "b", "c"].map(|name| node(name, &json!({}), &json!({}))));
-    let mut turn = turn();
+    let mut search_state = search_state();
     let mut chosen = |world: &Snapshot| {
-        let placement = decide(&Profile::default(), &pod("p", cpu("1")), world, &mut turn);
+        let placement = decide(
+            &Profile::default(),
+            &pod("p", cpu("1")),
+            world,
+            &mut search_state,
+        );
         placement.unwrap().node
     };
     let nodes: std::collections::BTreeSet<String> = (0..50).map(|_| chosen(&world)).collect();
@@ -92,28 +103,28 @@ fn large_clusters_are_sampled_round_robin() {
         (5000, 500),
         (10_000, 500),
     ] {
-        assert_eq!(profile.enough(nodes), enough);
+        assert_eq!(profile.feasible_nodes_to_find(nodes), enough);
     }
     let world = world((0..250).map(|at| node(&at.to_string(), &json!({}), &json!({}))));
-    let mut turn = turn();
-    let placement = decide(&profile, &pod("p", json!({})), &world, &mut turn).unwrap();
-    assert_eq!((placement.feasible, turn.start), (120, 120));
-    decide(&profile, &pod("p", json!({})), &world, &mut turn).unwrap();
-    assert_eq!(turn.start, 240);
+    let mut search_state = search_state();
+    let placement = decide(&profile, &pod("p", json!({})), &world, &mut search_state).unwrap();
+    assert_eq!((placement.feasible, search_state.start), (120, 120));
+    decide(&profile, &pod("p", json!({})), &world, &mut search_state).unwrap();
+    assert_eq!(search_state.start, 240);
 }
 
 #[test]
 fn nominated_pods_reserve_resources_against_lower_priorities() {
     let mut world = world([node("a", &json!({}), &json!({}))]);
-    let asking = |name: &str, priority: i32| {
+    let requesting = |name: &str, priority: i32| {
         pod(
             name,
             json!({"priority": priority, "containers": cpu("3")["containers"]}),
         )
     };
-    world.nominated.set(&Arc::new(asking("first", 5)), "a");
-    let place = |pod: &Pod| decide(&Profile::default(), pod, &world, &mut turn()).is_ok();
-    assert!(!place(&asking("later", 5)));
-    assert!(place(&asking("important", 6)));
-    assert!(place(&asking("first", 5)));
+    world.nominated.set(&Arc::new(requesting("first", 5)), "a");
+    let fits = |pod: &Pod| decide(&Profile::default(), pod, &world, &mut search_state()).is_ok();
+    assert!(!fits(&requesting("later", 5)));
+    assert!(fits(&requesting("important", 6)));
+    assert!(fits(&requesting("first", 5)));
 }

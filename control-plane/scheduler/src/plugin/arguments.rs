@@ -12,12 +12,12 @@ use super::inter_pod_affinity::InterPodAffinity;
 use super::node_affinity::{AddedAffinity, NodeAffinity};
 use super::node_resources::{Balanced, Fit, Ranked, Strategy};
 use super::pod_topology_spread::PodTopologySpread;
-use super::{BEST, Plugin};
+use super::{MAX_SCORE, Plugin};
 use crate::view::Labels;
 use crate::view::spread::Constraint;
 
 /// The maximum score in configuration files.
-const BEST_WRITTEN: i64 = 10;
+const MAX_CONFIG_SCORE: i64 = 10;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -137,7 +137,7 @@ fn read<T: DeserializeOwned>(name: &str, arguments: &Value) -> Result<T, String>
 /// Upstream's defaults where nothing is named; a weight of nothing is 1.
 fn ranked(resources: Vec<Resource>) -> Vec<Ranked> {
     if resources.is_empty() {
-        return Ranked::usual();
+        return Ranked::defaults();
     }
     let ranked = |resource: Resource| Ranked {
         name: resource.name,
@@ -149,7 +149,12 @@ fn ranked(resources: Vec<Resource>) -> Vec<Ranked> {
 fn fit(arguments: FitArgs) -> Result<Fit, String> {
     let strategy = arguments.scoring_strategy;
     let points = strategy.requested_to_capacity_ratio.shape.into_iter();
-    let points = points.map(|point| (point.utilization, point.score * (BEST / BEST_WRITTEN)));
+    let points = points.map(|point| {
+        (
+            point.utilization,
+            point.score * (MAX_SCORE / MAX_CONFIG_SCORE),
+        )
+    });
     let points: Vec<(i64, i64)> = points.collect();
     Ok(Fit {
         strategy: match strategy.kind.as_str() {

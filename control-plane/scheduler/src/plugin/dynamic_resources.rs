@@ -18,7 +18,7 @@ impl Plugin for DynamicResources {
     fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
         if pod.wants_devices {
             let reason = "resource claims cannot be allocated by this scheduler";
-            return Err(Unschedulable::lasting(reason));
+            return Err(Unschedulable::unresolvable(reason));
         }
         Ok(Scope::default())
     }

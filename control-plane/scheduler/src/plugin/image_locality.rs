@@ -1,15 +1,15 @@
 //! The ImageLocality score plugin: prefers nodes that already have the pod's images, weighted by image size. An image
 //! on few nodes counts less, so that its pods do not all land on them.
 
-use super::{BEST, Plugin};
+use super::{MAX_SCORE, Plugin};
 use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::Pod;
 
 const MIB: i64 = 1024 * 1024;
 /// Total image sizes below this all score 0.
-const LEAST: i64 = 23 * MIB;
+const MIN_THRESHOLD: i64 = 23 * MIB;
 /// The size, per image, at which the score is highest.
-const MOST: i64 = 1000 * MIB;
+const MAX_THRESHOLD: i64 = 1000 * MIB;
 
 /// Scores nodes by the size of the pod's images that they already have.
 #[derive(Clone, Copy, Debug)]
@@ -30,17 +30,19 @@ impl Plugin for ImageLocality {
             return None;
         }
         let nodes = world.len();
-        let worth: Vec<_> = found
+        let scaled_sizes: Vec<_> = found
             .into_iter()
             .map(|image| (image, scaled(image.size, image.slots.len(), nodes)))
             .collect();
-        let most = MOST * i64::try_from(pod.images.len()).unwrap_or(1);
+        let most = MAX_THRESHOLD * i64::try_from(pod.images.len()).unwrap_or(1);
         let score = |host: &&NodeInfo| {
-            let there = worth
+            let present = scaled_sizes
                 .iter()
                 .filter(|(image, _)| image.slots.contains(&host.slot));
-            let sum = there.map(|(_, worth)| *worth).fold(0, i64::saturating_add);
-            BEST * (sum.clamp(LEAST, most) - LEAST) / (most - LEAST)
+            let sum = present
+                .map(|(_, scaled_sizes)| *scaled_sizes)
+                .fold(0, i64::saturating_add);
+            MAX_SCORE * (sum.clamp(MIN_THRESHOLD, most) - MIN_THRESHOLD) / (most - MIN_THRESHOLD)
         };
         Some(hosts.iter().map(score).collect())
     }
@@ -52,7 +54,7 @@ impl Plugin for ImageLocality {
     clippy::cast_possible_truncation,
     reason = "upstream's arithmetic"
 )]
-fn scaled(size: i64, having: usize, nodes: usize) -> i64 {
-    let spread = having as f64 / nodes as f64;
+fn scaled(size: i64, nodes_with_image: usize, nodes: usize) -> i64 {
+    let spread = nodes_with_image as f64 / nodes as f64;
     (size as f64 * spread) as i64
 }

@@ -55,7 +55,7 @@ impl Plugin for InterPodAffinity {
         let is_wanted = |other: &Pod| {
             !terms.near.is_empty() && terms.near.iter().all(|term| selects(term, &other.family))
         };
-        let is_in_the_way = |other: &Pod| {
+        let conflicts = |other: &Pod| {
             let by_own = terms.apart.iter().any(|term| selects(term, &other.family));
             by_own
                 || other
@@ -71,9 +71,9 @@ impl Plugin for InterPodAffinity {
         };
         match event {
             ClusterEvent::PodPlaced(other) => is_wanted(other),
-            ClusterEvent::PodGone(other) => is_in_the_way(other),
+            ClusterEvent::PodGone(other) => conflicts(other),
             ClusterEvent::PodChanged(old, new) => {
-                (!is_wanted(old) && is_wanted(new)) || (is_in_the_way(old) && !is_in_the_way(new))
+                (!is_wanted(old) && is_wanted(new)) || (conflicts(old) && !conflicts(new))
             }
             ClusterEvent::Itself(old, new) => old.family.labels != new.family.labels,
             ClusterEvent::NodeAdded(_) => true,

@@ -21,16 +21,16 @@ impl Plugin for NodeAffinity {
     }
 
     fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
-        if pod.node_affinity.takes_all() && self.added.takes_all() {
+        if pod.node_affinity.matches_all() && self.added.matches_all() {
             return Ok(Scope::default());
         }
         let among = pod.node_affinity.named();
         if among.as_ref().is_some_and(Vec::is_empty) {
-            return Err(Unschedulable::lasting("pod affinity terms conflict"));
+            return Err(Unschedulable::unresolvable("pod affinity terms conflict"));
         }
         Ok(Scope {
             among,
-            ..Scope::each(Takes {
+            ..Scope::each(AffinityFilter {
                 pod: &pod.node_affinity,
                 added: &self.added,
             })
@@ -38,15 +38,15 @@ impl Plugin for NodeAffinity {
     }
 
     fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
-        let wishes = || {
+        let preferred_terms = || {
             self.added
                 .preferred
                 .iter()
                 .chain(&pod.node_affinity.preferred)
         };
-        wishes().next()?;
+        preferred_terms().next()?;
         let sum = |node: &Node| {
-            let met = wishes().filter(|(term, _)| term.matches(&node.name, &node.labels));
+            let met = preferred_terms().filter(|(term, _)| term.matches(&node.name, &node.labels));
             met.map(|(_, weight)| weight).sum()
         };
         Some(normalize(
@@ -56,30 +56,30 @@ impl Plugin for NodeAffinity {
     }
 
     fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
-        let takes = |node: &Node| self.added.takes(node) && pod.node_affinity.takes(node);
+        let matches = |node: &Node| self.added.matches(node) && pod.node_affinity.matches(node);
         match event {
-            ClusterEvent::NodeAdded(node) => takes(node),
-            ClusterEvent::NodeChanged(old, new) => !takes(old) && takes(new),
+            ClusterEvent::NodeAdded(node) => matches(node),
+            ClusterEvent::NodeChanged(old, new) => !matches(old) && matches(new),
             _ => false,
         }
     }
 }
 
 #[derive(Clone, Copy)]
-struct Takes<'a> {
+struct AffinityFilter<'a> {
     pod: &'a node_affinity::NodeAffinity,
     added: &'a AddedAffinity,
 }
 
-impl<'a> Check<'a> for Takes<'a> {
+impl<'a> Check<'a> for AffinityFilter<'a> {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
-        if !self.added.takes(&host.node) {
+        if !self.added.matches(&host.node) {
             let reason = "node(s) didn't match scheduler-enforced node affinity";
-            return Err(Unschedulable::lasting(reason));
+            return Err(Unschedulable::unresolvable(reason));
         }
-        if !self.pod.takes(&host.node) {
+        if !self.pod.matches(&host.node) {
             let reason = "node(s) didn't match Pod's node affinity/selector";
-            return Err(Unschedulable::lasting(reason));
+            return Err(Unschedulable::unresolvable(reason));
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ impl Plugin for NodePorts {
         if pod.ports.is_empty() {
             return Ok(Scope::default());
         }
-        Ok(Scope::each(AreFree(&pod.ports)))
+        Ok(Scope::each(PortsFilter(&pod.ports)))
     }
 
     fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
@@ -38,13 +38,13 @@ fn overlap(wanted: &[Port], taken: &[Port]) -> bool {
 }
 
 #[derive(Clone, Copy)]
-struct AreFree<'a>(&'a [Port]);
+struct PortsFilter<'a>(&'a [Port]);
 
-impl<'a> Check<'a> for AreFree<'a> {
+impl<'a> Check<'a> for PortsFilter<'a> {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if overlap(self.0, &host.ports) {
             let reason = "node(s) didn't have free ports for the requested pod ports";
-            return Err(Unschedulable::passing(reason));
+            return Err(Unschedulable::resolvable(reason));
         }
         Ok(())
     }

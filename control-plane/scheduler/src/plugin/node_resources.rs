@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use super::{BEST, Check, Plugin, Scope, Unschedulable};
+use super::{Check, MAX_SCORE, Plugin, Scope, Unschedulable};
 use crate::cluster_event::ClusterEvent;
 use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::resources::is_countable;
@@ -20,7 +20,7 @@ pub struct Ranked {
 
 impl Ranked {
     /// Upstream's default: CPU and memory alike.
-    pub(super) fn usual() -> Vec<Self> {
+    pub(super) fn defaults() -> Vec<Self> {
         let ranked = |name: &str| Self {
             name: name.to_owned(),
             weight: 1,
@@ -37,7 +37,7 @@ pub enum Strategy {
     LeastAllocated,
     /// Prefers nodes with fewer free resources (bin packing).
     MostAllocated,
-    /// A piecewise linear function through points of utilization in percent and score (0 to [`BEST`]).
+    /// A piecewise linear function through points of utilization in percent and score (0 to [`MAX_SCORE`]).
     RequestedToCapacityRatio(Vec<(i64, i64)>),
 }
 
@@ -58,7 +58,7 @@ impl Default for Fit {
     fn default() -> Self {
         Self {
             strategy: Strategy::default(),
-            ranked: Ranked::usual(),
+            ranked: Ranked::defaults(),
             ignored: Vec::new(),
             ignored_groups: Vec::new(),
         }
@@ -71,14 +71,14 @@ impl Plugin for Fit {
     }
 
     fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
-        Ok(Scope::each(HasRoom { of: self, pod }))
+        Ok(Scope::each(ResourcesFilter { of: self, pod }))
     }
 
     fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
-        let asked: Vec<(&Ranked, i64)> = asked(&self.ranked, &pod.requests.expected);
+        let requested: Vec<(&Ranked, i64)> = requested(&self.ranked, &pod.requests.expected);
         let score = |host: &&NodeInfo| {
             let mut sum = Weighted::default();
-            for (ranked, asked) in &asked {
+            for (ranked, requested) in &requested {
                 let capacity = host.node.allocatable.get(&ranked.name);
                 if capacity == 0 {
                     continue;
@@ -88,8 +88,8 @@ impl Plugin for Fit {
                     "memory" => host.load.1,
                     name => host.requested.get(name),
                 };
-                let wanted = used.wrapping_add(*asked);
-                sum.add(self.strategy.worth(wanted, capacity), ranked.weight);
+                let wanted = used.wrapping_add(*requested);
+                sum.add(self.strategy.score(wanted, capacity), ranked.weight);
             }
             match self.strategy {
                 Strategy::RequestedToCapacityRatio(_) => sum.rounded(),
@@ -100,10 +100,13 @@ impl Plugin for Fit {
     }
 
     fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
-        let has_room = |node: &Node| self.lacking(pod, node, &Resources::default(), 0).is_empty();
+        let fits_if_empty = |node: &Node| {
+            self.insufficient(pod, node, &Resources::default(), 0)
+                .is_empty()
+        };
         match event {
-            ClusterEvent::NodeAdded(node) => has_room(node),
-            ClusterEvent::NodeChanged(old, new) => has_room(new) && has_more(pod, old, new),
+            ClusterEvent::NodeAdded(node) => fits_if_empty(node),
+            ClusterEvent::NodeChanged(old, new) => fits_if_empty(new) && has_more(pod, old, new),
             ClusterEvent::PodGone(_) => true,
             ClusterEvent::PodChanged(old, new) => takes_less(pod, old, new),
             ClusterEvent::Itself(old, new) => takes_less(old, old, new),
@@ -114,15 +117,15 @@ impl Plugin for Fit {
 
 /// Whether a node's allocatable has grown for a resource that the pod requests.
 fn has_more(pod: &Pod, old: &Node, new: &Node) -> bool {
-    let (old, new, asked) = (&old.allocatable, &new.allocatable, &pod.requests.total);
-    let mut names = names(asked).filter(|name| asked.get(name) > 0);
+    let (old, new, requested) = (&old.allocatable, &new.allocatable, &pod.requests.total);
+    let mut names = names(requested).filter(|name| requested.get(name) > 0);
     new.pods > old.pods || names.any(|name| new.get(name) > old.get(name))
 }
 
 /// Whether another pod's request has shrunk for a resource that `pod` requests.
 fn takes_less(pod: &Pod, old: &Pod, new: &Pod) -> bool {
-    let asked = &pod.requests.total;
-    let mut names = names(asked).filter(|name| asked.get(name) > 0);
+    let requested = &pod.requests.total;
+    let mut names = names(requested).filter(|name| requested.get(name) > 0);
     names.any(|name| new.requests.total.get(name) < old.requests.total.get(name))
 }
 
@@ -134,7 +137,7 @@ fn names(resources: &Resources) -> impl Iterator<Item = &str> {
 }
 
 /// The pod's request of each scored resource, without the extended resources that it does not request.
-fn asked<'a>(ranked: &'a [Ranked], of: &Resources) -> Vec<(&'a Ranked, i64)> {
+fn requested<'a>(ranked: &'a [Ranked], of: &Resources) -> Vec<(&'a Ranked, i64)> {
     let amounts = ranked.iter().map(|ranked| (ranked, of.get(&ranked.name)));
     amounts
         .filter(|(ranked, amount)| *amount != 0 || !is_countable(&ranked.name))
@@ -142,22 +145,22 @@ fn asked<'a>(ranked: &'a [Ranked], of: &Resources) -> Vec<(&'a Ranked, i64)> {
 }
 
 #[derive(Clone, Copy)]
-struct HasRoom<'a> {
+struct ResourcesFilter<'a> {
     of: &'a Fit,
     pod: &'a Pod,
 }
 
-impl<'a> Check<'a> for HasRoom<'a> {
+impl<'a> Check<'a> for ResourcesFilter<'a> {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
-        let lacking = self
-            .of
-            .lacking(self.pod, &host.node, &host.requested, host.pods.len());
-        if lacking.is_empty() {
+        let insufficient =
+            self.of
+                .insufficient(self.pod, &host.node, &host.requested, host.pods.len());
+        if insufficient.is_empty() {
             return Ok(());
         }
         Err(Unschedulable {
-            is_final: lacking.iter().any(|(_, is_final)| *is_final),
-            reasons: lacking.into_iter().map(|(reason, _)| reason).collect(),
+            is_final: insufficient.iter().any(|(_, is_final)| *is_final),
+            reasons: insufficient.into_iter().map(|(reason, _)| reason).collect(),
         })
     }
 
@@ -168,45 +171,48 @@ impl<'a> Check<'a> for HasRoom<'a> {
 
 impl Fit {
     /// The insufficient resources of a node, and whether they would also be insufficient if it were empty.
-    fn lacking(
+    fn insufficient(
         &self,
         pod: &Pod,
         node: &Node,
         taken: &Resources,
         pods: usize,
     ) -> Vec<(Cow<'static, str>, bool)> {
-        let (asked, all) = (&pod.requests.total, &node.allocatable);
-        let mut lacking = Vec::new();
+        let (requested, all) = (&pod.requests.total, &node.allocatable);
+        let mut insufficient = Vec::new();
         if i64::try_from(pods).unwrap_or(i64::MAX) >= all.pods {
-            lacking.push(("Too many pods".into(), false));
+            insufficient.push(("Too many pods".into(), false));
         }
         let common = [
-            ("Insufficient cpu", asked.cpu, taken.cpu, all.cpu),
+            ("Insufficient cpu", requested.cpu, taken.cpu, all.cpu),
             (
                 "Insufficient memory",
-                asked.memory,
+                requested.memory,
                 taken.memory,
                 all.memory,
             ),
             (
                 "Insufficient ephemeral-storage",
-                asked.storage,
+                requested.storage,
                 taken.storage,
                 all.storage,
             ),
         ];
-        for (reason, asked, taken, all) in common {
-            if asked > 0 && asked > all.wrapping_sub(taken) {
-                lacking.push((reason.into(), asked > all));
+        for (reason, requested, taken, all) in common {
+            if requested > 0 && requested > all.wrapping_sub(taken) {
+                insufficient.push((reason.into(), requested > all));
             }
         }
-        for (name, asked) in &asked.others {
+        for (name, requested) in &requested.others {
             let all = all.get(name);
-            if *asked > 0 && !self.ignores(name) && *asked > all.wrapping_sub(taken.get(name)) {
-                lacking.push((format!("Insufficient {name}").into(), *asked > all));
+            if *requested > 0
+                && !self.ignores(name)
+                && *requested > all.wrapping_sub(taken.get(name))
+            {
+                insufficient.push((format!("Insufficient {name}").into(), *requested > all));
             }
         }
-        lacking
+        insufficient
     }
 
     fn ignores(&self, name: &str) -> bool {
@@ -220,14 +226,14 @@ impl Fit {
 
 impl Strategy {
     /// The score for this utilization.
-    fn worth(&self, used: i64, capacity: i64) -> i64 {
-        let is_too_much = used > capacity;
+    fn score(&self, used: i64, capacity: i64) -> i64 {
+        let exceeds = used > capacity;
         match self {
-            Self::LeastAllocated if is_too_much => 0,
-            Self::LeastAllocated => (capacity - used).wrapping_mul(BEST) / capacity,
-            Self::MostAllocated if is_too_much => BEST,
-            Self::MostAllocated => used.wrapping_mul(BEST) / capacity,
-            Self::RequestedToCapacityRatio(points) if is_too_much => line(points, 100),
+            Self::LeastAllocated if exceeds => 0,
+            Self::LeastAllocated => (capacity - used).wrapping_mul(MAX_SCORE) / capacity,
+            Self::MostAllocated if exceeds => MAX_SCORE,
+            Self::MostAllocated => used.wrapping_mul(MAX_SCORE) / capacity,
+            Self::RequestedToCapacityRatio(points) if exceeds => line(points, 100),
             Self::RequestedToCapacityRatio(points) => {
                 line(points, used.wrapping_mul(100) / capacity)
             }
@@ -237,7 +243,7 @@ impl Strategy {
 
 /// The value of a piecewise linear function, which is constant beyond its first and last point.
 pub(super) fn line(points: &[(i64, i64)], at: i64) -> i64 {
-    let next = points.iter().position(|(place, _)| at <= *place);
+    let next = points.iter().position(|(x, _)| at <= *x);
     match next {
         None => points.last().map_or(0, |(_, height)| *height),
         Some(0) => points[0].1,
@@ -287,7 +293,7 @@ pub(super) struct Balanced {
 impl Default for Balanced {
     fn default() -> Self {
         Self {
-            ranked: Ranked::usual(),
+            ranked: Ranked::defaults(),
         }
     }
 }
@@ -298,53 +304,55 @@ impl Plugin for Balanced {
     }
 
     fn score(&self, pod: &Pod, _: &Snapshot, hosts: &[&NodeInfo]) -> Option<Vec<i64>> {
-        let asked = asked(&self.ranked, &pod.requests.total);
-        if asked.iter().all(|(_, asked)| *asked == 0) {
+        let requested = requested(&self.ranked, &pod.requests.total);
+        if requested.iter().all(|(_, requested)| *requested == 0) {
             return None;
         }
-        let evenness = |host: &NodeInfo, with_pod: bool| {
-            let parts = asked.iter().filter_map(|(ranked, asked)| {
+        let balance = |host: &NodeInfo, with_pod: bool| {
+            let fractions = requested.iter().filter_map(|(ranked, requested)| {
                 let all = host.node.allocatable.get(&ranked.name);
                 let used = host.requested.get(&ranked.name);
                 let used = if with_pod {
-                    used.wrapping_add(*asked)
+                    used.wrapping_add(*requested)
                 } else {
                     used
                 };
-                (all != 0).then(|| part(used, all))
+                (all != 0).then(|| fraction(used, all))
             });
-            evenness(parts)
+            balance(fractions)
         };
         let score = |host: &&NodeInfo| {
-            let change = evenness(host, true) - evenness(host, false);
-            BEST / 2 + (BEST / 2 + change) / 2
+            let change = balance(host, true) - balance(host, false);
+            MAX_SCORE / 2 + (MAX_SCORE / 2 + change) / 2
         };
         Some(hosts.iter().map(score).collect())
     }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "upstream's arithmetic")]
-fn part(used: i64, all: i64) -> f64 {
+fn fraction(used: i64, all: i64) -> f64 {
     (used as f64 / all as f64).min(1.0)
 }
 
-/// [`BEST`] if all fractions are equal, and less the higher their standard deviation.
+/// [`MAX_SCORE`] if all fractions are equal, and less the higher their standard deviation.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
     reason = "upstream's arithmetic"
 )]
-fn evenness(parts: impl Iterator<Item = f64> + Clone) -> i64 {
-    let count = parts.clone().count();
-    let mut first_two = parts.clone();
+fn balance(fractions: impl Iterator<Item = f64> + Clone) -> i64 {
+    let count = fractions.clone().count();
+    let mut first_two = fractions.clone();
     let deviation = match (count, first_two.next(), first_two.next()) {
         (2, Some(a), Some(b)) => ((a - b) / 2.0).abs(),
         (3.., ..) => {
-            let mean = parts.clone().sum::<f64>() / count as f64;
-            let squares = parts.fold(0.0, |sum, part| sum + (part - mean) * (part - mean));
+            let mean = fractions.clone().sum::<f64>() / count as f64;
+            let squares = fractions.fold(0.0, |sum, fraction| {
+                sum + (fraction - mean) * (fraction - mean)
+            });
             (squares / count as f64).sqrt()
         }
         _ => 0.0,
     };
-    ((1.0 - deviation) * BEST as f64) as i64
+    ((1.0 - deviation) * MAX_SCORE as f64) as i64
 }

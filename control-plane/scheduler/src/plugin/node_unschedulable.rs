@@ -18,23 +18,23 @@ impl Plugin for NodeUnschedulable {
     }
 
     fn prepare<'a>(&'a self, pod: &'a Pod, _: &'a Snapshot) -> Result<Scope<'a>, Unschedulable> {
-        if does_not_mind(pod) {
+        if tolerates_cordon(pod) {
             return Ok(Scope::default());
         }
-        Ok(Scope::each(IsOpen))
+        Ok(Scope::each(CordonFilter))
     }
 
     fn helps(&self, _: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
         match event {
             ClusterEvent::NodeAdded(node) => !node.is_unschedulable,
             ClusterEvent::NodeChanged(old, new) => old.is_unschedulable && !new.is_unschedulable,
-            ClusterEvent::Itself(_, new) => does_not_mind(new),
+            ClusterEvent::Itself(_, new) => tolerates_cordon(new),
             _ => false,
         }
     }
 }
 
-fn does_not_mind(pod: &Pod) -> bool {
+fn tolerates_cordon(pod: &Pod) -> bool {
     let taint = Taint {
         key: "node.kubernetes.io/unschedulable".to_owned(),
         effect: "NoSchedule".to_owned(),
@@ -44,12 +44,12 @@ fn does_not_mind(pod: &Pod) -> bool {
 }
 
 #[derive(Clone, Copy)]
-struct IsOpen;
+struct CordonFilter;
 
-impl<'a> Check<'a> for IsOpen {
+impl<'a> Check<'a> for CordonFilter {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if host.node.is_unschedulable {
-            return Err(Unschedulable::lasting("node(s) were unschedulable"));
+            return Err(Unschedulable::unresolvable("node(s) were unschedulable"));
         }
         Ok(())
     }

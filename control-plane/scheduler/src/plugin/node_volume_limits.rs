@@ -56,11 +56,11 @@ impl<'a> Check<'a> for WithinLimits<'a> {
         for (name, _) in &self.wanted {
             match limits.and_then(|limits| limits.get(*name)) {
                 Some(Some(limit)) if self.exceeds(host, name, *limit) => {
-                    return Err(Unschedulable::passing("node(s) exceed max volume count"));
+                    return Err(Unschedulable::resolvable("node(s) exceed max volume count"));
                 }
                 None if csi.driver(name).must_be_installed => {
                     let reason = format!("{name} CSI driver is not installed on the node");
-                    return Err(Unschedulable::lasting(reason));
+                    return Err(Unschedulable::unresolvable(reason));
                 }
                 _ => {}
             }

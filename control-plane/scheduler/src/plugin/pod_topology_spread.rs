@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use api::selector::LabelSelector;
 
-use super::taint_toleration::welcomes;
+use super::taint_toleration::is_tolerated_by;
 use super::{Plugin, Scope, Unschedulable};
 use crate::cluster_event::ClusterEvent;
 use crate::snapshot::{Column, NodeInfo, Snapshot};
@@ -31,7 +31,7 @@ pub struct PodTopologySpread {
 
 impl Default for PodTopologySpread {
     fn default() -> Self {
-        let wish = |topology: &str, max_skew| Constraint {
+        let schedule_anyway = |topology: &str, max_skew| Constraint {
             max_skew,
             topology: topology.to_owned(),
             is_hard: false,
@@ -41,7 +41,10 @@ impl Default for PodTopologySpread {
             honors_taints: false,
         };
         Self {
-            defaults: vec![wish(HOSTNAME, 3), wish("topology.kubernetes.io/zone", 5)],
+            defaults: vec![
+                schedule_anyway(HOSTNAME, 3),
+                schedule_anyway("topology.kubernetes.io/zone", 5),
+            ],
             is_lenient: true,
         }
     }
@@ -114,14 +117,17 @@ impl PodTopologySpread {
         if wanted.peek().is_none() {
             return Vec::new();
         }
-        let kin = (!is_own).then(|| world.workloads.kin(pod));
-        if kin.as_ref().is_some_and(LabelSelector::is_empty) {
+        let default_selector = (!is_own).then(|| world.workloads.default_selector(pod));
+        if default_selector
+            .as_ref()
+            .is_some_and(LabelSelector::is_empty)
+        {
             return Vec::new();
         }
         let rule = |constraint: &'a Constraint| Rule {
             constraint,
-            selector: match &kin {
-                Some(kin) => Cow::Owned(kin.clone()),
+            selector: match &default_selector {
+                Some(default_selector) => Cow::Owned(default_selector.clone()),
                 None => Cow::Borrowed(&constraint.selector),
             },
             column: world.column(&constraint.topology),
@@ -147,19 +153,19 @@ impl Rule<'_> {
     /// Whether pods on a node count for this pod.
     fn honors(&self, pod: &Pod, node: &Node) -> bool {
         let constraint = self.constraint;
-        (!constraint.honors_affinity || pod.node_affinity.takes(node))
-            && (!constraint.honors_taints || welcomes(node, pod))
+        (!constraint.honors_affinity || pod.node_affinity.matches(node))
+            && (!constraint.honors_taints || is_tolerated_by(node, pod))
     }
 
     /// Visits the node slots that have matching pods, with their counts. An empty selector counts nothing.
-    fn each_counted(&self, pod: &Pod, world: &Snapshot, mut tell: impl FnMut(usize, i64)) {
+    fn each_counted(&self, pod: &Pod, world: &Snapshot, mut visit: impl FnMut(usize, i64)) {
         if self.selector.is_empty() {
             return;
         }
-        for (family, places) in world.families.within(pod.namespace()) {
+        for (family, slot_counts) in world.families.within(pod.namespace()) {
             if !family.is_leaving && self.selects(&family.labels) {
-                for (slot, count) in places {
-                    tell(*slot, i64::from(*count));
+                for (slot, count) in slot_counts {
+                    visit(*slot, i64::from(*count));
                 }
             }
         }
@@ -167,6 +173,6 @@ impl Rule<'_> {
 }
 
 /// Whether a node has the topology label of every constraint.
-fn is_in_all(rules: &[Rule<'_>], slot: usize) -> bool {
+fn has_all_keys(rules: &[Rule<'_>], slot: usize) -> bool {
     rules.iter().all(|rule| rule.column.value(slot).is_some())
 }

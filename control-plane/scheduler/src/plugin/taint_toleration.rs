@@ -8,7 +8,7 @@ use crate::cluster_event::ClusterEvent;
 use crate::snapshot::{NodeInfo, Snapshot};
 use crate::view::{Node, Pod};
 
-const PREFERS_NOT: &str = "PreferNoSchedule";
+const PREFER_NO_SCHEDULE: &str = "PreferNoSchedule";
 
 /// Rejects nodes with untolerated taints, and scores by untolerated `PreferNoSchedule` taints.
 #[derive(Clone, Copy, Debug)]
@@ -29,19 +29,21 @@ impl Plugin for TaintToleration {
                 .node
                 .taints
                 .iter()
-                .filter(|taint| taint.effect == PREFERS_NOT);
-            let minded = taints
+                .filter(|taint| taint.effect == PREFER_NO_SCHEDULE);
+            let untolerated = taints
                 .filter(|taint| !is_tolerated(&pod.tolerations, taint))
                 .count();
-            i64::try_from(minded).unwrap_or(i64::MAX)
+            i64::try_from(untolerated).unwrap_or(i64::MAX)
         });
         Some(normalize(counts.collect(), true))
     }
 
     fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
         match event {
-            ClusterEvent::NodeAdded(node) => welcomes(node, pod),
-            ClusterEvent::NodeChanged(old, new) => !welcomes(old, pod) && welcomes(new, pod),
+            ClusterEvent::NodeAdded(node) => is_tolerated_by(node, pod),
+            ClusterEvent::NodeChanged(old, new) => {
+                !is_tolerated_by(old, pod) && is_tolerated_by(new, pod)
+            }
             ClusterEvent::Itself(old, new) => old.tolerations.len() != new.tolerations.len(),
             _ => false,
         }
@@ -53,10 +55,12 @@ struct Tolerates<'a>(&'a Pod);
 
 impl<'a> Check<'a> for Tolerates<'a> {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
-        if welcomes(&host.node, self.0) {
+        if is_tolerated_by(&host.node, self.0) {
             return Ok(());
         }
-        Err(Unschedulable::lasting("node(s) had untolerated taint(s)"))
+        Err(Unschedulable::unresolvable(
+            "node(s) had untolerated taint(s)",
+        ))
     }
 
     fn copy(&self) -> Box<dyn Check<'a> + 'a> {
@@ -65,7 +69,7 @@ impl<'a> Check<'a> for Tolerates<'a> {
 }
 
 /// Whether the pod tolerates all taints of a node that prevent scheduling.
-pub(super) fn welcomes(node: &Node, pod: &Pod) -> bool {
+pub(super) fn is_tolerated_by(node: &Node, pod: &Pod) -> bool {
     let mut taints = node.taints.iter();
-    taints.all(|taint| taint.effect == PREFERS_NOT || is_tolerated(&pod.tolerations, taint))
+    taints.all(|taint| taint.effect == PREFER_NO_SCHEDULE || is_tolerated(&pod.tolerations, taint))
 }

@@ -19,13 +19,13 @@ fn verdict(name: &str, pod: &Pod, node: Node) -> Result<(), String> {
 
 fn on_world(name: &str, pod: &Pod, world: &Snapshot) -> Result<(), String> {
     let plugin = plugin(name);
-    let told = |refusal: Unschedulable| refusal.reasons.join(", ");
-    let scope = plugin.prepare(pod, world).map_err(told)?;
+    let message = |rejection: Unschedulable| rejection.reasons.join(", ");
+    let scope = plugin.prepare(pod, world).map_err(message)?;
     let host = world.hosts().next().unwrap();
     scope
         .check
         .map_or(Ok(()), |check| check.fits(host))
-        .map_err(told)
+        .map_err(message)
 }
 
 fn scores(name: &str, pod: &Pod, world: &Snapshot) -> Option<Vec<i64>> {
@@ -45,10 +45,10 @@ fn tainted(taints: Value) -> Node {
 fn untolerated_taints_filter_a_node() {
     let taint = |effect: &str| json!([{"key": "k", "value": "v", "effect": effect}]);
     let tolerating = |toleration: Value| pod("a", json!({"tolerations": [toleration]}));
-    let refused = Err("node(s) had untolerated taint(s)".to_owned());
+    let rejected = Err("node(s) had untolerated taint(s)".to_owned());
     let check = |pod: &Pod, effect: &str| verdict("TaintToleration", pod, tainted(taint(effect)));
-    assert_eq!(check(&pod("a", json!({})), "NoSchedule"), refused);
-    assert_eq!(check(&pod("a", json!({})), "NoExecute"), refused);
+    assert_eq!(check(&pod("a", json!({})), "NoSchedule"), rejected);
+    assert_eq!(check(&pod("a", json!({})), "NoExecute"), rejected);
     assert_eq!(check(&pod("a", json!({})), "PreferNoSchedule"), Ok(()));
     for (toleration, expected) in [
         (json!({"operator": "Exists"}), true),
@@ -108,7 +108,7 @@ fn insufficient_resources_are_named() {
         )
     };
     let requests = json!({"cpu": "900m", "memory": "1", "example.com/gpu": "1"});
-    let asking = pod(
+    let incoming = pod(
         "a",
         json!({"containers": [{"name": "c", "resources": {"requests": requests}}]}),
     );
@@ -118,18 +118,18 @@ fn insufficient_resources_are_named() {
         json!({"nodeName": "n", "containers": cpu("500m")["containers"]}),
     )));
     assert_eq!(
-        on_world("NodeResourcesFit", &asking, &world).unwrap_err(),
+        on_world("NodeResourcesFit", &incoming, &world).unwrap_err(),
         "Too many pods, Insufficient cpu, Insufficient memory, Insufficient example.com/gpu"
     );
     let check = plugin("NodeResourcesFit");
-    let scope = check.prepare(&asking, &world).unwrap();
-    let refusal = scope
+    let scope = check.prepare(&incoming, &world).unwrap();
+    let rejection = scope
         .check
         .unwrap()
         .fits(world.host("n").unwrap())
         .unwrap_err();
     // Memory is insufficient even without the other pod.
-    assert!(refusal.is_final);
+    assert!(rejection.is_final);
 }
 
 #[test]
@@ -139,15 +139,15 @@ fn the_least_allocated_node_scores_highest() {
         "x",
         json!({"nodeName": "a", "containers": cpu("2")["containers"]}),
     )));
-    let asking = pod("p", cpu("1"));
+    let incoming = pod("p", cpu("1"));
     // CPU: 25% and 75% free. Memory, with 200 MiB for each pod without a request: 95% and 97%.
     assert_eq!(
-        scores("NodeResourcesFit", &asking, &world),
+        scores("NodeResourcesFit", &incoming, &world),
         Some(vec![60, 86])
     );
     // Without memory requests, more CPU is less balanced.
     assert_eq!(
-        scores("NodeResourcesBalancedAllocation", &asking, &world),
+        scores("NodeResourcesBalancedAllocation", &incoming, &world),
         Some(vec![68, 68])
     );
     assert_eq!(
@@ -192,10 +192,13 @@ fn images_score_by_size_and_spread() {
         let images = json!([{"names": ["i:1"], "sizeBytes": size}]);
         node(name, &json!({}), &json!({"status": {"images": images}}))
     };
-    let asking = pod("p", json!({"containers": [{"name": "c", "image": "i:1"}]}));
+    let incoming = pod("p", json!({"containers": [{"name": "c", "image": "i:1"}]}));
     let world = world([with("a", 500 * 1024 * 1024), plain("b")]);
     // Half of the nodes have it: 250 MiB in the range from 23 to 1000.
-    assert_eq!(scores("ImageLocality", &asking, &world), Some(vec![23, 0]));
+    assert_eq!(
+        scores("ImageLocality", &incoming, &world),
+        Some(vec![23, 0])
+    );
     assert_eq!(scores("ImageLocality", &pod("p", json!({})), &world), None);
 }
 
@@ -222,12 +225,12 @@ fn domains_with_fewer_pods_score_higher() {
                 world.set_pod(Arc::new(labelled(&name, &json!({"app": "a"}), spec)));
             }
         }
-        let asking = labelled(
+        let incoming = labelled(
             "p",
             &json!({"app": "a"}),
             json!({"topologySpreadConstraints": constraints}),
         );
-        let scores = scores("PodTopologySpread", &asking, &world);
+        let scores = scores("PodTopologySpread", &incoming, &world);
         assert_eq!(scores, Some(expected.to_vec()), "{constraints}");
     }
 }
@@ -237,29 +240,29 @@ fn no_domain_may_exceed_max_skew() {
     let hard = json!([{"maxSkew": 1, "topologyKey": "kubernetes.io/hostname",
                        "whenUnsatisfiable": "DoNotSchedule",
                        "labelSelector": {"matchLabels": {"app": "a"}}}]);
-    let asking = labelled(
+    let incoming = labelled(
         "p",
         &json!({"app": "a"}),
         json!({"topologySpreadConstraints": hard}),
     );
     let mut world = world([plain("n"), plain("m")]);
-    assert_eq!(on_world("PodTopologySpread", &asking, &world), Ok(()));
+    assert_eq!(on_world("PodTopologySpread", &incoming, &world), Ok(()));
     world.set_pod(Arc::new(labelled(
         "q",
         &json!({"app": "a"}),
         json!({"nodeName": "n"}),
     )));
-    let refused = "node(s) didn't match pod topology spread constraints";
+    let rejected = "node(s) didn't match pod topology spread constraints";
     assert_eq!(
-        on_world("PodTopologySpread", &asking, &world),
-        Err(refused.to_owned())
+        on_world("PodTopologySpread", &incoming, &world),
+        Err(rejected.to_owned())
     );
     world.set_pod(Arc::new(labelled(
         "r",
         &json!({"app": "a"}),
         json!({"nodeName": "m"}),
     )));
-    assert_eq!(on_world("PodTopologySpread", &asking, &world), Ok(()));
+    assert_eq!(on_world("PodTopologySpread", &incoming, &world), Ok(()));
 }
 
 #[test]
@@ -272,19 +275,19 @@ fn pod_affinity_and_anti_affinity_apply() {
     let check = |pod: &Pod, world: &Snapshot| on_world("InterPodAffinity", pod, world);
     // The first pod of a group with affinity to itself is schedulable.
     assert_eq!(check(&near("a"), &world), Ok(()));
-    let lonely = Err("node(s) didn't match pod affinity rules".to_owned());
-    assert_eq!(check(&near("b"), &world), lonely);
+    let affinity_error = Err("node(s) didn't match pod affinity rules".to_owned());
+    assert_eq!(check(&near("b"), &world), affinity_error);
     world.set_pod(Arc::new(labelled(
         "q",
         &json!({"app": "b"}),
         json!({"nodeName": "n"}),
     )));
     assert_eq!(check(&near("b"), &world), Ok(()));
-    let crowded = Err("node(s) didn't match pod anti-affinity rules".to_owned());
-    assert_eq!(check(&apart("b"), &world), crowded);
-    let mut jealous = required("podAntiAffinity", "a");
-    jealous["nodeName"] = json!("n");
-    world.set_pod(Arc::new(labelled("r", &json!({"app": "c"}), jealous)));
+    let anti_affinity_error = Err("node(s) didn't match pod anti-affinity rules".to_owned());
+    assert_eq!(check(&apart("b"), &world), anti_affinity_error);
+    let mut exclusive = required("podAntiAffinity", "a");
+    exclusive["nodeName"] = json!("n");
+    world.set_pod(Arc::new(labelled("r", &json!({"app": "c"}), exclusive)));
     let unwanted = Err("node(s) didn't satisfy existing pods anti-affinity rules".to_owned());
     assert_eq!(
         check(&labelled("p", &json!({"app": "a"}), json!({})), &world),
@@ -298,11 +301,11 @@ fn pod_affinity_and_anti_affinity_apply() {
 
 #[test]
 fn pods_with_resource_claims_stay_pending() {
-    let asking = pod(
+    let incoming = pod(
         "p",
         json!({"resourceClaims": [{"name": "gpu", "resourceClaimName": "x"}]}),
     );
-    assert!(verdict("DynamicResources", &asking, plain("n")).is_err());
+    assert!(verdict("DynamicResources", &incoming, plain("n")).is_err());
 }
 
 #[test]

@@ -11,14 +11,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::node_resources::line;
-use super::{BEST, Check, Plugin, Scope, Unschedulable};
+use super::{Check, MAX_SCORE, Plugin, Scope, Unschedulable};
 use crate::cluster_event::{ClusterEvent, Storage as Change};
 use crate::snapshot::{NodeInfo, Snapshot, Storage};
 use crate::view::storage::{Claim, Volume};
 use crate::view::{Node, Pod, selects};
 
 /// The score of a PV by the percentage of it that is requested.
-const WORTH: [(i64, i64); 2] = [(0, BEST), (100, 0)];
+const SHAPE: [(i64, i64); 2] = [(0, MAX_SCORE), (100, 0)];
 
 /// Filters and scores nodes by whether the pod's PVCs can be bound there.
 #[derive(Clone, Copy, Debug)]
@@ -75,7 +75,7 @@ impl Plugin for VolumeBinding {
         }
         let score = |host: &&NodeInfo| {
             let bindings = find(&claims, &host.node, &world.storage).unwrap_or_default();
-            worth(&bindings)
+            capacity_score(&bindings)
         };
         Some(hosts.iter().map(score).collect())
     }
@@ -124,11 +124,11 @@ pub fn bindings(pod: &Pod, node: &Node, storage: &Storage) -> Bindings {
 /// Finds the claims of a pod.
 fn claims(pod: &Pod, storage: &Storage) -> Result<Claims, Unschedulable> {
     let mut claims = Claims::default();
-    let mut is_waited_for = false;
+    let mut has_unbound_immediate = false;
     for used in &pod.claims {
         let name = &used.name;
         let Some(claim) = storage.claim(pod.namespace(), name) else {
-            return Err(Unschedulable::lasting(match used.is_ephemeral {
+            return Err(Unschedulable::unresolvable(match used.is_ephemeral {
                 true => format!(
                     "waiting for ephemeral volume controller to create the persistentvolumeclaim {name:?}"
                 ),
@@ -137,17 +137,17 @@ fn claims(pod: &Pod, storage: &Storage) -> Result<Claims, Unschedulable> {
         };
         if claim.is_lost {
             let volume = &claim.volume;
-            return Err(Unschedulable::lasting(format!(
+            return Err(Unschedulable::unresolvable(format!(
                 "persistentvolumeclaim {name:?} bound to non-existent persistentvolume {volume:?}"
             )));
         }
         if claim.is_leaving {
             let reason = format!("persistentvolumeclaim {name:?} is being deleted");
-            return Err(Unschedulable::lasting(reason));
+            return Err(Unschedulable::unresolvable(reason));
         }
         if used.is_ephemeral && claim.owner.as_deref() != Some(&*pod.uid) {
             let (namespace, pod) = (pod.namespace(), &pod.name);
-            return Err(Unschedulable::lasting(format!(
+            return Err(Unschedulable::unresolvable(format!(
                 "PVC {namespace}/{name} was not created for pod {namespace}/{pod} (pod is not owner)"
             )));
         }
@@ -162,12 +162,12 @@ fn claims(pod: &Pod, storage: &Storage) -> Result<Claims, Unschedulable> {
         } else if claim.volume.is_empty() && waits() {
             claims.waiting.push(claim.clone());
         } else {
-            is_waited_for = true;
+            has_unbound_immediate = true;
         }
     }
-    if is_waited_for {
+    if has_unbound_immediate {
         let reason = "pod has unbound immediate PersistentVolumeClaims";
-        return Err(Unschedulable::lasting(reason));
+        return Err(Unschedulable::unresolvable(reason));
     }
     claims.waiting.sort_by_key(|claim| claim.size);
     Ok(claims)
@@ -246,9 +246,9 @@ fn find_waiting(
 
 /// The PV that is pre-bound to a PVC, or else the smallest match.
 fn smallest(claim: &Claim, node: &Node, storage: &Storage, taken: &[&str]) -> Option<Arc<Volume>> {
-    let will_do = |volume: &&Arc<Volume>| {
+    let is_match = |volume: &&Arc<Volume>| {
         !taken.contains(&volume.name.as_str())
-            && !storage.is_given_away(volume, claim)
+            && !storage.is_assumed_for_other(volume, claim)
             && (volume.claim.is_none() || volume.is_for(claim))
             && volume.size >= claim.size
             && volume.form == claim.form
@@ -259,7 +259,7 @@ fn smallest(claim: &Claim, node: &Node, storage: &Storage, taken: &[&str]) -> Op
         .volumes
         .values()
         .filter(|volume| volume.class == claim.class);
-    let possible: Vec<&Arc<Volume>> = of_class.filter(will_do).collect();
+    let possible: Vec<&Arc<Volume>> = of_class.filter(is_match).collect();
     if let Some(kept) = possible.iter().find(|volume| volume.is_for(claim)) {
         return reaches(kept, node).then(|| (*kept).clone());
     }
@@ -283,19 +283,19 @@ fn reaches(volume: &Volume, node: &Node) -> bool {
 }
 
 /// The mean of the scores of the StorageClasses.
-fn worth(bindings: &Bindings) -> i64 {
+fn capacity_score(bindings: &Bindings) -> i64 {
     let mut classes: BTreeMap<&str, (i64, i64)> = BTreeMap::new();
     for (claim, volume) in &bindings.found {
-        let (asked, size) = classes.entry(&volume.class).or_default();
-        *asked = asked.saturating_add(claim.size);
+        let (requested, size) = classes.entry(&volume.class).or_default();
+        *requested = requested.saturating_add(claim.size);
         *size = size.saturating_add(volume.size);
     }
-    let worth = |(asked, size): &(i64, i64)| match size {
-        0 => line(&WORTH, 100),
-        _ if asked > size => line(&WORTH, 100),
-        _ => line(&WORTH, asked.saturating_mul(100) / size),
+    let capacity_score = |(requested, size): &(i64, i64)| match size {
+        0 => line(&SHAPE, 100),
+        _ if requested > size => line(&SHAPE, 100),
+        _ => line(&SHAPE, requested.saturating_mul(100) / size),
     };
-    let sum: i64 = classes.values().map(worth).sum();
+    let sum: i64 = classes.values().map(capacity_score).sum();
     let count = i64::try_from(classes.len()).unwrap_or(1);
     // Halves are rounded up.
     (2 * sum + count).checked_div(2 * count).unwrap_or(0)

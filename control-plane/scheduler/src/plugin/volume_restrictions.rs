@@ -25,7 +25,7 @@ impl Plugin for VolumeRestrictions {
             let name = &claim.name;
             let Some(known) = world.storage.claim(pod.namespace(), name) else {
                 let reason = format!("persistentvolumeclaim {name:?} not found");
-                return Err(Unschedulable::lasting(reason));
+                return Err(Unschedulable::unresolvable(reason));
             };
             if known.modes.contains("ReadWriteOncePod") {
                 alone.push(name.as_str());
@@ -35,7 +35,7 @@ impl Plugin for VolumeRestrictions {
         if pod.disks.is_empty() && users == 0 {
             return Ok(Scope::default());
         }
-        Ok(Scope::each(AreFree { pod, alone, users }))
+        Ok(Scope::each(RestrictionsFilter { pod, alone, users }))
     }
 
     fn helps(&self, pod: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
@@ -60,7 +60,7 @@ fn conflict(pod: &Pod, other: &Pod) -> bool {
 }
 
 #[derive(Clone)]
-struct AreFree<'a> {
+struct RestrictionsFilter<'a> {
     pod: &'a Pod,
     /// The pod's `ReadWriteOncePod` PVCs.
     alone: Vec<&'a str>,
@@ -68,13 +68,13 @@ struct AreFree<'a> {
     users: i64,
 }
 
-impl<'a> Check<'a> for AreFree<'a> {
+impl<'a> Check<'a> for RestrictionsFilter<'a> {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         if host.pods.iter().any(|other| conflict(self.pod, other)) {
-            return Err(Unschedulable::passing("node(s) had no available disk"));
+            return Err(Unschedulable::resolvable("node(s) had no available disk"));
         }
         if self.users > 0 {
-            return Err(Unschedulable::passing(
+            return Err(Unschedulable::resolvable(
                 "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod",
             ));
         }

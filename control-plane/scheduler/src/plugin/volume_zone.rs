@@ -42,18 +42,18 @@ impl Plugin for VolumeZone {
             .iter()
             .filter_map(|used| storage.claim(pod.namespace(), &used.name));
         let volumes = claims.filter_map(|claim| storage.volumes.get(&claim.volume));
-        let places = volumes.flat_map(|volume| {
+        let zone_labels = volumes.flat_map(|volume| {
             LABELS.iter().filter_map(|(label, newer)| {
                 let values = volume.labels.get(*label)?;
                 // Volumes that are in several zones name them all.
                 Some((*label, *newer, values.split("__").collect()))
             })
         });
-        let places: Vec<ZoneLabel<'_>> = places.collect();
-        if places.is_empty() {
+        let zone_labels: Vec<ZoneLabel<'_>> = zone_labels.collect();
+        if zone_labels.is_empty() {
             return Ok(Scope::default());
         }
-        Ok(Scope::each(IsThere(places)))
+        Ok(Scope::each(ZoneFilter(zone_labels)))
     }
 
     fn helps(&self, _: &Pod, event: &ClusterEvent<'_>, _: &Snapshot) -> bool {
@@ -70,22 +70,22 @@ impl Plugin for VolumeZone {
 type ZoneLabel<'a> = (&'static str, &'static str, Vec<&'a str>);
 
 #[derive(Clone)]
-struct IsThere<'a>(Vec<ZoneLabel<'a>>);
+struct ZoneFilter<'a>(Vec<ZoneLabel<'a>>);
 
-impl<'a> Check<'a> for IsThere<'a> {
+impl<'a> Check<'a> for ZoneFilter<'a> {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
         let labels = &host.node.labels;
         if !LABELS.iter().any(|(label, _)| labels.contains_key(*label)) {
             return Ok(());
         }
-        let is_there = |(label, newer, values): &ZoneLabel<'_>| {
+        let is_in_zone = |(label, newer, values): &ZoneLabel<'_>| {
             let found = labels.get(*label).or_else(|| labels.get(*newer));
             found.is_some_and(|value| values.contains(&value.as_str()))
         };
-        if self.0.iter().all(is_there) {
+        if self.0.iter().all(is_in_zone) {
             return Ok(());
         }
-        Err(Unschedulable::lasting(
+        Err(Unschedulable::unresolvable(
             "node(s) had no available volume zone",
         ))
     }

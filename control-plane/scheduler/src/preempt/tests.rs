@@ -2,9 +2,9 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::cycle::decide;
-use crate::fixture::{cpu, labelled, node, pod, read, turn, world};
+use crate::fixture::{cpu, labelled, node, pod, read, search_state, world};
 
-fn asking(name: &str, priority: i32, amount: &str, more: Value) -> Pod {
+fn requesting(name: &str, priority: i32, amount: &str, more: Value) -> Pod {
     let mut spec = cpu(amount);
     spec["priority"] = priority.into();
     for (field, value) in more.as_object().unwrap() {
@@ -14,7 +14,7 @@ fn asking(name: &str, priority: i32, amount: &str, more: Value) -> Pod {
 }
 
 fn placed(name: &str, priority: i32, amount: &str, on: &str) -> Arc<Pod> {
-    Arc::new(asking(name, priority, amount, json!({"nodeName": on})))
+    Arc::new(requesting(name, priority, amount, json!({"nodeName": on})))
 }
 
 fn cluster(nodes: &[&str], pods: &[Arc<Pod>]) -> Snapshot {
@@ -24,9 +24,9 @@ fn cluster(nodes: &[&str], pods: &[Arc<Pod>]) -> Snapshot {
 }
 
 fn plan_for(pod: &Pod, world: &Snapshot) -> Result<Plan, PreemptionFailed> {
-    let (profile, mut turn) = (Profile::default(), turn());
-    let fit_error = decide(&profile, pod, world, &mut turn).unwrap_err();
-    plan(&profile, pod, world, &fit_error, &mut turn)
+    let (profile, mut search_state) = (Profile::default(), search_state());
+    let fit_error = decide(&profile, pod, world, &mut search_state).unwrap_err();
+    plan(&profile, pod, world, &fit_error, &mut search_state)
 }
 
 fn names(plan: &Plan) -> Vec<&str> {
@@ -41,9 +41,9 @@ fn the_fewest_and_lowest_priority_victims_are_chosen() {
         placed("mid", 2, "1", "a"),
     ];
     let world = cluster(&["a"], &pods);
-    let plan = plan_for(&asking("p", 10, "1", json!({})), &world).unwrap();
+    let plan = plan_for(&requesting("p", 10, "1", json!({})), &world).unwrap();
     assert_eq!(names(&plan), ["lower"]);
-    let plan = plan_for(&asking("p", 10, "3", json!({})), &world).unwrap();
+    let plan = plan_for(&requesting("p", 10, "3", json!({})), &world).unwrap();
     assert_eq!(names(&plan), ["low", "lower"]);
 }
 
@@ -55,7 +55,7 @@ fn the_node_with_the_cheapest_victims_is_chosen() {
         placed("z", 4, "4", "c"),
     ];
     let world = cluster(&["a", "b", "c"], &pods);
-    let plan = plan_for(&asking("p", 10, "1", json!({})), &world).unwrap();
+    let plan = plan_for(&requesting("p", 10, "1", json!({})), &world).unwrap();
     assert_eq!((plan.node.as_str(), names(&plan)), ("b", vec!["y"]));
 }
 
@@ -71,7 +71,7 @@ fn disruption_budgets_are_respected_if_possible() {
     world
         .budgets
         .insert(("n".to_owned(), "b".to_owned()), budget.into());
-    let plan = plan_for(&asking("p", 10, "1", json!({})), &world).unwrap();
+    let plan = plan_for(&requesting("p", 10, "1", json!({})), &world).unwrap();
     assert_eq!((names(&plan), plan.violations), (vec!["y"], 0));
 }
 
@@ -83,16 +83,16 @@ fn a_failed_preemption_has_a_reason() {
     );
     let reason = |pod: &Pod| plan_for(pod, &world).unwrap_err().reason;
     assert_eq!(
-        reason(&asking("p", 5, "4", json!({}))),
+        reason(&requesting("p", 5, "4", json!({}))),
         "0/2 nodes are available: 2 No preemption victims found for incoming pod."
     );
     assert_eq!(
-        reason(&asking("p", 9, "5", json!({}))),
+        reason(&requesting("p", 9, "5", json!({}))),
         "0/2 nodes are available: 2 Preemption is not helpful for scheduling."
     );
-    let polite = asking("p", 9, "4", json!({"preemptionPolicy": "Never"}));
+    let non_preempting = requesting("p", 9, "4", json!({"preemptionPolicy": "Never"}));
     assert_eq!(
-        reason(&polite),
+        reason(&non_preempting),
         "not eligible due to preemptionPolicy=Never."
     );
 }
@@ -102,7 +102,7 @@ fn a_pod_with_terminating_victims_does_not_preempt_again() {
     let mut leaving = Pod::clone(&placed("x", 1, "4", "a"));
     leaving.is_preempted = true;
     let mut world = cluster(&["a"], &[Arc::new(leaving)]);
-    let waiting = asking("p", 9, "4", json!({}));
+    let waiting = requesting("p", 9, "4", json!({}));
     world.nominated.set(&Arc::new(waiting.clone()), "a");
     let failed = plan_for(&waiting, &world).unwrap_err();
     assert_eq!(
@@ -121,7 +121,7 @@ fn pods_that_conflict_by_constraint_are_victims_too() {
         &["a"],
         &[placed("x", 1, "1", "a"), placed("y", 1, "1", "a")],
     );
-    let plan = plan_for(&asking("p", 9, "1", json!({"affinity": apart})), &world).unwrap();
+    let plan = plan_for(&requesting("p", 9, "1", json!({"affinity": apart})), &world).unwrap();
     assert_eq!(names(&plan), ["x"]);
     assert!(pod("p", json!({})).preempts);
 }

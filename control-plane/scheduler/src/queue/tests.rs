@@ -37,14 +37,14 @@ fn unschedulable_pods_wait_for_an_event_and_then_back_off() {
     queue.set(with("a", 0), start);
     queue.set(with("b", 0), start);
     queue.take(start);
-    queue.refused("a", UnschedulablePlugins::from(["X"]), start);
-    queue.hear(start, |_, unschedulable_plugins| {
+    queue.mark_unschedulable("a", UnschedulablePlugins::from(["X"]), start);
+    queue.handle_event(start, |_, unschedulable_plugins| {
         unschedulable_plugins.contains("Y")
     });
     assert_eq!(name(queue.take(start)), Some("b".to_owned()));
     assert_eq!(name(queue.take(start)), None);
     queue.set(with("c", 0), start);
-    queue.hear(start, |_, unschedulable_plugins| {
+    queue.handle_event(start, |_, unschedulable_plugins| {
         unschedulable_plugins.contains("X")
     });
     // It backs off while other pods are active.
@@ -82,9 +82,9 @@ fn a_preemptor_is_scheduled_after_its_preemption() {
     let (mut queue, now) = (Queue::default(), Instant::now());
     queue.set(with("a", 0), now);
     queue.take(now);
-    queue.refused("a", UnschedulablePlugins::from(["X"]), now);
+    queue.mark_unschedulable("a", UnschedulablePlugins::from(["X"]), now);
     queue.set_busy("a", true, now);
-    queue.hear(now, |_, _| true);
+    queue.handle_event(now, |_, _| true);
     assert!(queue.take(now).is_none());
     queue.set_busy("a", false, now);
     assert!(queue.take(now).is_some());
@@ -95,9 +95,9 @@ fn unschedulable_pods_are_retried_after_a_timeout() {
     let (mut queue, now) = (Queue::default(), Instant::now());
     queue.set(with("a", 0), now);
     queue.take(now);
-    queue.refused("a", UnschedulablePlugins::from(["X"]), now);
-    assert_eq!(queue.next(), Some(now + LONGEST_WAIT));
-    assert!(queue.take(now + LONGEST_WAIT).is_some());
+    queue.mark_unschedulable("a", UnschedulablePlugins::from(["X"]), now);
+    assert_eq!(queue.next(), Some(now + MAX_UNSCHEDULABLE_TIME));
+    assert!(queue.take(now + MAX_UNSCHEDULABLE_TIME).is_some());
     assert!(queue.remove("a").is_some());
     assert_eq!(queue.next(), None);
 }

@@ -15,7 +15,7 @@ type Counted = HashMap<Arc<Family>, SlotCounts>;
 pub struct Families {
     by_namespace: HashMap<String, Counted>,
     /// A second index of the families that have affinity or anti-affinity terms.
-    wishing: Counted,
+    with_affinity: Counted,
 }
 
 impl Families {
@@ -29,7 +29,7 @@ impl Families {
             add(counted, family, slot);
         }
         if !family.terms.is_empty() {
-            add(&mut self.wishing, family, slot);
+            add(&mut self.with_affinity, family, slot);
         }
     }
 
@@ -42,7 +42,7 @@ impl Families {
             }
         }
         if !family.terms.is_empty() {
-            remove(&mut self.wishing, family, slot);
+            remove(&mut self.with_affinity, family, slot);
         }
     }
 
@@ -57,36 +57,36 @@ impl Families {
     }
 
     /// The families that have affinity or anti-affinity terms.
-    pub fn wishing(&self) -> impl Iterator<Item = (&Family, &[(usize, u32)])> {
-        each(&self.wishing)
+    pub fn with_affinity(&self) -> impl Iterator<Item = (&Family, &[(usize, u32)])> {
+        each(&self.with_affinity)
     }
 }
 
 fn each(counted: &Counted) -> impl Iterator<Item = (&Family, &[(usize, u32)])> {
     counted
         .iter()
-        .map(|(family, places)| (&**family, &places[..]))
+        .map(|(family, slot_counts)| (&**family, &slot_counts[..]))
 }
 
 fn add(counted: &mut Counted, family: &Arc<Family>, slot: usize) {
-    let places = counted.entry(family.clone()).or_default();
-    match places.binary_search_by_key(&slot, |place| place.0) {
-        Ok(at) => places[at].1 += 1,
-        Err(at) => places.insert(at, (slot, 1)),
+    let slot_counts = counted.entry(family.clone()).or_default();
+    match slot_counts.binary_search_by_key(&slot, |slot_count| slot_count.0) {
+        Ok(at) => slot_counts[at].1 += 1,
+        Err(at) => slot_counts.insert(at, (slot, 1)),
     }
 }
 
 fn remove(counted: &mut Counted, family: &Arc<Family>, slot: usize) {
-    let Some(places) = counted.get_mut(family) else {
+    let Some(slot_counts) = counted.get_mut(family) else {
         return;
     };
-    if let Ok(at) = places.binary_search_by_key(&slot, |place| place.0) {
-        places[at].1 -= 1;
-        if places[at].1 == 0 {
-            places.remove(at);
+    if let Ok(at) = slot_counts.binary_search_by_key(&slot, |slot_count| slot_count.0) {
+        slot_counts[at].1 -= 1;
+        if slot_counts[at].1 == 0 {
+            slot_counts.remove(at);
         }
     }
-    if places.is_empty() {
+    if slot_counts.is_empty() {
         counted.remove(family);
     }
 }

@@ -42,10 +42,10 @@ fn check(world: &Snapshot) {
     let counted = world
         .families
         .all()
-        .flat_map(|(_, places)| places)
-        .map(|place| place.1);
+        .flat_map(|(_, slot_counts)| slot_counts)
+        .map(|slot_count| slot_count.1);
     assert_eq!(counted.sum::<u32>() as usize, families);
-    let mut order = world.in_turn().to_vec();
+    let mut order = world.node_order().to_vec();
     order.sort_unstable();
     assert!(order.into_iter().eq(world.hosts().map(|host| host.slot)));
 }
@@ -95,7 +95,7 @@ fn nodes_are_ordered_round_robin_by_zone() {
     };
     let world = world([at("a1", "a"), at("a2", "a"), at("a3", "a"), at("b1", "b")]);
     let names: Vec<&str> = world
-        .in_turn()
+        .node_order()
         .iter()
         .map(|slot| &*world.at(*slot).unwrap().node.name)
         .collect();
@@ -109,7 +109,7 @@ fn workloads_yield_the_default_spread_selector() {
     workloads.set_service("n", "s", selector(json!({"app": "a"})));
     workloads.set_service("n", "other", selector(json!({"app": "b"})));
     let mut one = labelled("p", &json!({"app": "a", "tier": "x"}), json!({}));
-    assert_eq!(workloads.kin(&one).to_string(), "app=a");
+    assert_eq!(workloads.default_selector(&one).to_string(), "app=a");
     let owner = Owner {
         kind: "ReplicaSet",
         namespace: "n".to_owned(),
@@ -119,6 +119,10 @@ fn workloads_yield_the_default_spread_selector() {
     one.owner = Some(serde_json::from_value(json!({
         "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "r", "uid": "u", "controller": true,
     })).unwrap());
-    assert_eq!(workloads.kin(&one).to_string(), "app=a,tier=x");
-    assert!(workloads.kin(&pod("alone", json!({}))).is_empty());
+    assert_eq!(workloads.default_selector(&one).to_string(), "app=a,tier=x");
+    assert!(
+        workloads
+            .default_selector(&pod("alone", json!({})))
+            .is_empty()
+    );
 }

@@ -55,22 +55,22 @@ impl Workloads {
 
     /// The default spreading selector: the pods of the same Services and owner; everything if the pod has neither.
     #[must_use]
-    pub fn kin(&self, pod: &Pod) -> LabelSelector {
+    pub fn default_selector(&self, pod: &Pod) -> LabelSelector {
         let family = &pod.family;
         let services = self.services.get(&family.namespace).into_iter().flatten();
         let services = services.map(|(_, selector)| selector);
-        let mut kin = LabelSelector::everything();
+        let mut combined = LabelSelector::everything();
         for selector in services.filter(|selector| selects(selector, &family.labels)) {
-            kin = kin.and(selector);
+            combined = combined.and(selector);
         }
         let Some(owner) = &pod.owner else {
-            return kin;
+            return combined;
         };
         let kind = match (owner.api_version.as_str(), owner.kind.as_str()) {
             ("v1", "ReplicationController") => "ReplicationController",
             ("apps/v1", "ReplicaSet") => "ReplicaSet",
             ("apps/v1", "StatefulSet") => "StatefulSet",
-            _ => return kin,
+            _ => return combined,
         };
         let owner = Owner {
             kind,
@@ -78,8 +78,8 @@ impl Workloads {
             name: owner.name.clone(),
         };
         match self.owners.get(&owner) {
-            Some(selector) => kin.and(selector),
-            None => kin,
+            Some(selector) => combined.and(selector),
+            None => combined,
         }
     }
 }

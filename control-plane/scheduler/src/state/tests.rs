@@ -26,7 +26,7 @@ fn bound(work: Option<Work>) -> (Arc<Pod>, String) {
     }
 }
 
-fn told(work: Option<Work>) -> Verdict {
+fn expect_failure(work: Option<Work>) -> Verdict {
     match work {
         Some(Work::Tell(_, verdict)) => verdict,
         other => panic!("{other:?}"),
@@ -42,13 +42,13 @@ fn an_assumed_pod_counts_on_its_node() {
     let (first, node) = bound(state.step(Instant::now()));
     assert_eq!(node, "a");
     assert_eq!(
-        told(state.step(Instant::now())).message,
+        expect_failure(state.step(Instant::now())).message,
         "0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available: \
          1 No preemption victims found for incoming pod."
     );
     assert!(state.step(Instant::now()).is_none());
     // Its binding failed, so the other pod fits.
-    assert!(state.not_bound(&first, Instant::now()));
+    assert!(state.forget_assumed(&first, Instant::now()));
     let (second, _) = bound(state.step(Instant::now()));
     assert_ne!(first.name, second.name);
 }
@@ -63,7 +63,7 @@ fn a_bound_pod_is_not_scheduled_again() {
     add_pod(&mut state, "x", json!({}));
     assert!(state.step(Instant::now()).is_none());
     add_pod(&mut state, "x", json!({"nodeName": "a"}));
-    assert!(!state.not_bound(&first, Instant::now()));
+    assert!(!state.forget_assumed(&first, Instant::now()));
     assert_eq!(state.world.host("a").unwrap().pods.len(), 1);
 }
 
@@ -79,7 +79,7 @@ fn a_pod_deleted_during_binding_is_not_retried() {
         ..sent.family.as_ref().clone()
     });
     state.set_pod(Arc::new(leaving), Instant::now());
-    state.not_bound(&sent, Instant::now());
+    state.forget_assumed(&sent, Instant::now());
     assert!(
         state
             .step(Instant::now() + Backoff::default().longest)
@@ -92,7 +92,7 @@ fn an_unschedulable_pod_is_retried_after_a_relevant_event() {
     let mut state = state();
     add_pod(&mut state, "x", json!({}));
     let none = "no nodes available to schedule pods";
-    assert_eq!(told(state.step(Instant::now())).message, none);
+    assert_eq!(expect_failure(state.step(Instant::now())).message, none);
     assert!(state.step(Instant::now()).is_none());
     add_node(&mut state, "a");
     bound(state.step(Instant::now()));
@@ -104,7 +104,7 @@ fn a_higher_priority_pod_preempts_and_is_bound() {
     add_node(&mut state, "a");
     add_pod(&mut state, "low", json!({"nodeName": "a"}));
     add_pod(&mut state, "high", json!({"priority": 9}));
-    let verdict = told(state.step(Instant::now()));
+    let verdict = expect_failure(state.step(Instant::now()));
     assert_eq!(
         verdict.message,
         "0/1 nodes are available: 1 Insufficient cpu. preemption: found a potential placement for pod \
@@ -115,7 +115,7 @@ fn a_higher_priority_pod_preempts_and_is_bound() {
     // The victim is gone before its delete request returns.
     state.remove_pod(&pod("low", json!({"nodeName": "a"})), Instant::now());
     assert!(state.step(Instant::now()).is_none());
-    state.made_room(&pod("high", json!({})), true, Instant::now());
+    state.finish_preemption(&pod("high", json!({})), true, Instant::now());
     assert_eq!(bound(state.step(Instant::now())).0.name, "high");
 }
 
@@ -135,8 +135,8 @@ fn a_failed_preemption_is_retried_with_backoff() {
     add_pod(&mut state, "high", json!({"priority": 9}));
     let mut now = Instant::now();
     for factor in [1, 2, 4, 8, 10] {
-        assert!(told(state.step(now)).plan.is_some());
-        state.made_room(&pod("high", json!({})), false, now);
+        assert!(expect_failure(state.step(now)).plan.is_some());
+        state.finish_preemption(&pod("high", json!({})), false, now);
         assert!(state.step(now).is_none());
         now += Backoff::default().first * factor;
         assert_eq!(state.next(), Some(now));

@@ -2,7 +2,7 @@
 
 use api::selector::{Operator, Requirement};
 use k8s_openapi::api::core::v1::{
-    NodeAffinity as Written, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm,
+    NodeAffinity as ApiNodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm,
 };
 
 use super::{Labels, Node};
@@ -14,7 +14,7 @@ pub struct Term {
     /// The `matchFields` requirements on the node's name.
     names: Vec<Requirement>,
     /// The term is invalid, and matches no node.
-    is_void: bool,
+    is_invalid: bool,
 }
 
 impl Term {
@@ -32,14 +32,14 @@ impl Term {
             let is_known = matches!(it.operator, Operator::In | Operator::NotIn);
             is_known && it.values.len() == 1 && &*it.key == "metadata.name"
         };
-        let is_void = read_labels.is_none()
+        let is_invalid = read_labels.is_none()
             || read_names
                 .as_ref()
                 .is_none_or(|names| !names.iter().all(is_name));
         Some(Self {
             labels: read_labels.unwrap_or_default(),
             names: read_names.unwrap_or_default(),
-            is_void,
+            is_invalid,
         })
     }
 
@@ -47,7 +47,7 @@ impl Term {
     #[must_use]
     pub fn matches(&self, name: &str, labels: &Labels) -> bool {
         let label = |it: &Requirement| it.matches(labels.get(&*it.key).map(String::as_str));
-        !self.is_void
+        !self.is_invalid
             && self.labels.iter().all(label)
             && self.names.iter().all(|it| it.matches(Some(name)))
     }
@@ -77,7 +77,7 @@ fn requirement(written: &NodeSelectorRequirement) -> Option<Requirement> {
         .flatten()
         .map(|it| it.as_str().into())
         .collect();
-    let (operator, is_sound) = match written.operator.as_str() {
+    let (operator, is_valid) = match written.operator.as_str() {
         "In" => (Operator::In, !values.is_empty()),
         "NotIn" => (Operator::NotIn, !values.is_empty()),
         "Exists" => (Operator::Exists, values.is_empty()),
@@ -86,7 +86,7 @@ fn requirement(written: &NodeSelectorRequirement) -> Option<Requirement> {
         "Lt" => (Operator::LessThan, values.len() == 1),
         _ => return None,
     };
-    is_sound.then(|| Requirement {
+    is_valid.then(|| Requirement {
         key: written.key.as_str().into(),
         operator,
         values,
@@ -131,7 +131,7 @@ pub struct NodeAffinity {
 impl NodeAffinity {
     /// Parses a pod's `nodeSelector` and node affinity.
     #[must_use]
-    pub fn read(selector: Option<&Labels>, affinity: Option<&Written>) -> Self {
+    pub fn read(selector: Option<&Labels>, affinity: Option<&ApiNodeAffinity>) -> Self {
         let required = affinity.and_then(|affinity| {
             affinity
                 .required_during_scheduling_ignored_during_execution
@@ -157,13 +157,13 @@ impl NodeAffinity {
 
     /// Whether every node matches.
     #[must_use]
-    pub fn takes_all(&self) -> bool {
+    pub fn matches_all(&self) -> bool {
         self.selector.is_empty() && self.required.is_none()
     }
 
     /// Whether a node matches.
     #[must_use]
-    pub fn takes(&self, node: &Node) -> bool {
+    pub fn matches(&self, node: &Node) -> bool {
         let mut selector = self.selector.iter();
         selector.all(|(key, value)| node.labels.get(key) == Some(value))
             && self

@@ -6,7 +6,7 @@ mod tests;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Container, Pod as Written, PodCondition, Toleration};
+use k8s_openapi::api::core::v1::{Container, Pod as ApiPod, PodCondition, Toleration};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 
 use super::affinity::{Family, Terms};
@@ -93,8 +93,8 @@ pub struct Pod {
 }
 
 // The informer decodes only the fields that `partial` lists.
-impl From<Written> for Pod {
-    fn from(mut pod: Written) -> Self {
+impl From<ApiPod> for Pod {
+    fn from(mut pod: ApiPod) -> Self {
         let requests = requests::of(&pod);
         let (claims, disks) = (volumes::claims(&pod), volumes::disks(&pod));
         let images = images(&pod);
@@ -197,8 +197,8 @@ fn ports(first: &[Container], all: &[Container]) -> Vec<Port> {
         .flat_map(|container| container.ports.iter().flatten());
     ports
         .filter_map(|port| {
-            let or = |text: &Option<String>, usual: &str| match text.as_deref() {
-                None | Some("") => usual.to_owned(),
+            let or = |text: &Option<String>, default: &str| match text.as_deref() {
+                None | Some("") => default.to_owned(),
                 Some(text) => text.to_owned(),
             };
             Some(Port {
@@ -211,7 +211,7 @@ fn ports(first: &[Container], all: &[Container]) -> Vec<Port> {
 }
 
 /// The images of a pod: those of its containers and those that are volumes.
-fn images(pod: &Written) -> Vec<String> {
+fn images(pod: &ApiPod) -> Vec<String> {
     let Some(spec) = &pod.spec else {
         return Vec::new();
     };

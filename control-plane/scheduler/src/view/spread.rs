@@ -34,9 +34,9 @@ impl Constraint {
             [] => selector(wanted),
             keys => selector(with_keys(wanted, keys, "In", labels).as_ref()),
         };
-        let honors = |policy: &Option<String>, usual: bool| match policy.as_deref() {
+        let honors = |policy: &Option<String>, default: bool| match policy.as_deref() {
             Some(policy) => policy == "Honor",
-            None => usual,
+            None => default,
         };
         Self {
             max_skew: written.max_skew.into(),

@@ -60,8 +60,8 @@ impl From<PersistentVolumeClaim> for Claim {
             claim.status.unwrap_or_default(),
         );
         let annotations = metadata.annotations.unwrap_or_default();
-        let asked = spec.resources.and_then(|resources| resources.requests);
-        let asked = pod_resources::parse(asked.as_ref());
+        let requested = spec.resources.and_then(|resources| resources.requests);
+        let requested = pod_resources::parse(requested.as_ref());
         let class = annotations.get(CLASS).cloned().or(spec.storage_class_name);
         let owners = metadata.owner_references.into_iter().flatten();
         let mut owners = owners.filter(|owner| owner.controller == Some(true));
@@ -75,7 +75,7 @@ impl From<PersistentVolumeClaim> for Claim {
             is_lost: status.phase.as_deref() == Some("Lost"),
             is_leaving: metadata.deletion_timestamp.is_some(),
             node: annotations.get(SELECTED_NODE).cloned(),
-            size: asked
+            size: requested
                 .get("storage")
                 .map_or(0, api::quantity::Quantity::value),
             selector: spec
@@ -135,8 +135,12 @@ impl From<PersistentVolume> for Volume {
             class: old.cloned().or(spec.storage_class_name).unwrap_or_default(),
             labels: metadata.labels.unwrap_or_default(),
             claim: spec.claim_ref.map(|claim| {
-                let part = Option::unwrap_or_default;
-                (part(claim.namespace), part(claim.name), part(claim.uid))
+                let or_empty = Option::unwrap_or_default;
+                (
+                    or_empty(claim.namespace),
+                    or_empty(claim.name),
+                    or_empty(claim.uid),
+                )
             }),
             is_available: status.phase.as_deref() == Some("Available"),
             is_leaving: metadata.deletion_timestamp.is_some(),

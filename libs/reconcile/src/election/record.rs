@@ -17,7 +17,7 @@ pub(super) struct Observed {
 
 impl Observed {
     /// Records the time if the Lease has changed.
-    pub(super) fn see(&mut self, lease: &Value, now: Instant) {
+    pub(super) fn observe(&mut self, lease: &Value, now: Instant) {
         let spec = lease.get("spec").cloned().unwrap_or_default();
         if self.at.is_none() || self.spec != spec {
             self.spec = spec;

@@ -20,7 +20,7 @@ fn held() -> Value {
         Instant::now(),
         "t0",
     ) else {
-        panic!("a lease that is not there is created");
+        panic!("a missing Lease must be created");
     };
     lease
 }
@@ -56,13 +56,13 @@ fn others_wait_until_no_renewal_was_seen_for_the_duration() {
     let start = Instant::now();
     let at = |seconds| start + Duration::from_secs(seconds);
     let mut observed = Observed::default();
-    observed.see(&held(), start);
+    observed.observe(&held(), start);
     assert_eq!(
         decide(&terms("b"), Some(held()), &observed, at(14), "t"),
         Decision::Wait
     );
     // An unchanged Lease is no renewal.
-    observed.see(&held(), at(14));
+    observed.observe(&held(), at(14));
     let taken = decide(&terms("b"), Some(held()), &observed, at(15), "t2");
     let Decision::Update(lease) = taken else {
         panic!("an expired lease is taken");
@@ -72,7 +72,7 @@ fn others_wait_until_no_renewal_was_seen_for_the_duration() {
     assert_eq!(lease["spec"]["acquireTime"], "t2");
     let mut renewed = held();
     renewed["spec"]["renewTime"] = json!("t1");
-    observed.see(&renewed, at(14));
+    observed.observe(&renewed, at(14));
     assert_eq!(
         decide(&terms("b"), Some(renewed), &observed, at(20), "t"),
         Decision::Wait
@@ -84,7 +84,7 @@ fn a_released_lease_is_acquired_at_once() {
     let mut lease = held();
     give_up(&mut lease, "t1");
     let mut observed = Observed::default();
-    observed.see(&lease, Instant::now());
+    observed.observe(&lease, Instant::now());
     let taken = decide(&terms("b"), Some(lease), &observed, Instant::now(), "t2");
     assert!(matches!(taken, Decision::Update(_)));
 }

@@ -4,10 +4,10 @@ use super::*;
 fn the_backoff_doubles_up_to_its_maximum() {
     let now = Instant::now();
     let mut limiter = Limiter::new(Duration::from_millis(60), now);
-    let pauses: Vec<u128> = (0..6)
+    let backoffs: Vec<u128> = (0..6)
         .map(|_| limiter.failed("a", now).as_millis())
         .collect();
-    assert_eq!(pauses, [5, 10, 20, 40, 60, 60]);
+    assert_eq!(backoffs, [5, 10, 20, 40, 60, 60]);
     assert_eq!(limiter.failed("b", now).as_millis(), 5);
     limiter.forget(&"a");
     assert_eq!(limiter.failed("a", now).as_millis(), 5);

@@ -30,7 +30,7 @@ fn usage(all: &[(&str, &str)]) -> BTreeMap<String, Usage> {
 #[test]
 fn replicas_are_proportional_to_usage() {
     let two = ["a Running", "b Running"];
-    for (there, used, expected) in [
+    for (existing, used, expected) in [
         (&two[..], vec![("a", "250m"), ("b", "250m")], Ok((2, 50))),
         (&two[..], vec![("a", "500m"), ("b", "500m")], Ok((4, 100))),
         (&two[..], vec![("a", "50m"), ("b", "50m")], Ok((1, 10))),
@@ -57,7 +57,7 @@ fn replicas_are_proportional_to_usage() {
     ] {
         let (now, target) = (NOW.parse().unwrap(), Target::Utilization(50));
         let found = propose(
-            &pods(there),
+            &pods(existing),
             &usage(&used),
             ("cpu", ""),
             target,
@@ -66,7 +66,11 @@ fn replicas_are_proportional_to_usage() {
             now,
         );
         let found = found.map(|it| (it.replicas, it.utilization.unwrap()));
-        assert_eq!(found, expected.map_err(str::to_owned), "{there:?} {used:?}");
+        assert_eq!(
+            found,
+            expected.map_err(str::to_owned),
+            "{existing:?} {used:?}"
+        );
     }
     let (now, target) = (NOW.parse().unwrap(), Target::Value(100));
     let used = usage(&[("a", "200m"), ("b", "200m")]);

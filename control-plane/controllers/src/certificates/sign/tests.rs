@@ -4,7 +4,7 @@ use super::*;
 use crate::certificates::rules::Request;
 
 /// Writes a CA to disk and returns its signer.
-fn authority(folder: &std::path::Path) -> Signer {
+fn ca(directory: &std::path::Path) -> Signer {
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::default();
     params
@@ -12,8 +12,8 @@ fn authority(folder: &std::path::Path) -> Signer {
         .push(DnType::CommonName, "kubernetes");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let signer = Signer {
-        certificate: folder.join("ca.crt"),
-        key: folder.join("ca.key"),
+        certificate: directory.join("ca.crt"),
+        key: directory.join("ca.key"),
         duration: Duration::from_secs(365 * 24 * 3600),
     };
     std::fs::write(&signer.certificate, params.self_signed(&key).unwrap().pem()).unwrap();
@@ -23,8 +23,8 @@ fn authority(folder: &std::path::Path) -> Signer {
 
 #[test]
 fn a_certificate_matches_its_request() {
-    let folder = tempfile::tempdir().unwrap();
-    let signer = authority(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let signer = ca(directory.path());
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::new(vec!["node".to_owned()]).unwrap();
     params.distinguished_name = rcgen::DistinguishedName::new();
@@ -66,10 +66,8 @@ fn a_certificate_matches_its_request() {
         .value;
     assert_eq!(names.general_names.len(), 1);
     // It is signed by the CA.
-    let authority = std::fs::read(&signer.certificate).unwrap();
-    let (_, authority) = x509_parser::pem::parse_x509_pem(&authority).unwrap();
-    let authority = authority.parse_x509().unwrap();
-    certificate
-        .verify_signature(Some(authority.public_key()))
-        .unwrap();
+    let ca = std::fs::read(&signer.certificate).unwrap();
+    let (_, ca) = x509_parser::pem::parse_x509_pem(&ca).unwrap();
+    let ca = ca.parse_x509().unwrap();
+    certificate.verify_signature(Some(ca.public_key())).unwrap();
 }

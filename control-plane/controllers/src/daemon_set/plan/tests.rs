@@ -54,12 +54,12 @@ fn each_eligible_node_gets_one_pod() {
     let expected = ("c".to_owned(), "a-2-True b-1-Failed x-1-True".to_owned());
     assert_eq!(shown(&state.missing_and_surplus()), expected);
     let status = state.status(None, Some(1));
-    let told = (
+    let actual = (
         status.desired_number_scheduled,
         status.current_number_scheduled,
         status.number_misscheduled,
     );
-    assert_eq!(told, (3, 2, 1));
+    assert_eq!(actual, (3, 2, 1));
     assert_eq!(
         (status.number_available, status.number_unavailable),
         (Some(1), Some(2))
@@ -69,7 +69,7 @@ fn each_eligible_node_gets_one_pod() {
 #[test]
 fn a_rolling_update_stays_within_its_bounds() {
     let nodes = nodes(&["a", "b", "c"]);
-    for (rolling, there, created, deleted) in [
+    for (rolling, existing, created, deleted) in [
         (
             json!({"maxUnavailable": 1}),
             vec!["a 1 True", "b 1 True", "c 1 True"],
@@ -114,16 +114,16 @@ fn a_rolling_update_stays_within_its_bounds() {
             "",
         ),
     ] {
-        let (spec, pods) = (spec(rolling.clone()), pods(&there));
+        let (spec, pods) = (spec(rolling.clone()), pods(&existing));
         let state = DaemonSetState::new(&spec, &nodes, &pods, "2", Timestamp::UNIX_EPOCH);
         assert!(
             state.missing_and_surplus().is_empty(),
-            "{rolling} {there:?}"
+            "{rolling} {existing:?}"
         );
         assert_eq!(
             shown(&state.rolling()),
             (created.to_owned(), deleted.to_owned()),
-            "{rolling} {there:?}"
+            "{rolling} {existing:?}"
         );
     }
 }

@@ -53,8 +53,8 @@ fn healthy_pods_beyond_the_minimum_may_be_disrupted() {
             expected,
             now,
         );
-        let told = (status.desired_healthy, status.disruptions_allowed);
-        assert_eq!(told, (Some(desired), Some(allowed)), "{spec} {ready:?}");
+        let actual = (status.desired_healthy, status.disruptions_allowed);
+        assert_eq!(actual, (Some(desired), Some(allowed)), "{spec} {ready:?}");
     }
 }
 

@@ -69,11 +69,11 @@ fn conditions_follow_the_pod_and_the_service() {
         (pod("True", &[("/status/podIPs", json!([]))]), all, None),
     ] {
         let wanted = wanted(&service(more), &[pod], node, "IPv6");
-        let told = wanted
+        let actual = wanted
             .first()
             .and_then(|wanted| wanted.endpoints[0].conditions.clone());
-        let told = told.map(|it| [it.ready, it.serving, it.terminating].map(Option::unwrap));
-        assert_eq!(told, expected);
+        let actual = actual.map(|it| [it.ready, it.serving, it.terminating].map(Option::unwrap));
+        assert_eq!(actual, expected);
     }
 }
 

@@ -2,7 +2,7 @@ use serde_json::json;
 
 use super::*;
 
-fn made(names: std::ops::Range<usize>) -> Vec<Endpoint> {
+fn numbered(names: std::ops::Range<usize>) -> Vec<Endpoint> {
     let endpoint = |number| Endpoint {
         addresses: vec![format!("10.0.{}.{}", number / 250, number % 250)],
         ..Endpoint::default()
@@ -28,7 +28,7 @@ fn packing(wanted: Vec<Wanted>) -> Packing<'static> {
 fn wanted(number: i32, names: std::ops::Range<usize>) -> Wanted {
     Wanted {
         ports: port(number),
-        endpoints: made(names),
+        endpoints: numbered(names),
     }
 }
 
@@ -37,9 +37,9 @@ fn apply(wanted: Vec<Wanted>, existing: &mut Vec<Arc<EndpointSlice>>) -> (Vec<us
     let plan = packing(wanted).plan(existing);
     let writes = plan.create.len() + plan.update.len() + plan.delete.len();
     let is_kept = |slice: &Arc<EndpointSlice>| {
-        let is_it = |name: String| name == slice.name_any();
-        !plan.delete.iter().any(|gone| is_it(gone.name_any()))
-            && !plan.update.iter().any(|new| is_it(new.name_any()))
+        let is_match = |name: String| name == slice.name_any();
+        !plan.delete.iter().any(|gone| is_match(gone.name_any()))
+            && !plan.update.iter().any(|new| is_match(new.name_any()))
     };
     existing.retain(is_kept);
     existing.extend(plan.update.into_iter().map(Arc::new));

@@ -20,8 +20,8 @@ fn owner(name: &str, blocks: bool) -> Owner {
     }
 }
 
-fn seen(name: &str, owners: &[Owner]) -> Seen {
-    Seen {
+fn observed(name: &str, owners: &[Owner]) -> Observed {
+    Observed {
         identity: identity("n", name),
         owners: owners.into(),
         deleting: false,
@@ -38,7 +38,7 @@ fn examine(name: &str) -> Effect {
 fn an_unobserved_owner_is_examined_and_its_absence_propagated() {
     let mut graph = Graph::default();
     assert_eq!(
-        graph.observe(&seen("d", &[owner("o", false)])),
+        graph.observe(&observed("d", &[owner("o", false)])),
         [examine("o")]
     );
     assert!(graph.node("o").unwrap().is_virtual);
@@ -54,8 +54,8 @@ fn an_unobserved_owner_is_examined_and_its_absence_propagated() {
 #[test]
 fn a_virtual_owner_becomes_real() {
     let mut graph = Graph::default();
-    graph.observe(&seen("d", &[owner("o", false)]));
-    assert_eq!(graph.observe(&seen("o", &[])), []);
+    graph.observe(&observed("d", &[owner("o", false)]));
+    assert_eq!(graph.observe(&observed("o", &[])), []);
     assert!(!graph.node("o").unwrap().is_virtual);
     assert!(graph.node("o").unwrap().dependents.contains("d"));
 }
@@ -63,11 +63,14 @@ fn a_virtual_owner_becomes_real() {
 #[test]
 fn dependents_of_a_deleted_owner_are_examined() {
     let mut graph = Graph::default();
-    graph.observe(&seen("o", &[]));
-    assert_eq!(graph.observe(&seen("d", &[owner("o", false)])), []);
+    graph.observe(&observed("o", &[]));
+    assert_eq!(graph.observe(&observed("d", &[owner("o", false)])), []);
     let gone = identity("n", "o");
-    assert_eq!(graph.vanish(&gone), [Effect::Absent(gone), examine("d")]);
-    assert_eq!(graph.vanish(&identity("n", "d")), []);
+    assert_eq!(
+        graph.observe_deletion(&gone),
+        [Effect::Absent(gone), examine("d")]
+    );
+    assert_eq!(graph.observe_deletion(&identity("n", "d")), []);
     assert!(graph.nodes.is_empty());
 }
 
@@ -75,31 +78,31 @@ fn dependents_of_a_deleted_owner_are_examined() {
 fn added_and_removed_references_update_the_graph() {
     let mut graph = Graph::default();
     for name in ["a", "b"] {
-        graph.observe(&seen(name, &[]));
+        graph.observe(&observed(name, &[]));
     }
-    graph.observe(&seen("d", &[owner("a", true)]));
-    let effects = graph.observe(&seen("d", &[owner("b", false)]));
+    graph.observe(&observed("d", &[owner("a", true)]));
+    let effects = graph.observe(&observed("d", &[owner("b", false)]));
     assert_eq!(effects, [examine("a")]);
     assert!(graph.node("a").unwrap().dependents.is_empty());
     assert!(graph.node("b").unwrap().dependents.contains("d"));
-    assert_eq!(graph.observe(&seen("d", &[owner("b", true)])), []);
+    assert_eq!(graph.observe(&observed("d", &[owner("b", true)])), []);
     assert_eq!(
-        graph.observe(&seen("d", &[owner("b", false)])),
+        graph.observe(&observed("d", &[owner("b", false)])),
         [examine("b")]
     );
-    assert_eq!(graph.observe(&seen("d", &[owner("b", false)])), []);
+    assert_eq!(graph.observe(&observed("d", &[owner("b", false)])), []);
 }
 
 #[test]
 fn foreground_deletion_examines_dependents_once() {
     let mut graph = Graph::default();
-    graph.observe(&seen("o", &[]));
-    graph.observe(&seen("d", &[owner("o", true)]));
-    graph.observe(&seen("e", &[owner("o", false)]));
-    let foreground = Seen {
+    graph.observe(&observed("o", &[]));
+    graph.observe(&observed("d", &[owner("o", true)]));
+    graph.observe(&observed("e", &[owner("o", false)]));
+    let foreground = Observed {
         deleting: true,
         foreground: true,
-        ..seen("o", &[])
+        ..observed("o", &[])
     };
     assert_eq!(
         graph.observe(&foreground),
@@ -114,19 +117,19 @@ fn foreground_deletion_examines_dependents_once() {
         .collect();
     assert_eq!(blocking, ["d"]);
     // The owner is examined again when a dependent is deleted.
-    assert_eq!(graph.vanish(&identity("n", "d")), [examine("o")]);
+    assert_eq!(graph.observe_deletion(&identity("n", "d")), [examine("o")]);
 }
 
 #[test]
 fn orphaning_begins_once() {
     let mut graph = Graph::default();
-    graph.observe(&seen("o", &[]));
-    let with_finalizer = Seen {
+    graph.observe(&observed("o", &[]));
+    let with_finalizer = Observed {
         orphan: true,
-        ..seen("o", &[])
+        ..observed("o", &[])
     };
     assert_eq!(graph.observe(&with_finalizer), []);
-    let deleting = Seen {
+    let deleting = Observed {
         deleting: true,
         ..with_finalizer
     };
@@ -137,11 +140,11 @@ fn orphaning_begins_once() {
 #[test]
 fn an_object_first_observed_with_the_orphan_finalizer_is_processed() {
     let mut graph = Graph::default();
-    let deleting = Seen {
+    let deleting = Observed {
         deleting: true,
         orphan: true,
         foreground: true,
-        ..seen("o", &[])
+        ..observed("o", &[])
     };
     assert_eq!(graph.observe(&deleting), [Effect::Orphan("o".into())]);
     assert!(!graph.node("o").unwrap().deletes_dependents);
@@ -150,34 +153,34 @@ fn an_object_first_observed_with_the_orphan_finalizer_is_processed() {
 #[test]
 fn an_owner_in_another_namespace_is_reported() {
     let mut graph = Graph::default();
-    graph.observe(&Seen {
+    graph.observe(&Observed {
         identity: identity("other", "o"),
-        ..seen("o", &[])
+        ..observed("o", &[])
     });
-    let effects = graph.observe(&seen("d", &[owner("o", false)]));
-    let misplaced = Effect::Misplaced {
+    let effects = graph.observe(&observed("d", &[owner("o", false)]));
+    let cross_namespace = Effect::InvalidNamespace {
         dependent: identity("n", "d"),
         owner: owner("o", false),
     };
-    assert_eq!(effects, [misplaced.clone(), examine("d")]);
+    assert_eq!(effects, [cross_namespace.clone(), examine("d")]);
     // And the other way round: the dependent first.
     let mut graph = Graph::default();
-    graph.observe(&seen("d", &[owner("o", false)]));
-    let effects = graph.observe(&Seen {
+    graph.observe(&observed("d", &[owner("o", false)]));
+    let effects = graph.observe(&Observed {
         identity: identity("other", "o"),
-        ..seen("o", &[])
+        ..observed("o", &[])
     });
-    assert_eq!(effects, [misplaced, examine("d")]);
+    assert_eq!(effects, [cross_namespace, examine("d")]);
 }
 
 #[test]
 fn the_absence_in_one_namespace_leaves_dependents_of_others() {
     let mut graph = Graph::default();
-    graph.observe(&seen("d", &[owner("o", false)]));
-    let elsewhere = Seen {
+    graph.observe(&observed("d", &[owner("o", false)]));
+    let elsewhere = Observed {
         identity: identity("other", "e"),
         owners: [owner("o", false)].into(),
-        ..seen("e", &[])
+        ..observed("e", &[])
     };
     assert_eq!(graph.observe(&elsewhere), [examine("e")]);
     let absent = identity("n", "o");
@@ -198,13 +201,13 @@ fn the_absence_in_one_namespace_leaves_dependents_of_others() {
 #[test]
 fn the_absence_of_a_wrong_name_does_not_remove_a_real_owner() {
     let mut graph = Graph::default();
-    graph.observe(&seen("o", &[]));
+    graph.observe(&observed("o", &[]));
     let wrong = Owner {
         name: "wrong".to_owned(),
         ..owner("o", false)
     };
     assert_eq!(
-        graph.observe(&seen("d", std::slice::from_ref(&wrong))),
+        graph.observe(&observed("d", std::slice::from_ref(&wrong))),
         [examine("d")]
     );
     let absent = wrong.within("n");
@@ -223,7 +226,7 @@ fn identities_of_an_absent_owner_are_tried_in_turn() {
             name: name.to_owned(),
             ..owner("o", false)
         };
-        graph.observe(&seen(dependent, &[named]));
+        graph.observe(&observed(dependent, &[named]));
     }
     let mut tried = Vec::new();
     for _ in 0..4 {
@@ -237,13 +240,13 @@ fn identities_of_an_absent_owner_are_tried_in_turn() {
 #[test]
 fn an_ownership_cycle_is_tolerated() {
     let mut graph = Graph::default();
-    graph.observe(&seen("a", &[owner("b", true)]));
-    graph.observe(&seen("b", &[owner("a", true)]));
-    graph.observe(&seen("self", &[owner("self", true)]));
-    let effects = graph.vanish(&identity("n", "a"));
+    graph.observe(&observed("a", &[owner("b", true)]));
+    graph.observe(&observed("b", &[owner("a", true)]));
+    graph.observe(&observed("self", &[owner("self", true)]));
+    let effects = graph.observe_deletion(&identity("n", "a"));
     assert!(effects.contains(&examine("b")));
-    graph.vanish(&identity("n", "self"));
-    graph.vanish(&identity("n", "b"));
+    graph.observe_deletion(&identity("n", "self"));
+    graph.observe_deletion(&identity("n", "b"));
     assert!(graph.nodes.is_empty(), "{graph:?}");
 }
 
@@ -256,7 +259,7 @@ mod at_random {
 
     #[derive(Clone, Debug)]
     enum Step {
-        Observe(Seen),
+        Observe(Observed),
         Vanish(Identity),
         Absent(Identity),
     }
@@ -276,20 +279,22 @@ mod at_random {
             ..super::owner(&identity.name, blocks)
         });
         let flags = any::<(bool, bool, bool)>();
-        let seen = (
+        let observed = (
             any_identity(),
             proptest::collection::vec(owner, 0..4),
             flags,
         )
-            .prop_map(|(identity, owners, (deleting, orphan, foreground))| Seen {
-                identity,
-                owners: owners.into(),
-                deleting,
-                orphan,
-                foreground,
-            });
+            .prop_map(
+                |(identity, owners, (deleting, orphan, foreground))| Observed {
+                    identity,
+                    owners: owners.into(),
+                    deleting,
+                    orphan,
+                    foreground,
+                },
+            );
         prop_oneof![
-            3 => seen.prop_map(Step::Observe),
+            3 => observed.prop_map(Step::Observe),
             1 => any_identity().prop_map(Step::Vanish),
             1 => any_identity().prop_map(Step::Absent),
         ]
@@ -302,12 +307,12 @@ mod at_random {
             let mut graph = Graph::default();
             for step in steps {
                 match step {
-                    Step::Observe(seen) => {
-                        graph.observe(&seen);
-                        prop_assert!(!graph.node(&seen.identity.uid).unwrap().is_virtual);
+                    Step::Observe(observed) => {
+                        graph.observe(&observed);
+                        prop_assert!(!graph.node(&observed.identity.uid).unwrap().is_virtual);
                     }
                     Step::Vanish(identity) => {
-                        graph.vanish(&identity);
+                        graph.observe_deletion(&identity);
                         prop_assert!(graph.node(&identity.uid).is_none());
                     }
                     Step::Absent(identity) => {

@@ -16,7 +16,7 @@ fn the_event_matches_that_of_kubernetes() {
         uid: "u2".into(),
         namespace: "n".to_owned(),
     };
-    let event = event(&Misplaced { dependent, owner }, "1", "t");
+    let event = event(&InvalidNamespace { dependent, owner }, "1", "t");
     assert_eq!(event["reason"], "OwnerRefInvalidNamespace");
     assert_eq!(
         event["message"],

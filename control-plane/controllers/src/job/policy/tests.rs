@@ -59,7 +59,7 @@ fn a_success_policy_can_be_met_by_some_indexes() {
         (json!({"succeededCount": 4}), false),
     ] {
         assert_eq!(
-            is_enough(&spec(rule.clone()), &succeeded).is_some(),
+            match_success_policy(&spec(rule.clone()), &succeeded).is_some(),
             expected,
             "{rule}"
         );

@@ -67,7 +67,7 @@ impl JobView<'_> {
             actions.is_uncounted = true;
             return actions;
         }
-        let ending = if self.spec.pod_replacement_policy.as_deref() == Some("Failed") {
+        let terminating = if self.spec.pod_replacement_policy.as_deref() == Some("Failed") {
             self.pods
                 .iter()
                 .filter(|pod| pods::is_terminating(pod))
@@ -75,7 +75,7 @@ impl JobView<'_> {
         } else {
             0
         };
-        let missing = wanted.saturating_sub(active + ending);
+        let missing = wanted.saturating_sub(active + terminating);
         if missing > 0 {
             let burst = pods::burst(&self.spec.template, BURST);
             self.create(missing.min(burst), &mut actions);

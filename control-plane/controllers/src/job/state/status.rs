@@ -7,7 +7,7 @@ use k8s_openapi::api::batch::v1::{JobCondition, JobStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::verdict::Verdict;
-use super::{JobView, find, number, waiting};
+use super::{JobView, find, number, uncounted_pods};
 use crate::job::pod;
 use crate::job::policy::{self, Failure};
 use crate::pod_summary::PodSummary;
@@ -95,7 +95,7 @@ impl JobView<'_> {
             reason, message, ..
         } = verdict;
         set(status, target, "True", reason, message, self.now);
-        if is_settled && self::waiting(status) == (0, 0) {
+        if is_settled && uncounted_pods(status) == (0, 0) {
             set(status, last, "True", reason, message, self.now);
             if verdict.is_success {
                 status.completion_time = Some(Time(self.now));

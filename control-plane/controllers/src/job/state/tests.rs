@@ -48,7 +48,7 @@ fn now() -> Timestamp {
 
 #[test]
 fn active_pods_follow_parallelism_and_completions() {
-    for (there, created, deleted) in [
+    for (existing, created, deleted) in [
         (vec![], 2, 0),
         (vec!["a Running"], 1, 0),
         (vec!["a Succeeded", "b Running"], 1, 0),
@@ -56,12 +56,12 @@ fn active_pods_follow_parallelism_and_completions() {
         (vec!["a Running", "b Running", "c Running"], 0, 1),
         (vec!["a Failed", "b Failed", "c Running"], 0, 1),
     ] {
-        let (job, pods) = (job(json!({}), json!({})), pods(&there));
+        let (job, pods) = (job(json!({}), json!({})), pods(&existing));
         let actions = JobState::new(&job, &pods, now()).actions();
         assert_eq!(
             (actions.create.len(), actions.delete.len()),
             (created, deleted),
-            "{there:?}"
+            "{existing:?}"
         );
     }
 }
@@ -92,13 +92,13 @@ fn each_pod_is_counted_once() {
 #[test]
 fn a_job_fails_beyond_its_backoff_limit() {
     let mut job = job(json!({}), json!({"failed": 1}));
-    let there = pods(&["a Failed", "b Running"]);
-    let verdict = JobState::new(&job, &there, now()).verdict().unwrap();
+    let existing = pods(&["a Failed", "b Running"]);
+    let verdict = JobState::new(&job, &existing, now()).verdict().unwrap();
     assert_eq!(
         (verdict.is_success, &*verdict.reason),
         (false, "BackoffLimitExceeded")
     );
-    let (status, released) = JobState::new(&job, &there, now()).status();
+    let (status, released) = JobState::new(&job, &existing, now()).status();
     assert_eq!(released.len(), 2);
     job.status = Some(status);
     let (status, _) = JobState::new(&job, &pods(&["a Failed-"]), now()).status();

@@ -33,7 +33,7 @@ impl Verdict {
 impl JobView<'_> {
     /// The outcome of the Job; `None` while it is running.
     pub(crate) fn verdict(&self) -> Option<Verdict> {
-        let told = |kind: &str, is_success: bool| {
+        let recorded = |kind: &str, is_success: bool| {
             let condition = find(&self.status, kind).filter(|it| it.status == "True")?;
             Some(Verdict {
                 is_success,
@@ -41,12 +41,12 @@ impl JobView<'_> {
                 message: condition.message.clone().unwrap_or_default(),
             })
         };
-        told("SuccessCriteriaMet", true)
-            .or_else(|| told("FailureTarget", false))
+        recorded("SuccessCriteriaMet", true)
+            .or_else(|| recorded("FailureTarget", false))
             .or_else(|| self.fails())
             .or_else(|| self.fails_by_index())
             .or_else(|| {
-                let message = policy::is_enough(&self.spec, &self.succeeded)?;
+                let message = policy::match_success_policy(&self.spec, &self.succeeded)?;
                 Some(Verdict {
                     is_success: true,
                     reason: "SuccessPolicy".to_owned(),

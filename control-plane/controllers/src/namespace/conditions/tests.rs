@@ -55,8 +55,8 @@ fn success_has_the_messages_of_kubernetes() {
 #[test]
 fn remaining_content_is_counted() {
     let mut outcome = Outcome::default();
-    outcome.remain("pods", "", 2);
-    outcome.remain("deployments", "apps", 1);
+    outcome.add_remaining("pods", "", 2);
+    outcome.add_remaining("deployments", "apps", 1);
     outcome.finalizers.insert("b.example/x".to_owned(), 3);
     outcome.finalizers.insert("a.example/x".to_owned(), 1);
     let mut status = json!({});
@@ -105,9 +105,9 @@ fn the_transition_time_changes_only_with_the_status() {
     let mut outcome = Outcome::default();
     let mut status = json!({"conditions": [{"type": "Other", "status": "True"}]});
     update(&mut status, &outcome, "t1");
-    outcome.remain("pods", "", 2);
+    outcome.add_remaining("pods", "", 2);
     assert!(update(&mut status, &outcome, "t2"));
-    outcome.remain("pods", "", 1);
+    outcome.add_remaining("pods", "", 1);
     assert!(update(&mut status, &outcome, "t3"));
     let condition = find(&status, "NamespaceContentRemaining");
     assert_eq!(condition["lastTransitionTime"], "t2");

@@ -26,12 +26,12 @@ fn a_node_is_lost_without_heartbeats() {
     let mut health = Health::new(&first, at(100));
     assert!(!health.is_lost(grace, at(140)));
     assert!(health.is_lost(grace, at(141)));
-    assert!(health.is_news(&lease(1)));
-    health.see(&first, Some(&lease(1)), at(120));
-    health.see(&first, Some(&lease(1)), at(150));
-    assert!(!health.is_news(&lease(1)));
+    assert!(health.is_renewed(&lease(1)));
+    health.observe(&first, Some(&lease(1)), at(120));
+    health.observe(&first, Some(&lease(1)), at(150));
+    assert!(!health.is_renewed(&lease(1)));
     assert!(!health.is_lost(grace, at(160)) && health.is_lost(grace, at(161)));
-    health.see(
+    health.observe(
         &node(Some("2020-01-01T00:00:10Z")),
         Some(&lease(1)),
         at(161),

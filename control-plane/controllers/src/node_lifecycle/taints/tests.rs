@@ -52,12 +52,12 @@ fn conditions_become_taints_and_other_taints_stay() {
 fn not_ready_and_unreachable_taints_exclude_each_other() {
     let now = Timestamp::UNIX_EPOCH;
     let mut lost = node("Unknown", json!({}));
-    assert!(!is_driving_away(&lost));
-    let taints = driving_away(&lost, now);
+    assert!(!has_no_execute(&lost));
+    let taints = with_no_execute(&lost, now);
     assert_eq!(shown(taints.clone()), ["unreachable:NoExecute"]);
     lost.spec.as_mut().unwrap().taints = taints;
-    assert_eq!(driving_away(&lost, now), None);
-    assert_eq!(letting_stay(&lost), Some(Vec::new()));
+    assert_eq!(with_no_execute(&lost, now), None);
+    assert_eq!(without_no_execute(&lost), Some(Vec::new()));
     lost.status.as_mut().unwrap().conditions.as_mut().unwrap()[0].status = "False".to_owned();
-    assert_eq!(shown(driving_away(&lost, now)), ["not-ready:NoExecute"]);
+    assert_eq!(shown(with_no_execute(&lost, now)), ["not-ready:NoExecute"]);
 }

@@ -24,7 +24,7 @@ fn evictions_are_rate_limited() {
 #[test]
 fn evictions_stop_where_most_nodes_are_unreachable() {
     let (rates, now) = (Rates::default(), Timestamp::UNIX_EPOCH);
-    for (all, zone, any_hope, may) in [
+    for (all, zone, any_ready, may) in [
         (counts(&[("a", 1, 2)]), "a", true, true),
         (counts(&[("a", 2, 3)]), "a", true, false),
         (counts(&[("a", 40, 60)]), "a", true, true),
@@ -32,7 +32,7 @@ fn evictions_stop_where_most_nodes_are_unreachable() {
         (counts(&[("a", 0, 1), ("b", 1, 0)]), "a", true, true),
     ] {
         let mut zones = Zones::default();
-        assert_eq!(zones.update(&all, &rates, now), any_hope, "{all:?}");
+        assert_eq!(zones.update(&all, &rates, now), any_ready, "{all:?}");
         assert_eq!(zones.take(zone, now), may, "{all:?}");
     }
 }

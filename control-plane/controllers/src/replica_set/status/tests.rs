@@ -42,9 +42,9 @@ fn pods_are_counted_by_labels_readiness_and_availability() {
 fn a_failure_is_reported_until_a_reconcile_succeeds() {
     let now = Timestamp::UNIX_EPOCH;
     let first = status(&set(json!({"replicas": 0})), &[], None, Some("quota"), now);
-    let told = first.conditions.clone().unwrap();
-    assert_eq!(told[0].reason.as_deref(), Some("FailedCreate"));
-    assert_eq!(told[0].message.as_deref(), Some("quota"));
+    let reported = first.conditions.clone().unwrap();
+    assert_eq!(reported[0].reason.as_deref(), Some("FailedCreate"));
+    assert_eq!(reported[0].message.as_deref(), Some("quota"));
     let failed = set(serde_json::to_value(&first).unwrap());
     let again = status(&failed, &[], None, Some("other"), now);
     assert_eq!(again.conditions, first.conditions);

@@ -19,7 +19,7 @@ fn revision(name: &str) -> ControllerRevision {
     serde_json::from_value(json!({"metadata": {"name": name}, "revision": 1})).unwrap()
 }
 
-/// Pods from `ordinal revision state`, where the state is `ready`, `bad`, `ending` or `failed`.
+/// Pods from `ordinal revision state`, where the state is `ready`, `bad`, `to_delete` or `failed`.
 fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
     let pod = |text: &&str| {
         let parts: Vec<_> = text.split(' ').collect();
@@ -39,8 +39,8 @@ fn pods(all: &[&str]) -> Vec<Arc<Pod>> {
     all.iter().map(pod).collect()
 }
 
-fn steps(set: &StatefulSet, there: &[&str]) -> String {
-    let (old, new, pods) = (revision("old"), revision("new"), pods(there));
+fn steps(set: &StatefulSet, existing: &[&str]) -> String {
+    let (old, new, pods) = (revision("old"), revision("new"), pods(existing));
     let steps = StatefulSetState::new(set, [&old, &new], &pods, Timestamp::UNIX_EPOCH).steps();
     let shown = steps.iter().filter_map(|step| match step {
         Step::Create(pod) => Some(format!("+{}:{}", pod.name_any(), pod::revision(pod))),
@@ -53,7 +53,7 @@ fn steps(set: &StatefulSet, there: &[&str]) -> String {
 
 #[test]
 fn ordered_ready_creates_and_deletes_one_pod_at_a_time() {
-    for (replicas, there, expected) in [
+    for (replicas, existing, expected) in [
         (3, vec![], "+s-0:new"),
         (3, vec!["0 new bad"], ""),
         (3, vec!["0 new ready"], "+s-1:new"),
@@ -65,9 +65,9 @@ fn ordered_ready_creates_and_deletes_one_pod_at_a_time() {
         (0, vec!["0 new ready"], "-s-0"),
     ] {
         assert_eq!(
-            steps(&set(replicas, json!({})), &there),
+            steps(&set(replicas, json!({})), &existing),
             expected,
-            "{replicas} {there:?}"
+            "{replicas} {existing:?}"
         );
     }
 }

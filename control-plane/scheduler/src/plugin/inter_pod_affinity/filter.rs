@@ -13,21 +13,21 @@ pub(super) struct AffinityFilter<'a> {
     pod: &'a Pod,
     world: &'a Snapshot,
     /// For each affinity term, the pods that match all affinity terms.
-    near: Vec<Tally>,
+    near: Vec<DomainCounts>,
     /// For each anti-affinity term, the pods that match it.
-    apart: Vec<Tally>,
+    apart: Vec<DomainCounts>,
     /// The existing pods whose anti-affinity matches this pod, by topology key.
-    against: Vec<(String, Tally)>,
+    against: Vec<(String, DomainCounts)>,
 }
 
 /// Pod counts by topology domain.
 #[derive(Clone)]
-struct Tally {
+struct DomainCounts {
     column: Arc<Column>,
     counts: Vec<i64>,
 }
 
-impl Tally {
+impl DomainCounts {
     fn new(world: &Snapshot, label: &str) -> Self {
         let column = world.column(label);
         Self {
@@ -37,15 +37,15 @@ impl Tally {
     }
 
     fn add(&mut self, slot: usize, by: i64) {
-        if let Some(part) = self.column.value(slot) {
-            self.counts[part] += by;
+        if let Some(domain) = self.column.value(slot) {
+            self.counts[domain] += by;
         }
     }
 
     fn has(&self, slot: usize) -> bool {
         self.column
             .value(slot)
-            .is_some_and(|part| self.counts[part] > 0)
+            .is_some_and(|domain| self.counts[domain] > 0)
     }
 
     fn is_empty(&self) -> bool {
@@ -58,8 +58,8 @@ impl<'a> AffinityFilter<'a> {
     pub(super) fn new(pod: &'a Pod, world: &'a Snapshot) -> Option<Self> {
         let terms = &pod.family.terms;
         let tallies = |terms: &[Term]| {
-            let tally = |term: &Term| Tally::new(world, &term.topology);
-            terms.iter().map(tally).collect::<Vec<Tally>>()
+            let tally = |term: &Term| DomainCounts::new(world, &term.topology);
+            terms.iter().map(tally).collect::<Vec<DomainCounts>>()
         };
         let mut all = Self {
             pod,
@@ -68,23 +68,23 @@ impl<'a> AffinityFilter<'a> {
             apart: tallies(&terms.apart),
             against: Vec::new(),
         };
-        let is_asking = !terms.near.is_empty() || !terms.apart.is_empty();
-        if is_asking {
-            for (family, places) in world.families.all() {
-                all.add_wanted(family, places);
+        let has_required_terms = !terms.near.is_empty() || !terms.apart.is_empty();
+        if has_required_terms {
+            for (family, slot_counts) in world.families.all() {
+                all.add_wanted(family, slot_counts);
             }
         }
-        for (family, places) in world.families.wishing() {
-            all.add_against(family, places);
+        for (family, slot_counts) in world.families.with_affinity() {
+            all.add_existing_anti_affinity(family, slot_counts);
         }
-        (is_asking || !all.against.is_empty()).then_some(all)
+        (has_required_terms || !all.against.is_empty()).then_some(all)
     }
 
-    fn add_wanted(&mut self, family: &Family, places: &[(usize, u32)]) {
+    fn add_wanted(&mut self, family: &Family, slot_counts: &[(usize, u32)]) {
         let terms = &self.pod.family.terms;
         let selects = |term: &Term| term.selects(family, &self.world.namespaces);
-        let add = |tally: &mut Tally| {
-            for (slot, count) in places {
+        let add = |tally: &mut DomainCounts| {
+            for (slot, count) in slot_counts {
                 tally.add(*slot, i64::from(*count));
             }
         };
@@ -98,21 +98,21 @@ impl<'a> AffinityFilter<'a> {
         }
     }
 
-    fn add_against(&mut self, family: &Family, places: &[(usize, u32)]) {
+    fn add_existing_anti_affinity(&mut self, family: &Family, slot_counts: &[(usize, u32)]) {
         for term in &family.terms.apart {
             if term.selects(&self.pod.family, &self.world.namespaces) {
-                let tally = self.tally_against(&term.topology);
-                for (slot, count) in places {
+                let tally = self.existing_anti_affinity(&term.topology);
+                for (slot, count) in slot_counts {
                     tally.add(*slot, i64::from(*count));
                 }
             }
         }
     }
 
-    fn tally_against(&mut self, label: &str) -> &mut Tally {
+    fn existing_anti_affinity(&mut self, label: &str) -> &mut DomainCounts {
         let at = self.against.iter().position(|(known, _)| known == label);
         let at = at.unwrap_or_else(|| {
-            let tally = Tally::new(self.world, label);
+            let tally = DomainCounts::new(self.world, label);
             self.against.push((label.to_owned(), tally));
             self.against.len() - 1
         });
@@ -120,8 +120,8 @@ impl<'a> AffinityFilter<'a> {
     }
 
     /// Whether the required affinity is met. The first pod of a group with affinity to itself has no match yet.
-    fn has_company(&self, host: &NodeInfo) -> bool {
-        let is_placed = |tally: &Tally| tally.column.value(host.slot).is_some();
+    fn satisfies_affinity(&self, host: &NodeInfo) -> bool {
+        let is_placed = |tally: &DomainCounts| tally.column.value(host.slot).is_some();
         if !self.near.iter().all(is_placed) {
             return false;
         }
@@ -130,25 +130,25 @@ impl<'a> AffinityFilter<'a> {
         }
         let terms = &self.pod.family.terms.near;
         let mut terms = terms.iter();
-        self.near.iter().all(Tally::is_empty)
+        self.near.iter().all(DomainCounts::is_empty)
             && terms.all(|term| term.selects(&self.pod.family, &self.world.namespaces))
     }
 }
 
 impl<'a> Check<'a> for AffinityFilter<'a> {
     fn fits(&self, host: &NodeInfo) -> Result<(), Unschedulable> {
-        if !self.has_company(host) {
-            return Err(Unschedulable::lasting(
+        if !self.satisfies_affinity(host) {
+            return Err(Unschedulable::unresolvable(
                 "node(s) didn't match pod affinity rules",
             ));
         }
         if self.apart.iter().any(|tally| tally.has(host.slot)) {
-            return Err(Unschedulable::passing(
+            return Err(Unschedulable::resolvable(
                 "node(s) didn't match pod anti-affinity rules",
             ));
         }
         if self.against.iter().any(|(_, tally)| tally.has(host.slot)) {
-            return Err(Unschedulable::passing(
+            return Err(Unschedulable::resolvable(
                 "node(s) didn't satisfy existing pods anti-affinity rules",
             ));
         }
@@ -171,7 +171,8 @@ impl<'a> Check<'a> for AffinityFilter<'a> {
         }
         for term in &other.family.terms.apart {
             if term.selects(&self.pod.family, namespaces) {
-                self.tally_against(&term.topology).add(host.slot, by);
+                self.existing_anti_affinity(&term.topology)
+                    .add(host.slot, by);
             }
         }
     }

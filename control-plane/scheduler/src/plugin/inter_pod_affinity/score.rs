@@ -4,12 +4,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::InterPodAffinity;
-use crate::plugin::BEST;
+use crate::plugin::MAX_SCORE;
 use crate::snapshot::{Column, NodeInfo, Snapshot};
 use crate::view::Pod;
 
 /// The score of each topology domain, by topology key.
-type Worth = HashMap<String, (Arc<Column>, Vec<i64>)>;
+type DomainScores = HashMap<String, (Arc<Column>, Vec<i64>)>;
 
 /// Scores nodes; `None` if no term applies.
 pub(super) fn score(
@@ -22,51 +22,51 @@ pub(super) fn score(
     if of.ignores_others && own.is_empty() {
         return None;
     }
-    let mut worth = Worth::new();
-    let mut add = |topology: &str, weight: i64, places: &[(usize, u32)]| {
-        if !worth.contains_key(topology) {
+    let mut domain_scores = DomainScores::new();
+    let mut add = |topology: &str, weight: i64, slot_counts: &[(usize, u32)]| {
+        if !domain_scores.contains_key(topology) {
             let column = world.column(topology);
-            let parts = vec![0; column.bound()];
-            worth.insert(topology.to_owned(), (column, parts));
+            let domains = vec![0; column.bound()];
+            domain_scores.insert(topology.to_owned(), (column, domains));
         }
-        if let Some((column, parts)) = worth.get_mut(topology) {
-            for (slot, count) in places {
-                if let Some(part) = column.value(*slot) {
-                    parts[part] += weight * i64::from(*count);
+        if let Some((column, domains)) = domain_scores.get_mut(topology) {
+            for (slot, count) in slot_counts {
+                if let Some(domain) = column.value(*slot) {
+                    domains[domain] += weight * i64::from(*count);
                 }
             }
         }
     };
     if !own.is_empty() {
-        for (family, places) in world.families.all() {
+        for (family, slot_counts) in world.families.all() {
             for (term, weight) in own {
                 if term.selects(family, &world.namespaces) {
-                    add(&term.topology, *weight, places);
+                    add(&term.topology, *weight, slot_counts);
                 }
             }
         }
     }
-    for (family, places) in world.families.wishing() {
+    for (family, slot_counts) in world.families.with_affinity() {
         let needed = family.terms.near.iter().map(|term| (term, of.hard_weight));
-        let wished = family
+        let preferred_terms = family
             .terms
             .preferred
             .iter()
             .map(|(term, weight)| (term, *weight));
-        for (term, weight) in needed.chain(wished) {
+        for (term, weight) in needed.chain(preferred_terms) {
             if weight != 0 && term.selects(&pod.family, &world.namespaces) {
-                add(&term.topology, weight, places);
+                add(&term.topology, weight, slot_counts);
             }
         }
     }
-    if worth.is_empty() {
+    if domain_scores.is_empty() {
         return None;
     }
     let sum = |host: &&NodeInfo| {
-        let parts = worth
+        let domains = domain_scores
             .values()
-            .filter_map(|(column, parts)| Some(parts[column.value(host.slot)?]));
-        parts.sum()
+            .filter_map(|(column, domains)| Some(domains[column.value(host.slot)?]));
+        domains.sum()
     };
     Some(normalize(&hosts.iter().map(sum).collect::<Vec<i64>>()))
 }
@@ -80,9 +80,9 @@ pub(super) fn score(
 fn normalize(scores: &[i64]) -> Vec<i64> {
     let least = scores.iter().min().copied().unwrap_or(0);
     let range = scores.iter().max().copied().unwrap_or(0) - least;
-    let part = |score: &i64| match range {
+    let domain = |score: &i64| match range {
         0 => 0,
-        range => (BEST as f64 * ((score - least) as f64 / range as f64)) as i64,
+        range => (MAX_SCORE as f64 * ((score - least) as f64 / range as f64)) as i64,
     };
-    scores.iter().map(part).collect()
+    scores.iter().map(domain).collect()
 }

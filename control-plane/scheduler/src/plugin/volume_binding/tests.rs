@@ -68,13 +68,13 @@ fn using(claims: &[&str]) -> Pod {
 }
 
 fn on(world: &Snapshot, pod: &Pod, node: &str) -> Result<(), String> {
-    let told = |refusal: Unschedulable| refusal.reasons.join(", ");
-    let scope = VolumeBinding.prepare(pod, world).map_err(told)?;
+    let message = |rejection: Unschedulable| rejection.reasons.join(", ");
+    let scope = VolumeBinding.prepare(pod, world).map_err(message)?;
     scope
         .check
         .unwrap()
         .fits(world.host(node).unwrap())
-        .map_err(told)
+        .map_err(message)
 }
 
 const NONE: &str = "kubernetes.io/no-provisioner";
@@ -94,7 +94,7 @@ fn unbound_claims_get_the_smallest_volume_on_the_node() {
     let bindings = bindings(&pod, &world.host("a").unwrap().node, &world.storage);
     assert_eq!(bindings.found[0].1.name, "fit");
     // Half of its capacity is requested.
-    assert_eq!(worth(&bindings), 50);
+    assert_eq!(capacity_score(&bindings), 50);
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn two_claims_get_two_volumes() {
 fn an_assumed_volume_is_not_matched_again() {
     let claims = [claim("c", &json!({})), claim("d", &json!({}))];
     let mut world = cluster(&claims, &[volume("v", "2Gi", "a")], NONE);
-    world.storage.give("v", Some(&claims[0]));
+    world.storage.assume_binding("v", Some(&claims[0]));
     assert_eq!(on(&world, &using(&["d"]), "a"), Err(NOT_FOUND.to_owned()));
     assert_eq!(on(&world, &using(&["c"]), "a"), Ok(()));
 }
@@ -209,7 +209,7 @@ fn csi_volumes_count_once_against_the_node_s_limit() {
             .unwrap();
         check
             .fits(&host)
-            .map_err(|refusal| refusal.reasons.join(", "))
+            .map_err(|rejection| rejection.reasons.join(", "))
     };
     assert_eq!(fits(&world, &["old", "c"], "a"), Ok(()));
     assert_eq!(

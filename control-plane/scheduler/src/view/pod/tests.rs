@@ -56,7 +56,7 @@ fn only_a_terminating_pod_counts_as_preempted() {
     let pod = |deleted: Value| -> Pod {
         let metadata = json!({"name": "a", "deletionTimestamp": deleted});
         let status = json!({"conditions": [target]});
-        let pod: Written = read(json!({"metadata": metadata, "status": status}));
+        let pod: ApiPod = read(json!({"metadata": metadata, "status": status}));
         pod.into()
     };
     assert!(pod(json!("2026-01-01T00:00:00Z")).is_preempted);
