@@ -17,6 +17,16 @@ const CONCURRENCY: usize = 64;
 /// The timeout of one scrape; the request waits for the slowest.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(3);
 
+#[derive(Debug, thiserror::Error)]
+enum ScrapeError {
+    #[error(transparent)]
+    Path(#[from] http::Error),
+    #[error(transparent)]
+    Request(#[from] Box<kube::Error>),
+    #[error("request timed out")]
+    Timeout,
+}
+
 /// Scrapes all kubelets and returns their samples by node name, omitting those that fail.
 pub(crate) async fn scrape(client: &Client, failures: &FailureLog) -> Vec<(String, Sample)> {
     let nodes = Resource::core("nodes", "Node", false);
@@ -32,9 +42,7 @@ pub(crate) async fn scrape(client: &Client, failures: &FailureLog) -> Vec<(Strin
     let query = stream::iter(names).map(|name| async {
         let path = format!("{}/proxy/metrics/resource", nodes.object("", &name));
         let query = tokio::time::timeout(SCRAPE_TIMEOUT, scrape_node(client, &path));
-        let sample = query
-            .await
-            .unwrap_or_else(|_| Err("request timed out".to_owned()));
+        let sample = query.await.unwrap_or(Err(ScrapeError::Timeout));
         failures.track("scrape the kubelet's metrics", &name, &sample);
         sample.ok().map(|sample| (name, sample))
     });
@@ -42,10 +50,8 @@ pub(crate) async fn scrape(client: &Client, failures: &FailureLog) -> Vec<(Strin
     samples.filter_map(std::future::ready).collect().await
 }
 
-async fn scrape_node(client: &Client, path: &str) -> Result<Sample, String> {
-    let request = Request::get(path).body(Vec::new());
-    let request = request.map_err(|error| error.to_string())?;
-    let text = client.request_text(request).await;
-    let text = text.map_err(|error| error.to_string())?;
+async fn scrape_node(client: &Client, path: &str) -> Result<Sample, ScrapeError> {
+    let request = Request::get(path).body(Vec::new())?;
+    let text = client.request_text(request).await.map_err(Box::new)?;
     Ok(sample::read(&text, Timestamp::now().as_millisecond()))
 }
