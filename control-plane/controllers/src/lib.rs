@@ -4,6 +4,14 @@
 //! election) is in the `reconcile` crate. Kinds that several controllers need come from shared informers, with one
 //! watch per kind. [`all()`] lists the controllers, and [`run`] is the `kube-controller-manager` program.
 //!
+//! The layers, from the top:
+//!
+//! 1. `run`, `flags` and `all` start the controllers.
+//! 2. The controllers in the table.
+//! 3. Their helpers: `history`, `batch`, `adoption`, `pods`, `nodes`, `live`, `work`, `resync`.
+//! 4. The caches: `shared_informers`, `shared_informer`.
+//! 5. Objects, without I/O: `pod_summary`, `owner`, `selector`, `template`, `amount`, `object`, `intern`.
+//!
 //! | Controller | Reconciles |
 //! |---|---|
 //! | [`namespace`] | terminating Namespaces: deletes their content and finalizes them |

@@ -7,6 +7,9 @@
 //!
 //! [`plugin`] has the scheduling plugins, one file each; [`view`] has the scheduler's projections of API objects.
 //! [`Scheduler`] is the control loop, and [`run`] the program with the `kube-scheduler` flags.
+//!
+//! The layers, from the top: `run`, `flags`; `scheduler`, `config`; `act`, `source`; `shared`, `state`; `preempt`, `cycle`;
+//! `profile`, `plugin`; `snapshot`, `queue`, `cluster_event`, `events`, `metrics`; `view`.
 
 mod act;
 pub mod cluster_event;

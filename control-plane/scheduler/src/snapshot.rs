@@ -7,7 +7,6 @@
 mod csi;
 mod families;
 mod images;
-mod namespaces;
 mod node_info;
 mod nominated;
 mod storage;
@@ -22,10 +21,10 @@ use std::sync::{Arc, OnceLock};
 use crate::view::budget::Budget;
 use crate::view::{Node, Pod};
 
+pub use crate::view::namespaces::Namespaces;
 pub(crate) use csi::Csi;
 pub use families::Families;
 pub use images::Images;
-pub use namespaces::Namespaces;
 pub use node_info::NodeInfo;
 pub use nominated::Nominated;
 pub use storage::Storage;

@@ -5,6 +5,7 @@ pub mod affinity;
 pub mod budget;
 pub(crate) mod compact;
 pub(crate) mod csi;
+pub(crate) mod namespaces;
 pub mod node;
 pub mod node_affinity;
 pub(crate) mod partial;

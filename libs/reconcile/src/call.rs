@@ -11,7 +11,7 @@ use kube::Client;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use crate::discovery::Resource;
+use crate::resource::Resource;
 use crate::{Error, decode};
 
 /// Attempts of an update that keeps conflicting; as in client-go's `DefaultRetry`.

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::call::{self, text};
-use crate::discovery::Resource;
+use crate::resource::Resource;
 use crate::{Error, FailureLog};
 use record::{Decision, Observed};
 

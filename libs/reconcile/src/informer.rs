@@ -20,9 +20,9 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
 use crate::decode::Lenient;
-use crate::discovery::Resource;
 pub use crate::key::Key;
 use crate::list_watch::{self, Event};
+use crate::resource::Resource;
 use cache::{Cache, ObjectVersion, Origin};
 
 /// A change of a [`Store`].

@@ -4,11 +4,14 @@
 //! level-triggered: an event only names the key to reconcile, the decision is made from the current state, and a failed
 //! key is requeued with backoff. No request is sent while nothing changes.
 //!
-//! [`run`] supervises controllers, [`queue`] and [`limiter`] are the work queue, [`informer`] caches and watches
-//! objects, [`discovery`] maps kinds to resources, [`call`] sends requests, [`events`] records Events, [`election`] is
-//! leader election, and [`process`] sets up standalone components. [`list_watch`] keeps informers in sync through
-//! restarts and lost connections, [`client`] does the same for single requests, and [`decode`] and [`time`] cope with
-//! extreme values. [`metrics`] defines Prometheus metrics.
+//! The modules, from the top layer down:
+//!
+//! 1. [`process`] sets up standalone components, [`run`] supervises controllers, [`election`] is leader election,
+//!    [`events`] records Events, and [`discovery`] maps kinds to resources.
+//! 2. [`informer`] caches and watches objects; [`queue`] and [`limiter`] are the work queue.
+//! 3. [`list_watch`] keeps informers in sync through restarts and lost connections, and [`call`] sends single requests.
+//! 4. [`client`] connects, [`decode`] and [`time`] cope with extreme values, and [`metrics`] defines Prometheus metrics.
+//!    [`node_affinity`], [`pod_resources`] and [`taints`] evaluate typed objects.
 
 pub mod call;
 pub mod client;
@@ -30,6 +33,7 @@ pub mod node_affinity;
 pub mod pod_resources;
 pub mod process;
 pub mod queue;
+mod resource;
 pub mod run;
 pub mod taints;
 pub mod time;

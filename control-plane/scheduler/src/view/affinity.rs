@@ -6,8 +6,8 @@ use std::hash::{Hash, Hasher};
 use api::selector::LabelSelector;
 use k8s_openapi::api::core::v1::{Affinity, PodAffinityTerm};
 
+use super::namespaces::Namespaces;
 use super::{Labels, selector, selects, with_keys};
-use crate::snapshot::Namespaces;
 
 /// A `PodAffinityTerm`: a pod selector and a topology key.
 #[derive(Clone, Debug)]

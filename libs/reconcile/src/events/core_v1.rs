@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::correlator::{Correlated, Correlator, Policy};
 use super::{Event, reference_json, track};
-use crate::discovery::Resource;
+use crate::resource::Resource;
 use crate::{Error, call, informer};
 
 /// The seconds before each retry of a write that got no response.

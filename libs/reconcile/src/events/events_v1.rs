@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::{Event, reference_json, track};
-use crate::discovery::Resource;
+use crate::resource::Resource;
 use crate::{Error, call, informer};
 
 /// How many events are written concurrently.
