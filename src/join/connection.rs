@@ -48,7 +48,7 @@ pub(super) fn connect_as(
     // kube would resend any request after a 503 or 504, although it may have taken effect.
     config.default_retry = false;
     reconcile::client::set_user_agent(&mut config, component);
-    Ok(reconcile::client::connect(config)?)
+    Ok(reconcile::client::connect_multiplexed(config)?)
 }
 
 /// The certificates that the server at `url` sends in a handshake, in PEM. It holds the key of the first; nothing else

@@ -5,9 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context;
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Node, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Api, Client};
 use reconcile::informer::{self, Store};
+use reconcile::shared_watches::{self, Collection};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -108,6 +110,8 @@ fn connect(
     };
     let kubelet = rotation.failover.client(&rotation.kubelet);
     let proxy = rotation.failover.client(&rotation.proxy);
+    let proxy = reconcile::client::as_kube_proxy(kubelet.clone(), Some(proxy));
+    let (kubelet, proxy) = share_watches(kubelet, proxy, &node_config.name);
     let (watcher, rotation) = (proxy.clone(), Arc::new(rotation));
     let rotated = tokio::spawn({
         let (rotation, client) = (rotation.clone(), kubelet.clone());
@@ -123,6 +127,25 @@ fn connect(
         )
     });
     Ok((kubelet, proxy, rotated))
+}
+
+/// Makes both clients use one watch of each collection that several of the node's roles need.
+fn share_watches(kubelet: Client, proxy: Client, node: &str) -> (Client, Client) {
+    let collections = Arc::from([
+        Collection::of::<Pod>(&kubelet).with_field(format!("spec.nodeName={node}")),
+        // The load balancer recognizes its own Services by their field manager.
+        Collection::of::<Service>(&kubelet).with_managed_fields(),
+        Collection::of::<EndpointSlice>(&proxy),
+        Collection::of::<Namespace>(&proxy),
+        Collection::of::<Node>(&proxy),
+        Collection::of::<ConfigMap>(&proxy)
+            .in_namespace("kube-system")
+            .with_field(format!("metadata.name={}", addons::switches::NAME)),
+    ]);
+    (
+        shared_watches::client(&collections, kubelet),
+        shared_watches::client(&collections, proxy),
+    )
 }
 
 async fn follow_servers(failover: &Failover, client: Client) {

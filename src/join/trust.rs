@@ -7,8 +7,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use kube::Client;
-use reconcile::discovery::Resource;
+use k8s_openapi::api::core::v1::Node;
+use kube::{Api, Client};
 use reconcile::{FailureLog, call, informer};
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +47,7 @@ pub(super) async fn until_restart(rotation: &Rotation, client: &Client) {
     let (name, failures, mut backoff) = (&rotation.node.name, FailureLog::default(), MIN_BACKOFF);
     let running = credentials::read(&rotation.data_dir.join(RECORD)).unwrap_or_default();
     loop {
-        let nodes = informer::metadata_api(client, &Resource::core("nodes", "Node", false), "");
+        let nodes = Api::<Node>::all(client.clone());
         let order = informer::wait_for(nodes, name, |node| {
             let annotations = node?.metadata.annotations.as_ref()?;
             let order: Order = serde_json::from_str(annotations.get(ORDER)?).ok()?;

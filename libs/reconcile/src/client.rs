@@ -2,8 +2,9 @@
 //!
 //! kube's client waits for a response without a limit and reuses idle connections. When a NAT or the server's
 //! machine drops connections without a FIN, a request hangs, and so does each retry that takes another pooled
-//! connection. The client here limits the time of a request and discards the pool after one went unanswered.
+//! connection. The client here limits the time of a request and discards the pool after one got no response.
 
+mod http2;
 #[cfg(test)]
 mod tests;
 
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::header::USER_AGENT;
-use http::{HeaderValue, Request, Response};
+use http::{HeaderValue, Request, Response, StatusCode};
 use kube::client::Body;
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
@@ -24,6 +25,8 @@ use tracing::instrument::WithSubscriber as _;
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(65);
 /// A request that is given up after waiting this long, here or by its caller, discards the pool.
 const SUSPECT_AFTER: Duration = Duration::from_secs(3);
+const IMPERSONATE_USER: &str = "impersonate-user";
+const KUBE_PROXY_USER: &str = "system:kube-proxy";
 
 /// Makes a client for the server of `config`. It buffers all responses except watches, so it does not suit logs
 /// or other streams.
@@ -32,12 +35,52 @@ const SUSPECT_AFTER: Duration = Duration::from_secs(3);
 ///
 /// If the certificates or credentials of `config` are unusable.
 pub fn connect(config: Config) -> Result<Client, kube::Error> {
+    connect_with(config, Client::try_from)
+}
+
+/// As [`connect`], over one HTTP/2 connection if the credentials are a client certificate. Such a client cannot upgrade
+/// a connection, and does not resend a request after an error response.
+///
+/// # Errors
+///
+/// As [`connect`].
+pub fn connect_multiplexed(config: Config) -> Result<Client, kube::Error> {
+    connect_with(config, http2::client)
+}
+
+/// A client that acts as kube-proxy over the connection of `kubelet`, by impersonation. A request that is forbidden is
+/// resent through `fallback`, which has kube-proxy's own credentials.
+#[must_use]
+pub fn as_kube_proxy(kubelet: Client, fallback: Option<Client>) -> Client {
+    let service = tower::service_fn(move |request: Request<Body>| {
+        let (kubelet, fallback) = (kubelet.clone(), fallback.clone());
+        async move {
+            let (parts, body) = request.into_parts();
+            let body = body.collect_bytes().await?;
+            let mut request = Request::from_parts(parts.clone(), body.clone().into());
+            let headers = request.headers_mut();
+            headers.insert(IMPERSONATE_USER, HeaderValue::from_static(KUBE_PROXY_USER));
+            headers.insert(USER_AGENT, user_agent("kube-proxy"));
+            let response = kubelet.send(request).await?;
+            match fallback.filter(|_| response.status() == StatusCode::FORBIDDEN) {
+                Some(own) => own.send(Request::from_parts(parts, body.into())).await,
+                None => Ok(response),
+            }
+        }
+    });
+    Client::new(service, "default")
+}
+
+fn connect_with(
+    config: Config,
+    open: fn(Config) -> Result<Client, kube::Error>,
+) -> Result<Client, kube::Error> {
     let namespace = config.default_namespace.clone();
     let host = config.cluster_url.authority().map(ToString::to_string);
     let is_kube_proxy = config
         .headers
         .contains(&(USER_AGENT, user_agent("kube-proxy")));
-    let open = move || Client::try_from(config.clone());
+    let open = move || open(config.clone());
     reconnecting(open, namespace, host.unwrap_or_default(), is_kube_proxy)
 }
 
@@ -121,17 +164,17 @@ impl Pool {
     }
 }
 
-/// A request in flight. Dropping it late and unanswered discards the pool that it used.
+/// A request in flight. Dropping it late and without a response discards the pool that it used.
 struct InFlight {
     pool: Arc<Pool>,
     client: Arc<Client>,
     started: Instant,
-    is_answered: bool,
+    has_response: bool,
 }
 
 impl Drop for InFlight {
     fn drop(&mut self) {
-        if !self.is_answered && self.started.elapsed() >= SUSPECT_AFTER {
+        if !self.has_response && self.started.elapsed() >= SUSPECT_AFTER {
             let mut current = self.pool.current.lock();
             current.take_if(|client| Arc::ptr_eq(client, &self.client));
         }
@@ -143,9 +186,13 @@ async fn send(pool: Arc<Pool>, request: Request<Body>) -> Result<Response<Body>,
         client: pool.client()?,
         pool,
         started: Instant::now(),
-        is_answered: false,
+        has_response: false,
     };
     let method = request.method().clone();
+    let is_kube_proxy = request
+        .headers()
+        .get(IMPERSONATE_USER)
+        .is_some_and(|it| it == KUBE_PROXY_USER);
     let exchange = exchange(&in_flight.client, request);
     let exchange = tokio::time::timeout(REQUEST_TIMEOUT, exchange);
     // kube logs every failed request at ERROR, without its path. Callers log them with context and a rate limit.
@@ -158,11 +205,11 @@ async fn send(pool: Arc<Pool>, request: Request<Body>) -> Result<Response<Body>,
     let status = response.as_ref().map(Response::status).ok();
     let (pool, took) = (&in_flight.pool, in_flight.started.elapsed());
     rest_client::PROCESS.record(&pool.host, &method, status, took);
-    if pool.is_kube_proxy {
+    if pool.is_kube_proxy || is_kube_proxy {
         rest_client::PROXY.record(&pool.host, &method, status, took);
     }
     let response = response?;
-    in_flight.is_answered = true;
+    in_flight.has_response = true;
     Ok(response)
 }
 

@@ -35,6 +35,7 @@ pub mod process;
 pub mod queue;
 mod resource;
 pub mod run;
+pub mod shared_watches;
 pub mod taints;
 pub mod time;
 

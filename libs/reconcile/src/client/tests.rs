@@ -71,3 +71,21 @@ async fn only_the_kubeconfig_names_a_proxy() {
     let explicit = proxy_url("proxy-url: 'http://192.0.2.2'").await;
     assert_eq!(explicit.unwrap().host(), Some("192.0.2.2"));
 }
+
+#[tokio::test]
+async fn kube_proxy_uses_its_own_credentials_only_when_impersonation_is_forbidden() {
+    let kubelet = mock::client(|request| {
+        assert_eq!(request.headers()["impersonate-user"], "system:kube-proxy");
+        Reply::status(request.uri().path()[1..].parse().unwrap())
+    });
+    let own = mock::client(|request| {
+        assert!(!request.headers().contains_key("impersonate-user"));
+        Reply::Body(200, "{}".to_owned())
+    });
+    let client = as_kube_proxy(kubelet, Some(own));
+    call::get(&client, "/403").await.unwrap();
+    assert_eq!(
+        call::get(&client, "/401").await.unwrap_err().code(),
+        Some(401)
+    );
+}
