@@ -7,6 +7,7 @@ mod filters;
 pub mod health;
 mod index;
 mod managed;
+mod node_stream;
 mod own;
 mod panics;
 mod presentation;
@@ -81,6 +82,7 @@ pub struct Server {
     bodies: Budget,
     decoding: DecodeLimit,
     pub(crate) filters: Filters,
+    node_streams: node_stream::NodeStreams,
     stop: watch::Receiver<bool>,
 }
 
@@ -101,6 +103,7 @@ impl Server {
             bodies: Budget::default(),
             decoding: DecodeLimit::default(),
             filters: Filters::default(),
+            node_streams: node_stream::NodeStreams::default(),
             stop,
         }
     }
@@ -283,6 +286,9 @@ impl Server {
             }
         };
         self.authorize(&user, &info, &query).await?;
+        if self.node_streams.serves(&info) {
+            return self.open_node_stream(&user, &info, is_revoked);
+        }
         let served = self.served();
         if let Some(route) = served.route(&info.path) {
             let request = (&user, &info, &query);
