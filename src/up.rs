@@ -36,6 +36,7 @@ pub(crate) mod node_name;
 mod node_network;
 pub(crate) mod pods;
 pub(crate) mod rbac;
+mod rbac_upgrade;
 pub(crate) mod readiness;
 mod refusal;
 mod renewal;

@@ -90,6 +90,9 @@ impl Up {
                 manifests,
                 &stop,
             );
+            addons.serve_policy_peers(&server, &stop);
+            let withdrawing = super::rbac_upgrade::withdraw_pod_access(server.clone());
+            tokio::spawn(stop.clone().run_until_cancelled_owned(withdrawing));
             super::metrics::export_control_plane();
             usage::start(&server, &stop);
             let flags = (&self.server, pods);

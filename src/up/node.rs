@@ -194,6 +194,11 @@ pub(crate) fn start(
         reserved_ports: Vec::new(),
         port_owners: HostPorts::recorded(),
     });
+    if server.is_none() {
+        context
+            .annotations
+            .set(super::rbac_upgrade::ANNOTATION, Some(&1));
+    }
     context.reserved_ports.push(config.settings.port);
     let reserved = Reserved::new(context.reserved_ports.clone(), vec![services.0, pods]);
     let (owners, reader, name) = (

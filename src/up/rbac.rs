@@ -17,7 +17,7 @@ use reconcile::{FailureLog, call};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-const GROUP: &str = "rbac.authorization.k8s.io";
+pub(super) const GROUP: &str = "rbac.authorization.k8s.io";
 const REVIEWS: &str = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
 /// How many times to poll for a new binding to take effect. Bounded, because an admin may have revoked the permissions.
 const MAX_POLLS: usize = 200;
@@ -28,7 +28,11 @@ const DNS: &str = "system:dns";
 /// The role that a node's DNS server needs beyond kube-proxy's, whose identity it shares.
 const NODE_DNS: &str = "system:node-dns";
 /// The role that a node's add-on agents need beyond kube-proxy's, whose identity they share.
-const NODE_ADDONS: &str = "system:node-addons";
+pub(super) const NODE_ADDONS: &str = "system:node-addons";
+/// The role that lets a node's agents use the kubelet's connection.
+const NODE_AGENTS: &str = "system:node-agents";
+/// The only subject here that is a group.
+const NODES: &str = "system:nodes";
 /// The role and the user of the `metrics.k8s.io` server.
 const USAGE: &str = "system:resource-metrics";
 
@@ -71,6 +75,14 @@ pub(crate) async fn dns(server: &Arc<Server>, stop: &CancellationToken) -> Clien
 
 /// Lets the DNS server and the add-on agents of every node read what they act on.
 pub(crate) async fn nodes(server: &Arc<Server>, stop: &CancellationToken) {
+    // A node can obtain a certificate of kube-proxy anyway.
+    let mut impersonation = rule("", &["users"], &["impersonate"]);
+    impersonation["resourceNames"] = json!(["system:kube-proxy"]);
+    let rules = [
+        rule("internal.pintle.io", &["policypeers"], &["watch"]),
+        impersonation,
+    ];
+    grant(server, NODE_AGENTS, NODES, &rules, stop).await;
     let read = ["list", "watch"];
     let rules = [rule("", &["namespaces"], &read)];
     grant(server, NODE_DNS, "system:kube-proxy", &rules, stop).await;
@@ -78,7 +90,7 @@ pub(crate) async fn nodes(server: &Arc<Server>, stop: &CancellationToken) {
     settings["resourceNames"] = json!(["kube-dns", addons::switches::NAME]);
     let rules = [
         rule("networking.k8s.io", &["networkpolicies"], &read),
-        rule("", &["persistentvolumes", "pods"], &read),
+        rule("", &["persistentvolumes"], &read),
         settings,
     ];
     grant(server, NODE_ADDONS, "system:kube-proxy", &rules, stop).await;
@@ -120,15 +132,15 @@ pub(super) async fn create_if_missing(
     }
 }
 
-/// Binds the role `name` to `user`. If the first attempt fails, it returns and retries until `stop`.
+/// Binds the role `name` to `subject`. If the first attempt fails, it returns and retries until `stop`.
 async fn grant(
     server: &Arc<Server>,
     name: &'static str,
-    user: &'static str,
+    subject: &'static str,
     rules: &[Value],
     stop: &CancellationToken,
 ) {
-    let Err(mut error) = try_grant(server, name, user, rules).await else {
+    let Err(mut error) = try_grant(server, name, subject, rules).await else {
         return;
     };
     let (server, rules) = (server.clone(), rules.to_vec());
@@ -137,7 +149,7 @@ async fn grant(
         loop {
             failures.warn("create and bind the ClusterRole", name, error);
             tokio::time::sleep(RETRY_INTERVAL).await;
-            match try_grant(&server, name, user, &rules).await {
+            match try_grant(&server, name, subject, &rules).await {
                 Ok(()) => return,
                 Err(next) => error = next,
             }
@@ -148,24 +160,25 @@ async fn grant(
 async fn try_grant(
     server: &Arc<Server>,
     name: &str,
-    user: &str,
+    subject: &str,
     rules: &[Value],
 ) -> anyhow::Result<()> {
     let role = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": name},
         "rules": rules,
     });
+    let kind = if subject == NODES { "Group" } else { "User" };
     let binding = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": name},
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name},
-        "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": user}],
+        "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": subject}],
     });
     let admin = client(server, "system:apiserver", &["system:masters"]);
     create_if_missing(server, "clusterroles", role).await?;
     create_if_missing(server, "clusterrolebindings", binding).await?;
     // A client that starts before the authorizer has seen the binding is denied and backs off, so wait for it.
     let first = &rules[0];
-    let review = json!({"spec": {"user": user, "resourceAttributes": {
+    let review = json!({"spec": {"user": subject, "groups": [subject], "resourceAttributes": {
         "group": first["apiGroups"][0], "resource": first["resources"][0], "verb": first["verbs"][0],
     }}});
     for _ in 0..MAX_POLLS {

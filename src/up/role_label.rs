@@ -7,7 +7,7 @@ use kube::{Api, Client};
 use reconcile::informer::wait_for;
 use reconcile::{FailureLog, call};
 
-const LABEL: &str = "node-role.kubernetes.io/control-plane";
+pub(super) const LABEL: &str = "node-role.kubernetes.io/control-plane";
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Labels the Node once it is registered. A value that the user has given the label stays.

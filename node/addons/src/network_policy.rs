@@ -1,14 +1,21 @@
-//! NetworkPolicy enforcement on one node.
+//! NetworkPolicy: the [`Enforcer`] on each node, and the [`Distributor`] on each server.
 //!
 //! ```text
-//! NetworkPolicies, Pods, Namespaces ─▶ model ─▶ ruleset (pure) ─▶ the nftables tables `pintle-policy`
-//! kubelet: a new pod and its addresses ─▶ gate ─┘
+//! server: NetworkPolicies, Namespaces, all Pods ─▶ index ─▶ address groups
+//!                                                                ▼
+//! node:   NetworkPolicies, Namespaces, own Pods ─▶ model ─▶ ruleset (pure) ─▶ the nftables tables `pintle-policy`
+//!         kubelet: a new pod and its addresses ──▶ gate ─────────┘
 //! ```
 //! A pod's containers start only when the rules cover it. The rules stay while the process is stopped.
 
 mod budget;
+mod distributor;
+mod grace;
+mod group;
+mod index;
 mod model;
 mod ruleset;
+mod subscription;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -35,8 +42,11 @@ use crate::blocking;
 use crate::informer::{Changes, Informer, on_demand};
 use crate::switches::Switches;
 use crate::warnings::Warnings;
+pub use distributor::Distributor;
+use grace::Grace;
 use model::{Labels, PodInfo, Policy};
 use ruleset::{Cluster, Ruleset};
+pub use subscription::{STREAM_PATH, Subscription};
 
 /// How often the tables are checked, since `nft flush ruleset` removes them, and a failed sync is retried.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -49,6 +59,7 @@ const ANNOUNCED_FOR: Duration = Duration::from_secs(300);
 pub struct Enforcer {
     node: String,
     dns: IpAddr,
+    kubelet: Option<Client>,
     changes: Changes,
     gate: Mutex<Gate>,
 }
@@ -66,11 +77,11 @@ struct Waiter {
     done: oneshot::Sender<()>,
 }
 
-/// The informers that run while any policy exists.
+/// The informers that run while any policy exists and the add-on is enabled.
 struct Details {
     pods: Informer<PodInfo>,
     namespaces: Informer<Labels>,
-    switches: Switches,
+    peers: Subscription,
 }
 
 impl Enforcer {
@@ -80,9 +91,17 @@ impl Enforcer {
         Self {
             node,
             dns,
+            kubelet: None,
             changes: Changes::default(),
             gate: Mutex::default(),
         }
+    }
+
+    /// Reads the node's pods and address groups with the kubelet's client, instead of the controller's.
+    #[must_use]
+    pub fn with_kubelet(mut self, client: Client) -> Self {
+        self.kubelet = Some(client);
+        self
     }
 
     /// Returns when the rules cover a new pod with these addresses.
@@ -125,7 +144,8 @@ impl Enforcer {
     async fn enforce(&self, client: Client) -> Result<(), Error> {
         let api = Api::<NetworkPolicy>::all(client.clone());
         let policies = self.changes.watch(api, informer::config(), Policy::of);
-        let (mut details, mut applied) = (None, None);
+        let (mut switches, mut details, mut applied) = (None, None, None);
+        let mut grace = Grace::default();
         let failures = FailureLog::default();
         let mut warnings = Warnings::new(&client, "network-policy");
         policies.synced().await;
@@ -140,14 +160,24 @@ impl Enforcer {
             let due: Vec<Waiter> = due.collect();
             self.gate.lock().waiting.append(&mut waiting);
 
+            let start = || Switches::watch(&self.changes, &client);
+            let is_enabled = match on_demand(&mut switches, !policies.is_empty(), start) {
+                Some(switches) => switches.is_enabled("network-policy").await,
+                None => false,
+            };
             let start = || self.start_details(&client);
-            let desired = match on_demand(&mut details, !policies.is_empty(), start) {
+            let (desired, is_synced) = match on_demand(&mut details, is_enabled, start) {
                 Some(details) => self.compute(&policies, details).await,
                 None => {
                     self.prune(|_| false);
-                    Ruleset::default()
+                    (Ruleset::default(), true)
                 }
             };
+            if let Some(remaining) = grace.remaining(&desired.missing, is_synced) {
+                self.gate.lock().waiting.extend(due);
+                self.changes.wait(Some(remaining)).await;
+                continue;
+            }
             self.report(&desired, &policies, &mut warnings);
             let is_idle = desired.is_empty();
             let synced = sync(&mut applied, desired).await;
@@ -165,18 +195,22 @@ impl Enforcer {
     fn start_details(&self, client: &Client) -> Details {
         let (changes, all) = (&self.changes, informer::config);
         let labels = |namespace: Namespace| namespace.labels().clone();
+        let kubelet = self.kubelet.as_ref().unwrap_or(client);
+        let own = all().fields(&format!("spec.nodeName={}", self.node));
         Details {
-            pods: changes.watch(Api::all(client.clone()), all(), PodInfo::of),
+            pods: changes.watch(Api::all(kubelet.clone()), own, PodInfo::of),
             namespaces: changes.watch(Api::all(client.clone()), all(), labels),
-            switches: Switches::watch(changes, client),
+            peers: Subscription::start(
+                &self.node,
+                kubelet.clone(),
+                Some(client.clone()),
+                changes.clone(),
+            ),
         }
     }
 
-    async fn compute(&self, policies: &Informer<Policy>, details: &Details) -> Ruleset {
-        if !details.switches.is_enabled("network-policy").await {
-            self.prune(|_| false);
-            return Ruleset::default();
-        }
+    /// Also returns whether the first address groups have arrived.
+    async fn compute(&self, policies: &Informer<Policy>, details: &Details) -> (Ruleset, bool) {
         details.pods.synced().await;
         details.namespaces.synced().await;
         let mut pods: Vec<Arc<PodInfo>> = details.pods.all().into_iter().map(|it| it.1).collect();
@@ -196,11 +230,16 @@ impl Enforcer {
         }
         let namespaces = details.namespaces.all().into_iter();
         let namespaces = namespaces.map(|(key, labels)| (key.name, labels)).collect();
-        let (node, dns, policies) = (self.node.clone(), self.dns, policies.all());
-        blocking(move || Cluster::new(pods, namespaces, node, dns).ruleset(&policies)).await
+        let (groups, dns, policies) = (details.peers.groups(), self.dns, policies.all());
+        let is_synced = groups.is_some();
+        let cluster = Cluster::new(pods, namespaces, groups.unwrap_or_default(), dns);
+        (
+            blocking(move || cluster.ruleset(&policies)).await,
+            is_synced,
+        )
     }
 
-    /// Tells the owners of the policies that exceed a limit.
+    /// Records an Event for each policy that exceeds a limit.
     fn report(&self, ruleset: &Ruleset, policies: &Informer<Policy>, warnings: &mut Warnings) {
         for (key, limit) in &ruleset.refused {
             let object = ObjectReference {
@@ -235,7 +274,8 @@ impl Controller for Enforcer {
         "network-policy"
     }
 
-    /// `client` must be allowed to list and watch NetworkPolicies, Pods, Namespaces and the ConfigMap of [`crate::switches`].
+    /// `client` must be allowed to list and watch NetworkPolicies, Namespaces and the ConfigMap of [`crate::switches`],
+    /// and all Pods if the server has no [`Distributor`].
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         until(&stop, self.enforce(client)).await
     }

@@ -81,8 +81,9 @@ pub(crate) fn start(
     };
     let ports = ports.with_owners(port_owners);
     let mut controllers: Vec<Arc<dyn Controller>> = vec![volumes.clone(), Arc::new(ports)];
-    let enforcer =
-        may_enforce_policies.then(|| Arc::new(Enforcer::new(node.name.clone(), services.dns())));
+    let enforcer = may_enforce_policies.then(|| {
+        Arc::new(Enforcer::new(node.name.clone(), services.dns()).with_kubelet(kubelet.clone()))
+    });
     match &enforcer {
         Some(enforcer) => controllers.push(enforcer.clone()),
         None => {

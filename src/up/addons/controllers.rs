@@ -1,4 +1,5 @@
-//! The parts of the add-ons that run on servers: the gateway and the manifests on each, the rest on the leader.
+//! The parts of the add-ons that run on servers: the gateway, the manifests and the peers of NetworkPolicies on each, the
+//! rest on the leader.
 
 use std::future::Future;
 use std::path::PathBuf;
@@ -9,7 +10,9 @@ use addons::annotations::NodeAnnotations;
 use addons::host_ports::HostPorts;
 use addons::load_balancer::LoadBalancers;
 use addons::local_volume::{self, Provisioner};
+use addons::network_policy::{Distributor, STREAM_PATH};
 use addons::{manifests, switches};
+use apiserver::server::Server;
 use clap::ValueEnum as _;
 use gateway::{Apis, Gateway};
 use kube::Client;
@@ -84,6 +87,17 @@ impl Controllers {
             };
             tokio::join!(applying, serving);
         }));
+    }
+
+    /// Serves the address groups of NetworkPolicies to nodes. It is idle until one subscribes.
+    pub(crate) fn serve_policy_peers(&self, server: &Server, stop: &CancellationToken) {
+        let distributor = Arc::new(Distributor::default());
+        tokio::spawn(supervise(
+            vec![distributor.clone()],
+            self.client.clone(),
+            stop.clone(),
+        ));
+        server.add_node_stream(STREAM_PATH, move |node| distributor.stream(node));
     }
 
     /// Completes when the default classes exist, so that the user's first objects get them.

@@ -1,7 +1,10 @@
-//! The limits on what the policies of one namespace may cost a node.
+//! The limits on what the policies of one namespace may cost a node, and its server for that node.
 
 /// What a policy uses up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize,
+)]
+#[serde(rename_all = "lowercase")]
 pub(super) enum Limit {
     /// Of a selector's terms with a pod or namespace.
     #[error("{} label comparisons", self.max())]
@@ -14,6 +17,11 @@ pub(super) enum Limit {
     /// The kernel finds a set by walking a list, so their cost is quadratic.
     #[error("{} nftables sets", self.max())]
     Sets,
+    #[error("{} peer selectors", self.max())]
+    Groups,
+    /// In all address groups together.
+    #[error("{} pod addresses", self.max())]
+    Members,
 }
 
 impl Limit {
@@ -23,13 +31,15 @@ impl Limit {
             Self::Addresses => 250_000,
             Self::Rules => 30_000,
             Self::Sets => 1_000,
+            Self::Groups => 20_000,
+            Self::Members => 1_000_000,
         }
     }
 }
 
 /// What a namespace has used of each limit.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Budget([usize; 4]);
+pub(super) struct Budget([usize; 6]);
 
 impl Budget {
     pub(super) fn spend(&mut self, limit: Limit, amount: usize) -> Result<(), Limit> {

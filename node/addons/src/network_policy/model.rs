@@ -2,17 +2,45 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::{Arc, LazyLock};
 
 use api::selector::LabelSelector;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Container, ContainerPort, Pod, PodIP};
 use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nftables::Prefix;
 use reconcile::informer::Key;
+use serde::Deserialize;
 use serde_json::json;
+use sha2::{Digest as _, Sha256};
 
 pub(super) type Labels = BTreeMap<String, String>;
+/// Name, protocol and number.
+pub(super) type NamedPort = (String, u8, u16);
+/// The fields of a pod that [`PodInfo`] needs. A server decodes every version of every pod.
+pub(super) type SlimPod = kube::core::Object<SlimSpec, SlimStatus>;
+
+#[derive(Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct SlimSpec {
+    node_name: Option<String>,
+    host_network: Option<bool>,
+    containers: Vec<SlimContainer>,
+    init_containers: Option<Vec<SlimContainer>>,
+}
+
+#[derive(Clone, Deserialize)]
+struct SlimContainer {
+    ports: Option<Vec<ContainerPort>>,
+}
+
+#[derive(Clone, Default, Deserialize)]
+pub(super) struct SlimStatus {
+    phase: Option<String>,
+    #[serde(rename = "podIPs")]
+    pod_ips: Option<Vec<PodIP>>,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PodInfo {
@@ -23,13 +51,35 @@ pub(super) struct PodInfo {
     pub(super) labels: Labels,
     /// Empty if it has ended, or uses the host's network.
     pub(super) ips: Vec<IpAddr>,
-    /// Name, protocol and number of its named ports.
-    pub(super) ports: Vec<(String, u8, u16)>,
+    pub(super) ports: Vec<NamedPort>,
 }
 
 impl PodInfo {
     pub(super) fn of(pod: Pod) -> Self {
         let (spec, status) = (pod.spec.unwrap_or_default(), pod.status.unwrap_or_default());
+        let slim = |all: Vec<Container>| {
+            all.into_iter()
+                .map(|it| SlimContainer { ports: it.ports })
+                .collect()
+        };
+        Self::of_slim(SlimPod {
+            types: None,
+            metadata: pod.metadata,
+            spec: SlimSpec {
+                node_name: spec.node_name,
+                host_network: spec.host_network,
+                containers: slim(spec.containers),
+                init_containers: spec.init_containers.map(slim),
+            },
+            status: Some(SlimStatus {
+                phase: status.phase,
+                pod_ips: status.pod_ips,
+            }),
+        })
+    }
+
+    pub(super) fn of_slim(pod: SlimPod) -> Self {
+        let (spec, status) = (pod.spec, pod.status.unwrap_or_default());
         let has_ended = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"));
         let ips = status
             .pod_ips
@@ -89,15 +139,37 @@ pub(super) struct PolicyRule {
 
 #[derive(Debug, PartialEq)]
 pub(super) enum Peer {
-    Pods {
-        /// `None` for the policy's own namespace.
-        namespaces: Option<Selector>,
-        pods: Selector,
-    },
-    Block {
-        cidr: Prefix,
-        except: Vec<Prefix>,
-    },
+    Pods(Arc<Selection>),
+    Block { cidr: Prefix, except: Vec<Prefix> },
+}
+
+/// The selectors of a peer.
+#[derive(Debug, PartialEq)]
+pub(super) struct Selection {
+    /// `None` for the policy's own namespace.
+    pub(super) namespaces: Option<Selector>,
+    pub(super) pods: Selector,
+    /// The first half of the SHA-256 of both, as a JSON array.
+    pub(super) digest: u128,
+}
+
+impl Selection {
+    pub(super) fn all_pods() -> Arc<Self> {
+        static ALL: LazyLock<Arc<Selection>> = LazyLock::new(|| {
+            let all = meta::LabelSelector::default();
+            Selection::new(Some(&all), &all)
+        });
+        ALL.clone()
+    }
+
+    fn new(namespaces: Option<&meta::LabelSelector>, pods: &meta::LabelSelector) -> Arc<Self> {
+        let hash = Sha256::digest(json!([namespaces, pods]).to_string());
+        Arc::new(Self {
+            namespaces: namespaces.map(selector),
+            pods: selector(pods),
+            digest: u128::from_be_bytes(std::array::from_fn(|at| hash[at])),
+        })
+    }
 }
 
 #[derive(Debug, PartialEq)]
@@ -133,9 +205,7 @@ impl Policy {
     /// The number of its rules, ports, address blocks and selector terms.
     pub(super) fn size(&self) -> usize {
         let of_peer = |peer: &Peer| match peer {
-            Peer::Pods { namespaces, pods } => {
-                pods.terms + namespaces.as_ref().map_or(0, |it| it.terms)
-            }
+            Peer::Pods(peer) => peer.pods.terms + peer.namespaces.as_ref().map_or(0, |it| it.terms),
             Peer::Block { except, .. } => 1 + except.len(),
         };
         let of_rule = |rule: &PolicyRule| {
@@ -172,10 +242,11 @@ fn peer(peer: NetworkPolicyPeer) -> Option<Peer> {
             except: except.collect::<Option<_>>()?,
         });
     }
-    Some(Peer::Pods {
-        namespaces: peer.namespace_selector.as_ref().map(selector),
-        pods: selector(&peer.pod_selector.unwrap_or_default()),
-    })
+    let pods = peer.pod_selector.unwrap_or_default();
+    Some(Peer::Pods(Selection::new(
+        peer.namespace_selector.as_ref(),
+        &pods,
+    )))
 }
 
 fn port(port: NetworkPolicyPort) -> Option<Port> {

@@ -1,4 +1,6 @@
 //! Resolves the selectors of policies to addresses and ports, for the pods of one node.
+//!
+//! Peers on this node are matched here, since it knows their addresses first. The others come from address groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -8,6 +10,7 @@ use nftables::{Prefix, TCP, UDP};
 use reconcile::informer::Key;
 
 use super::budget::{Budget, Limit};
+use super::group::{GroupSpec, Groups, Member};
 use super::model::{Labels, Peer, PodInfo, Policy, PolicyRule, Port, selects};
 
 pub(super) const DNS_PORT: u16 = 53;
@@ -21,6 +24,8 @@ pub(super) struct Ruleset {
     pub(super) egress: Vec<Resolved>,
     /// The policies that allow nothing, because of a limit.
     pub(super) refused: Vec<(Key, Limit)>,
+    /// The IDs of the address groups that have not arrived. They count as empty.
+    pub(super) missing: BTreeSet<String>,
 }
 
 /// One direction of a policy that selects pods of this node.
@@ -114,12 +119,12 @@ impl Allowed {
 }
 
 /// The rules of a policy that have the same ports. `None` matches everything.
-struct Group<'a> {
+struct RuleGroup<'a> {
     peers: Option<Vec<&'a Peer>>,
     ports: Option<&'a [Port]>,
 }
 
-impl<'a> Group<'a> {
+impl<'a> RuleGroup<'a> {
     fn all(rules: &'a [PolicyRule]) -> impl Iterator<Item = Self> {
         let mut groups = BTreeMap::new();
         for rule in rules {
@@ -139,28 +144,31 @@ impl<'a> Group<'a> {
 
 /// What selectors are matched against.
 pub(super) struct Cluster {
-    /// By namespace.
+    /// The pods of this node, by namespace.
     pods: BTreeMap<String, Vec<Arc<PodInfo>>>,
     namespaces: BTreeMap<String, Arc<Labels>>,
-    node: String,
+    local_ips: BTreeSet<IpAddr>,
+    groups: Groups,
     dns: IpAddr,
 }
 
 impl Cluster {
     pub(super) fn new(
-        all_pods: Vec<Arc<PodInfo>>,
+        local_pods: Vec<Arc<PodInfo>>,
         namespaces: BTreeMap<String, Arc<Labels>>,
-        node: String,
+        groups: Groups,
         dns: IpAddr,
     ) -> Self {
+        let local_ips = local_pods.iter().flat_map(|it| &it.ips).copied().collect();
         let mut pods: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for pod in all_pods.into_iter().filter(|it| !it.ips.is_empty()) {
+        for pod in local_pods.into_iter().filter(|it| !it.ips.is_empty()) {
             pods.entry(pod.namespace.clone()).or_default().push(pod);
         }
         Self {
             pods,
             namespaces,
-            node,
+            local_ips,
+            groups,
             dns,
         }
     }
@@ -182,8 +190,8 @@ impl Cluster {
             .pods_of(&policies[0].0.namespace)
             .iter()
             .map(Arc::as_ref);
-        let local: Vec<&PodInfo> = pods.filter(|it| it.node == self.node).collect();
-        let mut budget = Budget::default();
+        let local: Vec<&PodInfo> = pods.collect();
+        let (mut budget, mut group_budget) = (Budget::default(), Budget::default());
         // All such policies share one entry for each direction.
         let (mut closed_ingress, mut closed_egress) = (None, None);
         for (key, policy) in policies {
@@ -197,7 +205,12 @@ impl Cluster {
                 let resolve = |rules| self.resolve(key, rules, &selected, is_ingress, &mut budget);
                 rules.as_deref().map(resolve).transpose()
             };
-            let ingress = resolve(&policy.ingress, true);
+            let ingress = self
+                .missing_groups(key, policy, &mut group_budget)
+                .and_then(|missing| {
+                    ruleset.missing.extend(missing);
+                    resolve(&policy.ingress, true)
+                });
             match ingress.and_then(|it| Ok((it, resolve(&policy.egress, false)?))) {
                 Ok((ingress, egress)) => {
                     ruleset.ingress.extend(ingress);
@@ -224,6 +237,44 @@ impl Cluster {
         ruleset.egress.extend(closed_egress);
     }
 
+    /// Fails if the server has refused one of the policy's groups.
+    fn missing_groups(
+        &self,
+        key: &Key,
+        policy: &Policy,
+        budget: &mut Budget,
+    ) -> Result<Vec<String>, Limit> {
+        let mut missing = Vec::new();
+        for spec in GroupSpec::of_policy(policy) {
+            budget.spend(Limit::Groups, 1)?;
+            let id = spec.id(&key.namespace);
+            match self.groups.0.get(&id) {
+                Some(Ok(_)) => {}
+                Some(Err(limit)) => return Err(*limit),
+                None => missing.push(id),
+            }
+        }
+        Ok(missing)
+    }
+
+    /// The members of a group on other nodes. It may still have an address that a new pod of this node has taken over.
+    fn remote_members(
+        &self,
+        namespace: &str,
+        spec: &GroupSpec,
+        budget: &mut Budget,
+    ) -> Result<Vec<Member>, Limit> {
+        let Some(Ok(members)) = self.groups.0.get(&spec.id(namespace)) else {
+            return Ok(Vec::new());
+        };
+        budget.spend(Limit::Comparisons, members.len())?;
+        Ok(members
+            .iter()
+            .filter(|it| !self.local_ips.contains(&it.0))
+            .copied()
+            .collect())
+    }
+
     fn resolve(
         &self,
         key: &Key,
@@ -234,7 +285,7 @@ impl Cluster {
     ) -> Result<Resolved, Limit> {
         let mut resolved = Resolved::closed(key, selected);
         budget.spend(Limit::Rules, resolved.isolated.len())?;
-        for group in Group::all(rules) {
+        for group in RuleGroup::all(rules) {
             let mut allowed = Allowed::default();
             if let Some(peers) = &group.peers {
                 allowed.peers = Some(self.addresses(&key.namespace, peers, budget)?);
@@ -255,6 +306,12 @@ impl Cluster {
                     Port::Named(protocol, name) => {
                         let pods = self.pods.values().flatten().map(Arc::as_ref);
                         allowed.add_named(pods, *protocol, name, budget)?;
+                        for spec in GroupSpec::of_port(group.peers.clone(), *protocol, name) {
+                            let members = self.remote_members(&key.namespace, &spec, budget)?;
+                            allowed
+                                .named
+                                .extend(members.iter().map(|it| (it.0, *protocol, it.1)));
+                        }
                     }
                 }
             }
@@ -275,13 +332,23 @@ impl Cluster {
     ) -> Result<Vec<Range>, Limit> {
         let (mut ranges, mut ips) = (Vec::new(), BTreeSet::<IpAddr>::new());
         for peer in peers {
-            let (namespaces, pods) = match peer {
+            let selection = match peer {
                 Peer::Block { cidr, except } => {
                     ranges.extend(subtract(range(cidr), except));
                     continue;
                 }
-                Peer::Pods { namespaces, pods } => (namespaces, pods),
+                Peer::Pods(selection) => selection,
             };
+            let spec = GroupSpec {
+                selection: selection.clone(),
+                port: None,
+            };
+            ips.extend(
+                self.remote_members(namespace, &spec, budget)?
+                    .iter()
+                    .map(|it| it.0),
+            );
+            let (namespaces, pods) = (&selection.namespaces, &selection.pods);
             let mut names = vec![namespace];
             if let Some(selector) = namespaces {
                 budget.spend(Limit::Comparisons, selector.terms * self.namespaces.len())?;
@@ -311,21 +378,21 @@ impl Cluster {
                 let is_inside = |ip: &IpAddr| !except.iter().any(|it| it.contains(*ip));
                 pod.ips.iter().any(|ip| cidr.contains(*ip) && is_inside(ip))
             }
-            Peer::Pods { namespaces, pods } => {
-                let in_namespace = match namespaces {
+            Peer::Pods(selection) => {
+                let in_namespace = match &selection.namespaces {
                     None => pod.namespace == namespace,
                     Some(selector) => {
                         let labels = self.namespaces.get(&pod.namespace);
                         labels.is_some_and(|labels| selects(selector, labels))
                     }
                 };
-                in_namespace && selects(pods, &pod.labels)
+                in_namespace && selects(&selection.pods, &pod.labels)
             }
         }
     }
 
     /// The built-in DNS server is not a pod. Policies are written for CoreDNS, so it matches as that pod would.
-    fn dns_protocols(&self, namespace: &str, group: &Group<'_>) -> Vec<(IpAddr, u8)> {
+    fn dns_protocols(&self, namespace: &str, group: &RuleGroup<'_>) -> Vec<(IpAddr, u8)> {
         let server = PodInfo {
             namespace: "kube-system".to_owned(),
             labels: [("k8s-app".to_owned(), "kube-dns".to_owned())].into(),

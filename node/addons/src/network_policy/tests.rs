@@ -1,14 +1,19 @@
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
 
 use super::budget::Limit;
+use super::group::{Groups, Message};
 use super::ruleset::Allowed;
 use super::*;
+
+const DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 96, 0, 10));
 
 fn pod(namespace: &str, app: &str, node: &str, ip: &str, port: u16) -> Arc<PodInfo> {
     Arc::new(PodInfo {
         namespace: namespace.to_owned(),
+        name: ip.to_owned(),
         node: node.to_owned(),
         labels: [("app".to_owned(), app.to_owned())].into(),
         ips: vec![ip.parse().unwrap()],
@@ -44,14 +49,27 @@ fn resolve_all(policies: Vec<(&str, String, Value)>) -> Ruleset {
         let ip = |it: u32| Ipv4Addr::from_bits(0x0a01_0000 + it).to_string();
         pods.extend((0..2000).map(|it| pod("crowd", "web", "here", &ip(it), 80)));
     }
-    let namespaces = ["shop", "other", "kube-system"].map(namespace).into();
-    let cluster = Cluster::new(
-        pods,
-        namespaces,
-        "here".to_owned(),
-        "10.96.0.10".parse().unwrap(),
-    );
-    cluster.ruleset(&policies.into_iter().map(parse).collect::<Vec<_>>())
+    let namespaces = BTreeMap::from(["shop", "other", "kube-system"].map(namespace));
+    let policies: Vec<_> = policies.into_iter().map(parse).collect();
+    let mut index = index::Index::default();
+    for (name, labels) in &namespaces {
+        index.set_namespace(name, Some(Arc::clone(labels)));
+    }
+    for (key, policy) in &policies {
+        index.set_policy(key, Some(policy.clone()));
+    }
+    for pod in &pods {
+        index.set_pod(&pod.key(), Some(PodInfo::clone(pod)));
+    }
+    index.subscribe(&"here".into());
+    let mut groups = Groups::default();
+    for line in &index.take_lines()["here"] {
+        groups.apply(serde_json::from_slice(line).unwrap());
+    }
+    pods.retain(|it| it.node == "here");
+    let ruleset = Cluster::new(pods, namespaces, groups, DNS).ruleset(&policies);
+    assert!(ruleset.missing.is_empty());
+    ruleset
 }
 
 fn egress(rule: Value) -> Allowed {
@@ -256,4 +274,43 @@ fn the_policies_of_a_namespace_share_its_limits() {
     let ruleset = resolve_all((0..100).map(policy).collect());
     // Each takes a rule for each of 2,000 pods, and one of its own.
     assert_eq!((ruleset.refused.len(), ruleset.ingress.len()), (86, 15));
+}
+
+#[test]
+fn a_missing_group_and_a_reused_local_address_allow_nothing() {
+    let rule = json!({"from": [{"podSelector": {"matchLabels": {"app": "web"}}}]});
+    let policy = serde_json::from_value(json!({"spec": ingress([rule].into_iter())}));
+    let db = pod("shop", "db", "here", "10.0.0.2", 5432);
+    let policies = [(db.key(), Arc::new(Policy::of(policy.unwrap())))];
+    let resolve = |groups| {
+        let ruleset =
+            Cluster::new(vec![db.clone()], BTreeMap::new(), groups, DNS).ruleset(&policies);
+        assert_eq!(ruleset.ingress[0].isolated, [db.ips[0]].into());
+        assert_eq!(ruleset.ingress[0].allowed[0].peers, Some(Vec::new()));
+        ruleset.missing
+    };
+    let mut groups = Groups::default();
+    let id = resolve(groups.clone()).pop_first().unwrap();
+    groups.apply(Message::Set(id, vec![(db.ips[0], 0)]));
+    assert!(resolve(groups).is_empty());
+}
+
+#[test]
+fn peers_times_named_ports_are_limited() {
+    let ports: Vec<_> = (0..200)
+        .map(|it| json!({"port": format!("p{it}")}))
+        .collect();
+    let ruleset = resolve(
+        json!({"policyTypes": ["Egress"], "egress": [{"to": blocks(0, 200), "ports": ports}]}),
+    );
+    assert_eq!(ruleset.refused[0].1, Limit::Groups);
+}
+
+#[tokio::test(start_paused = true)]
+async fn missing_groups_delay_the_rules_only_once() {
+    let (mut grace, missing) = (Grace::default(), |id: &str| [id.to_owned()].into());
+    tokio::time::sleep(grace.remaining(&missing("a"), true).unwrap()).await;
+    assert_eq!(grace.remaining(&missing("b"), true), None);
+    assert_eq!(grace.remaining(&missing("b"), true), None);
+    assert!(grace.remaining(&missing("c"), true).is_some());
 }
