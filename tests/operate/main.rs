@@ -16,6 +16,7 @@ mod hardening;
 mod import;
 mod join;
 mod keys;
+mod node_load;
 mod operator;
 mod problems;
 mod removal;

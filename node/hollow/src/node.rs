@@ -5,13 +5,13 @@ use std::net::Ipv4Addr;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::run::Flags;
+use crate::flags::Flags;
 
 /// The version that the nodes' kubelets claim to be.
 const VERSION: &str = "v1.37.2";
-/// How long a lease holds without being renewed, in seconds.
+/// The `leaseDurationSeconds` of a node.
 const LEASE_SECONDS: u32 = 40;
-/// The nodes' addresses are from here on.
+/// The first node's IP.
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 
 /// The name of a node.

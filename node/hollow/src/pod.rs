@@ -7,24 +7,39 @@ mod tests;
 use std::net::Ipv4Addr;
 
 use k8s_openapi::api::core::v1::Pod;
+use kubelet::references;
+use reconcile::informer::Key;
 use serde_json::{Value, json};
 
 use crate::node::now;
 
-/// The pods' addresses are from here on.
+/// The first pod IP.
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 128, 0, 0);
-/// How many there are; then the first comes again.
+/// The number of pod IPs, after which they wrap around.
 const ADDRESSES: u32 = 1 << 23;
+
+/// What a hollow node keeps of a pod.
+pub(crate) struct Summary {
+    pub(crate) action: Action,
+    pub(crate) references: Box<[Reference]>,
+}
+
+/// An object that a kubelet watches for a pod.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Reference {
+    ConfigMap(Key),
+    Secret(Key),
+}
 
 /// The action that a pod needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Due {
-    /// Nothing: it runs, has ended, or is not on these nodes.
+pub(crate) enum Action {
+    /// Nothing: it is running or has finished.
     Nothing,
     /// Report the pod as running.
     Start(Box<Start>),
     /// Delete the terminating pod.
-    End {
+    Delete {
         /// The pod's UID.
         uid: String,
     },
@@ -33,8 +48,6 @@ pub(crate) enum Due {
 /// The data needed to report a pod as running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Start {
-    /// The number of its node.
-    pub(crate) node: u32,
     /// The pod's UID.
     uid: String,
     /// Whether the pod uses the host network.
@@ -42,22 +55,39 @@ pub(crate) struct Start {
     /// The names and images of its containers.
     containers: Vec<(String, String)>,
     /// The names and images of its init containers.
-    first: Vec<(String, String)>,
+    init_containers: Vec<(String, String)>,
 }
 
-/// What is to be done with a pod; `number` knows the nodes.
-pub(crate) fn due(pod: Pod, number: impl Fn(&str) -> Option<u32>) -> Due {
+impl Summary {
+    pub(crate) fn of(pod: Pod) -> Self {
+        let key = |name| Key {
+            name,
+            ..Key::of(&pod.metadata)
+        };
+        let config_maps = references::config_maps(&pod)
+            .into_iter()
+            .map(key)
+            .map(Reference::ConfigMap);
+        let secrets = references::secrets(&pod)
+            .into_iter()
+            .map(key)
+            .map(Reference::Secret);
+        Self {
+            references: config_maps.chain(secrets).collect(),
+            action: action(pod),
+        }
+    }
+}
+
+fn action(pod: Pod) -> Action {
     let spec = pod.spec.unwrap_or_default();
-    let Some(node) = spec.node_name.as_deref().and_then(number) else {
-        return Due::Nothing;
-    };
     let uid = pod.metadata.uid.unwrap_or_default();
     if pod.metadata.deletion_timestamp.is_some() {
-        return Due::End { uid };
+        return Action::Delete { uid };
     }
     let phase = pod.status.and_then(|status| status.phase);
     if phase.is_some_and(|phase| phase != "Pending") {
-        return Due::Nothing;
+        return Action::Nothing;
     }
     let named = |containers: Vec<k8s_openapi::api::core::v1::Container>| {
         let containers = containers.into_iter();
@@ -65,12 +95,11 @@ pub(crate) fn due(pod: Pod, number: impl Fn(&str) -> Option<u32>) -> Due {
             .map(|one| (one.name, one.image.unwrap_or_default()))
             .collect()
     };
-    Due::Start(Box::new(Start {
-        node,
+    Action::Start(Box::new(Start {
         uid,
         has_host_address: spec.host_network.unwrap_or_default(),
         containers: named(spec.containers),
-        first: named(spec.init_containers.unwrap_or_default()),
+        init_containers: named(spec.init_containers.unwrap_or_default()),
     }))
 }
 
@@ -80,7 +109,7 @@ pub(crate) fn address(count: u32) -> Ipv4Addr {
 }
 
 impl Start {
-    /// The status of the pod once it runs, as a change; `own` is the address meant for it.
+    /// The status patch of the running pod. `own` is its IP, unless it uses the host network.
     pub(crate) fn status(&self, host: Ipv4Addr, own: Ipv4Addr) -> Value {
         let now = now();
         let address = if self.has_host_address { host } else { own };
@@ -119,7 +148,7 @@ impl Start {
                     condition("ContainersReady"),
                 ],
                 "containerStatuses": self.containers.iter().map(running).collect::<Vec<_>>(),
-                "initContainerStatuses": self.first.iter().map(ended).collect::<Vec<_>>(),
+                "initContainerStatuses": self.init_containers.iter().map(ended).collect::<Vec<_>>(),
             },
         })
     }

@@ -1,0 +1,78 @@
+//! A hollow node's registration, Lease renewals and status reports.
+
+use std::time::Duration;
+
+use kube::Client;
+use kube::api::{Patch, PatchParams};
+use reconcile::discovery::Resource;
+use reconcile::{Error, FailureLog, call, informer};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::flags::Flags;
+use crate::node;
+
+const NODES: &str = "/api/v1/nodes";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+/// Also the timeout of a renewal.
+const RENEW_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+/// One report every five minutes.
+const RENEWALS_PER_STATUS_REPORT: u32 = 30;
+
+/// Creates a Node and its Lease, or adopts existing ones.
+pub(crate) async fn register(client: &Client, flags: &Flags, number: u32) -> Result<(), Error> {
+    let name = node::name(flags, number);
+    let node = match call::create(client, NODES, &node::node(flags, number)).await {
+        Err(error) if error.is_already_exists() => {
+            call::get(client, &format!("{NODES}/{name}")).await?
+        }
+        created => created?,
+    };
+    let lease = node::lease(&name, call::text(&node, "/metadata/uid"));
+    match call::create(client, LEASES, &lease).await {
+        Err(error) if !error.is_already_exists() => Err(error),
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Runs for as long as it is polled. The nodes' renewals and reports are spread evenly over time.
+pub(crate) async fn run(client: &Client, flags: &Flags, number: u32, failures: &FailureLog) {
+    let (name, mut lease) = (node::name(flags, number), None);
+    sleep(RENEW_INTERVAL * number / flags.count).await;
+    for round in number.. {
+        let renewed = call::within(RENEW_INTERVAL, renew(client, &name, lease)).await;
+        failures.track("renew the node lease", &name, &renewed);
+        lease = renewed.ok();
+        if round.is_multiple_of(RENEWALS_PER_STATUS_REPORT) {
+            let reported = call::within(RENEW_INTERVAL, report_status(client, &name)).await;
+            failures.track("update the node status", &name, &reported);
+        }
+        sleep(if lease.is_some() {
+            RENEW_INTERVAL
+        } else {
+            RETRY_INTERVAL
+        })
+        .await;
+    }
+}
+
+/// Replaces the Lease and clears its managed fields, as Pintle's kubelet does.
+async fn renew(client: &Client, name: &str, known: Option<Value>) -> Result<Value, Error> {
+    let path = format!("{LEASES}/{name}");
+    let mut lease = match known {
+        Some(lease) => lease,
+        None => call::get(client, &path).await?,
+    };
+    lease["spec"]["renewTime"] = node::micro_now().into();
+    lease["metadata"]["managedFields"] = json!([{}]);
+    call::replace(client, &path, &lease).await
+}
+
+async fn report_status(client: &Client, name: &str) -> Result<(), Error> {
+    let status = json!({"status": {"conditions": node::conditions()}});
+    let api = informer::lenient_api(client, &Resource::core("nodes", "Node", false), "");
+    api.patch_status(name, &PatchParams::default(), &Patch::Strategic(&status))
+        .await?;
+    Ok(())
+}

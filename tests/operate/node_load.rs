@@ -1,0 +1,201 @@
+//! What a joined node opens at its server and may read there, and that a hollow node opens the same.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use harness::eventually;
+use serde_json::{Value, json};
+
+use crate::join::{create, serve};
+use crate::rig::{IMAGE, LIMIT, Machine, Network, result};
+
+const AUDIT_POLICY: &str =
+    "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, verbs: [watch]}]}";
+const OBJECTS: &str = "
+{apiVersion: v1, kind: Secret, metadata: {name: keys}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {type: LoadBalancer, ports: [{port: 8080}]}}
+---
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: web}, spec: {ingress: [{from: [{podSelector: {}}]}]}}";
+const WATCHES: [&str; 12] = [
+    "kube-proxy configmaps fieldSelector=metadata.name=kube-dns",
+    "kube-proxy configmaps fieldSelector=metadata.name=pintle-addons",
+    "kube-proxy endpointslices",
+    "kube-proxy namespaces",
+    "kube-proxy networkpolicies",
+    "kube-proxy nodes",
+    "kube-proxy persistentvolumes labelSelector=pintle.io/local-volume",
+    "node:NAME configmaps fieldSelector=metadata.name=kube-root-ca.crt",
+    "node:NAME pods fieldSelector=spec.nodeName=NAME",
+    "node:NAME policypeers fieldSelector=metadata.name=NAME",
+    "node:NAME secrets fieldSelector=metadata.name=keys",
+    "node:NAME services",
+];
+
+/// The user, resource and selectors of a machine's open watches, from the server's audit log.
+fn watches(server: &Machine, node: &Machine) -> Vec<String> {
+    let log = fs::read_to_string(server.directory().join("audit.log")).unwrap();
+    let events = log
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let events = events.filter(|it| it["sourceIPs"][0] == node.address.to_string());
+    let latest: BTreeMap<_, _> = events.map(|it| (it["auditID"].to_string(), it)).collect();
+    let describe = |event: &Value| {
+        let user = event.get("impersonatedUser").unwrap_or(&event["user"])["username"]
+            .as_str()
+            .unwrap();
+        let mut words = vec![
+            user.trim_start_matches("system:"),
+            event["objectRef"]["resource"].as_str().unwrap(),
+        ];
+        words.extend(
+            event["requestURI"]
+                .as_str()
+                .unwrap()
+                .split(['?', '&'])
+                .filter(|it| it.contains("Selector=")),
+        );
+        words
+            .join(" ")
+            .replace("%3D", "=")
+            .replace("%2F", "/")
+            .replace(&node.name, "NAME")
+    };
+    let mut open: Vec<_> = latest
+        .values()
+        .filter(|it| it["stage"] == "ResponseStarted")
+        .map(describe)
+        .collect();
+    open.sort();
+    open
+}
+
+fn connections(node: &Machine) -> usize {
+    let listed = node
+        .command("ss")
+        .args(["-Htn", "state", "established", "dport", "6443"])
+        .output();
+    result(listed.unwrap()).unwrap().lines().count()
+}
+
+fn run_pod(server: &Machine, node: &Machine) {
+    let container = json!({"name": "main", "image": IMAGE, "command": ["sleep", "9999"], "envFrom": [{"secretRef": {"name": "keys"}}]});
+    let spec = json!({"nodeName": node.name, "terminationGracePeriodSeconds": 0, "containers": [container]});
+    server.apply(
+        &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": node.name}, "spec": spec})
+            .to_string(),
+    );
+    server.await_kubectl(
+        &format!("get pod {} -o jsonpath={{.status.phase}}", node.name),
+        "Running",
+    );
+}
+
+fn join(network: &Network, server: &Machine) -> Machine {
+    let mut node = network.machine("joined", 0);
+    node.start(&["join", "--token", &create(server, &[])]);
+    node.import_image();
+    node
+}
+
+#[test]
+fn joined_and_hollow_nodes_open_the_same_watches_on_one_connection() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    fs::write(network.directory().join("audit.yaml"), AUDIT_POLICY).unwrap();
+    let audit = [
+        "--kube-apiserver-arg=audit-policy-file=../audit.yaml",
+        "--kube-apiserver-arg=audit-log-path=audit.log",
+    ];
+    let server = serve(&network, "server", &audit);
+    server.apply(&format!("---{OBJECTS}"));
+    let (joined, mut hollow) = (join(&network, &server), network.machine("hollow-0", 0));
+    let flag =
+        |name: &str, file: &str| format!("--{name}={}", server.data_dir().join(file).display());
+    hollow.spawn(&[
+        "hollow-nodes",
+        "--count=1",
+        &flag("kubeconfig", "admin.kubeconfig"),
+        &flag("pki-dir", "pki"),
+    ]);
+    for node in [&joined, &hollow] {
+        run_pod(&server, node);
+        let mut open = (Vec::new(), 0);
+        let is_expected = eventually(LIMIT, || {
+            open = (watches(&server, node), connections(node));
+            open.0 == WATCHES && open.1 == 1
+        });
+        assert!(is_expected, "{}: {open:#?}", node.name);
+    }
+
+    let as_node = "--as=system:node:joined --as-group=system:nodes";
+    let peers = "get --raw /apis/internal.pintle.io/v1/policypeers?watch=true&fieldSelector=metadata.name=hollow-0";
+    for user in [as_node, "--as=system:kube-proxy"] {
+        for request in ["get pods", peers] {
+            let error = server
+                .try_kubectl(&format!("{user} {request}"))
+                .unwrap_err();
+            assert!(error.contains("Forbidden"), "{error}");
+        }
+    }
+}
+
+#[test]
+fn nodes_may_read_all_pods_only_until_the_last_one_is_upgraded() {
+    let Some(network) = Network::isolated() else {
+        return;
+    };
+    // The roles of release 0.1.1, and a Node of it with a pod.
+    let mut server = serve(&network, "server", &[]);
+    server.await_kubectl(
+        "auth can-i list networkpolicies --as=system:kube-proxy",
+        "yes",
+    );
+    server.apply(&format!(
+        "---{OBJECTS}\n---\n{{apiVersion: v1, kind: Node, metadata: {{name: old}}}}"
+    ));
+    server.kubectl("delete clusterrole,clusterrolebinding system:node-agents");
+    server.kubectl(r#"patch clusterrole system:node-addons --type=json -p [{"op":"add","path":"/rules/1/resources/-","value":"pods"}]"#);
+    server.await_kubectl(
+        r#"run peer --image=none --overrides={"spec":{"nodeName":"old"}} -o name"#,
+        "pod/peer",
+    );
+    let node = join(&network, &server);
+    run_pod(&server, &node);
+    let assert_admits_peer_at = |server: &Machine, ip: &str| {
+        let status = json!({"status": {"podIP": ip, "podIPs": [{"ip": ip}]}});
+        server.kubectl(&format!(
+            "patch pod peer --subresource=status --type=merge -p {status}"
+        ));
+        let rules = || {
+            result(
+                node.command("nft")
+                    .arg("list table ip pintle-policy")
+                    .output()
+                    .unwrap(),
+            )
+        };
+        assert!(
+            eventually(LIMIT, || rules().is_ok_and(|it| it.contains(ip))),
+            "{:?}",
+            rules()
+        );
+    };
+    assert_admits_peer_at(&server, "10.244.99.1");
+
+    server.stop();
+    server.respawn();
+    server.wait_until_ready();
+    server.await_kubectl(
+        "get clusterrolebinding system:node-agents -o jsonpath={.subjects[0].name}",
+        "system:nodes",
+    );
+    assert_admits_peer_at(&server, "10.244.99.2");
+    server.kubectl("get pods --as=system:kube-proxy");
+    server.kubectl("annotate node old pintle.io/policy-peers=1");
+    assert!(eventually(LIMIT, || server
+        .try_kubectl("get pods --as=system:kube-proxy")
+        .is_err()));
+    assert_admits_peer_at(&server, "10.244.99.3");
+}
