@@ -8,12 +8,13 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
 from functools import partial
-from typing import Any
 
-from planes import JSON, PROTOBUF, Plane, cpu_seconds
+from charts import NAME, Chart
+from planes import JSON, PROTOBUF, TABLE, Plane, cpu_seconds, memory_mib
 
-Figures = dict[str, float]
+Results = dict[str, float]
 PODS = "/api/v1/namespaces/load/pods"
 
 
@@ -26,34 +27,16 @@ def in_parallel(count: int, call: Callable[[int], object], workers: int = 16) ->
         list(pool.map(call, range(count)))
 
 
-def pod(app: str, name: str = "", **spec: object) -> dict[str, Any]:
-    resources = {"requests": {"cpu": "10m", "memory": "16Mi"}}
-    containers = [{"name": "main", "image": "app:1", "resources": resources}]
-    return {
-        "metadata": {"name": name, "labels": {"app": app}},
-        "spec": {"containers": containers, **spec},
-    }
-
-
 def deploy(
-    plane: Plane, namespace: str, count: int, replicas: int, with_services: bool
+    plane: Plane, namespace: str, count: int, replicas: int, with_network: bool
 ) -> None:
-    """Creates Deployments and waits until all their pods are ready."""
+    """Creates Deployments, each with a Service and a NetworkPolicy if `with_network`, and waits for their pods."""
     deployments = f"/apis/apps/v1/namespaces/{namespace}/deployments"
-    for app in (f"d{number}" for number in range(count)):
-        spec = {
-            "replicas": replicas,
-            "selector": {"matchLabels": {"app": app}},
-            "template": pod(app),
-        }
-        plane.request("POST", deployments, {"metadata": {"name": app}, "spec": spec})
-        if with_services:
-            spec = {"selector": {"app": app}, "ports": [{"port": 80}]}
-            plane.request(
-                "POST",
-                f"/api/v1/namespaces/{namespace}/services",
-                {"metadata": {"name": app}, "spec": spec},
-            )
+    for number in range(count):
+        chart = Chart(namespace, f"d{number}")
+        network = chart.network(f"d{(number + 1) % count}") if with_network else []
+        for path, body in network + chart.workload(replicas):
+            plane.request("POST", path, body)
 
     def is_ready() -> bool:
         return all(
@@ -77,35 +60,36 @@ def delete_namespace(plane: Plane, name: str) -> None:
 
 def lifecycle(
     plane: Plane, nodes: int, pods: int, with_deletion: bool = True
-) -> Figures:
+) -> Results:
     plane.start_nodes(nodes, pods)
     before = plane.cpu()
     deploy(plane, "load", pods // 100, 100, False)
     running = plane.cpu()
-    figures = {
+    results = {
         "run: CPU per pod, ms": (running - before) / pods * 1e3,
         "run: peak RSS, MiB": plane.memory_mib(),
     }
     if with_deletion:
         delete_namespace(plane, "load")
-        figures["delete: CPU per pod, ms"] = (plane.cpu() - running) / pods * 1e3
-        figures["delete: peak RSS, MiB"] = plane.memory_mib()
-    return figures
+        results["delete: CPU per pod, ms"] = (plane.cpu() - running) / pods * 1e3
+        results["delete: peak RSS, MiB"] = plane.memory_mib()
+    return results
 
 
-def requests(plane: Plane, count: int = 2000) -> Figures:
+def requests(plane: Plane, count: int = 2000) -> Results:
     def cost(calls: int, call: Callable[[int], object], workers: int = 16) -> float:
         before = plane.cpu()
         in_parallel(calls, call, workers)
         time.sleep(0.5)
         return (plane.cpu() - before) / calls * 1e6
 
+    charts = [Chart("load", f"d{number}") for number in range(100)]
     patch = {"metadata": {"annotations": {"a": "b"}}}
     return {
         "create: CPU, µs": cost(
             count,
             lambda i: plane.request(
-                "POST", PODS, pod("a", f"p{i}", schedulerName="none")
+                "POST", PODS, charts[i % 100].pod(f"p{i}", schedulerName="none")
             ),
         ),
         "patch: CPU, µs": cost(
@@ -120,7 +104,7 @@ def requests(plane: Plane, count: int = 2000) -> Figures:
     }
 
 
-def print_ratios(rounds: list[tuple[Figures, Figures]]) -> None:
+def print_ratios(rounds: list[tuple[Results, Results]]) -> None:
     for name in rounds[0][0]:
         ours, real = (
             statistics.median(pair[side][name] for pair in rounds) for side in (0, 1)
@@ -135,7 +119,7 @@ def print_ratios(rounds: list[tuple[Figures, Figures]]) -> None:
 def compare(pintle: str) -> None:
     """Requests, and 3,000 pods on 100 nodes, beside Kubernetes"""
 
-    def measure(workload: Callable[[Plane], Figures], is_real: bool) -> Figures:
+    def measure(workload: Callable[[Plane], Results], is_real: bool) -> Results:
         with Plane(pintle, is_real) as plane:
             return workload(plane)
 
@@ -157,7 +141,7 @@ def scheduler(pintle: str, count: int = 1000) -> None:
     """Each scheduler as a process of its own, on Pintle's API server with 5,000 nodes"""
 
     def constraints(kind: str, app: str) -> dict[str, object]:
-        selector = {"labelSelector": {"matchLabels": {"app": app}}}
+        selector = {"labelSelector": {"matchLabels": {NAME: app}}}
         zone = {
             "topologyKey": "topology.kubernetes.io/zone",
             "maxSkew": 1,
@@ -172,13 +156,14 @@ def scheduler(pintle: str, count: int = 1000) -> None:
             "spread": {"topologySpreadConstraints": [selector | zone]},
             "anti-affinity": {"affinity": {"podAntiAffinity": apart}},
         }
-        return kinds.get(kind, {})
+        return {"affinity": None, **kinds.get(kind, {})}
 
     def bind(pid: int, kind: str, pods: int) -> float:
         app, before = f"a{time.monotonic_ns()}", cpu_seconds(pid)
+        chart = Chart("load", app)
         spec = constraints(kind, app) | {"schedulerName": "measured"}
         in_parallel(
-            pods, lambda i: plane.request("POST", PODS, pod(app, f"{app}-{i}", **spec))
+            pods, lambda i: plane.request("POST", PODS, chart.pod(f"{app}-{i}", **spec))
         )
         plane.wait(
             "bindings",
@@ -189,18 +174,18 @@ def scheduler(pintle: str, count: int = 1000) -> None:
         )
         return cpu_seconds(pid) - before
 
-    def measure(*command: str) -> Figures:
+    def measure(*command: str) -> Results:
         pid = plane.spawn(
             "scheduler", *command, "--config=scheduler.json", "--secure-port=0"
         )
         bind(pid, "plain", 10)
-        figures = {
+        results = {
             f"{kind}: pods per CPU second": count / bind(pid, kind, count)
             for kind in ("plain", "spread", "anti-affinity")
         }
         plane.kill("scheduler")
         plane.request("DELETE", PODS, {"gracePeriodSeconds": 0})
-        return figures
+        return results
 
     with Plane(pintle, False) as plane:
         config = {
@@ -215,7 +200,7 @@ def scheduler(pintle: str, count: int = 1000) -> None:
             "profiles": [{"schedulerName": "measured"}],
         }
         (plane.directory / "scheduler.json").write_text(json.dumps(config))
-        plane.start_nodes(5000, 0)
+        plane.start_nodes(5000, 0, "--only-pods")
         print_ratios(
             [
                 (measure(pintle, "kube-scheduler"), measure("kube-scheduler"))
@@ -224,7 +209,7 @@ def scheduler(pintle: str, count: int = 1000) -> None:
         )
 
 
-def measure_latencies(plane: Plane, count: int = 600) -> None:
+def measure_latencies(plane: Plane, apps: int, count: int) -> None:
     """Creates and deletes ten pods of Services a second, and lists meanwhile."""
     seconds: dict[str, list[float]] = {}
     created: dict[str, float] = {}
@@ -240,7 +225,7 @@ def measure_latencies(plane: Plane, count: int = 600) -> None:
     def change(number: int) -> None:
         time.sleep(max(0, start + number / 10 - time.monotonic()))
         name = f"probe-{number}"
-        body = pod(f"d{number % 100}", name)
+        body = Chart("load", f"d{number % apps}").pod(name)
         body["metadata"]["labels"]["probe"] = "true"
         created[name] = time.monotonic()
         timed("write", "POST", PODS, body)
@@ -271,8 +256,35 @@ def measure_latencies(plane: Plane, count: int = 600) -> None:
         report(f"p99 of {name}, s", sorted(all_seconds)[len(all_seconds) * 99 // 100])
 
 
-def full(pintle: str, nodes: int = 5000) -> None:
-    """5,000 nodes and 150,000 pods in Deployments of 30, each with a Service; then a kill"""
+def measure_lists(plane: Plane, pods: int) -> None:
+    """Lists all pods in each format, and reports the median of three times."""
+    medians = {}
+    for name, accept in (("JSON", JSON), ("protobuf", PROTOBUF), ("Table", TABLE)):
+        seconds = []
+        for _ in range(3):
+            begin = time.monotonic()
+            size = plane.request("GET", "/api/v1/pods", None, accept)
+            seconds.append(time.monotonic() - begin)
+        medians[name] = statistics.median(seconds)
+        report(f"{name} list of all pods, s", medians[name])
+        report(f"{name} list of all pods, times JSON's", medians[name] / medians["JSON"])
+        report(f"{name} list of all pods, bytes per pod", size / pods)
+
+
+def measure_idle(plane: Plane, name: str, nodes: int, empty_mib: float, seconds: int) -> None:
+    """The server's cost per node while nothing changes, and what the simulator takes beside it."""
+    simulator = plane.processes["nodes"].pid
+    before, simulator_before = plane.cpu(), cpu_seconds(simulator)
+    time.sleep(seconds)
+    report(f"{name}: CPU per node, millicores", (plane.cpu() - before) / seconds / nodes * 1e3)
+    report(f"{name}: RSS per node, KiB", (plane.memory_mib("VmRSS") - empty_mib) / nodes * 1024)
+    report(f"{name}: watches per node", plane.watches() / nodes)
+    report(f"{name}: simulator's cores", (cpu_seconds(simulator) - simulator_before) / seconds)
+    report(f"{name}: simulator's RSS, MiB", memory_mib(simulator, "VmRSS"))
+
+
+def full(pintle: str, nodes: int, seconds: int) -> None:
+    """Nodes with 30 pods each, in Deployments of 30 with a Service and a NetworkPolicy; then a kill"""
 
     def report_health() -> None:
         report("peak RSS, MiB", plane.memory_mib())
@@ -282,20 +294,23 @@ def full(pintle: str, nodes: int = 5000) -> None:
         )
 
     with Plane(pintle, False) as plane:
+        empty_mib = plane.memory_mib("VmRSS")
         plane.start_nodes(nodes, 30 * nodes)
+        measure_idle(plane, "without pods", nodes, empty_mib, seconds)
         before = plane.cpu()
-        deploy(plane, "load", 100, 30, True)
-        for number in range(1, nodes // 100):
-            plane.create_namespace(f"load-{number}")
-            deploy(plane, f"load-{number}", 100, 30, True)
-            if number % 10 == 9:
-                report(
-                    f"RSS with {3000 * (number + 1)} pods, MiB",
-                    plane.memory_mib("VmRSS"),
-                )
+        for first in range(0, nodes, 100):
+            namespace = f"load-{first // 100}" if first else "load"
+            if first:
+                plane.create_namespace(namespace)
+            count = min(100, nodes - first)
+            deploy(plane, namespace, count, 30, True)
+            report(f"RSS with {30 * (first + count)} pods, MiB", plane.memory_mib("VmRSS"))
         report("CPU per pod, ms", (plane.cpu() - before) / (30 * nodes) * 1e3)
-        measure_latencies(plane)
+        measure_idle(plane, "with pods", nodes, empty_mib, seconds)
+        measure_lists(plane, 30 * nodes)
+        measure_latencies(plane, min(100, nodes), 10 * seconds)
         report_health()
+        watches = plane.watches()
         plane.kill("up")
         killed = time.monotonic()
         plane.start_pintle()
@@ -305,6 +320,10 @@ def full(pintle: str, nodes: int = 5000) -> None:
         report("after a kill: a new Deployment runs, s", time.monotonic() - killed)
         # Longer than the node monitor's grace period.
         time.sleep(50)
+        report("after a kill: open watches, % of before", 100 * plane.watches() / watches)
+        leases = plane.items("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases")
+        renewed = (datetime.fromisoformat(it["spec"]["renewTime"]).timestamp() for it in leases)
+        report("after a kill: nodes with an expired Lease", sum(it < time.time() - 40 for it in renewed))
         report_health()
 
 
@@ -321,16 +340,24 @@ def churn(pintle: str) -> None:
             time.sleep(max(0, start + elapsed + 20 - time.monotonic()))
 
 
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError(text)
+    return int(text)
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("pintle")
     commands = parser.add_subparsers(required=True)
-    functions: list[Callable[[str], None]] = [compare, growth, scheduler, full, churn]
+    functions: list[Callable[..., None]] = [compare, growth, scheduler, full, churn]
     for function in functions:
-        commands.add_parser(function.__name__, help=function.__doc__).set_defaults(
-            run=function
-        )
-    arguments = parser.parse_args()
+        command = commands.add_parser(function.__name__, help=function.__doc__)
+        command.set_defaults(run=function)
+        if function is full:
+            command.add_argument("--nodes", type=positive, default=5000, help="default: 5000")
+            command.add_argument("--seconds", type=positive, default=60, help="of each measurement; default: 60")
+    arguments = vars(parser.parse_args())
     # Stops the servers, as Ctrl-C does.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    arguments.run(arguments.pintle)
+    arguments.pop("run")(**arguments)

@@ -17,7 +17,8 @@ from pathlib import Path
 from typing import Any
 
 JSON, PROTOBUF = "application/json", "application/vnd.kubernetes.protobuf"
-# Room for 8,192 nodes.
+TABLE = f"{JSON};as=Table;v=v1;g=meta.k8s.io"
+# Enough for 8,192 nodes.
 CLUSTER_CIDR = "--cluster-cidr=10.128.0.0/11"
 MAX_IDLE_SECONDS = 10
 
@@ -33,6 +34,11 @@ def free_ports(count: int) -> list[int]:
 def cpu_seconds(pid: int) -> float:
     fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def memory_mib(pid: int, field: str) -> float:
+    status = Path(f"/proc/{pid}/status").read_text()
+    return int(re.findall(rf"{field}:\s+(\d+)", status)[0]) / 1024
 
 
 class Plane:
@@ -126,11 +132,31 @@ class Plane:
         self.spawn("etcd", *etcd.split())
         self.spawn("api", *api.split())
         self.connect()
+        self.allow_nodes()
         self.spawn("controllers", *controllers.split())
         self.spawn(
             "scheduler",
             *f"kube-scheduler --kubeconfig=scheduler.conf {unthrottled}".split(),
         )
+
+    def allow_nodes(self) -> None:
+        """Lets hollow nodes watch on Kubernetes what `pintle up` lets them."""
+        rbac, proxy = "/apis/rbac.authorization.k8s.io/v1", "system:kube-proxy"
+        resources = ["configmaps", "namespaces", "networkpolicies", "persistentvolumes"]
+        impersonate = {"verbs": ["impersonate"], "resources": ["users"], "resourceNames": [proxy]}
+        for kind, subject, rule in [
+            ("Group", "system:nodes", impersonate),
+            ("User", proxy, {"verbs": ["list", "watch"], "resources": resources}),
+        ]:
+            name = {"name": f"hollow:{subject}"}
+            rules = [rule | {"apiGroups": ["", "networking.k8s.io"]}]
+            self.request("POST", f"{rbac}/clusterroles", {"metadata": name, "rules": rules})
+            binding = {
+                "metadata": name,
+                "roleRef": name | {"kind": "ClusterRole"},
+                "subjects": [{"kind": kind, "name": subject}],
+            }
+            self.request("POST", f"{rbac}/clusterrolebindings", binding)
 
     def connect(self) -> None:
         self.wait("the kubeconfig", self.kubeconfig.exists)
@@ -150,7 +176,7 @@ class Plane:
     def wait(
         self, what: str, condition: Callable[[], bool], interval: float = 0.1
     ) -> None:
-        deadline = time.monotonic() + 600
+        deadline = time.monotonic() + 1800
         while time.monotonic() < deadline:
             for name, process in self.processes.items():
                 if process.poll() is not None:
@@ -204,11 +230,13 @@ class Plane:
         account = f"/api/v1/namespaces/{name}/serviceaccounts/default"
         self.wait("a ServiceAccount", lambda: bool(self.request("GET", account)))
 
-    def start_nodes(self, count: int, pods: int) -> None:
+    def start_nodes(self, count: int, pods: int, *more: str) -> None:
         flags = f"hollow-nodes --count={count} --zones=3 --pods={max(110, 2 * pods // count)} --cpu=64"
         self.spawn(
-            "nodes", self.pintle, *flags.split(), f"--kubeconfig={self.kubeconfig}"
+            "nodes", self.pintle, *flags.split(), f"--kubeconfig={self.kubeconfig}", "--pki-dir=pki", *more
         )
+        log = self.directory / "nodes.log"
+        self.wait("the nodes' watches", lambda: "all nodes registered" in log.read_text())
 
         def is_ready(node: Any) -> bool:
             return "podCIDR" in node["spec"] and not node["spec"].get("taints")
@@ -223,11 +251,10 @@ class Plane:
         return sum(cpu_seconds(self.processes[name].pid) for name in self.measured)
 
     def memory_mib(self, field: str = "VmHWM") -> float:
-        statuses = (
-            Path(f"/proc/{self.processes[name].pid}/status").read_text()
-            for name in self.measured
-        )
-        return (
-            sum(int(re.findall(rf"{field}:\s+(\d+)", status)[0]) for status in statuses)
-            / 1024
-        )
+        return sum(memory_mib(self.processes[it].pid, field) for it in self.measured)
+
+    def watches(self) -> float:
+        """The open watches of stored resources, including the control plane's own."""
+        text = self.open("GET", "/metrics").read().decode()
+        pattern = r'apiserver_longrunning_requests{.*verb="WATCH".*} (\S+)'
+        return sum(map(float, re.findall(pattern, text)))
