@@ -27,7 +27,7 @@ use super::csr::{self, ADDRESS, Kind, LABEL, condition};
 use super::{credentials, network, removal};
 use crate::token::objects::{self, ONE_TIME, USED_BY, annotation};
 use crate::up::rbac;
-use policy::{Application, Facts};
+use policy::{Application, ClusterState};
 
 /// The annotation with the UID of the CSR that used a one-time token, so that its approval can be retried.
 const USED_FOR: &str = "pintle.io/used-for";
@@ -176,7 +176,7 @@ impl Approver {
             return Ok(None);
         }
         let reserved = reserved::names(client, &self.data_dir).await?;
-        let facts = Facts {
+        let state = ClusterState {
             ca: credentials::read(&credentials::ca_path(&self.data_dir))?,
             ranges: reserved::ranges(client, &self.data_dir, &reserved).await?,
             reserved,
@@ -187,7 +187,7 @@ impl Approver {
             },
             removed: record.removed,
         };
-        if let Err(refusal) = application.check(&facts) {
+        if let Err(refusal) = application.check(&state) {
             return Ok(Some(refusal));
         }
         if let Some((id, mut secret)) = token

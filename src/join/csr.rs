@@ -134,7 +134,7 @@ impl Requester<'_> {
     async fn approve(&self, name: &str) -> anyhow::Result<()> {
         let path = format!("{PATH}/{name}/approval");
         let approving = call::edit(self.client, &path, |csr| {
-            // Some requests the cluster approves by itself.
+            // The cluster approves some requests automatically.
             if condition(csr, "Approved").is_some() {
                 return Ok(false);
             }
@@ -150,11 +150,11 @@ impl Requester<'_> {
 
     /// Waits for the outcome of a CSR.
     async fn certificate(&self, name: &str) -> anyhow::Result<String> {
-        let (deadline, mut pause) = (Instant::now() + SIGNING_TIMEOUT, FIRST_POLL);
+        let (deadline, mut interval) = (Instant::now() + SIGNING_TIMEOUT, FIRST_POLL);
         let path = format!("{PATH}/{name}");
         loop {
-            tokio::time::sleep(pause).await;
-            pause = SLOWEST_POLL.min(pause * 2);
+            tokio::time::sleep(interval).await;
+            interval = SLOWEST_POLL.min(interval * 2);
             let cause = match call::get(self.client, &path).await {
                 Ok(csr) => {
                     if let Some(refusal) = condition(&csr, "Denied").or(condition(&csr, "Failed")) {

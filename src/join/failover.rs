@@ -38,7 +38,7 @@ const HEAD_START: Duration = Duration::from_millis(200);
 /// How long one search for a ready server lasts, and a failed request waits for its outcome.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 /// The least time between two checks.
-const CHECK_PAUSE: Duration = Duration::from_millis(100);
+const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Opens a client of the server at a URL.
 pub(super) type Open = Box<dyn Fn(&str) -> anyhow::Result<Client> + Send + Sync>;
@@ -155,12 +155,12 @@ impl Failover {
             let is_probing = *self.count.lock() > 1;
             tokio::select! {
                 () = self.check_now.notified() => {}
-                () = sleep(PROBE_INTERVAL - CHECK_PAUSE), if is_probing => {}
+                () = sleep(PROBE_INTERVAL - MIN_CHECK_INTERVAL), if is_probing => {}
             }
             if let Some(url) = self.better_server(connector).await {
                 self.switch(&url);
             }
-            sleep(CHECK_PAUSE).await;
+            sleep(MIN_CHECK_INTERVAL).await;
         }
     }
 

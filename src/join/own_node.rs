@@ -15,7 +15,7 @@ use super::servers::Known;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a server responds to a node that asks for its Node.
+/// The result of a node's request for its own Node.
 pub(crate) enum OwnNode {
     Registered(Value),
     Missing,

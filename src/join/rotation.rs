@@ -19,8 +19,8 @@ use super::{credentials, discovery};
 use crate::token::format::Pin;
 use crate::token::objects::CA_PATH;
 
-const MIN_PAUSE: Duration = Duration::from_secs(1);
-const MAX_PAUSE: Duration = Duration::from_secs(60);
+const MIN_DELAY: Duration = Duration::from_secs(1);
+const MAX_DELAY: Duration = Duration::from_secs(60);
 /// Each failed attempt may leave a CSR behind.
 const MAX_BACKOFF: Duration = Duration::from_secs(30 * 60);
 
@@ -47,7 +47,7 @@ impl Rotation {
     /// Runs for as long as it is polled.
     pub(super) async fn run(&self) {
         let client = self.failover.client(&self.kubelet);
-        let mut backoff = MIN_PAUSE;
+        let mut backoff = MIN_DELAY;
         let client_errors = certificate_metrics::client(self.expiry(Kind::Kubelet));
         let server_errors = certificate_metrics::server(self.expiry(Kind::Serving));
         loop {
@@ -65,19 +65,19 @@ impl Rotation {
                     }
                 }
             }
-            let pause = if has_failed {
+            let delay = if has_failed {
                 backoff = MAX_BACKOFF.min(backoff * 2);
                 // There must be several more attempts before the kubelet's certificate expires.
                 let left = self.time_to_expiry();
-                left.map_or(MAX_PAUSE, |left| backoff.min(left / 8))
+                left.map_or(MAX_DELAY, |left| backoff.min(left / 8))
             } else {
-                backoff = MIN_PAUSE;
+                backoff = MIN_DELAY;
                 let times = Kind::ALL.map(|kind| self.time_to_renewal(kind));
                 // A certificate that is due on arrival means a clock that is far ahead.
                 let times = times.into_iter().filter(|time| !time.is_zero());
-                times.fold(MAX_PAUSE, Duration::min)
+                times.fold(MAX_DELAY, Duration::min)
             };
-            tokio::time::sleep(pause.max(MIN_PAUSE)).await;
+            tokio::time::sleep(delay.max(MIN_DELAY)).await;
         }
     }
 

@@ -21,7 +21,7 @@ impl Up {
         let file = |name: &str, path: &Path| format!("--{name}={}", path.display());
         let key = &pki.service_account;
         let both_keys = Some(self.data_dir.join(TRUSTED_KEYS)).filter(|path| path.exists());
-        // Without a node of our own, kubelets are others', who may show certificates of their own making.
+        // Without a node here, the kubelets may not be Pintle's, and may have self-signed certificates.
         let of_node = node_config.map(|node_config| {
             let checked = file("kubelet-certificate-authority", &pki.ca.cert);
             [
@@ -64,7 +64,7 @@ impl Up {
             "--requestheader-allowed-names=front-proxy-client".to_owned(),
             file("proxy-client-cert-file", &pki.front_proxy_client.cert),
             file("proxy-client-key-file", &pki.front_proxy_client.key),
-            // Without a node there are no rules here by which the addresses of services lead anywhere.
+            // Without a node, no kube-proxy on this machine routes cluster IPs.
             format!("--enable-aggregator-routing={}", node_config.is_none()),
         ];
         let own = arguments

@@ -52,7 +52,7 @@ pub(super) fn of(node_config: &NodeConfig) -> Firewall {
     }
 }
 
-/// The servers as last seen, or those that a new one has been told of.
+/// The servers as last seen, or the initial members for a new one.
 fn other_servers(peer: &Peer) -> BTreeSet<Ipv4Addr> {
     let initial = peer.initial_cluster.as_deref();
     let initial = initial.filter(|_| peer.others.is_empty());

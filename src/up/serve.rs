@@ -35,7 +35,7 @@ impl Up {
         ready: oneshot::Sender<Ready>,
         handles: &Handles,
     ) -> anyhow::Result<()> {
-        // The API server stops first, so that the store is there to the end.
+        // The API server stops first, since it needs the store until its last request.
         let (stop_store, store_stopped) = watch::channel(false);
         let Store {
             mut serving,

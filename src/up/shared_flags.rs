@@ -1,5 +1,5 @@
 //! The flags that all servers of a cluster should agree on. Otherwise the cluster's behaviour depends on which server
-//! leads or is asked, so a server that joins compares its flags with those of a running one.
+//! leads or gets a request, so a server that joins compares its flags with those of a running one.
 
 #[cfg(test)]
 mod tests;

@@ -137,7 +137,7 @@ fn unmount_logs() -> io::Result<()> {
         .try_for_each(|it| sys::mount::detach(Path::new(it)))
 }
 
-/// Whether nothing is there, or an empty directory that is no mount point.
+/// Whether the path is absent, or an empty directory that is no mount point.
 fn is_free(path: &str) -> bool {
     match fs::symlink_metadata(path) {
         Err(error) => error.kind() == io::ErrorKind::NotFound,

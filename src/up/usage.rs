@@ -17,7 +17,7 @@ use usage::{Query, Usage};
 
 use super::rbac;
 
-/// The role by which all who may view a namespace may read what its pods use. It is metrics-server's, and goes with it.
+/// The aggregated role that lets viewers read metrics. metrics-server has one of this name, and its removal deletes it.
 const READERS: &str = "system:aggregated-metrics-reader";
 /// Delay before retrying a failed request for the role.
 const RETRY_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);
@@ -43,17 +43,17 @@ fn inner(usage: Usage) -> Inner {
     let usage = Arc::new(usage);
     Inner {
         api: usage::extension(),
-        answer: Arc::new(move |asked: aggregate::ReadRequest| {
+        answer: Arc::new(move |request: aggregate::ReadRequest| {
             let usage = usage.clone();
             Box::pin(async move {
-                let asked = Query {
-                    is_pods: asked.resource == "pods",
-                    namespace: asked.namespace,
-                    name: asked.name,
-                    labels: asked.labels,
-                    fields: asked.fields,
+                let request = Query {
+                    is_pods: request.resource == "pods",
+                    namespace: request.namespace,
+                    name: request.name,
+                    labels: request.labels,
+                    fields: request.fields,
                 };
-                usage.serve(&asked).await
+                usage.serve(&request).await
             })
         }),
     }

@@ -114,7 +114,7 @@ fn gateway(workspace: &Path) -> anyhow::Result<()> {
 
 /// Turns a table's `--last FOLDER` into `--earlier` with the server that those results were made with, which it builds.
 fn run_last_again(workspace: &Path, arguments: &mut Vec<String>) -> anyhow::Result<()> {
-    let Some((place, results)) = last_of_table(arguments) else {
+    let Some((position, results)) = last_of_table(arguments) else {
         return Ok(());
     };
     let Some(commit) = earlier::commit(workspace, results) else {
@@ -127,13 +127,13 @@ fn run_last_again(workspace: &Path, arguments: &mut Vec<String>) -> anyhow::Resu
     // The same packages are named, so that dependencies have the same features.
     let only_the_server = ["--bin=etcd", "--target-dir=target"];
     cargo(&tree, &[&BUILD_STORE[..], &only_the_server].concat())?;
-    arguments.drain(place);
+    arguments.drain(position);
     let server = tree.join("target/dist/etcd");
     arguments.push(format!("--earlier={}", server.display()));
     Ok(())
 }
 
-/// Where `--last` and its value stand among the arguments of a table, and that value.
+/// The position of `--last` and its value among the arguments of `table`, and that value.
 fn last_of_table(arguments: &[String]) -> Option<(Range<usize>, &str)> {
     arguments.iter().find(|argument| *argument == "table")?;
     arguments.iter().enumerate().find_map(|(at, argument)| {
@@ -176,7 +176,7 @@ fn measure(workspace: &Path, generator: &str, arguments: &[String]) -> anyhow::R
 fn last_is_found_in_both_spellings_and_only_of_a_table() {
     let found = |line: &str| {
         let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        last_of_table(&arguments).map(|(place, value)| (place, value.to_owned()))
+        last_of_table(&arguments).map(|(position, value)| (position, value.to_owned()))
     };
     assert_eq!(found("table --last a --nodes 3"), Some((1..3, "a".into())));
     assert_eq!(found("--last=a table"), Some((0..1, "a".into())));

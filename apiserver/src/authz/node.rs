@@ -15,7 +15,7 @@ use crate::authn::User;
 
 /// The group of nodes.
 pub const NODES: &str = "system:nodes";
-/// What the names of nodes' users begin with.
+/// The prefix of a node's user name.
 pub const PREFIX: &str = "system:node:";
 
 /// Returns the node name of a user who is in the nodes group and has the node name prefix. It may be empty, which means

@@ -11,21 +11,19 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use load::server::usage::Usage;
 
-/// A running `pintle up`. What is not taken down with [`Cluster::down`] is when it is dropped.
+/// A running `pintle up`. Dropping it calls [`Cluster::down`].
 pub(crate) struct Cluster {
     program: PathBuf,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     child: Option<Child>,
 }
 
-/// What all processes of the program have used.
+/// The resource usage of a set of processes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Used {
-    /// Processor time since they started.
+    /// CPU time since they started.
     pub(crate) cpu: Duration,
-    /// Memory that they hold, MiB; what several share counts once for each.
     pub(crate) rss_mib: f64,
-    /// The same, but what several share is divided among them.
     pub(crate) pss_mib: f64,
     /// Bytes written to disk since they started.
     pub(crate) written_bytes: u64,
@@ -33,34 +31,34 @@ pub(crate) struct Used {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        // Whatever was wrong has been told already.
+        // An earlier error has been reported already.
         let _ = self.down();
     }
 }
 
 impl Cluster {
-    /// One that is not started yet, in a folder of its own below `dir`.
+    /// Prepares a temporary directory below `dir`.
     pub(crate) fn new(program: &Path, dir: &Path) -> anyhow::Result<Self> {
         let dir = fs::canonicalize(dir)?;
         Ok(Self {
             program: program.to_owned(),
-            folder: tempfile::tempdir_in(dir)?,
+            directory: tempfile::tempdir_in(dir)?,
             child: None,
         })
     }
 
-    /// Where it keeps everything.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    /// The directory of its data and log.
+    pub(crate) fn directory(&self) -> &Path {
+        self.directory.path()
     }
 
     fn data_dir(&self) -> PathBuf {
-        self.folder.path().join("data")
+        self.directory.path().join("data")
     }
 
-    /// Starts it; how long it took until its node was ready.
+    /// Starts it, and returns the time until its node was ready.
     pub(crate) fn start(&mut self) -> anyhow::Result<Duration> {
-        let log = self.folder.path().join("log");
+        let log = self.directory.path().join("log");
         let began = Instant::now();
         let mut child = Command::new(&self.program)
             .args([
@@ -75,12 +73,12 @@ impl Cluster {
             .stderr(File::create(&log)?)
             .spawn()
             .context("failed to start the cluster")?;
-        let told = child
+        let output = child
             .stdout
             .take()
             .context("failed to capture the cluster's stdout")?;
         self.child = Some(child);
-        for line in BufReader::new(told).lines() {
+        for line in BufReader::new(output).lines() {
             if line?.contains(" is ready after ") {
                 return Ok(began.elapsed());
             }
@@ -91,7 +89,7 @@ impl Cluster {
         )
     }
 
-    /// Ends the process as a service manager does.
+    /// Stops the process with SIGTERM.
     pub(crate) fn stop(&mut self) -> anyhow::Result<()> {
         if let Some(mut child) = self.child.take() {
             harness::signal(&mut child, harness::Signal::TERM)?;
@@ -107,16 +105,16 @@ impl Cluster {
             .arg("--data-dir")
             .arg(self.data_dir())
             .output()?;
-        let told = String::from_utf8_lossy(&done.stderr);
+        let output = String::from_utf8_lossy(&done.stderr);
         ensure!(
             done.status.success(),
-            "pintle {}: {told}",
+            "pintle {}: {output}",
             arguments.join(" ")
         );
         Ok(())
     }
 
-    /// Ends everything and removes it.
+    /// Stops the pods and the process, and deletes the data.
     pub(crate) fn down(&mut self) -> anyhow::Result<()> {
         if self.data_dir().exists() {
             self.pintle(&["down", "--purge"])?;
@@ -124,14 +122,14 @@ impl Cluster {
         self.stop()
     }
 
-    /// Its administrator.
+    /// An administrator's client.
     pub(crate) async fn client(&self) -> anyhow::Result<Client> {
         let file = Kubeconfig::read_from(self.data_dir().join("admin.kubeconfig"))?;
         let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
         Ok(Client::try_from(config)?)
     }
 
-    /// What all processes of the program have used so far.
+    /// The usage of all processes that run the binary.
     pub(crate) fn usage(&self) -> anyhow::Result<Used> {
         let mut used = Used::default();
         for entry in fs::read_dir("/proc")? {
@@ -140,7 +138,7 @@ impl Cluster {
                 continue;
             }
             let id = process.file_name().unwrap_or_default().to_string_lossy();
-            // One that ends meanwhile has nothing left to count.
+            // The process may have exited.
             let (Ok(usage), Ok(shares)) = (
                 Usage::of(&id),
                 fs::read_to_string(process.join("smaps_rollup")),

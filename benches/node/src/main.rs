@@ -6,8 +6,8 @@
 //! ratios, because no other system runs all of this in one process.
 
 mod cluster;
-mod figure;
 mod pods;
+mod report;
 mod services;
 mod volume;
 
@@ -22,7 +22,7 @@ use harness::netns;
 use load::report::machine::{About, check_disk};
 
 use crate::cluster::Cluster;
-use crate::figure::{Figure, Unit, median};
+use crate::report::{Measurement, Unit, median};
 
 /// Starts whole clusters on this machine and measures them
 #[derive(Debug, Parser)]
@@ -67,7 +67,7 @@ fn main() -> ExitCode {
     match run() {
         Ok(code) => code,
         Err(error) => {
-            // Nothing is left to tell anybody when stderr is gone.
+            // A failure to print cannot be reported anywhere.
             let _ = writeln!(stderr(), "nodeload: {error:#}");
             ExitCode::FAILURE
         }
@@ -92,35 +92,35 @@ fn run() -> anyhow::Result<ExitCode> {
     check_disk(&cli.dir)?;
     netns::machine()?;
     let about = About::here(1, 1, "pintle up".into(), String::new())?;
-    let mut figures = Vec::new();
+    let mut results = Vec::new();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let ended = runtime.block_on(measure(&cli, &mut figures));
-    // What was measured until something went wrong took its time, so it is told in any case.
-    figure::print(&figures, &about, cli.markdown.as_deref(), &mut stdout())?;
+    let ended = runtime.block_on(measure(&cli, &mut results));
+    // The results so far are printed even after a failure.
+    report::print(&results, &about, cli.markdown.as_deref(), &mut stdout())?;
     ended.map(|()| ExitCode::SUCCESS)
 }
 
-async fn measure(cli: &Cli, figures: &mut Vec<Figure>) -> anyhow::Result<()> {
+async fn measure(cli: &Cli, results: &mut Vec<Measurement>) -> anyhow::Result<()> {
     ensure!(cli.starts > 0, "at least one start is needed");
     let program = std::fs::canonicalize(&cli.program)
         .with_context(|| format!("failed to find {}", cli.program.display()))?;
     if !cli.only_volume {
-        measure_cluster(cli, &program, figures).await?;
+        measure_cluster(cli, &program, results).await?;
     }
     progress("volume")?;
     let mut cluster = Cluster::new(&program, &cli.dir)?;
     cluster.start()?;
     import_image(&cluster)?;
-    volume::synced_writes(&cluster, figures).await?;
+    volume::synced_writes(&cluster, results).await?;
     cluster.down()
 }
 
 async fn measure_cluster(
     cli: &Cli,
     program: &Path,
-    figures: &mut Vec<Figure>,
+    results: &mut Vec<Measurement>,
 ) -> anyhow::Result<()> {
     let (mut ready, mut again) = (Vec::new(), Vec::new());
     for start in 1..cli.starts {
@@ -133,8 +133,8 @@ async fn measure_cluster(
     }
     let mut cluster = Cluster::new(program, &cli.dir)?;
     ready.push(cluster.start()?);
-    figures.push(
-        Figure::new(
+    results.push(
+        Measurement::new(
             "a new cluster's node is ready",
             median(&mut ready),
             Unit::Milliseconds,
@@ -142,7 +142,7 @@ async fn measure_cluster(
         .at_most(1_000.0),
     );
     if !again.is_empty() {
-        figures.push(Figure::new(
+        results.push(Measurement::new(
             "the same, started again",
             median(&mut again),
             Unit::Milliseconds,
@@ -157,24 +157,24 @@ async fn measure_cluster(
         / Duration::from_secs(cli.idle.max(1)).as_secs_f64();
     let written = (after.written_bytes - before.written_bytes) as f64 / 1e6;
     let daily = written * 86_400.0 / cli.idle.max(1) as f64;
-    figures.extend([
-        Figure::new("idle: RSS", after.rss_mib, Unit::Mebibytes),
-        Figure::new("idle: PSS", after.pss_mib, Unit::Mebibytes).at_most(50.0),
-        Figure::new("idle: CPU", percent, Unit::PercentOfCore).at_most(0.5),
-        Figure::new("idle: disk writes", daily, Unit::MegabytesPerDay).at_most(20.0),
+    results.extend([
+        Measurement::new("idle: RSS", after.rss_mib, Unit::Mebibytes),
+        Measurement::new("idle: PSS", after.pss_mib, Unit::Mebibytes).at_most(50.0),
+        Measurement::new("idle: CPU", percent, Unit::PercentOfCore).at_most(0.5),
+        Measurement::new("idle: disk writes", daily, Unit::MegabytesPerDay).at_most(20.0),
     ]);
     import_image(&cluster)?;
     let client = cluster.client().await?;
     progress("pods")?;
-    pods::one_by_one(&client, cli.pods, figures).await?;
-    pods::at_once(&client, cli.crowd, &cluster, figures).await?;
+    pods::one_by_one(&client, cli.pods, results).await?;
+    pods::at_once(&client, cli.crowd, &cluster, results).await?;
     progress("services")?;
-    services::changes(&client, cli.services, cli.changes, figures).await?;
+    services::changes(&client, cli.services, cli.changes, results).await?;
     cluster.down()
 }
 
 fn import_image(cluster: &Cluster) -> anyhow::Result<()> {
-    let image = harness::image::write(cluster.folder(), pods::IMAGE)?;
+    let image = harness::image::write(cluster.directory(), pods::IMAGE)?;
     cluster.pintle(&["image", "import", &image.to_string_lossy()])
 }
 

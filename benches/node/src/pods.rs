@@ -11,14 +11,14 @@ use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 
 use crate::cluster::Cluster;
-use crate::figure::{Figure, Unit, median, millis, quantile};
+use crate::report::{Measurement, Unit, median, millis, quantile};
 
-/// What they are made of.
+/// The image of all pods.
 pub(crate) const IMAGE: &str = "localhost/busybox:1";
-/// How long a pod may take that is not on its way at all.
-const LIMIT: Duration = Duration::from_secs(120);
+/// The timeout for pods to start or to be deleted.
+const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// When a pod was given a node, and when it ran: as a watcher sees it.
+/// When a watch first showed a pod as bound, and as running.
 #[derive(Clone, Copy, Default)]
 struct Seen {
     bound: Option<Instant>,
@@ -35,7 +35,7 @@ fn pod(name: &str) -> anyhow::Result<Pod> {
     }))?)
 }
 
-/// Creates pods of these names, and waits until all run; when that was seen of each.
+/// Creates pods of these names, and waits until all run.
 async fn run(pods: &Api<Pod>, names: &[String]) -> anyhow::Result<BTreeMap<String, Seen>> {
     let version = pods.list(&ListParams::default().limit(1)).await?;
     let version = version
@@ -77,13 +77,13 @@ async fn run(pods: &Api<Pod>, names: &[String]) -> anyhow::Result<BTreeMap<Strin
         anyhow::Ok(seen)
     };
     let both = async { tokio::try_join!(create, watch) };
-    let ((), seen) = tokio::time::timeout(LIMIT, both)
+    let ((), seen) = tokio::time::timeout(TIMEOUT, both)
         .await
         .context("timed out waiting for pods to run")??;
     Ok(seen)
 }
 
-/// Deletes all pods, and waits until they are gone; how long that took.
+/// Deletes all pods, and returns the time until they are gone.
 async fn clear(pods: &Api<Pod>) -> anyhow::Result<Duration> {
     let began = Instant::now();
     pods.delete_collection(&DeleteParams::default(), &ListParams::default())
@@ -94,17 +94,17 @@ async fn clear(pods: &Api<Pod>) -> anyhow::Result<Duration> {
         }
         anyhow::Ok(())
     };
-    tokio::time::timeout(LIMIT, gone)
+    tokio::time::timeout(TIMEOUT, gone)
         .await
         .context("timed out waiting for pods to be deleted")??;
     Ok(began.elapsed())
 }
 
-/// Starts and ends pods, one after the other.
+/// Starts and deletes pods, one after the other.
 pub(crate) async fn one_by_one(
     client: &Client,
     count: usize,
-    figures: &mut Vec<Figure>,
+    results: &mut Vec<Measurement>,
 ) -> anyhow::Result<()> {
     let pods: Api<Pod> = Api::default_namespaced(client.clone());
     let (mut took, mut ended) = (Vec::new(), Vec::new());
@@ -116,14 +116,16 @@ pub(crate) async fn one_by_one(
         }
         ended.push(clear(&pods).await?);
     }
-    let name = |part: &str| format!("a pod alone, from its node to running, {part}");
-    figures.push(Figure::new(name("median"), median(&mut took), Unit::Milliseconds).at_most(150.0));
-    figures.push(Figure::new(
+    let name = |statistic: &str| format!("a pod alone, from its node to running, {statistic}");
+    results.push(
+        Measurement::new(name("median"), median(&mut took), Unit::Milliseconds).at_most(150.0),
+    );
+    results.push(Measurement::new(
         name("p99"),
         quantile(&mut took, 0.99),
         Unit::Milliseconds,
     ));
-    figures.push(Figure::new(
+    results.push(Measurement::new(
         "a pod alone, from its deletion to gone, median",
         median(&mut ended),
         Unit::Milliseconds,
@@ -136,14 +138,14 @@ pub(crate) async fn at_once(
     client: &Client,
     count: usize,
     cluster: &Cluster,
-    figures: &mut Vec<Figure>,
+    results: &mut Vec<Measurement>,
 ) -> anyhow::Result<()> {
     let pods: Api<Pod> = Api::default_namespaced(client.clone());
     let names: Vec<String> = (0..count).map(|at| format!("crowd-{at}")).collect();
     let before = cluster.usage()?;
     let began = Instant::now();
     run(&pods, &names).await?;
-    figures.push(Figure::new(
+    results.push(Measurement::new(
         format!("{count} pods at once, until all run"),
         millis(began.elapsed()),
         Unit::Milliseconds,
@@ -152,15 +154,15 @@ pub(crate) async fn at_once(
     tokio::time::sleep(Duration::from_secs(15)).await;
     let pss = cluster.usage()?.pss_mib;
     let per_pod = (pss - before.pss_mib) / count.max(1) as f64;
-    figures.extend([
-        Figure::new(
+    results.extend([
+        Measurement::new(
             format!("{count} pods: PSS of Pintle and its shims"),
             pss,
             Unit::Mebibytes,
         ),
-        Figure::new("PSS added by each pod", per_pod, Unit::Mebibytes).at_most(1.0),
+        Measurement::new("PSS added by each pod", per_pod, Unit::Mebibytes).at_most(1.0),
     ]);
-    figures.push(Figure::new(
+    results.push(Measurement::new(
         format!("{count} pods, until all are gone"),
         millis(clear(&pods).await?),
         Unit::Milliseconds,

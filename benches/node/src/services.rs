@@ -12,23 +12,23 @@ use kube::{Api, Client};
 use serde_json::json;
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::figure::{Figure, Unit, median, quantile};
+use crate::report::{Measurement, Unit, median, quantile};
 
 /// The address of this machine, which takes the traffic of all Services.
 const HOST: &str = "10.99.0.1";
-/// Requests under way at once while Services are made.
-const AT_ONCE: usize = 16;
+/// Concurrent requests while Services are created.
+const CONCURRENCY: usize = 16;
 /// A connection attempt that takes longer is abandoned: a packet was dropped.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(5);
-/// How long a change may take that is not on its way at all.
-const LIMIT: Duration = Duration::from_secs(30);
+/// The timeout for a change to take effect.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Makes Services, then changes the port of one after the other, and waits each time until it is reached there.
+/// Creates Services, then changes the port of one after the other, and waits each time until it is reached there.
 pub(crate) async fn changes(
     client: &Client,
     count: usize,
     changes: usize,
-    figures: &mut Vec<Figure>,
+    results: &mut Vec<Measurement>,
 ) -> anyhow::Result<()> {
     ensure!(count > 0, "at least one Service is needed");
     let listener = TcpListener::bind((HOST, 0)).await?;
@@ -41,9 +41,10 @@ pub(crate) async fn changes(
     let measuring = async {
         let services: Api<Service> = Api::default_namespaced(client.clone());
         let slices: Api<EndpointSlice> = Api::default_namespaced(client.clone());
-        let making = futures::stream::iter((0..count).map(|at| make(&services, &slices, at, port)));
-        let addresses: Vec<String> = making.buffered(AT_ONCE).try_collect().await?;
-        // The last one tells that all are known.
+        let creating =
+            futures::stream::iter((0..count).map(|at| create(&services, &slices, at, port)));
+        let addresses: Vec<String> = creating.buffered(CONCURRENCY).try_collect().await?;
+        // Once the last one works, all are programmed.
         reached(&addresses[count - 1], 80).await?;
         let mut took = Vec::new();
         for change in 0..changes {
@@ -64,20 +65,20 @@ pub(crate) async fn changes(
         ended = accepting => return ended,
         took = measuring => took?,
     };
-    let name = |part: &str| format!("a changed Service of {count} is reached, {part}");
-    figures.push(Figure::new(
+    let name = |statistic: &str| format!("a changed Service of {count} is reached, {statistic}");
+    results.push(Measurement::new(
         name("median"),
         median(&mut took),
         Unit::Milliseconds,
     ));
-    figures.push(
-        Figure::new(name("p99"), quantile(&mut took, 0.99), Unit::Milliseconds).at_most(100.0),
+    results.push(
+        Measurement::new(name("p99"), quantile(&mut took, 0.99), Unit::Milliseconds).at_most(100.0),
     );
     Ok(())
 }
 
-/// A Service whose traffic this machine takes at `port`; its address.
-async fn make(
+/// Creates a Service whose endpoint is `port` of this machine, and returns its cluster IP.
+async fn create(
     services: &Api<Service>,
     slices: &Api<EndpointSlice>,
     at: usize,
@@ -95,13 +96,14 @@ async fn make(
         "endpoints": [{"addresses": [HOST], "conditions": {"ready": true}}],
     }))?;
     slices.create(&PostParams::default(), &slice).await?;
-    let made = services.create(&PostParams::default(), &service).await?;
-    made.spec
+    let created = services.create(&PostParams::default(), &service).await?;
+    created
+        .spec
         .and_then(|spec| spec.cluster_ip)
         .context("Service has no cluster IP")
 }
 
-/// Waits until somebody takes a connection there.
+/// Waits until a connection succeeds.
 async fn reached(address: &str, port: u16) -> anyhow::Result<()> {
     let address = SocketAddr::new(address.parse()?, port);
     let trying = async {
@@ -114,6 +116,6 @@ async fn reached(address: &str, port: u16) -> anyhow::Result<()> {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    let ended = tokio::time::timeout(LIMIT, trying).await;
+    let ended = tokio::time::timeout(TIMEOUT, trying).await;
     ended.with_context(|| format!("timed out connecting to {address}"))
 }

@@ -14,8 +14,8 @@ use kube::api::{LogParams, PostParams};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::figure::{Figure, Unit, median};
 use crate::pods::IMAGE;
+use crate::report::{Measurement, Unit, median};
 
 const POD: &str = "writer";
 /// Where the pod has the volume and the plain directory.
@@ -30,25 +30,25 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 /// Runs the pod, and adds the medians of its rounds.
 pub(crate) async fn synced_writes(
     cluster: &Cluster,
-    figures: &mut Vec<Figure>,
+    results: &mut Vec<Measurement>,
 ) -> anyhow::Result<()> {
-    let plain = cluster.folder().join("plain");
+    let plain = cluster.directory().join("plain");
     fs::create_dir(&plain).with_context(|| format!("failed to create {}", plain.display()))?;
     let pods = Api::default_namespaced(cluster.client().await?);
     let log = tokio::time::timeout(TIMEOUT, run(&pods, &pod(&plain)?)).await;
     let log = log.context("timed out waiting for the pod that writes")??;
     let rounds: [[f64; 2]; ROUNDS] =
         serde_json::from_str(&log).with_context(|| format!("failed to parse the log {log:?}"))?;
-    let figure = |name: &str, unit, value: fn([f64; 2]) -> f64| {
+    let row = |name: &str, unit, value: fn([f64; 2]) -> f64| {
         let mut values = rounds.map(value);
         values.sort_by(f64::total_cmp);
         let name = format!("8 KiB write with fdatasync, {name}");
-        Figure::new(name, values[ROUNDS / 2], unit)
+        Measurement::new(name, values[ROUNDS / 2], unit)
     };
-    figures.extend([
-        figure("default class", Unit::Milliseconds, |it| it[0]),
-        figure("plain directory", Unit::Milliseconds, |it| it[1]),
-        figure("ratio", Unit::Ratio, |it| it[0] / it[1]).at_most(1.1),
+    results.extend([
+        row("default class", Unit::Milliseconds, |it| it[0]),
+        row("plain directory", Unit::Milliseconds, |it| it[1]),
+        row("ratio", Unit::Ratio, |it| it[0] / it[1]).at_most(1.1),
     ]);
     Ok(())
 }

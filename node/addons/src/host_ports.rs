@@ -1,4 +1,4 @@
-//! Who owns a port of the node: the gateway, LoadBalancer Services, or a program on the host.
+//! The owners of a node's ports: the gateway, LoadBalancer Services, or a program on the host.
 //!
 //! A port stays with its owner while that restarts. The add-ons' reports in the Node's annotations are the record, so it
 //! outlasts the process and the machine's boot.

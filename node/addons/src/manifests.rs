@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_file_names_the_place() {
+    fn a_parse_error_names_its_position() {
         let error = |text| format!("{:#}", parse(text).unwrap_err());
         assert_eq!(
             error("apiVersion: v1\nkind: Pod\n"),

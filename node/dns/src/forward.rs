@@ -27,14 +27,14 @@ use crate::metrics::Metrics;
 use cache::Cache;
 pub(crate) use exchange::PAYLOAD;
 
-/// Questions on their way at the same time; more are answered with a failure.
+/// The most upstream queries in flight; further ones fail.
 const MAX_IN_FLIGHT: usize = 1000;
 /// The timeout of a query to one upstream server.
 const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(2);
 /// Completes "failed to".
 const FORWARD: &str = "forward a DNS query";
 
-/// What came of a question.
+/// The result of a forwarded query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     pub(crate) code: ResponseCode,
@@ -69,7 +69,7 @@ pub(crate) struct Forwarder {
     failures: FailureLog,
     pub(crate) metrics: Metrics,
     cache: Mutex<Cache>,
-    asking: Mutex<HashMap<Question, Shared<BoxFuture<'static, Arc<Reply>>>>>,
+    in_flight: Mutex<HashMap<Question, Shared<BoxFuture<'static, Arc<Reply>>>>>,
 }
 
 impl Forwarder {
@@ -108,19 +108,19 @@ impl Forwarder {
             return reply;
         }
         let shared = {
-            let mut asking = self.asking.lock();
-            if let Some(shared) = asking.get(&question) {
+            let mut in_flight = self.in_flight.lock();
+            if let Some(shared) = in_flight.get(&question) {
                 shared.clone()
-            } else if asking.len() >= MAX_IN_FLIGHT {
+            } else if in_flight.len() >= MAX_IN_FLIGHT {
                 self.metrics.rejected();
                 return Reply::of(ResponseCode::ServFail);
             } else {
                 let (this, own) = (self.clone(), question.clone());
-                // A task of its own: whoever asked first may go away.
+                // In its own task, since the first client may cancel while others wait for the result.
                 let task = tokio::spawn(async move {
                     let reply = this.exchange(&own).await;
                     this.cache.lock().put(&own, &reply);
-                    this.asking.lock().remove(&own);
+                    this.in_flight.lock().remove(&own);
                     Arc::new(reply)
                 });
                 let shared = task
@@ -129,7 +129,7 @@ impl Forwarder {
                     })
                     .boxed()
                     .shared();
-                asking.insert(question.clone(), shared.clone());
+                in_flight.insert(question.clone(), shared.clone());
                 shared
             }
         };
@@ -147,8 +147,8 @@ impl Forwarder {
                 break;
             };
             let started = Instant::now();
-            let asked = exchange::exchange(servers[index], query, *signed);
-            match tokio::time::timeout(UPSTREAM_TIMEOUT, asked).await {
+            let response = exchange::exchange(servers[index], query, *signed);
+            match tokio::time::timeout(UPSTREAM_TIMEOUT, response).await {
                 Ok(Ok(reply)) => {
                     self.metrics.forwarded(servers[index], reply.code, started);
                     self.failures.clear(FORWARD, servers[index]);

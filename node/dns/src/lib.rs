@@ -9,6 +9,7 @@
 //! The records follow the Kubernetes DNS specification 1.1.0, with the TTLs and extra names of CoreDNS, which clients
 //! expect. Queries are served from memory and never cause a request to the API server.
 
+mod backend;
 mod clients;
 mod config;
 mod forward;
@@ -16,7 +17,6 @@ mod listen;
 mod metrics;
 mod model;
 mod node;
-mod place;
 mod publish;
 mod serve;
 mod server;
@@ -33,8 +33,8 @@ use kube::Client;
 use reconcile::{Controller, Error, run::until};
 use tokio_util::sync::CancellationToken;
 
+use crate::backend::Backend;
 pub use crate::node::NodeDns;
-use crate::place::Place;
 pub use crate::publish::unpublish;
 pub use crate::server::run_daemon;
 use crate::source::Source;
@@ -56,13 +56,13 @@ pub struct Dns {
     /// must come from the address that kube-proxy sent the query to. Port 0 lets the kernel choose; clients always use
     /// port 53 of the Service.
     pub listen: SocketAddr,
-    /// The name that all names of the cluster end with: `cluster.local`.
+    /// The cluster domain, such as `cluster.local`.
     pub zone: String,
     /// The address of the Service, which kubelets write into pods' `resolv.conf`: 10.96.0.10.
     pub cluster_ip: IpAddr,
     /// The name of this node.
     pub node: String,
-    /// Where the servers for all other names stand: `/etc/resolv.conf`.
+    /// The file with the upstream nameservers, such as `/etc/resolv.conf`.
     pub resolv_conf: PathBuf,
 }
 
@@ -74,12 +74,12 @@ impl Controller for Dns {
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
         let source = Source::new(self, None)?;
-        let (ports, mut place) = (tokio::sync::watch::Sender::new(None), Place::local());
+        let (ports, mut backend) = (tokio::sync::watch::Sender::new(None), Backend::local());
         let work = async {
             tokio::select! {
                 () = source.follow(&client) => Ok(()),
                 () = publish::keep(&client, self, ports.subscribe(), &source.published) => Ok(()),
-                ended = place.serve(&source, self.listen, |now| _ = ports.send_replace(now)) => ended,
+                ended = backend.serve(&source, self.listen, |now| _ = ports.send_replace(now)) => ended,
             }
         };
         let ended = until(&stop, work).await;

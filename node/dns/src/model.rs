@@ -6,12 +6,12 @@ use k8s_openapi::api::core::v1 as core;
 use k8s_openapi::api::discovery::v1 as discovery;
 use serde::{Deserialize, Serialize};
 
-/// What counts of a Service.
+/// The fields of a Service that DNS needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Service {
-    /// Empty for headless ones: their names lead to endpoints.
+    /// Empty for a headless Service, whose name resolves to its endpoints.
     pub(crate) addresses: Vec<IpAddr>,
-    /// The name that stands for it (`type: ExternalName`).
+    /// The CNAME target (`type: ExternalName`).
     pub(crate) alias: Option<String>,
     pub(crate) ports: Vec<Port>,
 }
@@ -20,17 +20,17 @@ pub(crate) struct Service {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Port {
     pub(crate) name: String,
-    /// In lower case, as names have it.
+    /// In lower case, as in SRV names.
     pub(crate) protocol: String,
     pub(crate) number: u16,
 }
 
-/// What counts of an EndpointSlice.
+/// The fields of an EndpointSlice that DNS needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Slice {
     pub(crate) service: String,
     pub(crate) ports: Vec<Port>,
-    /// Those that are ready: their names, and where they are.
+    /// The host names and addresses of the ready endpoints.
     pub(crate) endpoints: Vec<(String, IpAddr)>,
 }
 
@@ -49,7 +49,7 @@ impl Service {
             .or_else(|| spec.cluster_ip.map(|ip| vec![ip]));
         let ports = spec.ports.unwrap_or_default().into_iter();
         Self {
-            // "None" is no address.
+            // Skips the `None` of a headless Service.
             addresses: ips
                 .unwrap_or_default()
                 .iter()
@@ -112,10 +112,10 @@ pub(crate) fn dashed(address: IpAddr) -> String {
     address.to_string().replace(['.', ':'], "-")
 }
 
-/// The address that a label stands for.
+/// Parses such a label.
 pub(crate) fn undashed(label: &str) -> Option<IpAddr> {
     let dots = label.replace('-', ".").parse();
     let address: Option<IpAddr> = dots.or_else(|_| label.replace('-', ":").parse()).ok();
-    // Other spellings of the same address are no names.
+    // Only the canonical spelling of an address resolves.
     address.filter(|address| dashed(*address) == label)
 }

@@ -14,7 +14,7 @@ use reconcile::{Controller, Error, run::until};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::place::{self, Place};
+use crate::backend::{self, Backend};
 use crate::source::Source;
 use crate::{Dns, Ports, publish};
 
@@ -55,7 +55,7 @@ impl NodeDns {
     /// that serves already are reported at once.
     #[must_use]
     pub fn in_daemon(mut self, daemon: Supervisor) -> Self {
-        (self.report)(place::ports(&daemon.sockets, self.dns.listen));
+        (self.report)(backend::ports(&daemon.sockets, self.dns.listen));
         self.daemon = Some(Mutex::new(daemon));
         self
     }
@@ -82,9 +82,9 @@ impl Controller for NodeDns {
             Some(daemon) => Some(daemon.lock().await),
             None => None,
         };
-        let mut place = daemon
+        let mut backend = daemon
             .as_deref_mut()
-            .map_or_else(Place::local, Place::Daemon);
+            .map_or_else(Backend::local, Backend::Daemon);
         let ports = watch::Sender::new(None);
         let report = |now| {
             ports.send_replace(now);
@@ -107,7 +107,7 @@ impl Controller for NodeDns {
         let work = async {
             tokio::select! {
                 _ = following => Ok(()),
-                ended = place.serve(&source, dns.listen, report) => ended,
+                ended = backend.serve(&source, dns.listen, report) => ended,
             }
         };
         let ended = until(&stop, work).await;

@@ -16,14 +16,14 @@ use tokio::sync::{Notify, watch};
 use crate::source::Source;
 use crate::{Dns, Ports};
 
-/// Where upstream has it.
+/// The namespace of the Service, as in Kubernetes.
 pub(crate) const NAMESPACE: &str = "kube-system";
 /// The name of the Service.
 pub(crate) const NAME: &str = "kube-dns";
 const SERVICES: &str = "/api/v1/namespaces/kube-system/services";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices";
-/// When it is tried again; at the start the namespace may not be there yet.
-const RETRY: Duration = Duration::from_secs(1);
+/// The retry interval; at the first start the namespace may not exist yet.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the nodes of the other published servers are checked.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(10);
 /// The value of the label `endpointslice.kubernetes.io/managed-by`.
@@ -46,7 +46,7 @@ pub(crate) async fn keep(
         failures.track("publish the DNS Service", NAME, &published);
         match published {
             Ok(()) => changed.notified().await,
-            Err(_) => tokio::time::sleep(RETRY).await,
+            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
         }
     }
 }
@@ -170,8 +170,8 @@ async fn publish(client: &Client, dns: &Dns, ports: Ports) -> Result<(), Error> 
     Ok(())
 }
 
-/// Whether a slice was ours while this node had another name: a server that was killed could not take it away,
-/// and half of all queries would go nowhere.
+/// Whether this node published the slice under an earlier name. A server that was killed could not delete it, and
+/// its share of the queries would be lost.
 fn is_former(other: &Value, own: &Value) -> bool {
     let same = |pointer| other.pointer(pointer) == own.pointer(pointer);
     text(other, "/metadata/name") != text(own, "/metadata/name")
@@ -206,7 +206,7 @@ fn slice_name(dns: &Dns) -> String {
     format!("{NAME}-{}", dns.node)
 }
 
-/// In the form in which the server gives it back, so that the two can be compared.
+/// The EndpointSlice with the API server's defaults, so that it can be compared with the stored one.
 fn slice(dns: &Dns, ports: Ports) -> Value {
     let address = dns.listen.ip();
     json!({

@@ -14,8 +14,8 @@ use crate::clients::Clients;
 use crate::forward::{Forwarder, PAYLOAD, Reply};
 use crate::zone::{Answer, Zone, alias};
 
-/// Names that stand for names of the cluster that stand for others, and so on.
-const DEPTH: usize = 8;
+/// The longest chain of CNAMEs within the cluster domain.
+const MAX_CNAME_DEPTH: usize = 8;
 
 /// Resolves queries from the zone or through the forwarder.
 pub(crate) struct Handler {
@@ -33,13 +33,13 @@ impl Handler {
         let mut metadata = Metadata::response_from_request(&request.metadata);
         metadata.recursion_available = true;
         let mut edns = None;
-        let mut reply = if let Some(asked) = &request.edns {
+        let mut reply = if let Some(client_edns) = &request.edns {
             let mut own = Edns::new();
-            own.set_max_payload(asked.max_payload().clamp(512, PAYLOAD));
-            let signed = asked.flags().dnssec_ok;
+            own.set_max_payload(client_edns.max_payload().clamp(512, PAYLOAD));
+            let signed = client_edns.flags().dnssec_ok;
             own.set_dnssec_ok(signed);
             edns = Some(own);
-            if asked.version() == 0 {
+            if client_edns.version() == 0 {
                 self.reply(request, signed, &mut metadata).await
             } else {
                 Reply::of(ResponseCode::BADVERS)
@@ -51,7 +51,7 @@ impl Handler {
             edns.set_rcode_high(reply.code.high());
         }
         metadata.response_code = reply.code;
-        // Clients that take the first address shall not all take the same.
+        // Spreads the clients that use the first address over all of them.
         if reply
             .answers
             .iter()
@@ -98,14 +98,14 @@ impl Handler {
         }
         let mut answers = Vec::new();
         let mut query = query.clone();
-        for _ in 0..DEPTH {
+        for _ in 0..MAX_CNAME_DEPTH {
             let Some(answer) = self.own(&query) else {
                 break;
             };
             metadata.authoritative = true;
             let target = match answer {
                 Answer::Alias(target) => target,
-                answer => return self.close(answer, answers),
+                answer => return self.finish(answer, answers),
             };
             answers.push(alias(&query.name, &target));
             if query.query_type == RecordType::CNAME {
@@ -118,7 +118,7 @@ impl Handler {
         }
         let mut reply = self.forwarder.resolve(&query, signed).await;
         if !answers.is_empty() {
-            // The alias is true even if nobody knows where it leads.
+            // The CNAME is returned even if its target does not resolve.
             if reply.code != ResponseCode::NXDomain {
                 reply.code = ResponseCode::NoError;
             }
@@ -128,15 +128,15 @@ impl Handler {
         reply
     }
 
-    /// What the zone says; `None` if the name is not of it.
+    /// Looks a name up in the cluster zone; `None` if it is outside.
     fn own(&self, query: &Query) -> Option<Answer> {
         let zone = self.zone.read();
         zone.has(&query.name)
             .then(|| zone.answer(&query.name, query.query_type))
     }
 
-    /// Puts an answer of the zone behind the aliases that led to it.
-    fn close(&self, answer: Answer, mut found: Vec<Record>) -> Reply {
+    /// Builds the reply from the CNAMEs followed so far and the zone's answer.
+    fn finish(&self, answer: Answer, mut found: Vec<Record>) -> Reply {
         let (code, answers, additionals) = match answer {
             Answer::Found {
                 answers,
@@ -158,7 +158,7 @@ impl Handler {
         }
     }
 
-    /// The name of an address, if it is one of the cluster's.
+    /// The PTR reply for an address of the cluster.
     fn reverse(&self, query: &Query) -> Option<Reply> {
         if query.query_type != RecordType::PTR {
             return None;
@@ -172,7 +172,7 @@ impl Handler {
     }
 }
 
-/// The address of a name such as `1.0.96.10.in-addr.arpa.`; parts of networks are none.
+/// The address in a name such as `1.0.96.10.in-addr.arpa.`; `None` for a network prefix.
 fn address(name: &Name) -> Option<IpAddr> {
     let network = name.parse_arpa_name().ok()?;
     (network.prefix_len() == network.max_prefix_len()).then(|| network.addr())

@@ -26,7 +26,7 @@ const CONFIG_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Source {
     /// There is a new update.
     pub(crate) changed: Notify,
-    /// What this server has published was changed.
+    /// Notified when the `kube-dns` Service or its EndpointSlices change.
     pub(crate) published: Notify,
     /// The same, for the task that deletes the EndpointSlices of failed servers.
     pub(crate) peers_changed: Notify,
@@ -158,7 +158,7 @@ impl Source {
         informer::follow(api, informer::config(), store.clone(), addresses, apply).await;
     }
 
-    /// Waits until all names of the start are known.
+    /// Waits for the initial lists.
     pub(crate) async fn synced(&self) {
         self.services.synced().await;
         self.slices.synced().await;

@@ -1,4 +1,4 @@
-//! What a server is told: all that it knows of the cluster and the host. A daemon gets it as JSON.
+//! The updates that carry the state of the cluster and the host to a DNS server. A daemon gets them as JSON.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};

@@ -26,10 +26,10 @@ use crate::model::{Port, Service, Slice, undashed};
 const TTL: u32 = 30;
 /// The version of the specification.
 const VERSION: &str = "1.1.0";
-/// What the weights of a port's records add up to, as CoreDNS has it.
+/// The sum of the weights of a port's SRV records, as in CoreDNS.
 const WEIGHT: usize = 100;
 
-/// All that has a name.
+/// The Services, endpoints and namespaces from which the cluster domain's records are built.
 #[derive(Debug)]
 pub(crate) struct Zone {
     apex: Name,
@@ -39,24 +39,24 @@ pub(crate) struct Zone {
     /// By Service, then by the name of the slice.
     slices: BTreeMap<Key, BTreeMap<String, Arc<Slice>>>,
     namespaces: BTreeSet<String>,
-    /// Whose address it is.
+    /// The reverse index, for PTR queries.
     reverse: BTreeMap<IpAddr, BTreeSet<Key>>,
     /// The SOA serial, incremented on changes.
     serial: u32,
 }
 
-/// What is known of a name.
+/// The result of a lookup.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Answer {
     /// It exists, with these records of the type, if any.
     Found {
         answers: Vec<Record>,
-        /// Addresses of the names in them.
+        /// Address records of the SRV targets.
         additionals: Vec<Record>,
     },
-    /// It stands for another name.
+    /// A CNAME.
     Alias(Name),
-    /// There is no such name.
+    /// NXDOMAIN.
     Unknown,
 }
 
@@ -89,7 +89,7 @@ impl Zone {
         })
     }
 
-    /// Whether a name is of this zone.
+    /// Whether a name is in this zone.
     pub(crate) fn has(&self, name: &Name) -> bool {
         self.apex.zone_of(name)
     }
@@ -123,7 +123,7 @@ impl Zone {
         let labels: Vec<&str> = all[..depth].iter().map(String::as_str).collect();
         let find = |service: &str, namespace: &str| self.find(name, kind, service, namespace);
         match labels[..] {
-            [] => self.top(name, kind),
+            [] => self.apex(name, kind),
             ["dns-version"] => text(name, kind, VERSION),
             ["ns", "dns"] => Answer::records(address(name, kind, self.server)),
             ["dns" | "svc" | "pod"] => Answer::empty(),
@@ -134,7 +134,7 @@ impl Zone {
                 }),
             [service, namespace, "svc"] => find(service, namespace),
             [protocol, service, namespace, "svc"] if protocol.starts_with('_') => {
-                // A branch of the tree, if there are leaves.
+                // An empty non-terminal exists only if a name below it does.
                 let protocol = protocol.trim_start_matches('_');
                 let ports = self.ports(&key(service, namespace));
                 if ports.iter().any(|port| port.protocol == protocol) {
@@ -159,7 +159,7 @@ impl Zone {
         }
     }
 
-    /// The names of an address: of the Service that has it, or of endpoints of headless ones.
+    /// The PTR targets of an address: its Service, or its endpoints in headless Services.
     pub(crate) fn names(&self, query: &Name, address: IpAddr) -> Vec<Record> {
         let owners = self.reverse.get(&address).into_iter().flatten();
         let names = owners.flat_map(|key| {
@@ -178,7 +178,7 @@ impl Zone {
         names.map(record).collect()
     }
 
-    fn top(&self, name: &Name, kind: RecordType) -> Answer {
+    fn apex(&self, name: &Name, kind: RecordType) -> Answer {
         match kind {
             RecordType::SOA => Answer::records(vec![self.authority()]),
             RecordType::NS => {
@@ -332,17 +332,17 @@ impl Zone {
 impl Zone {
     /// Adds, updates or removes a Service.
     pub(crate) fn set_service(&mut self, key: &Key, service: Option<Arc<Service>>) {
-        self.unlist(key);
+        self.unindex_addresses(key);
         match service {
             Some(service) => self.services.insert(key.clone(), service),
             None => self.services.remove(key),
         };
-        self.list(key);
+        self.index_addresses(key);
     }
 
-    /// The same for a slice, whose own name is `name`.
+    /// Sets or removes the EndpointSlice `name` of a Service.
     pub(crate) fn set_slice(&mut self, service: &Key, name: &str, slice: Option<Arc<Slice>>) {
-        self.unlist(service);
+        self.unindex_addresses(service);
         let slices = self.slices.entry(service.clone()).or_default();
         match slice {
             Some(slice) => slices.insert(name.to_owned(), slice),
@@ -351,10 +351,10 @@ impl Zone {
         if slices.is_empty() {
             self.slices.remove(service);
         }
-        self.list(service);
+        self.index_addresses(service);
     }
 
-    /// The same for a namespace.
+    /// Adds or removes a namespace.
     pub(crate) fn set_namespace(&mut self, name: &str, there: bool) {
         if there {
             self.namespaces.insert(name.to_owned());
@@ -363,7 +363,7 @@ impl Zone {
         }
     }
 
-    /// The addresses that lead back to a Service.
+    /// A Service's addresses in the reverse index.
     fn addresses(&self, key: &Key) -> Vec<IpAddr> {
         match self.services.get(key) {
             Some(service) if !service.addresses.is_empty() => service.addresses.clone(),
@@ -372,7 +372,7 @@ impl Zone {
         }
     }
 
-    fn unlist(&mut self, key: &Key) {
+    fn unindex_addresses(&mut self, key: &Key) {
         for address in self.addresses(key) {
             if let Some(owners) = self.reverse.get_mut(&address) {
                 owners.remove(key);
@@ -383,7 +383,7 @@ impl Zone {
         }
     }
 
-    fn list(&mut self, key: &Key) {
+    fn index_addresses(&mut self, key: &Key) {
         self.serial = self.serial.wrapping_add(1);
         for address in self.addresses(key) {
             self.reverse.entry(address).or_default().insert(key.clone());
@@ -391,7 +391,7 @@ impl Zone {
     }
 }
 
-/// A record that a name stands for another.
+/// A CNAME record.
 pub(crate) fn alias(name: &Name, target: &Name) -> Record {
     Record::from_rdata(name.clone(), TTL, RData::CNAME(CNAME(target.clone())))
 }
@@ -403,7 +403,7 @@ fn key(service: &str, namespace: &str) -> Key {
     }
 }
 
-/// The record of an address, if it is of the type that is asked for.
+/// The A or AAAA record of an address, if that is the queried type.
 fn address(name: &Name, kind: RecordType, address: IpAddr) -> Vec<Record> {
     let data = RData::from(address);
     if kind == data.record_type() || kind == RecordType::ANY {

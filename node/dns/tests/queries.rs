@@ -1,4 +1,4 @@
-//! What a pod is told by the cluster's DNS, with the API server, the proxy and `dig` in a network of the test's own.
+//! Cluster DNS as a pod sees it, with the API server, kube-proxy and `dig` in a network namespace.
 //!
 //! Needs root, the Debian package `dnsutils`, and the binary: `cargo build -p pintle`.
 
@@ -16,12 +16,12 @@ use reconcile::{Controller, call, supervise};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-/// How long anything may take; far longer than it does.
-const LIMIT: Duration = Duration::from_secs(20);
+/// A generous timeout for every wait.
+const TIMEOUT: Duration = Duration::from_secs(20);
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 
-/// A pod, and the node whose address is 10.244.0.1. Names that are not the cluster's are asked of a second server
+/// A pod, and the node whose address is 10.244.0.1. Names outside the cluster are forwarded to a second server
 /// at 10.244.9.1, port 5300.
 const NETWORK: &str = "
 ip netns add pod
@@ -41,22 +41,22 @@ fn pods_find_services_by_name() {
         netns::script(NETWORK).unwrap();
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let server = Kubernetes::start().unwrap();
-        runtime.block_on(whole(&server));
+        runtime.block_on(scenario(&server));
     }
 }
 
-async fn whole(server: &Kubernetes) {
+async fn scenario(server: &Kubernetes) {
     let file = Kubeconfig::read_from(server.kubeconfig()).unwrap();
     let options = KubeConfigOptions::default();
     let config = Config::from_custom_kubeconfig(file, &options)
         .await
         .unwrap();
     let client = Client::try_from(config).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let resolv_conf = folder.path().join("resolv.conf");
+    let directory = tempfile::tempdir().unwrap();
+    let resolv_conf = directory.path().join("resolv.conf");
     // The other server has a zone of its own, and sends all else back to ours: a loop.
     std::fs::write(&resolv_conf, "nameserver 10.244.9.1#5300\n").unwrap();
-    let back = folder.path().join("back");
+    let back = directory.path().join("back");
     std::fs::write(&back, "nameserver 10.244.0.1#5301\n").unwrap();
     let one = |node: &str, listen: &str, zone: &str, cluster_ip: &str, resolv_conf| Dns {
         listen: listen.parse().unwrap(),
@@ -81,25 +81,25 @@ async fn whole(server: &Kubernetes) {
     ];
     let running = tokio::spawn(supervise(loops, client.clone(), stop.clone()));
     objects(&client).await;
-    tells("web.default.svc.cluster.local", "10.96.0.20").await;
-    tells("WEB.default.svc.cluster.local +tcp", "10.96.0.20").await;
-    tells("-x 10.96.0.20", "web.default.svc.cluster.local.").await;
-    tells("kubernetes.default.svc.cluster.local", "10.96.0.1").await;
-    tells(
+    assert_resolves("web.default.svc.cluster.local", "10.96.0.20").await;
+    assert_resolves("WEB.default.svc.cluster.local +tcp", "10.96.0.20").await;
+    assert_resolves("-x 10.96.0.20", "web.default.svc.cluster.local.").await;
+    assert_resolves("kubernetes.default.svc.cluster.local", "10.96.0.1").await;
+    assert_resolves(
         "-t SRV _http._tcp.web.default.svc.cluster.local",
         "0 100 80 web.default.svc.cluster.local.",
     )
     .await;
-    let whole = dig("+noall +comments +authority nope.default.svc.cluster.local").await;
+    let scenario = dig("+noall +comments +authority nope.default.svc.cluster.local").await;
     assert!(
-        whole.contains("status: NXDOMAIN") && whole.contains("SOA"),
-        "{whole}"
+        scenario.contains("status: NXDOMAIN") && scenario.contains("SOA"),
+        "{scenario}"
     );
-    assert!(whole.contains("flags: qr aa rd ra"), "{whole}");
-    let whole = dig("+noall +comments -t AAAA web.default.svc.cluster.local").await;
+    assert!(scenario.contains("flags: qr aa rd ra"), "{scenario}");
+    let scenario = dig("+noall +comments -t AAAA web.default.svc.cluster.local").await;
     assert!(
-        whole.contains("status: NOERROR") && whole.contains("ANSWER: 0"),
-        "{whole}"
+        scenario.contains("status: NOERROR") && scenario.contains("ANSWER: 0"),
+        "{scenario}"
     );
     large().await;
     forwarded(
@@ -110,7 +110,7 @@ async fn whole(server: &Kubernetes) {
     .await;
     stop.cancel();
     running.await.unwrap();
-    // Nobody is sent to a server that has ended.
+    // A server that stops removes its endpoint.
     let path = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices/kube-dns-node";
     assert!(
         call::get(&client, path)
@@ -146,7 +146,7 @@ async fn objects(client: &Client) {
     call::create(client, SLICES, &slice).await.unwrap();
 }
 
-/// What does not fit into a datagram is fetched over TCP.
+/// A response that is too large for UDP is fetched over TCP.
 async fn large() {
     let lines = dig("+short many.default.svc.cluster.local").await;
     assert_eq!(lines.lines().count(), 200, "{lines}");
@@ -158,7 +158,7 @@ async fn forwarded(client: &Client, other: Dns, stop: &CancellationToken) {
     let running = supervise(vec![Arc::new(other)], client.clone(), stop.child_token());
     tokio::spawn(running);
     // The same objects have names in the other server's zone.
-    tells("web.default.svc.example", "10.96.0.20").await;
+    assert_resolves("web.default.svc.example", "10.96.0.20").await;
     let alias = dig("+short out.default.svc.cluster.local").await;
     assert_eq!(alias, "x.default.svc.example.\n");
     let looped = dig("+noall +comments +tries=1 +timeout=15 example.org").await;
@@ -172,12 +172,12 @@ async fn dig(question: &str) -> String {
         .unwrap()
 }
 
-/// Waits until a question has this answer.
-async fn tells(question: &str, wanted: &str) {
+/// Waits until a query returns this result.
+async fn assert_resolves(question: &str, expected: &str) {
     let mut last = String::new();
-    let fine = eventually_async(LIMIT, async || {
+    let fine = eventually_async(TIMEOUT, async || {
         last = dig(&format!("+short +tries=1 +timeout=2 {question}")).await;
-        last.trim() == wanted
+        last.trim() == expected
     });
     assert!(fine.await, "{question}: {last}");
 }

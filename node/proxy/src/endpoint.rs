@@ -14,7 +14,7 @@ use crate::service::{Port, Service, port, protocol};
 
 const TRIGGER_TIME: &str = "endpoints.kubernetes.io/last-change-trigger-time";
 
-/// What counts of an EndpointSlice.
+/// The fields of an EndpointSlice that the proxy needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Slice {
     /// The name of its Service, in the same namespace.
@@ -36,7 +36,7 @@ pub(crate) struct Endpoint {
     pub(crate) terminating: bool,
     /// The node it is on; empty if that is not known.
     pub(crate) node: String,
-    /// Whose traffic it is meant for, by hints; empty if all.
+    /// Its topology hints; empty if it has none.
     pub(crate) for_nodes: Vec<String>,
     pub(crate) for_zones: Vec<String>,
 }
@@ -70,7 +70,7 @@ impl Slice {
 
 impl Endpoint {
     fn of(object: discovery::Endpoint) -> Option<Self> {
-        // All addresses of an endpoint lead to the same; upstream uses the first, too.
+        // The addresses of an endpoint are interchangeable; Kubernetes uses the first, too.
         let address = object.addresses.first()?.parse().ok()?;
         let conditions = object.conditions.unwrap_or_default();
         // Unknown means ready, by the API.
@@ -94,7 +94,7 @@ impl Endpoint {
     }
 }
 
-/// Where this node is.
+/// This node's name and zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NodeTopology {
     pub(crate) node: String,
@@ -105,13 +105,13 @@ pub(crate) struct NodeTopology {
 /// The endpoints selected for a Service port.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Choice {
-    /// Traffic that may go to any node.
+    /// The endpoints for the traffic policy `Cluster`.
     pub(crate) cluster: Vec<SocketAddr>,
-    /// Traffic that has to stay on this node.
+    /// The endpoints for the traffic policy `Local`.
     pub(crate) local: Vec<SocketAddr>,
     /// Whether any endpoint exists, possibly on other nodes only: packets are then dropped, not rejected.
     pub(crate) anywhere: bool,
-    /// Those of the above that are on this node, and so may speak to themselves.
+    /// The chosen endpoints on this node, which need hairpin masquerading.
     pub(crate) here: Vec<IpAddr>,
 }
 
@@ -120,7 +120,7 @@ pub(crate) struct Choice {
 pub(crate) fn choose<'a>(
     slices: impl IntoIterator<Item = &'a Slice>,
     port: &Port,
-    place: &NodeTopology,
+    topology: &NodeTopology,
     ipv6: bool,
 ) -> Choice {
     let mut all: BTreeMap<SocketAddr, &Endpoint> = BTreeMap::new();
@@ -155,10 +155,10 @@ pub(crate) fn choose<'a>(
             first
         }
     };
-    let is_local = |endpoint: &Endpoint| endpoint.node == place.node;
-    let meant = hints(all.values().copied().filter(|one| one.ready), place);
+    let is_local = |endpoint: &Endpoint| endpoint.node == topology.node;
+    let is_hinted = hints(all.values().copied().filter(|one| one.ready), topology);
     let cluster = or(
-        pick(&|one| one.ready && meant(one)),
+        pick(&|one| one.ready && is_hinted(one)),
         &Endpoint::is_last_resort,
     );
     let local = or(pick(&|one| one.ready && is_local(one)), &|one| {
@@ -174,35 +174,35 @@ pub(crate) fn choose<'a>(
     }
 }
 
-/// Which ready endpoints are meant for this node: hints count if every endpoint has them and one means us.
+/// The filter of topology hints. They apply only if every ready endpoint has them and one names this node or zone.
 fn hints<'a>(
     ready: impl Iterator<Item = &'a Endpoint> + Clone,
-    place: &NodeTopology,
+    topology: &NodeTopology,
 ) -> impl Fn(&Endpoint) -> bool {
     let count = |hints: fn(&Endpoint) -> &Vec<String>, own: &String| {
         ready.clone().all(|one| !hints(one).is_empty())
             && ready.clone().any(|one| hints(one).contains(own))
     };
-    let by_node = count(|one| &one.for_nodes, &place.node);
-    let by_zone = !by_node && count(|one| &one.for_zones, &place.zone);
-    let place = place.clone();
+    let by_node = count(|one| &one.for_nodes, &topology.node);
+    let by_zone = !by_node && count(|one| &one.for_zones, &topology.zone);
+    let topology = topology.clone();
     move |endpoint| {
-        (!by_node || endpoint.for_nodes.contains(&place.node))
-            && (!by_zone || endpoint.for_zones.contains(&place.zone))
+        (!by_node || endpoint.for_nodes.contains(&topology.node))
+            && (!by_zone || endpoint.for_zones.contains(&topology.zone))
     }
 }
 
 /// Counts a Service's ready endpoints on this node, for load balancer health checks.
-pub(crate) fn count_here<'a>(
+pub(crate) fn count_local<'a>(
     service: &Service,
     slices: impl IntoIterator<Item = &'a Slice> + Clone,
-    place: &NodeTopology,
+    topology: &NodeTopology,
 ) -> usize {
     let mut found: Vec<IpAddr> = slices
         .into_iter()
         .filter(|_| !service.ports.is_empty())
         .flat_map(|slice| &slice.endpoints)
-        .filter(|one| one.ready && one.node == place.node)
+        .filter(|one| one.ready && one.node == topology.node)
         .map(|one| one.address)
         .collect();
     found.sort_unstable();

@@ -11,19 +11,19 @@ use nftables::conntrack::{self, Flow};
 
 use crate::rules::Datagrams;
 
-/// Which of the connections are stale.
+/// Selects the stale conntrack entries.
 pub(crate) fn stale(flows: Vec<Flow>, datagrams: &Datagrams) -> Vec<Flow> {
     let is_stale = |flow: &Flow| {
         let port = flow.destination.port();
         let by_ip = datagrams.get(&(Some(flow.destination.ip()), port));
-        // Ports of the node are only looked at where the address is no Service's.
+        // Node ports are checked only if the destination is not a Service's address.
         let endpoints = by_ip.or_else(|| datagrams.get(&(None, port)));
         endpoints.is_some_and(|endpoints| !endpoints.contains(&flow.server))
     };
     flows.into_iter().filter(is_stale).collect()
 }
 
-/// Forgets them. Nothing worse follows from a failure than that a client waits for its connection to time out.
+/// Deletes the stale conntrack entries. After a failure, clients only have to wait for theirs to expire.
 pub(crate) fn forget(datagrams: &Datagrams, ipv6: bool) {
     if datagrams.is_empty() {
         return;

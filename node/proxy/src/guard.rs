@@ -1,6 +1,6 @@
 //! Keeps the external addresses of Services off the ports that the cluster's machines use themselves.
 //!
-//! Whoever may write a Service chooses its `externalIPs`, and their rules apply before any socket sees a packet. Only a
+//! Any writer of a Service chooses its `externalIPs`, and their rules apply before any socket sees a packet. Only a
 //! node knows what listens on it, so each decides for its own addresses, and leaves those of other nodes to them. By the
 //! same rule it adds its further addresses, such as a VPN's, to the built-in load balancers.
 
@@ -196,7 +196,7 @@ impl Guard {
     }
 }
 
-/// Who has given a Service an address.
+/// The origin of a Service's address.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
     ExternalIps,

@@ -19,20 +19,20 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::endpoint::{NodeTopology, count_here};
+use crate::endpoint::{NodeTopology, count_local};
 use crate::source::ServiceInputs;
 
 const WEIGHT: HeaderName = HeaderName::from_static("x-load-balancing-endpoint-weight");
 
 /// The health check servers, one per `healthCheckNodePort`.
 pub(crate) struct Health {
-    ports: watch::Sender<BTreeMap<u16, Arc<Answer>>>,
+    ports: watch::Sender<BTreeMap<u16, Arc<HealthCheck>>>,
     written: Arc<AtomicBool>,
 }
 
 /// The health check response for one Service.
 #[derive(Debug)]
-struct Answer {
+struct HealthCheck {
     service: Key,
     endpoints: Mutex<usize>,
     written: Arc<AtomicBool>,
@@ -48,25 +48,26 @@ impl Default for Health {
 }
 
 impl Health {
-    /// Takes news of Services; `whole` if they are all there are.
+    /// Applies changed Services, or all Services in a full sync.
     pub(crate) fn update(
         &self,
-        facts: &BTreeMap<Key, ServiceInputs>,
-        place: &NodeTopology,
-        whole: bool,
+        inputs: &BTreeMap<Key, ServiceInputs>,
+        topology: &NodeTopology,
+        is_full_sync: bool,
     ) {
         self.ports.send_if_modified(|ports| {
             let before: Vec<u16> = ports.keys().copied().collect();
-            let told = |service: &Key| facts.contains_key(service);
-            let wanted = |answer: &Answer, port: u16| {
-                let facts = facts.get(&answer.service);
-                facts
+            let is_updated = |service: &Key| inputs.contains_key(service);
+            let wanted = |check: &HealthCheck, port: u16| {
+                let inputs = inputs.get(&check.service);
+                inputs
                     .and_then(|(service, _)| service.as_ref()?.health_port)
                     .is_some_and(|wanted| wanted == port)
             };
-            ports
-                .retain(|port, answer| (!whole && !told(&answer.service)) || wanted(answer, *port));
-            for (key, (service, slices)) in facts {
+            ports.retain(|port, check| {
+                (!is_full_sync && !is_updated(&check.service)) || wanted(check, *port)
+            });
+            for (key, (service, slices)) in inputs {
                 let Some((service, port)) = service
                     .as_ref()
                     .and_then(|service| Some((service, service.health_port?)))
@@ -74,23 +75,23 @@ impl Health {
                     continue;
                 };
                 let slices = slices.iter().map(std::convert::AsRef::as_ref);
-                let count = count_here(service, slices, place);
-                let answer = ports.entry(port).or_insert_with(|| {
-                    Arc::new(Answer {
+                let count = count_local(service, slices, topology);
+                let check = ports.entry(port).or_insert_with(|| {
+                    Arc::new(HealthCheck {
                         service: key.clone(),
                         endpoints: Mutex::new(0),
                         written: self.written.clone(),
                     })
                 });
-                if answer.service == *key {
-                    *answer.endpoints.lock() = count;
+                if check.service == *key {
+                    *check.endpoints.lock() = count;
                 }
             }
             !before.iter().eq(ports.keys())
         });
     }
 
-    /// Whether the rules are as they should be.
+    /// Records whether the last sync of the rules succeeded.
     pub(crate) fn written(&self, done: bool) {
         self.written.store(done, Ordering::Relaxed);
     }
@@ -101,12 +102,12 @@ impl Health {
         let mut servers: BTreeMap<u16, JoinSet<()>> = BTreeMap::new();
         loop {
             let wanted = ports.borrow_and_update().clone();
-            // A dropped set ends its server.
+            // Dropping a `JoinSet` stops its listener.
             servers.retain(|port, _| wanted.contains_key(port));
-            for (port, answer) in wanted {
+            for (port, check) in wanted {
                 servers.entry(port).or_insert_with(|| {
                     let mut set = JoinSet::new();
-                    set.spawn(listen(port, answer));
+                    set.spawn(listen(port, check));
                     set
                 });
             }
@@ -133,9 +134,9 @@ impl axum::serve::Listener for Retrying {
     }
 }
 
-async fn listen(port: u16, answer: Arc<Answer>) {
-    let service = answer.service.clone();
-    let router = Router::new().fallback(respond).with_state(answer);
+async fn listen(port: u16, check: Arc<HealthCheck>) {
+    let service = check.service.clone();
+    let router = Router::new().fallback(respond).with_state(check);
     let address = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
     let listener = match TcpListener::bind(address).await {
         Ok(listener) => Ok(listener),
@@ -152,15 +153,15 @@ async fn listen(port: u16, answer: Arc<Answer>) {
     }
 }
 
-async fn respond(State(answer): State<Arc<Answer>>) -> Response {
-    let count = *answer.endpoints.lock();
-    let written = answer.written.load(Ordering::Relaxed);
+async fn respond(State(check): State<Arc<HealthCheck>>) -> Response {
+    let count = *check.endpoints.lock();
+    let written = check.written.load(Ordering::Relaxed);
     let code = if count > 0 && written {
         StatusCode::OK
     } else {
         StatusCode::SERVICE_UNAVAILABLE
     };
-    let Key { namespace, name } = &answer.service;
+    let Key { namespace, name } = &check.service;
     let body = json!({
         "service": {"namespace": namespace, "name": name},
         "localEndpoints": count,

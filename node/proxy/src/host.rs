@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// What has to be on, and what happens without it.
+/// The sysctls that must be enabled, each with the consequence if it is not.
 const SETTINGS: [(&str, &str); 4] = [
     (
         "net/ipv4/ip_forward",
@@ -12,7 +12,7 @@ const SETTINGS: [(&str, &str); 4] = [
         "net/ipv6/conf/all/forwarding",
         "pods are unreachable from other hosts over IPv6",
     ),
-    // Answers between pods on one bridge would not pass the packet filter, and come from the wrong address.
+    // Replies between pods on one bridge would bypass nftables, and come from the wrong address.
     (
         "net/bridge/bridge-nf-call-iptables",
         "pods cannot reach Service endpoints on the same node",

@@ -115,7 +115,7 @@ impl Proxy {
         let guard = reserved.map(|it| Guard::new(it, self, &client));
         let all_nodes = guard.is_some();
         let settings = Settings {
-            place: NodeTopology {
+            topology: NodeTopology {
                 node: self.node.clone(),
                 zone: String::new(),
             },
@@ -144,7 +144,7 @@ impl Proxy {
 ///
 /// # Errors
 ///
-/// If the packet filter cannot be changed.
+/// If nftables rejects the change.
 pub fn cleanup() -> Result<(), nftables::Error> {
     for family in [Family::Ip, Family::Ip6] {
         let table = Table::new(family, table::NAME);

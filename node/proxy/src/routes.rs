@@ -36,12 +36,12 @@ pub(crate) use vxlan::{DEVICE as VXLAN_DEVICE, PORT as VXLAN_PORT};
 /// How often the kernel's state is repaired while there are other nodes: a link that goes down loses its routes.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Networks of pods, and the address of the node that has them.
+/// Pod CIDRs, each with the address of its node.
 pub(crate) type Routes = BTreeMap<Prefix, IpAddr>;
 /// The nodes whose pod CIDRs get no route.
 type Conflicts = BTreeSet<(String, Conflict)>;
 
-/// Keeps the routes of one node.
+/// The controller of one node's routes to other nodes' pods.
 #[derive(Clone, Debug)]
 pub struct PodRoutes {
     /// The name of this node, which needs no route to itself.
@@ -71,7 +71,7 @@ struct Topology {
     own: Option<Endpoint>,
 }
 
-/// What counts of a node.
+/// The fields of a Node that routes need.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct NodeNetwork {
     addresses: Vec<IpAddr>,
@@ -86,7 +86,7 @@ impl Controller for PodRoutes {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        self.keep(client, stop, None).await
+        self.maintain(client, stop, None).await
     }
 }
 
@@ -100,7 +100,7 @@ impl Controller for Within {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        self.0.keep(client, stop, Some(self.1)).await
+        self.0.maintain(client, stop, Some(self.1)).await
     }
 }
 
@@ -111,7 +111,7 @@ impl PodRoutes {
         Within(self, cluster)
     }
 
-    async fn keep(
+    async fn maintain(
         &self,
         client: Client,
         stop: CancellationToken,
@@ -127,7 +127,7 @@ impl PodRoutes {
             NodeNetwork::of,
             |_| changed.notify_one(),
         );
-        let keeping = async {
+        let syncing = async {
             nodes.synced().await;
             let mut kernel = Kernel::default();
             let mut reported = Conflicts::new();
@@ -155,7 +155,7 @@ impl PodRoutes {
         until(&stop, async {
             tokio::select! {
                 () = following => Ok(()),
-                () = keeping => Ok(()),
+                () = syncing => Ok(()),
             }
         })
         .await

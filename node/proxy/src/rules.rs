@@ -23,10 +23,10 @@ use crate::endpoint::{Choice, NodeTopology, Slice, choose};
 use crate::service::{Port, Service};
 use crate::table::{MASQUERADE, Map, REJECT};
 
-/// What holds for all Services on this node.
+/// The settings that apply to all Services on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Settings {
-    pub(crate) place: NodeTopology,
+    pub(crate) topology: NodeTopology,
     /// The cluster's pod CIDRs. Traffic from outside them is masqueraded.
     pub(crate) pods: Vec<Prefix>,
     /// Masquerade traffic from pods as well.
@@ -42,11 +42,11 @@ pub(crate) struct Entry {
     pub(crate) key: Value,
 }
 
-/// All that a Service needs in the table of one family.
+/// A Service's chains, sets and elements in the table of one IP family.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ServiceRules {
     pub(crate) chains: BTreeMap<String, Vec<Rule>>,
-    /// The clients that keep their endpoint.
+    /// The sets for session affinity.
     pub(crate) memories: BTreeMap<String, Set>,
     pub(crate) entries: BTreeMap<Entry, Option<Data>>,
     /// The valid UDP endpoints of each Service address, for conntrack cleanup.
@@ -57,16 +57,16 @@ pub(crate) struct ServiceRules {
 pub(crate) type Datagrams = BTreeMap<(Option<IpAddr>, u16), BTreeSet<SocketAddr>>;
 
 /// Computes a Service's rules. `name` is its namespace and name, for people who read the ruleset.
-pub(crate) fn part<'a>(
+pub(crate) fn service_rules<'a>(
     name: &str,
     service: &Service,
     slices: impl IntoIterator<Item = &'a Slice> + Clone,
     settings: &Settings,
     ipv6: bool,
 ) -> ServiceRules {
-    let mut part = ServiceRules::default();
+    let mut service_rules = ServiceRules::default();
     for port in &service.ports {
-        let mut choice = choose(slices.clone(), port, &settings.place, ipv6);
+        let mut choice = choose(slices.clone(), port, &settings.topology, ipv6);
         let mut standby = Vec::new();
         if let Some(own) = service.local_dns.and_then(|dns| dns.target(port, ipv6)) {
             standby = std::mem::replace(&mut choice.cluster, vec![own]);
@@ -82,9 +82,9 @@ pub(crate) fn part<'a>(
             ipv6,
             name: port_name(name, port),
         };
-        one.write(&mut part);
+        one.write(&mut service_rules);
     }
-    part
+    service_rules
 }
 
 /// As `default/web/tcp/http`.
@@ -113,7 +113,7 @@ struct OnePort<'a> {
 }
 
 impl OnePort<'_> {
-    fn write(&self, part: &mut ServiceRules) {
+    fn write(&self, service_rules: &mut ServiceRules) {
         let ours = |ips: &[IpAddr]| -> Vec<IpAddr> {
             ips.iter()
                 .filter(|ip| ip.is_ipv6() == self.ipv6)
@@ -133,7 +133,7 @@ impl OnePort<'_> {
             return;
         }
         for ip in &internal {
-            part.entries.insert(
+            service_rules.entries.insert(
                 Entry {
                     map: Map::ClusterIps,
                     key: (*ip).into(),
@@ -143,7 +143,7 @@ impl OnePort<'_> {
         }
         for ip in &self.choice.here {
             let key = (*ip, *ip).into();
-            part.entries.insert(
+            service_rules.entries.insert(
                 Entry {
                     map: Map::Hairpins,
                     key,
@@ -159,32 +159,37 @@ impl OnePort<'_> {
             }
         };
         let (inside, outside) = (self.service.internal_local, self.service.external_local);
-        let nobody = self.refusal();
+        let no_endpoints = self.reject_verdict();
         // Within the cluster.
         if chosen(inside).is_empty() {
-            self.lead(part, Map::NoEndpointIps, &internal, &nobody);
+            self.map_addresses(service_rules, Map::NoEndpointIps, &internal, &no_endpoints);
         } else {
-            let chain = self.policy(part, inside);
-            self.lead(part, Map::ServiceIps, &internal, &Verdict::Goto(chain));
+            let chain = self.policy(service_rules, inside);
+            self.map_addresses(
+                service_rules,
+                Map::ServiceIps,
+                &internal,
+                &Verdict::Goto(chain),
+            );
         }
         // From outside. Pods and this node itself may use all endpoints even if others may not.
         let is_open = !external.is_empty() || self.port.node_port.is_some();
         if is_open && self.choice.anywhere {
-            let chain = self.external(part);
+            let chain = self.external(service_rules);
             let verdict = Verdict::Goto(chain);
-            self.lead(part, Map::ServiceIps, &external, &verdict);
-            self.lead_port(part, Map::NodePorts, &verdict);
+            self.map_addresses(service_rules, Map::ServiceIps, &external, &verdict);
+            self.map_node_port(service_rules, Map::NodePorts, &verdict);
         }
         if chosen(outside).is_empty() {
-            self.lead(part, Map::NoEndpointIps, &external, &nobody);
-            self.lead_port(part, Map::NoEndpointPorts, &nobody);
+            self.map_addresses(service_rules, Map::NoEndpointIps, &external, &no_endpoints);
+            self.map_node_port(service_rules, Map::NoEndpointPorts, &no_endpoints);
         }
-        self.firewall(part, &balancers);
-        self.datagrams(part, internal.iter().chain(&external));
+        self.firewall(service_rules, &balancers);
+        self.datagrams(service_rules, internal.iter().chain(&external));
     }
 
     /// Rejects if there are no endpoints. Drops if there are some on other nodes, so that load balancers fail over.
-    fn refusal(&self) -> Verdict {
+    fn reject_verdict(&self) -> Verdict {
         if self.choice.anywhere {
             Verdict::Drop
         } else {
@@ -192,24 +197,34 @@ impl OnePort<'_> {
         }
     }
 
-    fn lead(&self, part: &mut ServiceRules, map: Map, ips: &[IpAddr], verdict: &Verdict) {
+    fn map_addresses(
+        &self,
+        service_rules: &mut ServiceRules,
+        map: Map,
+        ips: &[IpAddr],
+        verdict: &Verdict,
+    ) {
         for ip in ips {
             let key = (*ip, self.port.protocol, self.port.port).into();
             let entry = Entry { map, key };
-            part.entries.insert(entry, Some(verdict.clone().into()));
+            service_rules
+                .entries
+                .insert(entry, Some(verdict.clone().into()));
         }
     }
 
-    fn lead_port(&self, part: &mut ServiceRules, map: Map, verdict: &Verdict) {
+    fn map_node_port(&self, service_rules: &mut ServiceRules, map: Map, verdict: &Verdict) {
         if let Some(port) = self.port.node_port {
             let key = (self.port.protocol, port).into();
             let entry = Entry { map, key };
-            part.entries.insert(entry, Some(verdict.clone().into()));
+            service_rules
+                .entries
+                .insert(entry, Some(verdict.clone().into()));
         }
     }
 
-    /// The chain that spreads over endpoints of this node, or of all.
-    fn policy(&self, part: &mut ServiceRules, local: bool) -> String {
+    /// The chain that balances over the local endpoints, or over all.
+    fn policy(&self, service_rules: &mut ServiceRules, local: bool) -> String {
         let (kind, targets) = if local {
             ("local", &self.choice.local)
         } else {
@@ -218,22 +233,30 @@ impl OnePort<'_> {
         let chain = format!("{kind}-{}", self.name);
         let protocol = self.port.protocol;
         let mut rules = match self.service.affinity {
-            Some(time) => affinity::rules(part, &self.name, protocol, targets, time, self.ipv6),
+            Some(time) => affinity::rules(
+                service_rules,
+                &self.name,
+                protocol,
+                targets,
+                time,
+                self.ipv6,
+            ),
             None => vec![spread(Rule::new(), protocol, targets, self.ipv6)],
         };
         if let Some(dns) = self.service.local_dns.filter(|_| !self.standby.is_empty()) {
-            let failover = local_dns::failover(part, dns.cluster_ip, protocol, &self.standby);
+            let failover =
+                local_dns::failover(service_rules, dns.cluster_ip, protocol, &self.standby);
             rules.insert(0, failover);
         }
-        part.chains.insert(chain.clone(), rules);
+        service_rules.chains.insert(chain.clone(), rules);
         chain
     }
 
-    fn external(&self, part: &mut ServiceRules) -> String {
+    fn external(&self, service_rules: &mut ServiceRules) -> String {
         let mut rules = Vec::new();
         if self.service.external_local {
             if !self.choice.cluster.is_empty() {
-                let all = self.policy(part, false);
+                let all = self.policy(service_rules, false);
                 for pods in self
                     .settings
                     .pods
@@ -251,18 +274,22 @@ impl OnePort<'_> {
                 rules.push(own.comment("so may this node"));
             }
             if !self.choice.local.is_empty() {
-                rules.push(Rule::new().goto(self.policy(part, true)));
+                rules.push(Rule::new().goto(self.policy(service_rules, true)));
             }
         } else {
-            // The endpoint may be on another node, whose answer has to come back this way.
-            rules.push(Rule::new().mark(MASQUERADE).goto(self.policy(part, false)));
+            // The endpoint may be on another node, whose reply must return through this one.
+            rules.push(
+                Rule::new()
+                    .mark(MASQUERADE)
+                    .goto(self.policy(service_rules, false)),
+            );
         }
         let chain = format!("external-{}", self.name);
-        part.chains.insert(chain.clone(), rules);
+        service_rules.chains.insert(chain.clone(), rules);
         chain
     }
 
-    fn firewall(&self, part: &mut ServiceRules, balancers: &[IpAddr]) {
+    fn firewall(&self, service_rules: &mut ServiceRules, balancers: &[IpAddr]) {
         let ranges = &self.service.source_ranges;
         if ranges.is_empty() || balancers.is_empty() {
             return;
@@ -271,11 +298,20 @@ impl OnePort<'_> {
         let mut rules: Vec<Rule> = ours.map(|range| Rule::new().from(range).leave()).collect();
         rules.push(Rule::new().drop());
         let chain = format!("firewall-{}", self.name);
-        part.chains.insert(chain.clone(), rules);
-        self.lead(part, Map::FirewallIps, balancers, &Verdict::Goto(chain));
+        service_rules.chains.insert(chain.clone(), rules);
+        self.map_addresses(
+            service_rules,
+            Map::FirewallIps,
+            balancers,
+            &Verdict::Goto(chain),
+        );
     }
 
-    fn datagrams<'a>(&self, part: &mut ServiceRules, ips: impl Iterator<Item = &'a IpAddr>) {
+    fn datagrams<'a>(
+        &self,
+        service_rules: &mut ServiceRules,
+        ips: impl Iterator<Item = &'a IpAddr>,
+    ) {
         if self.port.protocol != UDP {
             return;
         }
@@ -283,10 +319,10 @@ impl OnePort<'_> {
         let endpoints: BTreeSet<SocketAddr> = both.copied().collect();
         for ip in ips {
             let key = (Some(*ip), self.port.port);
-            part.datagrams.insert(key, endpoints.clone());
+            service_rules.datagrams.insert(key, endpoints.clone());
         }
         if let Some(port) = self.port.node_port {
-            part.datagrams.insert((None, port), endpoints);
+            service_rules.datagrams.insert((None, port), endpoints);
         }
     }
 }
@@ -305,7 +341,7 @@ fn numbered(targets: &[SocketAddr], ipv6: bool) -> SetUse {
     SetUse::Inline(Box::new(set), elements.collect())
 }
 
-/// How many there are, as a modulus.
+/// The number of endpoints, as the modulus of the random choice.
 fn count(targets: usize) -> u32 {
     u32::try_from(targets).unwrap_or(u32::MAX).max(1)
 }

@@ -96,7 +96,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let (mut flags, mut warnings) = match parse(arguments) {
         Ok(parsed) => parsed,
         Err(error) => {
-            // Without a terminal there is nobody to tell.
+            // A failure to print cannot be reported anywhere.
             let _ = error.print();
             return ExitCode::from(u8::from(error.use_stderr()));
         }
@@ -134,7 +134,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         let proxy = flags.proxy();
         let node = proxy.node.clone();
         tokio::select! {
-            // The rules stay when this ends, so that Services go on until the next run.
+            // The rules stay after the exit, so that Services keep working until the next start.
             () = supervise(vec![Arc::new(proxy)], client.clone(), stop) => Ok(()),
             never = ports.serve(client, &node) => match never {},
         }
@@ -191,7 +191,7 @@ impl Flags {
     }
 }
 
-/// As upstream takes it: in lower case.
+/// The host name in lower case, as in Kubernetes.
 fn hostname() -> String {
     let name = rustix::system::uname();
     name.nodename().to_string_lossy().trim().to_lowercase()

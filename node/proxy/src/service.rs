@@ -32,11 +32,11 @@ pub(crate) struct Service {
     pub(crate) uid: Option<String>,
     /// `loadBalancerSourceRanges`; empty allows all clients.
     pub(crate) source_ranges: Vec<Prefix>,
-    /// Traffic to the cluster IPs only goes to endpoints of this node.
+    /// `internalTrafficPolicy` is `Local`.
     pub(crate) internal_local: bool,
-    /// Traffic from outside does.
+    /// `externalTrafficPolicy` is `Local`.
     pub(crate) external_local: bool,
-    /// For how long a client keeps its endpoint.
+    /// The timeout of session affinity.
     pub(crate) affinity: Option<Duration>,
     /// The `healthCheckNodePort`.
     pub(crate) health_port: Option<u16>,
@@ -54,7 +54,7 @@ pub(crate) struct Port {
     pub(crate) node_port: Option<u16>,
 }
 
-/// The number of a protocol; `None` for one that upstream does not know either.
+/// The IP protocol number; `None` for a protocol that Kubernetes does not support.
 pub(crate) fn protocol(name: Option<&str>) -> Option<u8> {
     match name.unwrap_or("TCP") {
         "TCP" => Some(nftables::TCP),
@@ -64,13 +64,13 @@ pub(crate) fn protocol(name: Option<&str>) -> Option<u8> {
     }
 }
 
-/// A port's number, if it is one.
+/// `None` unless the number is a valid port.
 pub(crate) fn port(number: i32) -> Option<u16> {
     u16::try_from(number).ok().filter(|number| *number > 0)
 }
 
 impl Service {
-    /// Takes what counts. What does not parse is left out: the server has checked it.
+    /// Extracts the fields that the proxy needs. Values that do not parse are skipped: the API server validates them.
     pub(crate) fn of(object: core::Service) -> Self {
         let spec = object.spec.unwrap_or_default();
         let headless = matches!(spec.cluster_ip.as_deref(), None | Some("" | "None"));
@@ -93,7 +93,7 @@ impl Service {
         let ingress = ingress
             .and_then(|balancer| balancer.ingress)
             .unwrap_or_default();
-        // A balancer of the mode Proxy wants to see the traffic itself.
+        // With `ipMode: Proxy`, traffic must pass through the load balancer.
         let balancer_ips = ingress
             .into_iter()
             .filter(|one| one.ip_mode.as_deref() != Some("Proxy"))

@@ -20,7 +20,8 @@ use crate::probe;
 use crate::service::Service;
 
 /// The label selector that excludes headless Services and those of other proxies.
-const OURS: &str = "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless";
+const PROXIED_SELECTOR: &str =
+    "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless";
 const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// The informers' state, and the Services that changed since the last sync.
@@ -29,7 +30,7 @@ pub(crate) struct Source {
     services: Store<Service>,
     slices: Store<Slice>,
     nodes: Store<NodeInfo>,
-    known: Mutex<SourceState>,
+    state: Mutex<SourceState>,
     /// Notified on every change.
     pub(crate) changed: Notify,
     /// The ready endpoints of the `kubernetes` Service.
@@ -66,7 +67,7 @@ struct SourceState {
 impl Source {
     /// Follows the server for as long as it is polled. Other Nodes than `node` are watched only with `all_nodes`.
     pub(crate) async fn follow(&self, client: &Client, node: &str, all_nodes: bool) {
-        let ours = || informer::config().labels(OURS);
+        let ours = || informer::config().labels(PROXIED_SELECTOR);
         let nodes = match all_nodes {
             true => informer::config(),
             false => informer::config().fields(&format!("metadata.name={node}")),
@@ -97,52 +98,52 @@ impl Source {
         .await;
     }
 
-    /// Waits until all that was there at the start is known: before, rules would take away what works.
+    /// Waits for the initial lists. Rules from a partial state would break working Services.
     pub(crate) async fn synced(&self) {
         self.services.synced().await;
         self.slices.synced().await;
         self.nodes.synced().await;
     }
 
-    /// The Services that have changed since the last call, with all that is known of them.
+    /// The Services that have changed since the last call, with their EndpointSlices.
     pub(crate) fn take(&self) -> BTreeMap<Key, ServiceInputs> {
-        let mut known = self.known.lock();
-        let dirty = std::mem::take(&mut known.dirty);
-        dirty.into_iter().map(|key| known.facts(key)).collect()
+        let mut state = self.state.lock();
+        let dirty = std::mem::take(&mut state.dirty);
+        dirty.into_iter().map(|key| state.inputs(key)).collect()
     }
 
     /// The [triggers](Slice::trigger) of the slices that have changed since the last call.
     pub(crate) fn take_triggers(&self) -> Vec<(bool, Timestamp)> {
-        self.known
+        self.state
             .lock()
             .triggers
             .replace(Vec::new())
             .unwrap_or_default()
     }
 
-    /// All Services; their changes count as taken.
+    /// All Services. This also clears the pending changes.
     pub(crate) fn all(&self) -> BTreeMap<Key, ServiceInputs> {
-        let mut known = self.known.lock();
-        known.dirty.clear();
-        let mut keys: Vec<Key> = known.services.keys().cloned().collect();
-        keys.extend(known.local_dns.map(|_| key_of(local_dns::SERVICE)));
-        keys.into_iter().map(|key| known.facts(key)).collect()
+        let mut state = self.state.lock();
+        state.dirty.clear();
+        let mut keys: Vec<Key> = state.services.keys().cloned().collect();
+        keys.extend(state.local_dns.map(|_| key_of(local_dns::SERVICE)));
+        keys.into_iter().map(|key| state.inputs(key)).collect()
     }
 
     /// The EndpointSlices of a Service.
     pub(crate) fn slices_of(&self, service: &Key) -> Vec<Arc<Slice>> {
-        let (_, (_, slices)) = self.known.lock().facts(service.clone());
+        let (_, (_, slices)) = self.state.lock().inputs(service.clone());
         slices
     }
 
     /// The addresses of the API servers and of the Nodes, of which `own` is this one.
     pub(crate) fn machines(&self, own: &str) -> Machines {
-        let known = self.known.lock();
+        let state = self.state.lock();
         let mut machines = Machines {
-            api_servers: known.ready_endpoints(probe::SERVICE),
+            api_servers: state.ready_endpoints(probe::SERVICE),
             ..Machines::default()
         };
-        for (name, node) in &known.nodes {
+        for (name, node) in &state.nodes {
             if name == own {
                 machines
                     .own
@@ -157,14 +158,14 @@ impl Source {
 
     /// The zone of this node; empty if it has none.
     pub(crate) fn zone(&self) -> String {
-        self.known.lock().zone.clone()
+        self.state.lock().zone.clone()
     }
 
     /// Sets the endpoints of the `kubernetes` Service that get no new connections.
     pub(crate) fn exclude_api_servers(&self, excluded: BTreeSet<SocketAddr>) {
-        let mut known = self.known.lock();
-        known.excluded = excluded;
-        known.dirty.insert(key_of(probe::SERVICE));
+        let mut state = self.state.lock();
+        state.excluded = excluded;
+        state.dirty.insert(key_of(probe::SERVICE));
         self.changed.notify_one();
     }
 
@@ -172,10 +173,10 @@ impl Source {
     pub(crate) async fn follow_local_dns(&self, mut server: watch::Receiver<Option<LocalDns>>) {
         loop {
             {
-                let mut known = self.known.lock();
-                known.local_dns = *server.borrow_and_update();
-                known.dirty.insert(key_of(local_dns::SERVICE));
-                self.update_checks(&known);
+                let mut state = self.state.lock();
+                state.local_dns = *server.borrow_and_update();
+                state.dirty.insert(key_of(local_dns::SERVICE));
+                self.update_checks(&state);
             }
             self.changed.notify_one();
             if server.changed().await.is_err() {
@@ -185,28 +186,28 @@ impl Source {
     }
 
     /// Updates the targets of the probes and of the heartbeat.
-    fn update_checks(&self, known: &SourceState) {
-        let servers = known.ready_endpoints(probe::SERVICE);
+    fn update_checks(&self, state: &SourceState) {
+        let servers = state.ready_endpoints(probe::SERVICE);
         if *self.api_servers.borrow() != servers {
             self.api_servers.send_replace(servers);
         }
-        let published = known.ready_endpoints(local_dns::SERVICE);
+        let published = state.ready_endpoints(local_dns::SERVICE);
         let has_standby = |dns: &LocalDns| published.iter().any(|it| it.ip() != dns.udp.ip());
-        let target = known.local_dns.filter(has_standby);
+        let target = state.local_dns.filter(has_standby);
         self.dns_heartbeat
             .send_replace(target.map(|dns| dns.cluster_ip));
     }
 
     fn service(&self, change: Change<Service>) {
-        let mut known = self.known.lock();
+        let mut state = self.state.lock();
         match change {
             Change::Applied(key, service) => {
-                known.dirty.insert(key.clone());
-                known.services.insert(key, service);
+                state.dirty.insert(key.clone());
+                state.services.insert(key, service);
             }
             Change::Deleted(key, _) => {
-                known.services.remove(&key);
-                known.dirty.insert(key);
+                state.services.remove(&key);
+                state.dirty.insert(key);
             }
             Change::Synced => {}
         }
@@ -214,32 +215,32 @@ impl Source {
     }
 
     fn slice(&self, change: Change<Slice>) {
-        let mut known = self.known.lock();
+        let mut state = self.state.lock();
         match change {
             Change::Applied(key, slice) => {
                 let service = owner(&key, &slice);
-                let slices = known.slices.entry(service.clone()).or_default();
+                let slices = state.slices.entry(service.clone()).or_default();
                 let old = slices.insert(key.name, slice.clone());
-                if let Some(triggers) = &mut known.triggers
+                if let Some(triggers) = &mut state.triggers
                     && old.as_ref() != Some(&slice)
                 {
                     triggers.extend(slice.trigger);
                 }
-                known.dirty.insert(service);
+                state.dirty.insert(service);
             }
             Change::Deleted(key, slice) => {
                 let service = owner(&key, &slice);
-                if let Some(slices) = known.slices.get_mut(&service) {
+                if let Some(slices) = state.slices.get_mut(&service) {
                     slices.remove(&key.name);
                     if slices.is_empty() {
-                        known.slices.remove(&service);
+                        state.slices.remove(&service);
                     }
                 }
-                known.dirty.insert(service);
+                state.dirty.insert(service);
             }
             Change::Synced => {}
         }
-        self.update_checks(&known);
+        self.update_checks(&state);
         self.changed.notify_one();
     }
 
@@ -249,16 +250,16 @@ impl Source {
             Change::Deleted(key, _) => (key, None),
             Change::Synced => return,
         };
-        let mut known = self.known.lock();
-        if known.nodes.get(&key.name) == node.as_ref() {
+        let mut state = self.state.lock();
+        if state.nodes.get(&key.name) == node.as_ref() {
             return;
         }
         if key.name == own {
-            known.zone = node.as_ref().map(|it| it.zone.clone()).unwrap_or_default();
+            state.zone = node.as_ref().map(|it| it.zone.clone()).unwrap_or_default();
         }
         match node {
-            Some(node) => known.nodes.insert(key.name, node),
-            None => known.nodes.remove(&key.name),
+            Some(node) => state.nodes.insert(key.name, node),
+            None => state.nodes.remove(&key.name),
         };
         self.changed.notify_one();
     }
@@ -281,7 +282,7 @@ impl NodeInfo {
 }
 
 impl SourceState {
-    fn facts(&self, key: Key) -> (Key, ServiceInputs) {
+    fn inputs(&self, key: Key) -> (Key, ServiceInputs) {
         let mut service = self.services.get(&key).cloned();
         let slices = self.slices.get(&key).into_iter();
         let mut slices: Vec<Arc<Slice>> = slices.flat_map(BTreeMap::values).cloned().collect();
@@ -339,7 +340,7 @@ fn key_of((namespace, name): (&str, &str)) -> Key {
     }
 }
 
-/// The Service of a slice. That label does not change: whoever moves a slice makes a new one.
+/// The Service of a slice. Its label is assumed not to change: controllers create a new slice instead.
 fn owner(slice: &Key, content: &Slice) -> Key {
     Key {
         namespace: slice.namespace.clone(),

@@ -14,19 +14,19 @@ use tokio::time::Instant;
 use crate::guard::Guard;
 use crate::health::Health;
 use crate::netlink::blocking;
-use crate::rules::{ServiceRules, Settings, part};
+use crate::rules::{ServiceRules, Settings, service_rules};
 use crate::source::{ServiceInputs, Source};
 use crate::table::State;
 use crate::{flows, metrics};
 
-/// When chains go that have become empty; see [`State::sweep`].
+/// The delay before empty chains are deleted; see [`State::sweep`].
 const SWEEP_DELAY: Duration = Duration::from_secs(5);
-/// When a refused change is tried again.
+/// The delay before a rejected transaction is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-/// How often it is looked whether the tables are still there: `nft flush ruleset` takes them, too.
+/// How often the tables' existence is checked, since `nft flush ruleset` removes them.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Keeps the tables for as long as it is polled.
+/// Keeps the tables in sync for as long as it is polled.
 pub(crate) async fn keep(
     source: &Source,
     settings: &Settings,
@@ -41,26 +41,35 @@ pub(crate) async fn keep(
     ];
     let failures = reconcile::FailureLog::default();
     let mut first = true;
-    let mut whole = true;
+    let mut is_full_sync = true;
     let mut is_due = false;
     let mut next = Instant::now() + CHECK_INTERVAL;
     loop {
         let zone = source.zone();
-        whole |= zone != settings.place.zone;
-        settings.place.zone = zone;
+        is_full_sync |= zone != settings.topology.zone;
+        settings.topology.zone = zone;
         let triggers = source.take_triggers();
-        let mut facts = if whole { source.all() } else { source.take() };
+        let mut inputs = if is_full_sync {
+            source.all()
+        } else {
+            source.take()
+        };
         if let Some(guard) = &mut guard {
             guard
-                .restrict(source, &mut facts, whole, std::mem::take(&mut is_due))
+                .restrict(
+                    source,
+                    &mut inputs,
+                    is_full_sync,
+                    std::mem::take(&mut is_due),
+                )
                 .await;
         }
-        health.update(&facts, &settings.place, whole);
-        let mut refused = false;
+        health.update(&inputs, &settings.topology, is_full_sync);
+        let mut has_failed = false;
         let mut taken = Vec::new();
         for mut state in states {
             let started = Instant::now();
-            let done = write(&mut state, &facts, &settings, whole).await;
+            let done = write(&mut state, &inputs, &settings, is_full_sync).await;
             if let Err(error) = &done {
                 if first && state.is_ipv6() {
                     tracing::info!(%error, "failed to program IPv6 rules, continuing with IPv4 only");
@@ -68,57 +77,57 @@ pub(crate) async fn keep(
                 }
                 let family = if state.is_ipv6() { "IPv6" } else { "IPv4" };
                 failures.warn("sync the nftables rules of Services", family, error);
-                refused = true;
+                has_failed = true;
             }
-            if whole || !facts.is_empty() {
-                metrics::synced(state.is_ipv6(), whole, started, done.is_ok());
+            if is_full_sync || !inputs.is_empty() {
+                metrics::synced(state.is_ipv6(), is_full_sync, started, done.is_ok());
             }
             taken.push(state);
         }
         states = taken;
-        if !refused {
+        if !has_failed {
             metrics::programmed(&triggers);
         }
         if std::mem::take(&mut first) {
             crate::host::extend_close_wait();
         }
-        whole = refused;
-        health.written(!refused);
-        let pause = if refused {
+        is_full_sync = has_failed;
+        health.written(!has_failed);
+        let delay = if has_failed {
             RETRY_INTERVAL
         } else if states.iter().any(State::has_retired) {
             SWEEP_DELAY
         } else {
             CHECK_INTERVAL
         };
-        next = next.min(Instant::now() + pause);
+        next = next.min(Instant::now() + delay);
         tokio::select! {
             () = source.changed.notified() => {}
             () = tokio::time::sleep_until(next) => {
                 next = Instant::now() + CHECK_INTERVAL;
                 is_due = true;
                 for state in &mut states {
-                    whole |= !sweep_and_check(state).await;
+                    is_full_sync |= !sweep_and_check(state).await;
                 }
             }
         }
     }
 }
 
-/// Brings one table to these facts; `whole` if they are all there are.
+/// Writes changed Services to one table, or replaces the table in a full sync.
 async fn write(
     state: &mut State,
-    facts: &BTreeMap<Key, ServiceInputs>,
+    inputs: &BTreeMap<Key, ServiceInputs>,
     settings: &Settings,
-    whole: bool,
+    is_full_sync: bool,
 ) -> Result<(), nftables::Error> {
     let ipv6 = state.is_ipv6();
-    let parts = parts(facts, settings, ipv6);
-    let datagrams = whole || state.changes_datagrams(&parts);
-    let batch = if whole {
-        state.reset(settings.clone(), parts)
+    let rules_by_service = rules_by_service(inputs, settings, ipv6);
+    let datagrams = is_full_sync || state.changes_datagrams(&rules_by_service);
+    let batch = if is_full_sync {
+        state.reset(settings.clone(), rules_by_service)
     } else {
-        state.change(parts)
+        state.change(rules_by_service)
     };
     apply(batch).await?;
     if datagrams {
@@ -128,22 +137,22 @@ async fn write(
     Ok(())
 }
 
-fn parts(
-    facts: &BTreeMap<Key, ServiceInputs>,
+fn rules_by_service(
+    inputs: &BTreeMap<Key, ServiceInputs>,
     settings: &Settings,
     ipv6: bool,
 ) -> BTreeMap<String, ServiceRules> {
     let one = |(key, (service, slices)): (&Key, &ServiceInputs)| {
         let name = format!("{}/{}", key.namespace, key.name);
         let slices = slices.iter().map(std::convert::AsRef::as_ref);
-        let part = service
+        let service_rules = service
             .as_ref()
             .map_or_else(ServiceRules::default, |service| {
-                part(&name, service, slices, settings, ipv6)
+                service_rules(&name, service, slices, settings, ipv6)
             });
-        (name, part)
+        (name, service_rules)
     };
-    facts.iter().map(one).collect()
+    inputs.iter().map(one).collect()
 }
 
 /// Deletes empty chains, and returns whether the table still exists.

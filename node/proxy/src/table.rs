@@ -23,11 +23,11 @@ use crate::rules::{Datagrams, Entry, ServiceRules, Settings};
 
 /// The name of the tables.
 pub(crate) const NAME: &str = "kube-proxy";
-/// The bit of a packet's mark that says to masquerade it.
+/// The bit of the packet mark that requests masquerading.
 pub(crate) const MASQUERADE: u32 = 0x4000;
-/// The chain that refuses.
+/// The chain that rejects packets.
 pub(crate) const REJECT: &str = "reject-chain";
-/// The chain that finds the endpoint.
+/// The chain that dispatches to the Services' chains.
 const SERVICES: &str = "services";
 
 /// The maps and sets of a table.
@@ -35,7 +35,7 @@ const SERVICES: &str = "services";
 pub(crate) enum Map {
     /// All cluster IPs; their other ports are refused.
     ClusterIps,
-    /// Endpoints of this node, twice: a packet from one to itself.
+    /// Pairs of a local endpoint's address with itself, which match hairpin traffic.
     Hairpins,
     ServiceIps,
     NodePorts,
@@ -80,31 +80,31 @@ impl Map {
     }
 }
 
-/// Names a Service in the order that decides who gets an address which two of them claim.
+/// Identifies a Service. Its order decides between two Services that claim the same address.
 pub(crate) type Owner = String;
 
-/// What is in the table, as far as Services put it there.
+/// The Services' contents of the table, as last written.
 #[derive(Debug)]
 pub(crate) struct State {
     table: Table,
     ipv6: bool,
     settings: Settings,
-    parts: BTreeMap<Owner, ServiceRules>,
+    rules_by_service: BTreeMap<Owner, ServiceRules>,
     claims: BTreeMap<Entry, BTreeMap<Owner, Option<Data>>>,
-    /// Empty chains that are still there: before Linux 6.2 a chain counts as used for a while after the last
-    /// element that led to it.
+    /// Empty chains that are not deleted yet: before Linux 6.2 a chain counts as used for a while after the last
+    /// element that referred to it.
     retired: BTreeSet<String>,
 }
 
 impl State {
-    /// A table of which nothing is known; begin with [`Self::reset`].
+    /// The state of a table with unknown contents; begin with [`Self::reset`].
     pub(crate) fn new(ipv6: bool, settings: Settings) -> Self {
         let family = if ipv6 { Family::Ip6 } else { Family::Ip };
         Self {
             table: Table::new(family, NAME),
             ipv6,
             settings,
-            parts: BTreeMap::new(),
+            rules_by_service: BTreeMap::new(),
             claims: BTreeMap::new(),
             retired: BTreeSet::new(),
         }
@@ -118,24 +118,24 @@ impl State {
         &self.table
     }
 
-    /// The whole table with these parts and no others, in place of whatever is there.
+    /// The batch that replaces the whole table with these Services.
     pub(crate) fn reset(
         &mut self,
         settings: Settings,
-        parts: BTreeMap<Owner, ServiceRules>,
+        rules_by_service: BTreeMap<Owner, ServiceRules>,
     ) -> Batch {
         *self = Self::new(self.ipv6, settings);
         let mut batch = Batch::default();
         batch.replace_table(&self.table);
         self.base(&mut batch);
-        self.write(&mut batch, parts);
+        self.write(&mut batch, rules_by_service);
         batch
     }
 
-    /// From what is to these parts; an empty part removes a Service.
-    pub(crate) fn change(&mut self, parts: BTreeMap<Owner, ServiceRules>) -> Batch {
+    /// The batch that updates these Services; empty rules remove one.
+    pub(crate) fn change(&mut self, rules_by_service: BTreeMap<Owner, ServiceRules>) -> Batch {
         let mut batch = Batch::default();
-        self.write(&mut batch, parts);
+        self.write(&mut batch, rules_by_service);
         batch
     }
 
@@ -152,53 +152,63 @@ impl State {
         !self.retired.is_empty()
     }
 
-    /// Who may answer over UDP for which address.
+    /// The valid UDP endpoints of each Service address.
     pub(crate) fn datagrams(&self) -> Datagrams {
-        let all = self.parts.values().flat_map(|part| &part.datagrams);
+        let all = self
+            .rules_by_service
+            .values()
+            .flat_map(|service_rules| &service_rules.datagrams);
         all.map(|(key, endpoints)| (*key, endpoints.clone()))
             .collect()
     }
 
-    /// Whether these parts change that.
-    pub(crate) fn changes_datagrams(&self, parts: &BTreeMap<Owner, ServiceRules>) -> bool {
-        let known = |owner| self.parts.get(owner).map(|part| &part.datagrams);
+    /// Whether these rules change the UDP endpoints.
+    pub(crate) fn changes_datagrams(
+        &self,
+        rules_by_service: &BTreeMap<Owner, ServiceRules>,
+    ) -> bool {
+        let known = |owner| {
+            self.rules_by_service
+                .get(owner)
+                .map(|service_rules| &service_rules.datagrams)
+        };
         let none = Datagrams::new();
-        parts
+        rules_by_service
             .iter()
-            .any(|(owner, part)| *known(owner).unwrap_or(&none) != part.datagrams)
+            .any(|(owner, service_rules)| *known(owner).unwrap_or(&none) != service_rules.datagrams)
     }
 
-    /// Each object is there before what leads to it, and goes after it.
-    fn write(&mut self, batch: &mut Batch, parts: BTreeMap<Owner, ServiceRules>) {
+    /// An object is created before the references to it, and deleted after them.
+    fn write(&mut self, batch: &mut Batch, rules_by_service: BTreeMap<Owner, ServiceRules>) {
         let table = self.table.clone();
         let mut before = BTreeMap::new();
         let mut old = Vec::new();
-        for (owner, part) in parts {
-            let known = self.parts.remove(&owner).unwrap_or_default();
-            for entry in known.entries.keys().chain(part.entries.keys()) {
+        for (owner, service_rules) in rules_by_service {
+            let known = self.rules_by_service.remove(&owner).unwrap_or_default();
+            for entry in known.entries.keys().chain(service_rules.entries.keys()) {
                 let holds = || holder(&self.claims, entry).cloned();
                 before.entry(entry.clone()).or_insert_with(holds);
             }
-            self.claim(&owner, &known, &part);
-            for (name, set) in &part.memories {
+            self.claim(&owner, &known, &service_rules);
+            for (name, set) in &service_rules.memories {
                 if !known.memories.contains_key(name) {
                     batch.add_set(&table, set);
                 }
             }
-            for name in part.chains.keys() {
+            for name in service_rules.chains.keys() {
                 if !known.chains.contains_key(name) && !self.retired.remove(name) {
                     batch.add_chain(&table, &Chain::new(name));
                 }
             }
             old.push((owner.clone(), known));
-            if part != ServiceRules::default() {
-                self.parts.insert(owner, part);
+            if service_rules != ServiceRules::default() {
+                self.rules_by_service.insert(owner, service_rules);
             }
         }
         let nothing = ServiceRules::default();
         for (owner, known) in &old {
-            let part = self.parts.get(owner).unwrap_or(&nothing);
-            for (name, rules) in &part.chains {
+            let service_rules = self.rules_by_service.get(owner).unwrap_or(&nothing);
+            for (name, rules) in &service_rules.chains {
                 match known.chains.get(name) {
                     Some(same) if same == rules => continue,
                     Some(_) => batch.flush_chain(&table, name),
@@ -211,22 +221,22 @@ impl State {
         }
         self.elements(batch, &before);
         for (owner, known) in old {
-            let part = self.parts.get(&owner).unwrap_or(&nothing);
+            let service_rules = self.rules_by_service.get(&owner).unwrap_or(&nothing);
             for name in known.chains.into_keys() {
-                if !part.chains.contains_key(&name) {
+                if !service_rules.chains.contains_key(&name) {
                     batch.flush_chain(&table, &name);
                     self.retired.insert(name);
                 }
             }
             for name in known.memories.into_keys() {
-                if !part.memories.contains_key(&name) {
+                if !service_rules.memories.contains_key(&name) {
                     batch.delete_set(&table, &name);
                 }
             }
         }
     }
 
-    fn claim(&mut self, owner: &Owner, known: &ServiceRules, part: &ServiceRules) {
+    fn claim(&mut self, owner: &Owner, known: &ServiceRules, service_rules: &ServiceRules) {
         for entry in known.entries.keys() {
             if let Some(owners) = self.claims.get_mut(entry) {
                 owners.remove(owner);
@@ -235,13 +245,13 @@ impl State {
                 }
             }
         }
-        for (entry, data) in &part.entries {
+        for (entry, data) in &service_rules.entries {
             let owners = self.claims.entry(entry.clone()).or_default();
             owners.insert(owner.clone(), data.clone());
         }
     }
 
-    /// Makes the elements of maps and sets as their claims are now, given how they were.
+    /// Updates the elements of maps and sets whose claims have changed.
     fn elements(&self, batch: &mut Batch, before: &BTreeMap<Entry, Option<Option<Data>>>) {
         let mut gone: BTreeMap<Map, Vec<Element>> = BTreeMap::new();
         let mut come: BTreeMap<Map, Vec<Element>> = BTreeMap::new();
@@ -271,7 +281,7 @@ impl State {
         }
     }
 
-    /// What is always there.
+    /// Adds the chains and maps that do not depend on Services.
     fn base(&self, batch: &mut Batch) {
         let table = &self.table;
         for map in Map::ALL {
@@ -287,7 +297,7 @@ impl State {
         let new = || Rule::new().has(Field::State, Field::NEW);
 
         batch.add_chain(table, &Chain::new(REJECT));
-        // A reset is heard at once, while the other word costs clients of TCP a second try.
+        // A TCP reset fails a connection at once, an ICMP error only after a retransmission.
         let reset = Rule::new().is(Field::Protocol, nftables::TCP);
         batch.add_rule(table, REJECT, &reset.step(nftables::Expression::Reset));
         batch.add_rule(table, REJECT, &Rule::new().reject());
@@ -319,8 +329,8 @@ impl State {
             (Hook::Output, "filter-output"),
         ] {
             batch.add_chain(table, &Chain::filter(name, hook, priority::FILTER));
-            let nobody = new().verdict_by(&ip, Map::NoEndpointIps.name());
-            batch.add_rule(table, name, &nobody);
+            let no_endpoints = new().verdict_by(&ip, Map::NoEndpointIps.name());
+            batch.add_rule(table, name, &no_endpoints);
             if hook == Hook::Input {
                 for rule in self.node_port_rules() {
                     let rule = rule.has(Field::State, Field::NEW);
@@ -345,7 +355,7 @@ impl State {
         batch.add_rule(table, name, &itself.masquerade());
     }
 
-    /// Who is masqueraded on the way to a cluster IP: all but pods, for the endpoint may be elsewhere.
+    /// Masquerades traffic to cluster IPs unless it is from a pod, since the endpoint may be on another node.
     fn masquerades(&self, destination: Field) -> Option<Rule> {
         let mut rule = Rule::new().is_in(&[destination], Map::ClusterIps.name());
         if !self.settings.masquerade_all {
@@ -358,7 +368,7 @@ impl State {
         Some(rule.mark(MASQUERADE))
     }
 
-    /// Rules that hold for the addresses that have node ports; never the loopback.
+    /// The rules that match the addresses with node ports, which never include loopback.
     fn node_port_rules(&self) -> Vec<Rule> {
         let mut rules: Vec<Rule> = self
             .ours(&self.settings.node_ports_at)

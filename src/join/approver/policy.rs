@@ -34,7 +34,7 @@ use crate::token::format::Role;
 use crate::token::objects::{USER_PREFIX, annotation, group};
 
 /// The state of the cluster that a decision depends on.
-pub(super) struct Facts {
+pub(super) struct ClusterState {
     /// The CA certificate, in PEM.
     pub(super) ca: String,
     /// The servers' addresses and names; a name may be a wildcard.
@@ -48,7 +48,7 @@ pub(super) struct Facts {
     pub(super) removed: Option<Timestamp>,
 }
 
-/// A well-formed CSR from a requester that may ask for its kind of certificate.
+/// A well-formed CSR from a user that may request its kind of certificate.
 pub(super) struct Application {
     pub(super) kind: Kind,
     pub(super) node: String,
@@ -118,19 +118,19 @@ impl Application {
     }
 
     /// Checks the name and the addresses of a join or of a serving certificate. The error is the reason for a denial.
-    pub(super) fn check(&self, facts: &Facts) -> Result<(), String> {
+    pub(super) fn check(&self, state: &ClusterState) -> Result<(), String> {
         let name = &self.node;
         let is_own = |node: &&Value| text(node, "/metadata/name") == name;
-        let taken = match facts.nodes.iter().find(is_own) {
+        let taken = match state.nodes.iter().find(is_own) {
             _ if self.token.is_none() => None,
-            Some(node) => (!self.owns(node, facts)).then(|| {
+            Some(node) => (!self.owns(node, state)).then(|| {
                 format!(
                     "a node named {name} already exists: pass another --node-name, or, if this machine replaces it, \
                      run `kubectl delete node {name}` first"
                 )
             }),
             None => {
-                let other = facts.joining.get(name);
+                let other = state.joining.get(name);
                 let other = other.filter(|other| !self.addresses.iter().any(|it| it.to_string() == **other));
                 other.map(|other| format!("the machine at {other} is joining as {name}: pass another --node-name"))
             }
@@ -139,8 +139,8 @@ impl Application {
             return Err(refusal);
         }
         let wildcard = name.split_once('.').map(|(_, rest)| format!("*.{rest}"));
-        if facts.reserved.contains(name)
-            || wildcard.is_some_and(|it| facts.reserved.contains(&it))
+        if state.reserved.contains(name)
+            || wildcard.is_some_and(|it| state.reserved.contains(&it))
             || name.ends_with(".svc")
             || name.contains(".svc.")
         {
@@ -150,19 +150,19 @@ impl Application {
         }
         let mut claims = vec![name.clone()];
         for address in self.addresses.iter().map(IpAddr::to_canonical) {
-            if address.is_loopback() || facts.reserved.contains(&address.to_string()) {
+            if address.is_loopback() || state.reserved.contains(&address.to_string()) {
                 return Err(format!(
                     "the address {address} belongs to a server: pass another --node-ip"
                 ));
             }
-            if let Some(range) = facts.ranges.iter().find(|it| it.contains(address)) {
+            if let Some(range) = state.ranges.iter().find(|it| it.contains(address)) {
                 return Err(format!(
                     "the address {address} is in the cluster's range {range} for pods or Services: pass another --node-ip"
                 ));
             }
             claims.push(address.to_string());
         }
-        for node in facts.nodes.iter().filter(|node| !is_own(node)) {
+        for node in state.nodes.iter().filter(|node| !is_own(node)) {
             let mut held = array(node, "/status/addresses")
                 .iter()
                 .map(|it| text(it, "/address"));
@@ -179,14 +179,14 @@ impl Application {
     }
 
     /// Whether the request is signed with the key of a certificate that was valid for this very Node object.
-    fn owns(&self, node: &Value, facts: &Facts) -> bool {
+    fn owns(&self, node: &Value, state: &ClusterState) -> bool {
         let previous = self.previous.as_deref().unwrap_or_default();
         let created = text(node, "/metadata/creationTimestamp").parse::<Timestamp>();
         let (Ok(info), Ok(created)) = (CertificateInfo::of(previous), created) else {
             return false;
         };
-        pki::certificates(&facts.ca).any(|ca| pki::is_signed(previous, ca))
-            && facts
+        pki::certificates(&state.ca).any(|ca| pki::is_signed(previous, ca))
+            && state
                 .removed
                 .is_none_or(|removed| info.issued() > SystemTime::from(removed))
             && info.common_name.strip_prefix(NODE_PREFIX) == Some(&self.node)

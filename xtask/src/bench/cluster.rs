@@ -32,7 +32,7 @@ struct Options {
     pintle: Option<PathBuf>,
 }
 
-/// The figures of one cluster.
+/// The measurements of one cluster.
 struct Round {
     ready: Duration,
     answered: Duration,
@@ -129,8 +129,8 @@ fn pss_kib() -> anyhow::Result<u64> {
     Ok(sum)
 }
 
-fn median<T: Ord>(rounds: &[Round], figure: impl Fn(&Round) -> T) -> T {
-    let mut figures: Vec<T> = rounds.iter().map(figure).collect();
-    figures.sort();
-    figures.swap_remove(rounds.len() / 2)
+fn median<T: Ord>(rounds: &[Round], value: impl Fn(&Round) -> T) -> T {
+    let mut values: Vec<T> = rounds.iter().map(value).collect();
+    values.sort();
+    values.swap_remove(rounds.len() / 2)
 }

@@ -12,7 +12,7 @@ use super::node_of;
 pub(super) const LEASES: &str = "kube-node-lease";
 const RESOURCES: &str = "resource.k8s.io";
 
-/// Allows nodes what belongs to what runs on them, and what every node needs.
+/// Authorizes a node for the objects that its pods use, and for the requests that every kubelet makes.
 #[derive(Debug)]
 pub struct NodeAuthorizer {
     /// The graph of objects and the nodes that use them.
@@ -21,7 +21,7 @@ pub struct NodeAuthorizer {
 }
 
 impl Default for NodeAuthorizer {
-    /// With the rules of the role `system:node`, and nothing that runs.
+    /// Starts with the rules of the role `system:node` and an empty graph.
     fn default() -> Self {
         Self {
             graph: Graph::new(),
@@ -32,7 +32,7 @@ impl Default for NodeAuthorizer {
 
 impl Authorizer for NodeAuthorizer {
     fn authorize(&self, attributes: &Attributes<'_>) -> Decision {
-        let why = match node_of(attributes.user) {
+        let reason = match node_of(attributes.user) {
             None => Err(String::new()),
             Some("") => {
                 let user = quoted(&attributes.user.name);
@@ -40,9 +40,9 @@ impl Authorizer for NodeAuthorizer {
             }
             Some(node) => NodeRequest { attributes, node }.decide(&self.graph, &self.rules),
         };
-        match why {
+        match reason {
             Ok(()) => Decision::Allow(String::new()),
-            Err(why) => Decision::NoOpinion(why),
+            Err(reason) => Decision::NoOpinion(reason),
         }
     }
 
@@ -58,7 +58,7 @@ impl Authorizer for NodeAuthorizer {
     }
 }
 
-/// Allowed, or why there is nothing to say.
+/// `Ok` allows the request; `Err` has the reason for `NoOpinion`.
 type NodeDecision = Result<(), String>;
 
 struct NodeRequest<'a> {
@@ -68,13 +68,13 @@ struct NodeRequest<'a> {
 
 impl NodeRequest<'_> {
     fn decide(&self, graph: &Graph, rules: &[Rule]) -> NodeDecision {
-        let asked = self.attributes;
-        let resource = (asked.group, asked.resource);
-        if asked.is_resource {
+        let request = self.attributes;
+        let resource = (request.group, request.resource);
+        if request.is_resource {
             match resource {
                 ("", "secrets") => return self.read(graph, Kind::Secret),
                 ("", "configmaps") => return self.read(graph, Kind::ConfigMap),
-                ("", "persistentvolumeclaims") if asked.subresource == "status" => {
+                ("", "persistentvolumeclaims") if request.subresource == "status" => {
                     return self.update_claim(graph);
                 }
                 ("", "persistentvolumeclaims") => return self.get(graph, Kind::Claim),
@@ -95,19 +95,19 @@ impl NodeRequest<'_> {
                 _ => {}
             }
         }
-        match rules.iter().any(|rule| rule.allows(asked)) {
+        match rules.iter().any(|rule| rule.allows(request)) {
             true => Ok(()),
-            false => refuse(""),
+            false => no_opinion(""),
         }
     }
 
-    /// Whether the object that is named is on the node.
+    /// Allows the request if the graph links the named object to the node.
     fn related(&self, graph: &Graph, kind: Kind) -> NodeDecision {
-        let asked = self.attributes;
-        if asked.name.is_empty() {
-            return refuse("No Object name found");
+        let request = self.attributes;
+        if request.name.is_empty() {
+            return no_opinion("No Object name found");
         }
-        match graph.is_on(self.node, kind, asked.namespace, asked.name) {
+        match graph.is_on(self.node, kind, request.namespace, request.name) {
             true => Ok(()),
             false => Err(format!(
                 "no relationship found between node '{}' and this object",
@@ -117,96 +117,102 @@ impl NodeRequest<'_> {
     }
 
     fn read(&self, graph: &Graph, kind: Kind) -> NodeDecision {
-        let asked = self.attributes;
-        if !["get", "list", "watch"].contains(&asked.verb) {
-            return refuse("can only read resources of this type");
+        let request = self.attributes;
+        if !["get", "list", "watch"].contains(&request.verb) {
+            return no_opinion("can only read resources of this type");
         }
-        if !asked.subresource.is_empty() {
-            return refuse("cannot read subresource");
+        if !request.subresource.is_empty() {
+            return no_opinion("cannot read subresource");
         }
-        if asked.namespace.is_empty() {
-            return refuse("can only read namespaced object of this type");
+        if request.namespace.is_empty() {
+            return no_opinion("can only read namespaced object of this type");
         }
         self.related(graph, kind)
     }
 
     fn get(&self, graph: &Graph, kind: Kind) -> NodeDecision {
         if self.attributes.verb != "get" {
-            return refuse("can only get individual resources of this type");
+            return no_opinion("can only get individual resources of this type");
         }
         if !self.attributes.subresource.is_empty() {
-            return refuse("cannot get subresource");
+            return no_opinion("cannot get subresource");
         }
         self.related(graph, kind)
     }
 
     fn update_claim(&self, graph: &Graph) -> NodeDecision {
         if !["update", "patch"].contains(&self.attributes.verb) {
-            return refuse("can only get/update/patch this type");
+            return no_opinion("can only get/update/patch this type");
         }
         self.related(graph, Kind::Claim)
     }
 
     fn account(&self, graph: &Graph) -> NodeDecision {
-        let asked = self.attributes;
-        if asked.verb == "get" && asked.subresource.is_empty() {
+        let request = self.attributes;
+        if request.verb == "get" && request.subresource.is_empty() {
             return self.read(graph, Kind::ServiceAccount);
         }
-        if asked.verb != "create" || asked.name.is_empty() {
-            return refuse("can only create tokens for individual service accounts");
+        if request.verb != "create" || request.name.is_empty() {
+            return no_opinion("can only create tokens for individual service accounts");
         }
-        if asked.subresource != "token" {
-            return refuse("can only create token subresource of serviceaccount");
+        if request.subresource != "token" {
+            return no_opinion("can only create token subresource of serviceaccount");
         }
         self.related(graph, Kind::ServiceAccount)
     }
 
     fn lease(&self) -> NodeDecision {
-        let asked = self.attributes;
-        if !["get", "create", "update", "patch", "delete"].contains(&asked.verb) {
-            return refuse("can only get, create, update, patch, or delete a node lease");
+        let request = self.attributes;
+        if !["get", "create", "update", "patch", "delete"].contains(&request.verb) {
+            return no_opinion("can only get, create, update, patch, or delete a node lease");
         }
-        if asked.namespace != LEASES {
+        if request.namespace != LEASES {
             let namespace = quoted(LEASES);
             return Err(format!(
                 "can only access leases in the {namespace} system namespace"
             ));
         }
-        // The name of what is created is seen at admission.
-        match asked.verb == "create" || asked.name == self.node {
+        // A create has no name yet; NodeRestriction checks it at admission.
+        match request.verb == "create" || request.name == self.node {
             true => Ok(()),
-            false => refuse("can only access node lease with the same name as the requesting node"),
+            false => {
+                no_opinion("can only access node lease with the same name as the requesting node")
+            }
         }
     }
 
     fn csi_node(&self) -> NodeDecision {
-        let asked = self.attributes;
-        match asked.subresource {
+        let request = self.attributes;
+        match request.subresource {
             "" => {}
-            "status" => return refuse("CSINode status access requires CSIVolumeHealth feature"),
-            _ => return refuse("cannot authorize CSINode subresources"),
+            "status" => {
+                return no_opinion("CSINode status access requires CSIVolumeHealth feature");
+            }
+            _ => return no_opinion("cannot authorize CSINode subresources"),
         }
-        if !["get", "create", "update", "patch", "delete"].contains(&asked.verb) {
-            return refuse("can only get, create, update, patch, or delete a CSINode");
+        if !["get", "create", "update", "patch", "delete"].contains(&request.verb) {
+            return no_opinion("can only get, create, update, patch, or delete a CSINode");
         }
-        match asked.verb == "create" || asked.name == self.node {
+        match request.verb == "create" || request.name == self.node {
             true => Ok(()),
-            false => refuse("can only access CSINode with the same name as the requesting node"),
+            false => {
+                no_opinion("can only access CSINode with the same name as the requesting node")
+            }
         }
     }
 
     fn slice(&self, graph: &Graph) -> NodeDecision {
         if !self.attributes.subresource.is_empty() {
-            return refuse("cannot authorize ResourceSlice subresources");
+            return no_opinion("cannot authorize ResourceSlice subresources");
         }
         match self.attributes.verb {
             "create" => Ok(()),
             "get" | "update" | "patch" | "delete" => self.related(graph, Kind::Slice),
             "watch" | "list" | "deletecollection" if self.selects_own() => Ok(()),
-            "watch" | "list" | "deletecollection" => refuse(
+            "watch" | "list" | "deletecollection" => no_opinion(
                 "can only list/watch/deletecollection resourceslices with nodeName field selector",
             ),
-            _ => refuse(
+            _ => no_opinion(
                 "only the following verbs are allowed for a ResourceSlice: get, watch, list, create, update, patch, delete, deletecollection",
             ),
         }
@@ -214,15 +220,17 @@ impl NodeRequest<'_> {
 
     fn certificate_request(&self, graph: &Graph) -> NodeDecision {
         if !self.attributes.subresource.is_empty() {
-            return refuse("nodes may not access the status subresource of PodCertificateRequests");
+            return no_opinion(
+                "nodes may not access the status subresource of PodCertificateRequests",
+            );
         }
         match self.attributes.verb {
             "create" => Ok(()),
             "get" => self.related(graph, Kind::CertificateRequest),
             "list" | "watch" if self.selects_own() => Ok(()),
-            "list" | "watch" => {
-                refuse("can only list/watch podcertificaterequests with nodeName field selector")
-            }
+            "list" | "watch" => no_opinion(
+                "can only list/watch podcertificaterequests with nodeName field selector",
+            ),
             verb => Err(format!("nodes may not {verb} podcertificaterequests")),
         }
     }
@@ -240,7 +248,7 @@ impl NodeRequest<'_> {
                     "node '{node}' cannot read '{name}', only its own Node object"
                 )),
             },
-            _ => refuse(""),
+            _ => no_opinion(""),
         }
     }
 
@@ -252,22 +260,22 @@ impl NodeRequest<'_> {
                 self.related(graph, Kind::Pod)
             }
             ("", "list" | "watch") => {
-                refuse("can only list/watch pods with spec.nodeName field selector")
+                no_opinion("can only list/watch pods with spec.nodeName field selector")
             }
             ("", "create" | "delete") | ("status", "update" | "patch") | ("eviction", "create") => {
                 Ok(())
             }
-            _ => refuse(""),
+            _ => no_opinion(""),
         }
     }
 
-    /// Whether only what is on the node is asked for.
+    /// Whether the field selector restricts the request to this node.
     fn selects_own(&self) -> bool {
         let mut fields = self.attributes.fields.iter();
         fields.any(|one| one.is_equal && one.field == "spec.nodeName" && one.value == self.node)
     }
 }
 
-fn refuse(why: &str) -> NodeDecision {
-    Err(why.to_owned())
+fn no_opinion(reason: &str) -> NodeDecision {
+    Err(reason.to_owned())
 }

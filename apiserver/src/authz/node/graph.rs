@@ -12,10 +12,10 @@ use serde_json::Value;
 
 use super::references::{claims, config_maps, resource_claims, secrets, secrets_of_volume, text};
 
-/// The annotation of the mirrors of static pods.
+/// The annotation of mirror pods.
 pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 
-/// What a node may reach by way of something that runs there.
+/// The kinds of objects that the graph links to nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Kind {
     Secret,
@@ -40,18 +40,18 @@ struct Volume {
     secrets: Vec<Key>,
 }
 
-/// Knows the pods with a node, and what binds other objects to nodes. A node's request costs as much
-/// as there are volumes that a secret is for, and nothing else.
+/// Links objects to nodes, mostly through bound pods. A lookup takes constant time, except for a Secret, where it is
+/// linear in the PersistentVolumes that refer to it.
 #[derive(Debug, Default)]
 pub struct Graph {
     /// The node of each pod, and what the pod refers to.
     pods: HashMap<Key, (String, Box<[Vertex]>)>,
-    /// How many pods on which node refer to an object.
+    /// For each object, the number of pods on each node that refer to it.
     nodes: HashMap<Vertex, HashMap<String, usize>>,
     volumes: HashMap<String, Volume>,
-    /// The volumes that a secret is for.
+    /// The PersistentVolumes that refer to each Secret.
     by_secret: HashMap<Key, BTreeSet<String>>,
-    /// The node of what belongs to one at once.
+    /// The objects that name their node directly.
     own: HashMap<Vertex, String>,
 }
 
@@ -62,7 +62,7 @@ impl Graph {
         Self::default()
     }
 
-    /// Takes an object in, in place of what it was before: of the kinds `Pod`, `PersistentVolume`,
+    /// Adds or replaces an object of the kinds `Pod`, `PersistentVolume`,
     /// `VolumeAttachment`, `ResourceSlice` and `PodCertificateRequest`. Others are ignored.
     pub fn put(&mut self, kind: &str, namespace: &str, name: &str, object: &Value) {
         self.remove(kind, namespace, name);
@@ -93,7 +93,7 @@ impl Graph {
         }
     }
 
-    /// Whether an object belongs to what runs on a node.
+    /// Whether the graph links an object to a node.
     pub(super) fn is_on(&self, node: &str, kind: Kind, namespace: &str, name: &str) -> bool {
         let vertex = (kind, namespace.to_owned(), name.to_owned());
         match kind {
@@ -134,7 +134,7 @@ impl Graph {
         let mut add = |kind: Kind, found: Vec<&str>| {
             names.extend(found.into_iter().map(|name| (kind, name.to_owned())));
         };
-        // A node must not gain anything by a pod that it makes itself.
+        // A node can create mirror pods, so they must not grant it access to anything.
         if pod["metadata"]["annotations"].get(MIRROR).is_none() {
             let account = text(spec, "serviceAccountName");
             if !account.is_empty() {

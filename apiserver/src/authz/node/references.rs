@@ -19,7 +19,7 @@ fn containers(spec: &Value) -> impl Iterator<Item = &Value> {
     kinds.into_iter().flat_map(|kind| list(spec, kind))
 }
 
-/// What the containers of a pod take their environment from: `secret` or `configMap`.
+/// The names in the containers' `env` and `envFrom`, for the source `secret` or `configMap`.
 fn environment<'a>(spec: &'a Value, kind: &str) -> impl Iterator<Item = &'a str> {
     let (whole, one) = (format!("{kind}Ref"), format!("{kind}KeyRef"));
     containers(spec).flat_map(move |container| {
@@ -91,7 +91,7 @@ pub(super) fn claim_of(pod: &str, volume: &Value) -> Option<String> {
     (!name.is_empty()).then_some(name)
 }
 
-/// The names of the resource claims of a pod that are made already.
+/// The names of a pod's ResourceClaims, except those not yet generated from a template.
 pub(super) fn resource_claims<'a>(spec: &'a Value, status: &'a Value) -> Vec<&'a str> {
     let made = list(status, "resourceClaimStatuses");
     let wanted =

@@ -4,8 +4,8 @@
 //!
 //! ```text
 //! ClusterRole NAME                    Role NAMESPACE NAME
-//!   is ROLE                             a part of the role ROLE (label aggregate-to-ROLE)
-//!   of ROLE                             made of the parts of ROLE (aggregationRule)
+//!   is ROLE                             aggregated into ROLE (label aggregate-to-ROLE)
+//!   of ROLE                             aggregates the roles with that label (aggregationRule)
 //!   GROUPS RESOURCES VERBS [NAMES]      a rule; lists by commas, - is the core group
 //!   url PATHS VERBS                     a rule on paths
 //! ClusterRoleBinding NAME ROLE        RoleBinding NAMESPACE NAME ROLE
@@ -18,8 +18,7 @@ use super::{GROUP, Rule};
 
 const POLICY: &str = include_str!("bootstrap/v1_37.txt");
 
-/// All objects: cluster roles, roles, bindings of the cluster, bindings; in the order in which they
-/// are to be made.
+/// The bootstrap ClusterRoles, Roles, ClusterRoleBindings and RoleBindings, in the order of their creation.
 #[must_use]
 pub fn objects() -> Vec<Value> {
     let mut objects: Vec<Value> = Vec::new();
@@ -27,13 +26,13 @@ pub fn objects() -> Vec<Value> {
         let words: Vec<&str> = line.split_whitespace().collect();
         match (line.starts_with(' '), objects.last_mut()) {
             (true, Some(object)) => add(object, &words),
-            _ => objects.extend(begun(&words)),
+            _ => objects.extend(parse_header(&words)),
         }
     }
     objects
 }
 
-/// What a node may do besides what [`super::super::node`] decides: the rules of `system:node`.
+/// The rules of `system:node`, which [`super::super::node`] applies to resources without a rule of its own.
 #[must_use]
 pub fn node_rules() -> Vec<Rule> {
     let mut objects = objects().into_iter();
@@ -43,7 +42,7 @@ pub fn node_rules() -> Vec<Rule> {
     node.as_ref().map(Rule::list_of).unwrap_or_default()
 }
 
-fn begun(words: &[&str]) -> Option<Value> {
+fn parse_header(words: &[&str]) -> Option<Value> {
     let (kind, namespace, name, role) = match *words {
         [kind @ "ClusterRole", name] => (kind, None, name, None),
         [kind @ "Role", namespace, name] => (kind, Some(namespace), name, None),

@@ -47,7 +47,7 @@ pub enum VolumeError {
     /// A system call failed.
     #[error("failed to {action} {}: {cause}", path.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
         /// On what.
         path: PathBuf,

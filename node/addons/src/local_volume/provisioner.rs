@@ -22,7 +22,7 @@ use crate::nodes::NodeInfo;
 use crate::warnings::Warnings;
 
 const VOLUMES: &str = "/api/v1/persistentvolumes";
-/// Smaller file systems have no room for a journal.
+/// Smaller file systems have no space for a journal.
 const MIN_SIZE: u64 = 16 << 20;
 
 /// The controller, which runs on the leader. It gives sparse images to classes without a `type`, as clusters that

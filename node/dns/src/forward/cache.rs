@@ -9,9 +9,9 @@ use lru::LruCache;
 
 use super::{Question, Reply};
 
-/// How many answers are kept; CoreDNS has as many.
+/// The most cached responses, as in CoreDNS.
 const CAPACITY: NonZeroUsize = NonZeroUsize::new(9984).expect("it is not zero");
-/// How long at most, in seconds, as kubeadm configures CoreDNS.
+/// The longest TTL in seconds, as kubeadm configures CoreDNS.
 const MAX_TTL: u32 = 30;
 
 /// An LRU cache of upstream responses, which expire by TTL.
@@ -21,7 +21,7 @@ struct Entry {
     reply: Reply,
     since: Instant,
     /// The TTL, in seconds.
-    time: u32,
+    ttl: u32,
 }
 
 impl Default for Cache {
@@ -31,11 +31,11 @@ impl Default for Cache {
 }
 
 impl Cache {
-    /// The answer, with the time that is left of it.
+    /// The cached response, with its remaining TTL.
     pub(super) fn get(&mut self, question: &Question) -> Option<Reply> {
         let entry = self.0.get(question)?;
         let age = entry.since.elapsed();
-        if age >= Duration::from_secs(entry.time.into()) {
+        if age >= Duration::from_secs(entry.ttl.into()) {
             self.0.pop(question);
             return None;
         }
@@ -56,20 +56,19 @@ impl Cache {
         counts
     }
 
-    /// Keeps an answer if it says for how long.
+    /// Caches a response if it has a TTL.
     pub(super) fn put(&mut self, question: &Question, reply: &Reply) {
-        let time = time(reply).min(MAX_TTL);
-        if time > 0 {
+        let ttl = ttl(reply).min(MAX_TTL);
+        if ttl > 0 {
             let since = Instant::now();
             let reply = reply.clone();
-            self.0.put(question.clone(), Entry { reply, since, time });
+            self.0.put(question.clone(), Entry { reply, since, ttl });
         }
     }
 }
 
-/// For how many seconds an answer holds: the shortest time of its records, or what the zone says about names
-/// that are not there (RFC 2308).
-pub(super) fn time(reply: &Reply) -> u32 {
+/// The TTL of a response in seconds: the shortest of its records, or the SOA's for a negative one (RFC 2308).
+pub(super) fn ttl(reply: &Reply) -> u32 {
     match reply.code {
         ResponseCode::NoError if !reply.answers.is_empty() => reply
             .answers

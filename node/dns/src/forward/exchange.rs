@@ -9,10 +9,10 @@ use tokio::net::{TcpStream, UdpSocket};
 
 use super::Reply;
 
-/// What fits through nearly every network in one piece.
+/// The EDNS payload size that avoids fragmentation on nearly every network.
 pub(crate) const PAYLOAD: u16 = 1232;
 
-/// Asks. The caller knows how long it waits.
+/// Sends a query and returns the response. The caller sets the timeout.
 pub(super) async fn exchange(server: SocketAddr, query: &Query, signed: bool) -> io::Result<Reply> {
     let mut message = Message::new(rand::random(), MessageType::Query, OpCode::Query);
     message.metadata.recursion_desired = true;
@@ -24,7 +24,7 @@ pub(super) async fn exchange(server: SocketAddr, query: &Query, signed: bool) ->
     let mut answer = datagram(server, &message, &bytes).await?;
     if answer.metadata.truncation {
         answer = stream(server, &bytes).await?;
-        if !fits(&answer, &message) {
+        if !is_response_to(&answer, &message) {
             return Err(io::Error::other("DNS response does not match the query"));
         }
     }
@@ -41,7 +41,7 @@ async fn datagram(server: SocketAddr, message: &Message, bytes: &[u8]) -> io::Re
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
-    // A socket for each question: its port is a secret that forgers would have to guess, as well as the number.
+    // A new socket for each query, so that a spoofer must guess its port as well as the ID.
     let socket = UdpSocket::bind(any).await?;
     socket.connect(server).await?;
     socket.send(bytes).await?;
@@ -49,7 +49,7 @@ async fn datagram(server: SocketAddr, message: &Message, bytes: &[u8]) -> io::Re
     loop {
         let length = socket.recv(&mut buffer).await?;
         if let Ok(answer) = Message::from_vec(&buffer[..length])
-            && fits(&answer, message)
+            && is_response_to(&answer, message)
         {
             return Ok(answer);
         }
@@ -66,8 +66,8 @@ async fn stream(server: SocketAddr, bytes: &[u8]) -> io::Result<Message> {
     Message::from_vec(&answer).map_err(io::Error::other)
 }
 
-/// Whether it is the answer to this question.
-fn fits(answer: &Message, question: &Message) -> bool {
+/// Whether a message is the response to this query.
+fn is_response_to(answer: &Message, question: &Message) -> bool {
     answer.metadata.id == question.metadata.id
         && answer.metadata.message_type == MessageType::Response
         && answer.queries == question.queries

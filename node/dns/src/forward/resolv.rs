@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 pub(crate) const PORT: u16 = 53;
-/// As many as the C library reads.
+/// The C library's limit of nameservers.
 const MAX_SERVERS: usize = 3;
 /// How often the file is read.
 pub(crate) const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
@@ -16,7 +16,7 @@ pub(crate) fn read(file: &Path, own: &[SocketAddr]) -> Vec<SocketAddr> {
     parse(&std::fs::read_to_string(file).unwrap_or_default(), own)
 }
 
-/// The servers that a file names, without ourselves. `address#port` is understood as well.
+/// The nameservers in a file, except this server. Also accepts `address#port`.
 pub(super) fn parse(text: &str, own: &[SocketAddr]) -> Vec<SocketAddr> {
     let named = text.lines().filter_map(|line| {
         let mut words = line.split_whitespace();

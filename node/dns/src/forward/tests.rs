@@ -22,7 +22,7 @@ fn address(name: &Name, ttl: u32) -> Record {
     )
 }
 
-/// A server that answers its first questions like this, and no more.
+/// An upstream server that sends a fixed number of responses, and then exits.
 async fn server(truncated: bool, answers: usize) -> (SocketAddr, tokio::task::JoinHandle<()>) {
     // A free UDP port may be in use for TCP.
     let (udp, listen, tcp) = loop {
@@ -34,13 +34,13 @@ async fn server(truncated: bool, answers: usize) -> (SocketAddr, tokio::task::Jo
         }
     };
     let reply = |bytes: &[u8], truncated: bool| {
-        let asked = Message::from_vec(bytes).unwrap();
-        let mut reply = Message::new(asked.metadata.id, MessageType::Response, OpCode::Query);
+        let request = Message::from_vec(bytes).unwrap();
+        let mut reply = Message::new(request.metadata.id, MessageType::Response, OpCode::Query);
         reply.metadata.truncation = truncated;
         if !truncated {
-            reply.add_answer(address(&asked.queries[0].name, 20));
+            reply.add_answer(address(&request.queries[0].name, 20));
         }
-        reply.add_query(asked.queries[0].clone());
+        reply.add_query(request.queries[0].clone());
         reply.to_vec().unwrap()
     };
     let task = tokio::spawn(async move {
@@ -78,7 +78,7 @@ fn forwarder(servers: &[SocketAddr]) -> Arc<Forwarder> {
 }
 
 #[tokio::test]
-async fn answers_are_asked_for_once() {
+async fn equal_queries_are_forwarded_once() {
     for truncated in [false, true] {
         let (listen, task) = server(truncated, 1).await;
         let forwarder = forwarder(&[listen]);
@@ -96,7 +96,7 @@ async fn answers_are_asked_for_once() {
 }
 
 #[tokio::test]
-async fn the_next_server_is_asked_if_one_fails() {
+async fn the_next_upstream_is_tried_after_a_failure() {
     let closed = UdpSocket::bind("127.0.0.1:0")
         .await
         .unwrap()
@@ -116,7 +116,7 @@ async fn the_next_server_is_asked_if_one_fails() {
 }
 
 #[tokio::test]
-async fn without_servers_there_is_a_failure() {
+async fn a_query_fails_without_upstreams() {
     let forwarder = forwarder(&[]);
     let reply = forwarder.resolve(&query("a.example."), false).await;
     assert_eq!(reply, Reply::of(ResponseCode::ServFail));
@@ -136,7 +136,7 @@ fn servers_are_read_as_the_c_library_does() {
 }
 
 #[test]
-fn answers_hold_as_long_as_they_say() {
+fn responses_are_cached_for_their_ttl() {
     let name = Name::from_ascii("a.example.").unwrap();
     let found = |times: &[u32]| Reply {
         answers: times.iter().map(|time| address(&name, *time)).collect(),
@@ -159,6 +159,6 @@ fn answers_hold_as_long_as_they_say() {
         (nothing(ResponseCode::ServFail), 0),
         (Reply::of(ResponseCode::NXDomain), 0),
     ] {
-        assert_eq!(cache::time(&reply), seconds, "{reply:?}");
+        assert_eq!(cache::ttl(&reply), seconds, "{reply:?}");
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn only_former_slices_of_this_machine_go() {
+fn only_former_slices_of_this_machine_are_deleted() {
     let dns = |node: &str, address: &str| Dns {
         listen: address.parse().unwrap(),
         zone: "cluster.local".to_owned(),

@@ -61,8 +61,8 @@ fn zone() -> Zone {
     zone
 }
 
-/// What is answered, in short: data of the records, or what there is instead.
-fn ask(zone: &Zone, name: &str, kind: RecordType) -> String {
+/// The result of a lookup as text: the records' data, or the kind of answer.
+fn lookup(zone: &Zone, name: &str, kind: RecordType) -> String {
     let name = Name::from_ascii(name).unwrap();
     assert!(zone.has(&name), "{name}");
     match zone.answer(&name, kind) {
@@ -89,7 +89,7 @@ fn ask(zone: &Zone, name: &str, kind: RecordType) -> String {
 #[test]
 fn names_have_the_records_of_the_specification() {
     let zone = zone();
-    for (name, kind, wanted) in [
+    for (name, kind, expected) in [
         ("web.default.svc.cluster.local.", A, "10.96.0.20"),
         ("WEB.Default.svc.cluster.LOCAL.", A, "10.96.0.20"),
         ("web.default.svc.cluster.local.", AAAA, ""),
@@ -148,15 +148,15 @@ fn names_have_the_records_of_the_specification() {
         ("ns.dns.cluster.local.", A, "10.96.0.10"),
         ("dns-version.cluster.local.", TXT, "1.1.0"),
     ] {
-        assert_eq!(ask(&zone, name, kind), wanted, "{name} {kind}");
+        assert_eq!(lookup(&zone, name, kind), expected, "{name} {kind}");
     }
-    assert!(ask(&zone, "cluster.local.", SOA).starts_with("ns.dns.cluster.local. hostmaster"));
+    assert!(lookup(&zone, "cluster.local.", SOA).starts_with("ns.dns.cluster.local. hostmaster"));
     assert!(!zone.has(&Name::from_ascii("example.com.").unwrap()));
     assert!(!zone.has(&Name::from_ascii("xcluster.local.").unwrap()));
 }
 
 #[test]
-fn addresses_have_names() {
+fn addresses_have_ptr_records() {
     let mut zone = zone();
     let names = |zone: &Zone, address: &str| {
         let found = zone.names(&Name::root(), address.parse().unwrap());
@@ -185,5 +185,5 @@ fn addresses_have_names() {
     );
     zone.set_slice(&key("db", "default"), "db-1", None);
     assert_eq!(names(&zone, "10.244.0.7"), "");
-    assert_eq!(ask(&zone, "db.default.svc.cluster.local.", A), "unknown");
+    assert_eq!(lookup(&zone, "db.default.svc.cluster.local.", A), "unknown");
 }

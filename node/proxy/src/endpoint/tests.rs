@@ -23,13 +23,13 @@ fn port() -> Port {
     }
 }
 
-/// The last numbers of the chosen addresses: of the cluster, of this node.
+/// The last octets of the chosen endpoints, for the policies `Cluster` and `Local`.
 fn chosen(endpoints: &Value) -> (Vec<u8>, Vec<u8>, bool) {
-    let place = NodeTopology {
+    let topology = NodeTopology {
         node: "here".into(),
         zone: "z1".into(),
     };
-    let choice = choose([&slice(endpoints)], &port(), &place, false);
+    let choice = choose([&slice(endpoints)], &port(), &topology, false);
     let last = |all: &[SocketAddr]| {
         let number = |one: &SocketAddr| match one.ip() {
             IpAddr::V4(ip) => ip.octets()[3],
@@ -64,7 +64,7 @@ fn ready_endpoints_take_the_traffic() {
 }
 
 #[test]
-fn those_that_end_serve_if_there_is_nobody_else() {
+fn terminating_endpoints_serve_if_none_is_ready() {
     let ending = json!({"conditions": {"ready": false, "serving": true, "terminating": true}});
     let ended = json!({"conditions": {"ready": false, "serving": false, "terminating": true}});
     let last = json!([
@@ -73,7 +73,7 @@ fn those_that_end_serve_if_there_is_nobody_else() {
         endpoint(3, "here", &ended)
     ]);
     assert_eq!(chosen(&last), (vec![1, 2], vec![1], true));
-    // Elsewhere somebody is ready; this node alone still has to use its own.
+    // Another node has a ready endpoint, but `Local` must still use the terminating one.
     let mixed = json!([
         endpoint(1, "here", &ending),
         endpoint(2, "there", &json!({}))
@@ -82,7 +82,7 @@ fn those_that_end_serve_if_there_is_nobody_else() {
 }
 
 #[test]
-fn hints_count_if_all_have_them_and_one_means_us() {
+fn hints_apply_if_all_endpoints_have_them_and_one_matches() {
     let zone = |name: &str| json!({"hints": {"forZones": [{"name": name}]}});
     let both = json!([
         endpoint(1, "there", &zone("z1")),
@@ -106,7 +106,7 @@ fn hints_count_if_all_have_them_and_one_means_us() {
         endpoint(2, "here", &node("here"))
     ]);
     assert_eq!(chosen(&nodes).0, [2]);
-    // No node hint means us, but the zones do.
+    // No node hint names this node, but a zone hint names its zone.
     let zones = json!([
         endpoint(1, "there", &node("there")),
         endpoint(2, "there", &node("there"))
@@ -121,12 +121,12 @@ fn an_address_in_two_slices_counts_once() {
         slice(&json!([endpoint(1, "here", &not)])),
         slice(&json!([endpoint(1, "here", &json!({}))])),
     );
-    let place = NodeTopology {
+    let topology = NodeTopology {
         node: "here".into(),
         zone: String::new(),
     };
     for slices in [[&old, &new], [&new, &old]] {
-        let choice = choose(slices, &port(), &place, false);
+        let choice = choose(slices, &port(), &topology, false);
         assert_eq!(choice.cluster, ["10.0.0.1:8080".parse().unwrap()]);
         assert_eq!(choice.here.len(), 2);
     }

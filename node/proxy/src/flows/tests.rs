@@ -18,7 +18,7 @@ fn connections_to_endpoints_that_are_gone_are_stale() {
     for (destination, server, is_stale) in [
         ("10.96.0.10:53", "10.244.0.2:5353", false),
         ("10.96.0.10:53", "10.244.0.3:5353", true),
-        // From a time without endpoints: the packet went on unchanged.
+        // Created while the Service had no endpoints, so without DNAT.
         ("10.96.0.10:53", "10.96.0.10:53", true),
         ("10.96.0.11:53", "10.244.0.2:5353", true),
         ("10.96.0.10:54", "10.244.0.3:5353", false),

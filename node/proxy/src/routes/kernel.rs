@@ -20,7 +20,7 @@ pub(crate) const OURS: RouteProtocol = RouteProtocol::Other(80);
 /// The MTU of Ethernet, for a link that reports none.
 const DEFAULT_MTU: u32 = 1500;
 
-/// Why routes are not as they should be.
+/// A failure to sync the routes.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("failed to open route netlink socket: {0}")]

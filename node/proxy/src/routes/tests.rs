@@ -7,7 +7,7 @@ use super::*;
 use crate::netlink::needs_blocking_thread;
 
 #[test]
-fn pods_of_others_are_behind_their_nodes() {
+fn pod_cidrs_are_routed_via_their_nodes() {
     let node = |cidrs: &[&str], addresses: &[&str]| {
         let addresses: Vec<_> = addresses
             .iter()

@@ -40,7 +40,7 @@ pub(super) struct Endpoint {
     pub(super) inner: Ipv4Addr,
 }
 
-/// Why the device is not as it should be.
+/// A failure to set up the VXLAN device.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(

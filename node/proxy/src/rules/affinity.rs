@@ -16,7 +16,7 @@ use super::{ServiceRules, count};
 
 /// Writes sets and chains of the endpoints, and returns the rules of the Service's chain.
 pub(super) fn rules(
-    part: &mut ServiceRules,
+    service_rules: &mut ServiceRules,
     name: &str,
     protocol: u8,
     targets: &[SocketAddr],
@@ -34,7 +34,7 @@ pub(super) fn rules(
         // nft takes no colons in names.
         let ip = target.ip().to_string().replace(':', ".");
         let endpoint = format!("{name}/{ip}/{}", target.port());
-        // A set cannot change its time; with the time in its name it needs not.
+        // A set's timeout cannot be changed, so it is part of the name.
         let clients = format!("affinity-{}-{endpoint}", time.as_secs());
         let chain = format!("endpoint-{endpoint}");
         rules.push(Rule::new().is_in(&[client], &*clients).goto(&chain));
@@ -44,9 +44,9 @@ pub(super) fn rules(
             Rule::new().remember(&[client], &clients, None),
             Rule::new().is(Field::Protocol, protocol).dnat(*target),
         ];
-        part.chains.insert(chain, steps);
+        service_rules.chains.insert(chain, steps);
         let set = Set::new(&clients, &[address]).dynamic(time);
-        part.memories.insert(clients, set);
+        service_rules.memories.insert(clients, set);
     }
     let drawn = Set::verdicts("", &[Type::Number]);
     let drawn = SetUse::Inline(Box::new(drawn), verdicts);

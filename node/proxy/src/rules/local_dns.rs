@@ -13,7 +13,7 @@ const HEARTBEAT: &str = "local-dns-heartbeat";
 
 /// Writes the set and the chain of the heartbeat, and returns the rule that applies while it is missing.
 pub(super) fn failover(
-    part: &mut ServiceRules,
+    service_rules: &mut ServiceRules,
     cluster_ip: IpAddr,
     protocol: u8,
     others: &[SocketAddr],
@@ -24,16 +24,18 @@ pub(super) fn failover(
         false => (Field::Ip4Destination, Type::Ip4),
     };
     let alive = Set::new(ALIVE, &[kind]).dynamic(HEARTBEAT_TIMEOUT);
-    part.memories.insert(ALIVE.to_owned(), alive);
+    service_rules.memories.insert(ALIVE.to_owned(), alive);
     let own = Rule::new().from_this_host();
     let refresh = own.remember(&[destination], ALIVE, None).drop();
-    part.chains.insert(HEARTBEAT.to_owned(), vec![refresh]);
+    service_rules
+        .chains
+        .insert(HEARTBEAT.to_owned(), vec![refresh]);
     let entry = Entry {
         map: Map::ServiceIps,
         key: (cluster_ip, UDP, HEARTBEAT_PORT).into(),
     };
     let verdict = Verdict::Goto(HEARTBEAT.to_owned());
-    part.entries.insert(entry, Some(verdict.into()));
+    service_rules.entries.insert(entry, Some(verdict.into()));
     let silent = Rule::new()
         .is(destination, cluster_ip)
         .is_not_in(&[destination], ALIVE);

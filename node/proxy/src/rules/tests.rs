@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::*;
 
-/// A Service with all ways to reach it, and what `change` says.
+/// A Service with every kind of address, modified by `change`.
 fn service(change: &Json) -> Service {
     let mut spec = json!({
         "type": "LoadBalancer",
@@ -32,16 +32,16 @@ fn endpoints(all: &[(&str, &str)]) -> Slice {
     Slice::of(serde_json::from_value(object).unwrap())
 }
 
-fn made(change: &Json, all: &[(&str, &str)]) -> ServiceRules {
+fn rules_with(change: &Json, all: &[(&str, &str)]) -> ServiceRules {
     let settings = Settings {
-        place: NodeTopology {
+        topology: NodeTopology {
             node: "here".into(),
             zone: String::new(),
         },
         pods: vec!["10.244.0.0/16".parse().unwrap()],
         ..Settings::default()
     };
-    part(
+    service_rules(
         "default/web",
         &service(change),
         [&endpoints(all)],
@@ -50,13 +50,13 @@ fn made(change: &Json, all: &[(&str, &str)]) -> ServiceRules {
     )
 }
 
-/// Where a packet to an address or a node port is led by a map; empty if nowhere.
-fn leads(part: &ServiceRules, map: Map, ip: Option<&str>) -> String {
+/// The verdict in a map for an address or a node port; empty if it has none.
+fn leads(rules: &ServiceRules, map: Map, ip: Option<&str>) -> String {
     let key: Value = match ip {
         Some(ip) => (ip.parse::<IpAddr>().unwrap(), 6_u8, 80_u16).into(),
         None => (6_u8, 30080_u16).into(),
     };
-    match part.entries.get(&Entry { map, key }) {
+    match rules.entries.get(&Entry { map, key }) {
         Some(Some(Data::Verdict(Verdict::Goto(chain)))) => chain.clone(),
         Some(other) => format!("{other:?}"),
         None => String::new(),
@@ -70,26 +70,26 @@ const DROP: &str = "Some(Verdict(Drop))";
 
 #[test]
 fn all_addresses_lead_to_the_endpoints() {
-    let part = made(
+    let rules = rules_with(
         &json!({}),
         &[("10.244.0.2", "here"), ("10.244.1.2", "there")],
     );
-    assert_eq!(leads(&part, Map::ServiceIps, Some("10.96.0.1")), CLUSTER);
+    assert_eq!(leads(&rules, Map::ServiceIps, Some("10.96.0.1")), CLUSTER);
     for external in ["192.0.2.9", "203.0.113.5"] {
-        assert_eq!(leads(&part, Map::ServiceIps, Some(external)), EXTERNAL);
-        assert_eq!(leads(&part, Map::NoEndpointIps, Some(external)), "");
+        assert_eq!(leads(&rules, Map::ServiceIps, Some(external)), EXTERNAL);
+        assert_eq!(leads(&rules, Map::NoEndpointIps, Some(external)), "");
     }
-    assert_eq!(leads(&part, Map::NodePorts, None), EXTERNAL);
+    assert_eq!(leads(&rules, Map::NodePorts, None), EXTERNAL);
     assert_eq!(
-        part.chains[EXTERNAL],
+        rules.chains[EXTERNAL],
         [Rule::new().mark(MASQUERADE).goto(CLUSTER)]
     );
-    let [rule] = &part.chains[CLUSTER][..] else {
-        panic!("{part:?}");
+    let [rule] = &rules.chains[CLUSTER][..] else {
+        panic!("{rules:?}");
     };
     let both = ["10.244.0.2:8080", "10.244.1.2:8080"].map(|one| one.parse().unwrap());
     assert_eq!(*rule, spread(Rule::new(), 6, &both, false));
-    // Only the endpoint of this node can meet itself.
+    // Only the local endpoint needs hairpin masquerading.
     let pair = |ip: &str| {
         let ip: IpAddr = ip.parse().unwrap();
         Entry {
@@ -97,104 +97,104 @@ fn all_addresses_lead_to_the_endpoints() {
             key: (ip, ip).into(),
         }
     };
-    assert!(part.entries.contains_key(&pair("10.244.0.2")));
-    assert!(!part.entries.contains_key(&pair("10.244.1.2")));
+    assert!(rules.entries.contains_key(&pair("10.244.0.2")));
+    assert!(!rules.entries.contains_key(&pair("10.244.1.2")));
 }
 
 #[test]
 fn without_endpoints_clients_are_refused() {
-    let part = made(&json!({}), &[]);
+    let rules = rules_with(&json!({}), &[]);
     for ip in ["10.96.0.1", "192.0.2.9", "203.0.113.5"] {
-        assert_eq!(leads(&part, Map::NoEndpointIps, Some(ip)), REJECT);
-        assert_eq!(leads(&part, Map::ServiceIps, Some(ip)), "");
+        assert_eq!(leads(&rules, Map::NoEndpointIps, Some(ip)), REJECT);
+        assert_eq!(leads(&rules, Map::ServiceIps, Some(ip)), "");
     }
-    assert_eq!(leads(&part, Map::NoEndpointPorts, None), REJECT);
-    assert!(part.chains.is_empty());
+    assert_eq!(leads(&rules, Map::NoEndpointPorts, None), REJECT);
+    assert!(rules.chains.is_empty());
 }
 
 #[test]
 fn local_traffic_from_outside_stays_on_the_node() {
     let local = json!({"externalTrafficPolicy": "Local"});
-    let part = made(&local, &[("10.244.0.2", "here"), ("10.244.1.2", "there")]);
-    assert_eq!(leads(&part, Map::ServiceIps, Some("10.96.0.1")), CLUSTER);
-    assert_eq!(leads(&part, Map::NodePorts, None), EXTERNAL);
+    let rules = rules_with(&local, &[("10.244.0.2", "here"), ("10.244.1.2", "there")]);
+    assert_eq!(leads(&rules, Map::ServiceIps, Some("10.96.0.1")), CLUSTER);
+    assert_eq!(leads(&rules, Map::NodePorts, None), EXTERNAL);
     let target = "10.244.0.2:8080".parse().unwrap();
     assert_eq!(
-        part.chains[LOCAL],
+        rules.chains[LOCAL],
         [spread(Rule::new(), 6, &[target], false)]
     );
-    let rules = &part.chains[EXTERNAL];
+    let rules = &rules.chains[EXTERNAL];
     assert_eq!(rules.len(), 3);
     assert_eq!(rules[2], Rule::new().goto(LOCAL));
-    // Nobody here: what comes from outside is dropped, pods and the node itself go on.
-    let part = made(&local, &[("10.244.1.2", "there")]);
-    assert_eq!(part.chains[EXTERNAL].len(), 2);
-    assert!(!part.chains.contains_key(LOCAL));
-    assert_eq!(leads(&part, Map::NoEndpointPorts, None), DROP);
-    assert_eq!(leads(&part, Map::NoEndpointIps, Some("203.0.113.5")), DROP);
-    assert_eq!(leads(&part, Map::NoEndpointIps, Some("10.96.0.1")), "");
+    // Without a local endpoint external traffic is dropped, but not that of pods and the node.
+    let rules = rules_with(&local, &[("10.244.1.2", "there")]);
+    assert_eq!(rules.chains[EXTERNAL].len(), 2);
+    assert!(!rules.chains.contains_key(LOCAL));
+    assert_eq!(leads(&rules, Map::NoEndpointPorts, None), DROP);
+    assert_eq!(leads(&rules, Map::NoEndpointIps, Some("203.0.113.5")), DROP);
+    assert_eq!(leads(&rules, Map::NoEndpointIps, Some("10.96.0.1")), "");
 }
 
 #[test]
 fn local_traffic_within_the_cluster_stays_on_the_node() {
     let local = json!({"internalTrafficPolicy": "Local"});
-    let part = made(&local, &[("10.244.0.2", "here"), ("10.244.1.2", "there")]);
-    assert_eq!(leads(&part, Map::ServiceIps, Some("10.96.0.1")), LOCAL);
-    assert_eq!(leads(&part, Map::NodePorts, None), EXTERNAL);
-    let part = made(&local, &[("10.244.1.2", "there")]);
-    assert_eq!(leads(&part, Map::ServiceIps, Some("10.96.0.1")), "");
-    assert_eq!(leads(&part, Map::NoEndpointIps, Some("10.96.0.1")), DROP);
+    let rules = rules_with(&local, &[("10.244.0.2", "here"), ("10.244.1.2", "there")]);
+    assert_eq!(leads(&rules, Map::ServiceIps, Some("10.96.0.1")), LOCAL);
+    assert_eq!(leads(&rules, Map::NodePorts, None), EXTERNAL);
+    let rules = rules_with(&local, &[("10.244.1.2", "there")]);
+    assert_eq!(leads(&rules, Map::ServiceIps, Some("10.96.0.1")), "");
+    assert_eq!(leads(&rules, Map::NoEndpointIps, Some("10.96.0.1")), DROP);
 }
 
 #[test]
-fn balancers_may_have_few_clients() {
+fn source_ranges_restrict_load_balancers() {
     let ranges = json!({"loadBalancerSourceRanges": ["198.51.100.0/24", "fd01::/16"]});
-    let part = made(&ranges, &[("10.244.0.2", "here")]);
+    let rules = rules_with(&ranges, &[("10.244.0.2", "here")]);
     let chain = "firewall-default/web/tcp/http";
-    assert_eq!(leads(&part, Map::FirewallIps, Some("203.0.113.5")), chain);
-    assert_eq!(leads(&part, Map::FirewallIps, Some("192.0.2.9")), "");
+    assert_eq!(leads(&rules, Map::FirewallIps, Some("203.0.113.5")), chain);
+    assert_eq!(leads(&rules, Map::FirewallIps, Some("192.0.2.9")), "");
     let range = "198.51.100.0/24".parse().unwrap();
     assert_eq!(
-        part.chains[chain],
+        rules.chains[chain],
         [Rule::new().from(&range).leave(), Rule::new().drop()]
     );
 }
 
 #[test]
-fn clients_keep_their_endpoint_if_asked() {
+fn session_affinity_keeps_a_clients_endpoint() {
     let sticky = json!({
         "sessionAffinity": "ClientIP",
         "sessionAffinityConfig": {"clientIP": {"timeoutSeconds": 60}},
     });
-    let part = made(&sticky, &[("10.244.0.2", "here"), ("10.244.1.2", "there")]);
+    let rules = rules_with(&sticky, &[("10.244.0.2", "here"), ("10.244.1.2", "there")]);
     let endpoint = "default/web/tcp/http/10.244.0.2/8080";
     let clients = format!("affinity-60-{endpoint}");
-    let rules = &part.chains[CLUSTER];
+    let rules = &rules.chains[CLUSTER];
     assert_eq!(rules.len(), 3);
     let known = Rule::new().is_in(&[Field::Ip4Source], &*clients);
     assert_eq!(rules[0], known.goto(format!("endpoint-{endpoint}")));
-    assert_eq!(part.chains.len(), 4);
+    assert_eq!(rules.chains.len(), 4);
     let set = Set::new(&clients, &[Type::Ip4]).dynamic(Duration::from_secs(60));
-    assert_eq!(part.memories[&clients], set);
-    assert_eq!(part.memories.len(), 2);
+    assert_eq!(rules.memories[&clients], set);
+    assert_eq!(rules.memories.len(), 2);
 }
 
 #[test]
-fn each_family_has_its_own() {
+fn each_ip_family_has_its_own_rules() {
     let settings = Settings::default();
     let service = service(&json!({}));
     let six = endpoints(&[("fd00:1::2", "here"), ("10.244.0.2", "here")]);
-    let part = part("default/web", &service, [&six], &settings, true);
-    assert_eq!(leads(&part, Map::ServiceIps, Some("fd00::1")), CLUSTER);
-    assert_eq!(leads(&part, Map::ServiceIps, Some("10.96.0.1")), "");
+    let rules = service_rules("default/web", &service, [&six], &settings, true);
+    assert_eq!(leads(&rules, Map::ServiceIps, Some("fd00::1")), CLUSTER);
+    assert_eq!(leads(&rules, Map::ServiceIps, Some("10.96.0.1")), "");
     let target = "[fd00:1::2]:8080".parse().unwrap();
     assert_eq!(
-        part.chains[CLUSTER],
+        rules.chains[CLUSTER],
         [spread(Rule::new(), 6, &[target], true)]
     );
     let headless = self::service(&json!({"clusterIP": "None"}));
     assert_eq!(
-        self::part("default/web", &headless, [&six], &settings, true),
+        service_rules("default/web", &headless, [&six], &settings, true),
         ServiceRules::default()
     );
 }

@@ -7,7 +7,7 @@ fn parse(flags: &[&str]) -> Result<Flags, clap::Error> {
 }
 
 #[test]
-fn flags_are_upstreams() {
+fn flags_match_kube_proxy() {
     let flags = parse(&[
         "--hostname-override=n1",
         "--cluster-cidr=10.244.0.0/16,fd00::/56",

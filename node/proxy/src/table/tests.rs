@@ -12,7 +12,7 @@ use super::*;
 use crate::endpoint::Slice;
 use crate::service::Service;
 
-fn part(chain: &str, target: &str) -> ServiceRules {
+fn service_rules(chain: &str, target: &str) -> ServiceRules {
     let ip: IpAddr = "10.96.0.1".parse().unwrap();
     let key = (ip, 6_u8, 80_u16).into();
     let verdict = Verdict::Goto(chain.to_owned());
@@ -32,11 +32,11 @@ fn part(chain: &str, target: &str) -> ServiceRules {
     }
 }
 
-fn change(state: &mut State, parts: &[(&str, ServiceRules)]) -> Vec<String> {
-    let parts = parts
+fn change(state: &mut State, rules_by_service: &[(&str, ServiceRules)]) -> Vec<String> {
+    let rules_by_service = rules_by_service
         .iter()
-        .map(|(owner, part)| ((*owner).to_owned(), part.clone()));
-    let batch = state.change(parts.collect());
+        .map(|(owner, service_rules)| ((*owner).to_owned(), service_rules.clone()));
+    let batch = state.change(rules_by_service.collect());
     let short = |object: &str| object.replace(" of table kube-proxy", "");
     batch.objects().map(short).collect()
 }
@@ -44,10 +44,13 @@ fn change(state: &mut State, parts: &[(&str, ServiceRules)]) -> Vec<String> {
 const ELEMENT: &str = "elements of set service-ips from 0a6000010600000000500000";
 
 #[test]
-fn a_change_touches_only_its_own() {
+fn a_change_touches_only_its_service() {
     let mut state = State::new(false, Settings::default());
     state.reset(Settings::default(), BTreeMap::new());
-    let (a, b) = (part("a", "10.0.0.1:1"), part("a", "10.0.0.2:1"));
+    let (a, b) = (
+        service_rules("a", "10.0.0.1:1"),
+        service_rules("a", "10.0.0.2:1"),
+    );
     assert_eq!(
         change(&mut state, &[("a", a.clone())]),
         ["chain a", "rule in chain a", ELEMENT]
@@ -64,7 +67,7 @@ fn a_change_touches_only_its_own() {
         change(&mut state, &[("a", ServiceRules::default())]),
         [ELEMENT, "rules of chain a"]
     );
-    // The chain is still there, and used again.
+    // The chain still exists, and is reused.
     assert_eq!(
         change(&mut state, &[("a", a)]),
         ["rule in chain a", ELEMENT]
@@ -73,9 +76,9 @@ fn a_change_touches_only_its_own() {
 }
 
 #[test]
-fn empty_chains_go_later() {
+fn empty_chains_are_deleted_later() {
     let mut state = State::new(false, Settings::default());
-    change(&mut state, &[("a", part("a", "10.0.0.1:1"))]);
+    change(&mut state, &[("a", service_rules("a", "10.0.0.1:1"))]);
     change(&mut state, &[("a", ServiceRules::default())]);
     assert!(state.has_retired());
     assert_eq!(state.sweep().len(), 2);
@@ -83,14 +86,14 @@ fn empty_chains_go_later() {
 }
 
 #[test]
-fn the_first_of_two_services_has_an_address() {
+fn the_first_service_wins_a_contested_address() {
     let mut state = State::new(false, Settings::default());
-    change(&mut state, &[("b", part("b", "10.0.0.1:1"))]);
+    change(&mut state, &[("b", service_rules("b", "10.0.0.1:1"))]);
     // From b to a, and back when a is gone.
-    let taken = change(&mut state, &[("a", part("a", "10.0.0.2:1"))]);
+    let taken = change(&mut state, &[("a", service_rules("a", "10.0.0.2:1"))]);
     assert_eq!(taken, ["chain a", "rule in chain a", ELEMENT, ELEMENT]);
     assert_eq!(
-        change(&mut state, &[("c", part("c", "10.0.0.3:1"))]),
+        change(&mut state, &[("c", service_rules("c", "10.0.0.3:1"))]),
         ["chain c", "rule in chain c"]
     );
     assert_eq!(
@@ -128,27 +131,30 @@ fn ipv6_has_the_same_rules() {
         ..Settings::default()
     };
     let mut state = State::new(true, settings.clone());
-    let parts = [("fd00::1", "None"), ("fd00::2", "ClientIP")].map(|(ip, affinity)| {
+    let rules_by_service = [("fd00::1", "None"), ("fd00::2", "ClientIP")].map(|(ip, affinity)| {
         let object = json!({"spec": {"clusterIP": ip, "ports": [{"port": 80}], "sessionAffinity": affinity}});
         let service = Service::of(serde_json::from_value(object).unwrap());
-        (ip.to_owned(), crate::rules::part(ip, &service, &slices, &settings, true))
+        (ip.to_owned(), crate::rules::service_rules(ip, &service, &slices, &settings, true))
     });
-    nftables::apply(&state.reset(settings, parts.into())).unwrap();
-    let ask = |target: &str| {
+    nftables::apply(&state.reset(settings, rules_by_service.into())).unwrap();
+    let fetch = |target: &str| {
         let mut text = String::new();
         let stream = TcpStream::connect(target);
         stream.unwrap().read_to_string(&mut text).unwrap();
         text
     };
-    let both = eventually(Duration::from_secs(20), || ask("[fd00::1]:80") == "fd01::1")
-        && eventually(Duration::from_secs(20), || ask("[fd00::1]:80") == "fd01::2");
+    let both = eventually(Duration::from_secs(20), || {
+        fetch("[fd00::1]:80") == "fd01::1"
+    }) && eventually(Duration::from_secs(20), || {
+        fetch("[fd00::1]:80") == "fd01::2"
+    });
     assert!(both);
-    let kept = ask("[fd00::2]:80");
+    let kept = fetch("[fd00::2]:80");
     for _ in 0..20 {
-        assert_eq!(ask("[fd00::2]:80"), kept);
+        assert_eq!(fetch("[fd00::2]:80"), kept);
     }
     assert!(TcpStream::connect("[fd00::1]:81").is_err());
-    // Whoever looks at the rules sees them.
+    // `nft` can list the rules.
     assert!(
         netns::script("nft list ruleset")
             .unwrap()

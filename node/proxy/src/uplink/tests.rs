@@ -57,7 +57,7 @@ fn forwarding_serves_only_the_cluster_and_is_restored() {
     let uplink = start();
     netns::script("nft flush ruleset").unwrap();
     runtime.block_on(uplink.repair(false)).unwrap();
-    // With nothing to repair, this only asks nftables.
+    // With nothing to repair, this only reads from nftables.
     assert!(needs_blocking_thread(uplink.repair(false)));
 
     // Both datagrams take the same path, so the first to arrive shows that the other was dropped.

@@ -1,5 +1,5 @@
-//! Connections to Services, in networks of the test's own: a node with two pods on a bridge, and somebody
-//! outside. The objects are written to our API server; the proxy runs in the test.
+//! Connections to Services, in network namespaces: a node with two pods on a bridge, and an external client. The
+//! objects are written to Pintle's API server; the proxy runs in the test.
 //!
 //! Needs root, and the binary: `cargo build -p pintle`.
 
@@ -19,10 +19,10 @@ use reconcile::supervise;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use network::{ask, datagram};
+use network::{datagram, fetch};
 use objects::{endpoints, service};
 
-/// How long anything may take; far longer than it does.
+/// A generous timeout for every wait.
 const LIMIT: Duration = Duration::from_secs(20);
 const OUTSIDE: &str = "outside";
 
@@ -54,7 +54,7 @@ fn services_lead_to_their_endpoints() {
     balancer(&objects);
     affinity(&objects);
     datagrams(&objects);
-    made_anew();
+    restored_after_flush();
     stop.cancel();
     runtime.block_on(running).unwrap();
     proxy::cleanup().unwrap();
@@ -77,11 +77,11 @@ impl Objects<'_> {
     }
 }
 
-/// Waits until a connection is answered so.
-fn answers(from: &str, target: &str, wanted: &str) {
+/// Waits until a connection gets this response.
+fn assert_response(from: &str, target: &str, wanted: &str) {
     let mut last = String::new();
     let fine = eventually(LIMIT, || {
-        last = ask(from, target);
+        last = fetch(from, target);
         last == wanted
     });
     let rules = || netns::script("nft list ruleset; conntrack -L 2>/dev/null || true").unwrap();
@@ -98,16 +98,16 @@ fn cluster_ip(objects: &Objects) {
         &json!({"clusterIP": "10.96.0.20", "ports": [{"port": 80}]}),
     );
     objects.endpoints("web", &["p1"]);
-    // The node itself is masqueraded, pods keep their address, but for one that meets itself.
-    answers("", "10.96.0.20:80", "p1 saw 10.244.0.1");
-    answers("p2", "10.96.0.20:80", "p1 saw 10.244.0.3");
-    answers("p1", "10.96.0.20:80", "p1 saw 10.244.0.1");
+    // The node itself is masqueraded. Pods keep their address, except in hairpin traffic.
+    assert_response("", "10.96.0.20:80", "p1 saw 10.244.0.1");
+    assert_response("p2", "10.96.0.20:80", "p1 saw 10.244.0.3");
+    assert_response("p1", "10.96.0.20:80", "p1 saw 10.244.0.1");
     objects.endpoints("web", &["p2"]);
-    answers("", "10.96.0.20:80", "p2 saw 10.244.0.1");
+    assert_response("", "10.96.0.20:80", "p2 saw 10.244.0.1");
     objects.endpoints("web", &["p1", "p2"]);
     let mut seen = BTreeSet::new();
     let both = eventually(LIMIT, || {
-        seen.insert(ask("", "10.96.0.20:80"));
+        seen.insert(fetch("", "10.96.0.20:80"));
         seen.len() == 2
     });
     assert!(both, "{seen:?}");
@@ -119,8 +119,8 @@ fn refused(objects: &Objects) {
         &json!({"clusterIP": "10.96.0.21", "ports": [{"port": 80}]}),
     );
     for from in ["", "p1"] {
-        answers(from, "10.96.0.21:80", "connection refused");
-        answers(from, "10.96.0.20:81", "connection refused");
+        assert_response(from, "10.96.0.21:80", "connection refused");
+        assert_response(from, "10.96.0.20:81", "connection refused");
     }
 }
 
@@ -131,12 +131,12 @@ fn node_port(objects: &Objects) {
         &json!({"type": "NodePort", "clusterIP": "10.96.0.22", "ports": ports}),
     );
     objects.endpoints("open", &["p1"]);
-    answers(OUTSIDE, "192.0.2.2:30080", "p1 saw 10.244.0.1");
-    answers("", "192.0.2.2:30080", "p1 saw 10.244.0.1");
-    answers("p1", "192.0.2.2:30080", "p1 saw 10.244.0.1");
-    assert_eq!(ask("", "127.0.0.1:30080"), "connection refused");
+    assert_response(OUTSIDE, "192.0.2.2:30080", "p1 saw 10.244.0.1");
+    assert_response("", "192.0.2.2:30080", "p1 saw 10.244.0.1");
+    assert_response("p1", "192.0.2.2:30080", "p1 saw 10.244.0.1");
+    assert_eq!(fetch("", "127.0.0.1:30080"), "connection refused");
     objects.endpoints("open", &[]);
-    answers(OUTSIDE, "192.0.2.2:30080", "connection refused");
+    assert_response(OUTSIDE, "192.0.2.2:30080", "connection refused");
 }
 
 fn from_outside(objects: &Objects) {
@@ -147,10 +147,10 @@ fn from_outside(objects: &Objects) {
     });
     objects.service("local", &spec);
     objects.endpoints("local", &["p2"]);
-    // The client's own address arrives.
-    answers(OUTSIDE, "192.0.2.2:30081", "p2 saw 192.0.2.1");
-    answers(OUTSIDE, "192.0.2.200:80", "p2 saw 192.0.2.1");
-    answers("p1", "192.0.2.200:80", "p2 saw 10.244.0.2");
+    // The client's address is preserved.
+    assert_response(OUTSIDE, "192.0.2.2:30081", "p2 saw 192.0.2.1");
+    assert_response(OUTSIDE, "192.0.2.200:80", "p2 saw 192.0.2.1");
+    assert_response("p1", "192.0.2.200:80", "p2 saw 10.244.0.2");
 }
 
 fn balancer(objects: &Objects) {
@@ -163,10 +163,10 @@ fn balancer(objects: &Objects) {
     objects
         .runtime
         .block_on(objects::balance(&objects.client, "balanced", "192.0.2.201"));
-    answers(OUTSIDE, "192.0.2.201:80", "p1 saw 192.0.2.1");
+    assert_response(OUTSIDE, "192.0.2.201:80", "p1 saw 192.0.2.1");
     netns::script("ip netns exec outside ip address add 192.0.2.130/24 dev eth0").unwrap();
     assert_eq!(
-        network::ask_as(OUTSIDE, "192.0.2.130", "192.0.2.201:80"),
+        network::fetch_from(OUTSIDE, "192.0.2.130", "192.0.2.201:80"),
         "timed out"
     );
     let health = || harness::get("192.0.2.2:30999", "/healthz").unwrap();
@@ -190,13 +190,13 @@ fn affinity(objects: &Objects) {
     });
     objects.service("sticky", &spec);
     objects.endpoints("sticky", &["p1", "p2"]);
-    let first = || ask("", "10.96.0.25:80")[..2].to_owned();
+    let first = || fetch("", "10.96.0.25:80")[..2].to_owned();
     assert!(eventually(LIMIT, || first().starts_with('p')));
     let kept = first();
     for _ in 0..20 {
         assert_eq!(first(), kept);
     }
-    // Its endpoint goes: another is drawn, and kept when the first is back.
+    // When its endpoint is removed the client gets another, and keeps that when the first returns.
     let other = if kept == "p1" { "p2" } else { "p1" };
     objects.endpoints("sticky", &[other]);
     assert!(eventually(LIMIT, || first() == other));
@@ -213,16 +213,16 @@ fn datagrams(objects: &Objects) {
     let ports = json!([{"port": 53, "protocol": "UDP"}]);
     objects.service("names", &json!({"clusterIP": "10.96.0.26", "ports": ports}));
     objects.endpoints("names", &["p1"]);
-    // One client that goes on from one port is led to where the endpoint is now.
+    // A client that keeps its source port reaches the new endpoint.
     let socket = network::datagrams("p1");
     assert!(eventually(LIMIT, || datagram(&socket, "10.96.0.26:53") == "p1"));
     objects.endpoints("names", &["p2"]);
     assert!(eventually(LIMIT, || datagram(&socket, "10.96.0.26:53") == "p2"));
 }
 
-/// Somebody has emptied the packet filter.
-fn made_anew() {
+/// The rules are restored after `nft flush ruleset`.
+fn restored_after_flush() {
     netns::script("nft flush ruleset").unwrap();
-    let back = || ask("p2", "10.96.0.22:80") == "connection refused";
+    let back = || fetch("p2", "10.96.0.22:80") == "connection refused";
     assert!(eventually(Duration::from_secs(60), back));
 }

@@ -1,4 +1,4 @@
-//! The networks, who listens in them, and asking from them.
+//! The test's network namespaces, with their servers and clients.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -9,8 +9,8 @@ use harness::netns;
 /// ```text
 /// outside 192.0.2.1 ── 192.0.2.2 node 10.244.0.1 ── bridge ── p1 10.244.0.2, p2 10.244.0.3
 /// ```
-/// A bridge gives a packet back to where it came from only in hairpin mode, which whoever makes pods' networks
-/// has to set: else no pod reaches itself through a Service.
+/// A bridge sends a packet back to its source port only in hairpin mode, which the CNI plugin must set. Without it no
+/// pod reaches itself through a Service.
 const NETWORKS: &str = "
 ip netns add outside
 ip link add eth0 type veth peer name eth0 netns outside
@@ -35,7 +35,7 @@ for pod in 1 2; do
 done
 ";
 
-/// Makes the networks; in each pod somebody says who they are and whom they see, over TCP and UDP.
+/// Creates the namespaces. Each pod responds over TCP and UDP with its name and the client's address.
 pub(crate) fn make() {
     netns::script(NETWORKS).unwrap();
     for pod in ["p1", "p2"] {
@@ -64,12 +64,12 @@ pub(crate) fn make() {
     }
 }
 
-/// What is said at an address, or why nothing is. An empty network is the node's own.
-pub(crate) fn ask(from: &str, target: &str) -> String {
+/// The response from an address, or the error. An empty `from` is the node's namespace.
+pub(crate) fn fetch(from: &str, target: &str) -> String {
     let target: SocketAddr = target.parse().unwrap();
     let work = move || {
         let stream = TcpStream::connect_timeout(&target, Duration::from_secs(2));
-        told(stream)
+        read_response(stream)
     };
     if from.is_empty() {
         return work();
@@ -77,15 +77,15 @@ pub(crate) fn ask(from: &str, target: &str) -> String {
     netns::within(from, work).unwrap().join().unwrap().unwrap()
 }
 
-/// The same from one of several addresses.
-pub(crate) fn ask_as(from: &str, address: &str, target: &str) -> String {
+/// As [`fetch`], from a given source address.
+pub(crate) fn fetch_from(from: &str, address: &str, target: &str) -> String {
     let command =
         format!("ip netns exec {from} ip route replace {target} src {address} via 192.0.2.2");
     netns::script(&command.replace(":80", "")).unwrap();
-    ask(from, target)
+    fetch(from, target)
 }
 
-fn told(stream: std::io::Result<TcpStream>) -> String {
+fn read_response(stream: std::io::Result<TcpStream>) -> String {
     let mut text = String::new();
     let read = stream.and_then(|mut stream| {
         stream.set_read_timeout(Some(Duration::from_secs(2)))?;
@@ -111,13 +111,13 @@ pub(crate) fn datagrams(from: &str) -> UdpSocket {
     socket
 }
 
-/// What is said to a datagram.
+/// Sends a datagram, and returns the response or the error.
 pub(crate) fn datagram(socket: &UdpSocket, target: &str) -> String {
     let mut buffer = [0; 16];
-    let answered = socket
+    let received = socket
         .send_to(b"?", target)
         .and_then(|_| harness::uninterrupted(|| socket.recv(&mut buffer)));
-    answered.map_or_else(
+    received.map_or_else(
         |error| error.to_string(),
         |length| String::from_utf8_lossy(&buffer[..length]).into_owned(),
     )

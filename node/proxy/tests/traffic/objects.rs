@@ -1,4 +1,4 @@
-//! What is written to the API server.
+//! Writes the test's Services and EndpointSlices to the API server.
 
 use harness::Kubernetes;
 use kube::config::{KubeConfigOptions, Kubeconfig};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::LIMIT;
 
-/// The administrator, once the server is ready.
+/// An administrator's client, once the server is ready.
 pub(crate) async fn client(server: &Kubernetes) -> Client {
     let file = Kubeconfig::read_from(server.kubeconfig()).unwrap();
     let options = KubeConfigOptions::default();
@@ -28,14 +28,14 @@ pub(crate) async fn client(server: &Kubernetes) -> Client {
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 
-/// Makes a Service without a selector: its endpoints are ours to write.
+/// Creates a Service without a selector, so that the test controls its endpoints.
 pub(crate) async fn service(client: &Client, name: &str, spec: &Value) {
     let object =
         json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec});
     call::create(client, SERVICES, &object).await.unwrap();
 }
 
-/// Says that a balancer has taken the Service.
+/// Sets a Service's load balancer status.
 pub(crate) async fn balance(client: &Client, name: &str, address: &str) {
     let path = format!("{SERVICES}/{name}");
     let status = format!("{path}/status");
@@ -46,7 +46,7 @@ pub(crate) async fn balance(client: &Client, name: &str, address: &str) {
     edited.await.unwrap();
 }
 
-/// These pods are a Service's endpoints, and no others.
+/// Replaces a Service's endpoints with these pods.
 pub(crate) async fn endpoints(client: &Client, name: &str, pods: &[&str]) {
     let address = |pod: &&str| {
         if *pod == "p1" {

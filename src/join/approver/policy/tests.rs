@@ -28,9 +28,9 @@ fn usual(user: &str, kind: Kind, name: &str, address: &str, key: Option<&str>) -
     csr(user, kind, &kind.request(&node, key).unwrap(), address)
 }
 
-fn facts(ca: &str, created: &str) -> Facts {
+fn state(ca: &str, created: &str) -> ClusterState {
     let reserved = ["kubernetes", "10.0.0.1", "*.api.example"];
-    Facts {
+    ClusterState {
         ca: ca.to_owned(),
         reserved: reserved.map(str::to_owned).into(),
         nodes: vec![json!({
@@ -43,8 +43,8 @@ fn facts(ca: &str, created: &str) -> Facts {
     }
 }
 
-fn verdict(csr: &Value, facts: &Facts) -> String {
-    let checked = Application::parse(csr).and_then(|it| it.check(facts));
+fn verdict(csr: &Value, state: &ClusterState) -> String {
+    let checked = Application::parse(csr).and_then(|it| it.check(state));
     checked.err().unwrap_or_else(|| "approved".to_owned())
 }
 
@@ -81,9 +81,9 @@ fn names_and_addresses_of_others_are_refused() {
         ("system:node:old", Serving, "old", "10.0.0.2", "approved"),
         ("alice", Proxy, "new", "10.0.0.9", "may not request"),
     ];
-    let facts = facts("", "2020-01-01T00:00:00Z");
+    let state = state("", "2020-01-01T00:00:00Z");
     for (user, kind, name, address, expected) in cases {
-        let verdict = verdict(&usual(user, kind, name, address, None), &facts);
+        let verdict = verdict(&usual(user, kind, name, address, None), &state);
         assert!(
             verdict.contains(expected),
             "{user} {kind:?} {name} {address}: {verdict}"
@@ -95,20 +95,20 @@ fn names_and_addresses_of_others_are_refused() {
         (Serving, NEW, Some(NODES), Some("kubernetes".to_owned())),
     ] {
         let request = Request::new(name, organization, host.as_slice(), &[]).unwrap();
-        let verdict = verdict(&csr(NEW, kind, &request, "10.0.0.9"), &facts);
+        let verdict = verdict(&csr(NEW, kind, &request, "10.0.0.9"), &state);
         assert!(verdict.contains("other names"), "{name}: {verdict}");
     }
 }
 
 #[test]
 fn an_expired_certificate_proves_a_name_only_with_its_key() {
-    let cluster = |folder: &tempfile::TempDir| {
+    let cluster = |directory: &tempfile::TempDir| {
         let names = pki::Names {
             node: "old".to_owned(),
             ..pki::Names::default()
         };
         let issued: Timestamp = "2020-01-01T00:00:00Z".parse().unwrap();
-        pki::ensure(folder.path(), &names, issued.into()).unwrap()
+        pki::ensure(directory.path(), &names, issued.into()).unwrap()
     };
     let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let [own, foreign] = folders.each_ref().map(cluster);
@@ -122,11 +122,11 @@ fn an_expired_certificate_proves_a_name_only_with_its_key() {
     ] {
         let mut csr = usual(TOKEN, Kind::Kubelet, "old", "10.0.0.2", Some(&key.key_pem));
         csr["metadata"]["annotations"][PREVIOUS] = cert.cert_pem.clone().into();
-        let mut facts = facts(&own.ca.cert_pem, created);
-        facts.removed = during.parse().ok();
-        assert!(verdict(&csr, &facts).contains("already exists"));
-        facts.removed = None;
-        let verdict = verdict(&csr, &facts);
+        let mut state = state(&own.ca.cert_pem, created);
+        state.removed = during.parse().ok();
+        assert!(verdict(&csr, &state).contains("already exists"));
+        state.removed = None;
+        let verdict = verdict(&csr, &state);
         assert!(verdict.contains(expected), "{cert:?} {key:?}: {verdict}");
     }
 }

@@ -19,9 +19,9 @@ fn commit_server(repository: &Path, server: &str) -> String {
 }
 
 #[test]
-fn it_is_the_server_of_the_newest_table_of_the_store() {
-    let folder = tempfile::tempdir().unwrap();
-    let workspace = folder.path();
+fn the_commit_of_the_newest_store_results_is_chosen() {
+    let directory = tempfile::tempdir().unwrap();
+    let workspace = directory.path();
     let server = || {
         let tree = check_out(workspace, &commit(workspace, "results/").unwrap()).unwrap();
         std::fs::read_to_string(tree.join("server")).unwrap()
@@ -43,16 +43,23 @@ fn it_is_the_server_of_the_newest_table_of_the_store() {
 }
 
 #[test]
-fn without_a_history_nothing_is_guessed() {
-    let folder = tempfile::tempdir().unwrap();
-    let (whole, shallow) = (folder.path().join("whole"), folder.path().join("shallow"));
+fn no_commit_is_chosen_without_git_history() {
+    let directory = tempfile::tempdir().unwrap();
+    let (whole, shallow) = (
+        directory.path().join("whole"),
+        directory.path().join("shallow"),
+    );
     let recorded = record(&whole, "first", "store.json");
     record(&whole, "second", "notes.md");
     let source = format!("file://{}", whole.display());
-    git(folder.path(), &["clone", "--depth=1", &source, "shallow"]).unwrap();
+    git(
+        directory.path(),
+        &["clone", "--depth=1", &source, "shallow"],
+    )
+    .unwrap();
 
     assert_eq!(commit(&whole, "results"), Some(recorded));
     assert_eq!(commit(&whole, "elsewhere"), None);
     assert_eq!(commit(&shallow, "results"), None);
-    assert_eq!(commit(folder.path(), "whole/results"), None);
+    assert_eq!(commit(directory.path(), "whole/results"), None);
 }

@@ -1,9 +1,9 @@
 use super::*;
 
-pub(super) fn decide(authorizer: &NodeAuthorizer, asked: &Attributes<'_>) -> Result<(), String> {
-    match authorizer.authorize(asked) {
-        Decision::Allow(why) if why.is_empty() => Ok(()),
-        Decision::NoOpinion(why) => Err(why),
+pub(super) fn decide(authorizer: &NodeAuthorizer, request: &Attributes<'_>) -> Result<(), String> {
+    match authorizer.authorize(request) {
+        Decision::Allow(reason) if reason.is_empty() => Ok(()),
+        Decision::NoOpinion(reason) => Err(reason),
         other => panic!("{other:?}"),
     }
 }
@@ -113,14 +113,14 @@ const ON_N1: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-fn nodes_reach_what_their_pods_need() {
+fn a_node_may_read_the_objects_of_its_pods() {
     let authorizer = running();
     let (own, other) = (node("n1"), node("n2"));
     for (group, resource, name) in ON_N1 {
         decide(&authorizer, &get(&own, group, resource, name)).expect(name);
-        let why = decide(&authorizer, &get(&other, group, resource, name)).unwrap_err();
+        let reason = decide(&authorizer, &get(&other, group, resource, name)).unwrap_err();
         assert_eq!(
-            why,
+            reason,
             "no relationship found between node 'n2' and this object"
         );
     }
@@ -140,15 +140,15 @@ fn nodes_reach_what_their_pods_need() {
 }
 
 #[test]
-fn nodes_lose_what_goes_away() {
+fn access_ends_with_the_last_reference() {
     let mut authorizer = running();
     let (own, other) = (node("n1"), node("n2"));
-    // A pod of the same name elsewhere takes everything with it.
+    // Recreating the pod on another node moves the access there.
     authorizer.graph.put("Pod", "dev", "web", &pod("n2"));
     decide(&authorizer, &get(&own, "", "secrets", "pull")).unwrap_err();
     decide(&authorizer, &get(&other, "", "secrets", "pull")).unwrap();
     decide(&authorizer, &get(&other, "", "persistentvolumes", "pv")).unwrap();
-    // Two pods may need the same.
+    // Two pods may refer to the same object.
     authorizer.graph.put("Pod", "dev", "web2", &pod("n2"));
     authorizer.graph.remove("Pod", "dev", "web");
     decide(&authorizer, &get(&other, "", "secrets", "pull")).unwrap();
@@ -173,7 +173,7 @@ fn nodes_lose_what_goes_away() {
 }
 
 #[test]
-fn mirrors_of_static_pods_give_nothing() {
+fn mirror_pods_grant_no_access() {
     let mut authorizer = NodeAuthorizer::default();
     let mut mirror = pod("n1");
     mirror["metadata"]["annotations"] = json!({"kubernetes.io/config.mirror": "x"});
@@ -185,7 +185,7 @@ fn mirrors_of_static_pods_give_nothing() {
 }
 
 #[test]
-fn nodes_may_list_what_is_theirs() {
+fn lists_need_a_selector_for_the_own_node() {
     let authorizer = running();
     let own = node("n1");
     let select = |field, is_equal, value| {
@@ -195,7 +195,7 @@ fn nodes_may_list_what_is_theirs() {
             value,
         }]
     };
-    let ask = |group: &'static str, resource: &'static str, fields: &[FieldRequirement<'_>]| {
+    let list = |group: &'static str, resource: &'static str, fields: &[FieldRequirement<'_>]| {
         decide(
             &authorizer,
             &Attributes {
@@ -209,15 +209,15 @@ fn nodes_may_list_what_is_theirs() {
         ("resource.k8s.io", "resourceslices"),
         ("certificates.k8s.io", "podcertificaterequests"),
     ] {
-        ask(group, resource, &select("spec.nodeName", true, "n1")).unwrap();
-        ask(group, resource, &select("spec.nodeName", false, "n1")).unwrap_err();
-        ask(group, resource, &select("spec.nodeName", true, "n2")).unwrap_err();
-        ask(group, resource, &select("metadata.name", true, "n1")).unwrap_err();
+        list(group, resource, &select("spec.nodeName", true, "n1")).unwrap();
+        list(group, resource, &select("spec.nodeName", false, "n1")).unwrap_err();
+        list(group, resource, &select("spec.nodeName", true, "n2")).unwrap_err();
+        list(group, resource, &select("metadata.name", true, "n1")).unwrap_err();
     }
 }
 
 #[test]
-fn nodes_are_known_by_name_and_group() {
+fn a_node_is_identified_by_user_name_and_group() {
     assert_eq!(node_of(&node("n1")), Some("n1"));
     let mut user = node("n1");
     user.groups.clear();
@@ -227,8 +227,8 @@ fn nodes_are_known_by_name_and_group() {
         decide(&authorizer, &get(&user, "", "secrets", "vol")),
         Err(String::new())
     );
-    let why = decide(&authorizer, &get(&node(""), "", "secrets", "vol")).unwrap_err();
-    assert_eq!(why, "unknown node for user \"system:node:\"");
+    let reason = decide(&authorizer, &get(&node(""), "", "secrets", "vol")).unwrap_err();
+    assert_eq!(reason, "unknown node for user \"system:node:\"");
     assert!(authorizer.rules(&node("n1"), "dev").is_incomplete);
     assert!(!authorizer.rules(&user, "dev").is_incomplete);
 }

@@ -2,19 +2,24 @@ use super::reads::{decide, running};
 use super::*;
 
 #[test]
-fn refusals_are_those_of_upstream() {
+fn denial_reasons_match_kubernetes() {
     let authorizer = running();
     let own = node("n1");
-    let why = |verb: &str, group: &str, resource: &str, part: &str, namespace: &str, name: &str| {
-        let asked = Attributes {
-            subresource: part,
+    let reason = |verb: &str,
+                  group: &str,
+                  resource: &str,
+                  subresource: &str,
+                  namespace: &str,
+                  name: &str| {
+        let request = Attributes {
+            subresource,
             namespace,
             name,
             ..Attributes::of_resource(&own, verb, group, resource)
         };
-        match decide(&authorizer, &asked) {
+        match decide(&authorizer, &request) {
             Ok(()) => "allowed".to_owned(),
-            Err(why) => why,
+            Err(reason) => reason,
         }
     };
     let storage = "storage.k8s.io";
@@ -22,32 +27,32 @@ fn refusals_are_those_of_upstream() {
     let certificates = "certificates.k8s.io";
     let resources = "resource.k8s.io";
     assert_eq!(
-        why("update", "", "secrets", "", "dev", "vol"),
+        reason("update", "", "secrets", "", "dev", "vol"),
         "can only read resources of this type"
     );
     assert_eq!(
-        why("get", "", "secrets", "x", "dev", "vol"),
+        reason("get", "", "secrets", "x", "dev", "vol"),
         "cannot read subresource"
     );
     assert_eq!(
-        why("get", "", "secrets", "", "", "vol"),
+        reason("get", "", "secrets", "", "", "vol"),
         "can only read namespaced object of this type"
     );
     assert_eq!(
-        why("list", "", "secrets", "", "dev", ""),
+        reason("list", "", "secrets", "", "dev", ""),
         "No Object name found"
     );
-    assert_eq!(why("list", "", "secrets", "", "dev", "vol"), "allowed");
+    assert_eq!(reason("list", "", "secrets", "", "dev", "vol"), "allowed");
     assert_eq!(
-        why("list", "", "persistentvolumes", "", "", "pv"),
+        reason("list", "", "persistentvolumes", "", "", "pv"),
         "can only get individual resources of this type"
     );
     assert_eq!(
-        why("get", "", "persistentvolumes", "status", "", "pv"),
+        reason("get", "", "persistentvolumes", "status", "", "pv"),
         "cannot get subresource"
     );
     assert_eq!(
-        why(
+        reason(
             "patch",
             "",
             "persistentvolumeclaims",
@@ -58,76 +63,76 @@ fn refusals_are_those_of_upstream() {
         "allowed"
     );
     assert_eq!(
-        why("get", "", "persistentvolumeclaims", "status", "dev", "data"),
+        reason("get", "", "persistentvolumeclaims", "status", "dev", "data"),
         "can only get/update/patch this type"
     );
     assert_eq!(
-        why("create", "", "serviceaccounts", "token", "dev", "bot"),
+        reason("create", "", "serviceaccounts", "token", "dev", "bot"),
         "allowed"
     );
     assert_eq!(
-        why("create", "", "serviceaccounts", "", "dev", "bot"),
+        reason("create", "", "serviceaccounts", "", "dev", "bot"),
         "can only create token subresource of serviceaccount"
     );
     assert_eq!(
-        why("create", "", "serviceaccounts", "token", "dev", ""),
+        reason("create", "", "serviceaccounts", "token", "dev", ""),
         "can only create tokens for individual service accounts"
     );
     assert_eq!(
-        why("get", leases, "leases", "", "kube-node-lease", "n1"),
+        reason("get", leases, "leases", "", "kube-node-lease", "n1"),
         "allowed"
     );
     assert_eq!(
-        why("create", leases, "leases", "", "kube-node-lease", ""),
+        reason("create", leases, "leases", "", "kube-node-lease", ""),
         "allowed"
     );
     assert_eq!(
-        why("get", leases, "leases", "", "kube-node-lease", "n2"),
+        reason("get", leases, "leases", "", "kube-node-lease", "n2"),
         "can only access node lease with the same name as the requesting node"
     );
     assert_eq!(
-        why("get", leases, "leases", "", "dev", "n1"),
+        reason("get", leases, "leases", "", "dev", "n1"),
         "can only access leases in the \"kube-node-lease\" system namespace"
     );
     assert_eq!(
-        why("list", leases, "leases", "", "kube-node-lease", "n1"),
+        reason("list", leases, "leases", "", "kube-node-lease", "n1"),
         "can only get, create, update, patch, or delete a node lease"
     );
-    assert_eq!(why("get", storage, "csinodes", "", "", "n1"), "allowed");
+    assert_eq!(reason("get", storage, "csinodes", "", "", "n1"), "allowed");
     assert_eq!(
-        why("get", storage, "csinodes", "", "", "n2"),
+        reason("get", storage, "csinodes", "", "", "n2"),
         "can only access CSINode with the same name as the requesting node"
     );
     assert_eq!(
-        why("get", storage, "csinodes", "status", "", "n1"),
+        reason("get", storage, "csinodes", "status", "", "n1"),
         "CSINode status access requires CSIVolumeHealth feature"
     );
     assert_eq!(
-        why("get", storage, "csinodes", "x", "", "n1"),
+        reason("get", storage, "csinodes", "x", "", "n1"),
         "cannot authorize CSINode subresources"
     );
     assert_eq!(
-        why("list", storage, "csinodes", "", "", ""),
+        reason("list", storage, "csinodes", "", "", ""),
         "can only get, create, update, patch, or delete a CSINode"
     );
     assert_eq!(
-        why("create", resources, "resourceslices", "", "", ""),
+        reason("create", resources, "resourceslices", "", "", ""),
         "allowed"
     );
     assert_eq!(
-        why("list", resources, "resourceslices", "", "", ""),
+        reason("list", resources, "resourceslices", "", "", ""),
         "can only list/watch/deletecollection resourceslices with nodeName field selector"
     );
     assert_eq!(
-        why("get", resources, "resourceslices", "x", "", "s"),
+        reason("get", resources, "resourceslices", "x", "", "s"),
         "cannot authorize ResourceSlice subresources"
     );
     assert!(
-        why("x", resources, "resourceslices", "", "", "s")
+        reason("x", resources, "resourceslices", "", "", "s")
             .starts_with("only the following verbs are allowed")
     );
     assert_eq!(
-        why(
+        reason(
             "list",
             certificates,
             "podcertificaterequests",
@@ -138,7 +143,7 @@ fn refusals_are_those_of_upstream() {
         "can only list/watch podcertificaterequests with nodeName field selector"
     );
     assert_eq!(
-        why(
+        reason(
             "delete",
             certificates,
             "podcertificaterequests",
@@ -149,7 +154,7 @@ fn refusals_are_those_of_upstream() {
         "nodes may not delete podcertificaterequests"
     );
     assert_eq!(
-        why(
+        reason(
             "get",
             certificates,
             "podcertificaterequests",
@@ -159,30 +164,33 @@ fn refusals_are_those_of_upstream() {
         ),
         "nodes may not access the status subresource of PodCertificateRequests"
     );
-    assert_eq!(why("get", "", "nodes", "", "", "n1"), "allowed");
+    assert_eq!(reason("get", "", "nodes", "", "", "n1"), "allowed");
     assert_eq!(
-        why("list", "", "nodes", "", "", ""),
+        reason("list", "", "nodes", "", "", ""),
         "node 'n1' cannot read all nodes, only its own Node object"
     );
     assert_eq!(
-        why("get", "", "nodes", "", "", "n2"),
+        reason("get", "", "nodes", "", "", "n2"),
         "node 'n1' cannot read 'n2', only its own Node object"
     );
-    assert_eq!(why("patch", "", "nodes", "status", "", "n2"), "allowed");
-    assert_eq!(why("delete", "", "nodes", "", "", "n1"), "");
+    assert_eq!(reason("patch", "", "nodes", "status", "", "n2"), "allowed");
+    assert_eq!(reason("delete", "", "nodes", "", "", "n1"), "");
     assert_eq!(
-        why("list", "", "pods", "", "", ""),
+        reason("list", "", "pods", "", "", ""),
         "can only list/watch pods with spec.nodeName field selector"
     );
-    assert_eq!(why("watch", "", "pods", "", "dev", "web"), "allowed");
-    assert_eq!(why("patch", "", "pods", "status", "dev", "x"), "allowed");
-    assert_eq!(why("create", "", "pods", "eviction", "dev", "x"), "allowed");
-    assert_eq!(why("update", "", "pods", "", "dev", "web"), "");
-    // What every node needs comes from the role system:node.
-    assert_eq!(why("list", "", "services", "", "", ""), "allowed");
-    assert_eq!(why("create", "", "events", "", "dev", ""), "allowed");
+    assert_eq!(reason("watch", "", "pods", "", "dev", "web"), "allowed");
+    assert_eq!(reason("patch", "", "pods", "status", "dev", "x"), "allowed");
     assert_eq!(
-        why(
+        reason("create", "", "pods", "eviction", "dev", "x"),
+        "allowed"
+    );
+    assert_eq!(reason("update", "", "pods", "", "dev", "web"), "");
+    // Other resources follow the role system:node.
+    assert_eq!(reason("list", "", "services", "", "", ""), "allowed");
+    assert_eq!(reason("create", "", "events", "", "dev", ""), "allowed");
+    assert_eq!(
+        reason(
             "create",
             certificates,
             "certificatesigningrequests",
@@ -192,5 +200,5 @@ fn refusals_are_those_of_upstream() {
         ),
         "allowed"
     );
-    assert_eq!(why("list", "", "endpoints", "", "", ""), "");
+    assert_eq!(reason("list", "", "endpoints", "", "", ""), "");
 }

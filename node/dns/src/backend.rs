@@ -11,12 +11,12 @@ use crate::server::Server;
 use crate::source::Source;
 
 /// Where a server runs.
-pub(crate) enum Place<'a> {
+pub(crate) enum Backend<'a> {
     Local(Server),
     Daemon(&'a mut Supervisor),
 }
 
-impl Place<'_> {
+impl Backend<'_> {
     pub(crate) fn local() -> Self {
         Self::Local(Server::default())
     }
@@ -28,7 +28,7 @@ impl Place<'_> {
         listen: SocketAddr,
         report: impl Fn(Option<Ports>),
     ) -> Result<(), Error> {
-        // Before, names that exist would be denied.
+        // Until the informers are synced, existing names would get NXDOMAIN.
         source.synced().await;
         let served = match self {
             Self::Local(server) => serve_here(server, source, listen, report).await,
