@@ -19,6 +19,7 @@ const RESULTS: &str = "benches/results";
 
 /// The conda-forge package with Kubernetes' control plane and kubeadm.
 const KUBERNETES_PACKAGE: &str = "kubernetes-server=1.34.3";
+const KUBELET_PACKAGE: &str = "kubernetes-node=1.34.3";
 
 /// The store as it is installed, and its load generator.
 const BUILD_STORE: [&str; 6] = ["build", "--profile=dist", "-p", "etcdproxy", "-p", "load"];
@@ -40,7 +41,7 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
         Some((first, rest)) if first == "node" => {
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;
             cargo(workspace, &["build", "--release", "-p", "nodeload"])?;
-            measure(workspace, "release/nodeload", rest)
+            node(workspace, rest)
         }
         Some((first, rest)) if first == "cluster" => cluster::run(workspace, rest),
         Some((first, rest)) if first == "failover" => failover(workspace, rest),
@@ -77,6 +78,22 @@ fn failover(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
         .env("PINTLE_TEST_ETCD", links.join("etcd"))
         .env("PINTLE_TEST_ETCDCTL", links.join("etcdctl"));
     crate::run_visibly(&mut command)
+}
+
+fn node(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
+    crate::peers::install(&[
+        ("/usr/bin/containerd", "containerd"),
+        ("/usr/lib/cni/bridge", "containernetworking-plugins"),
+        ("/usr/sbin/iptables", "iptables"),
+    ])?;
+    let path = crate::conda::path_with(workspace, KUBELET_PACKAGE, "kubelet")?;
+    let mut command = Command::new(workspace.join("target/release/nodeload"));
+    crate::run_visibly(
+        command
+            .args(arguments)
+            .current_dir(workspace)
+            .env("PATH", path),
+    )
 }
 
 fn plane(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {

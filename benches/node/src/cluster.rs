@@ -1,4 +1,4 @@
-//! Runs `pintle up` as a child process, and measures the CPU time and memory of all its processes.
+//! Runs `pintle up` or `pintle join` as a child process, and measures the CPU time and memory of all its processes.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
@@ -11,7 +11,12 @@ use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use load::server::usage::Usage;
 
-/// A running `pintle up`. Dropping it calls [`Cluster::down`].
+use crate::{pods, processes};
+
+pub(crate) const NODE: &str = "one";
+pub(crate) const NODE_FLAGS: [&str; 3] = ["--node-name", NODE, "--kubelet-arg=max-pods=250"];
+
+/// A server or a joined node. Dropping it calls [`Cluster::down`].
 pub(crate) struct Cluster {
     program: PathBuf,
     directory: tempfile::TempDir,
@@ -47,26 +52,63 @@ impl Cluster {
         })
     }
 
+    /// As [`Self::new`], with a copy of the binary, so that it shares no pages with other processes.
+    pub(crate) fn with_own_binary(program: &Path, dir: &Path) -> anyhow::Result<Self> {
+        let mut cluster = Self::new(program, dir)?;
+        cluster.program = cluster.directory().join("pintle");
+        fs::copy(program, &cluster.program).context("failed to copy the binary")?;
+        Ok(cluster)
+    }
+
     /// The directory of its data and log.
     pub(crate) fn directory(&self) -> &Path {
         self.directory.path()
     }
 
-    fn data_dir(&self) -> PathBuf {
+    pub(crate) fn pid(&self) -> Option<u32> {
+        self.child.as_ref().map(Child::id)
+    }
+
+    pub(crate) fn kubeconfig(&self) -> PathBuf {
+        self.data_dir().join("admin.kubeconfig")
+    }
+
+    pub(crate) fn data_dir(&self) -> PathBuf {
         self.directory.path().join("data")
     }
 
     /// Starts it, and returns the time until its node was ready.
     pub(crate) fn start(&mut self) -> anyhow::Result<Duration> {
+        self.start_through(&[])
+    }
+
+    /// As [`Self::start`], through a command that executes its arguments.
+    pub(crate) fn start_through(&mut self, wrapper: &[&str]) -> anyhow::Result<Duration> {
+        self.spawn(
+            wrapper,
+            &[&["up"], &NODE_FLAGS[..]].concat(),
+            " is ready after ",
+        )
+    }
+
+    /// Starts the binary through `wrapper`, and returns the time until it has printed `ready`.
+    pub(crate) fn spawn(
+        &mut self,
+        wrapper: &[&str],
+        arguments: &[&str],
+        ready: &str,
+    ) -> anyhow::Result<Duration> {
         let log = self.directory.path().join("log");
+        let words: Vec<&Path> = wrapper
+            .iter()
+            .map(Path::new)
+            .chain([&*self.program])
+            .collect();
         let began = Instant::now();
-        let mut child = Command::new(&self.program)
-            .args([
-                "up",
-                "--node-name=one",
-                "--kubelet-arg=max-pods=250",
-                "--data-dir",
-            ])
+        let mut child = Command::new(words[0])
+            .args(&words[1..])
+            .args(arguments)
+            .arg("--data-dir")
             .arg(self.data_dir())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -79,12 +121,12 @@ impl Cluster {
             .context("failed to capture the cluster's stdout")?;
         self.child = Some(child);
         for line in BufReader::new(output).lines() {
-            if line?.contains(" is ready after ") {
+            if line?.contains(ready) {
                 return Ok(began.elapsed());
             }
         }
         bail!(
-            "pintle up exited before it was ready: {}",
+            "pintle exited before it was ready: {}",
             fs::read_to_string(log)?
         )
     }
@@ -98,8 +140,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Runs another command of the program on the same data directory.
-    pub(crate) fn pintle(&self, arguments: &[&str]) -> anyhow::Result<()> {
+    /// Runs another command of the program on the same data directory, and returns its stdout.
+    pub(crate) fn pintle(&self, arguments: &[&str]) -> anyhow::Result<String> {
         let done = Command::new(&self.program)
             .args(arguments)
             .arg("--data-dir")
@@ -111,7 +153,13 @@ impl Cluster {
             "pintle {}: {output}",
             arguments.join(" ")
         );
-        Ok(())
+        Ok(String::from_utf8(done.stdout)?)
+    }
+
+    pub(crate) fn import_image(&self) -> anyhow::Result<()> {
+        let image = harness::image::write(self.directory(), pods::IMAGE)?;
+        self.pintle(&["image", "import", &image.to_string_lossy()])
+            .map(drop)
     }
 
     /// Stops the pods and the process, and deletes the data.
@@ -124,7 +172,7 @@ impl Cluster {
 
     /// An administrator's client.
     pub(crate) async fn client(&self) -> anyhow::Result<Client> {
-        let file = Kubeconfig::read_from(self.data_dir().join("admin.kubeconfig"))?;
+        let file = Kubeconfig::read_from(self.kubeconfig())?;
         let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await?;
         Ok(Client::try_from(config)?)
     }
@@ -139,21 +187,13 @@ impl Cluster {
             }
             let id = process.file_name().unwrap_or_default().to_string_lossy();
             // The process may have exited.
-            let (Ok(usage), Ok(shares)) = (
-                Usage::of(&id),
-                fs::read_to_string(process.join("smaps_rollup")),
-            ) else {
+            let (Ok(usage), Some(pss)) = (Usage::of(&id), processes::pss_mib(&process)) else {
                 continue;
             };
-            let pss = shares.lines().find_map(|line| line.strip_prefix("Pss:"));
-            let pss = pss.and_then(|text| text.trim().strip_suffix(" kB"));
-            let pss: u32 = pss
-                .context("no Pss field in the process's memory statistics")?
-                .parse()?;
             used.cpu += usage.cpu;
             used.written_bytes += usage.written_bytes;
             used.rss_mib += usage.rss_kib as f64 / 1024.0;
-            used.pss_mib += f64::from(pss) / 1024.0;
+            used.pss_mib += pss;
         }
         Ok(used)
     }

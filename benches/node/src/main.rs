@@ -2,11 +2,14 @@
 //!
 //!     cargo xtask bench node
 //!
-//! It runs as root in its own network namespace, and leaves nothing behind. The targets are absolute limits rather than
-//! ratios, because no other system runs all of this in one process.
+//! It runs as root in its own network namespace, and leaves nothing behind.
 
+mod capped;
 mod cluster;
+mod compare;
+mod kubelet;
 mod pods;
+mod processes;
 mod report;
 mod services;
 mod volume;
@@ -23,6 +26,21 @@ use load::report::machine::{About, check_disk};
 
 use crate::cluster::Cluster;
 use crate::report::{Measurement, Unit, median};
+
+/// The address of this machine in the benchmark's network namespace.
+const HOST: &str = "10.99.0.1";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Stage {
+    /// Start, idle cost, pods and Services of one server
+    Cluster,
+    /// Writes to a volume
+    Volume,
+    /// A server with 20 pods under a memory limit
+    Capped,
+    /// A joined node beside Kubernetes' kubelet with containerd
+    Kubelet,
+}
 
 /// Starts whole clusters on this machine and measures them
 #[derive(Debug, Parser)]
@@ -49,6 +67,15 @@ struct Cli {
     /// Number of Service updates whose propagation is timed
     #[arg(long, default_value_t = 300)]
     changes: usize,
+    /// Number of pods in the comparison with Kubernetes' kubelet
+    #[arg(long, default_value_t = 100)]
+    compared_pods: usize,
+    /// Seconds for which pods with probes are kept running
+    #[arg(long, default_value_t = 120)]
+    steady: u64,
+    /// Run only this stage
+    #[arg(long, conflicts_with = "only_volume")]
+    only: Option<Stage>,
     /// Measure only the writes to a volume
     #[arg(long)]
     only_volume: bool,
@@ -106,15 +133,29 @@ async fn measure(cli: &Cli, results: &mut Vec<Measurement>) -> anyhow::Result<()
     ensure!(cli.starts > 0, "at least one start is needed");
     let program = std::fs::canonicalize(&cli.program)
         .with_context(|| format!("failed to find {}", cli.program.display()))?;
-    if !cli.only_volume {
+    let only = cli.only_volume.then_some(Stage::Volume).or(cli.only);
+    let runs = |stage| only.is_none_or(|it| it == stage);
+    if runs(Stage::Cluster) {
         measure_cluster(cli, &program, results).await?;
     }
-    progress("volume")?;
-    let mut cluster = Cluster::new(&program, &cli.dir)?;
-    cluster.start()?;
-    import_image(&cluster)?;
-    volume::synced_writes(&cluster, results).await?;
-    cluster.down()
+    if runs(Stage::Volume) {
+        progress("volume")?;
+        let mut cluster = Cluster::new(&program, &cli.dir)?;
+        cluster.start()?;
+        cluster.import_image()?;
+        volume::synced_writes(&cluster, results).await?;
+        cluster.down()?;
+    }
+    if runs(Stage::Capped) {
+        progress("under a memory limit")?;
+        capped::run(cli, &program, results).await?;
+    }
+    // Last, since the reference leaves its bridge and firewall rules in the namespace.
+    if runs(Stage::Kubelet) {
+        progress("beside the kubelet")?;
+        compare::run(cli, &program, results).await?;
+    }
+    Ok(())
 }
 
 async fn measure_cluster(
@@ -163,7 +204,7 @@ async fn measure_cluster(
         Measurement::new("idle: CPU", percent, Unit::PercentOfCore).at_most(0.5),
         Measurement::new("idle: disk writes", daily, Unit::MegabytesPerDay).at_most(20.0),
     ]);
-    import_image(&cluster)?;
+    cluster.import_image()?;
     let client = cluster.client().await?;
     progress("pods")?;
     pods::one_by_one(&client, cli.pods, results).await?;
@@ -171,11 +212,6 @@ async fn measure_cluster(
     progress("services")?;
     services::changes(&client, cli.services, cli.changes, results).await?;
     cluster.down()
-}
-
-fn import_image(cluster: &Cluster) -> anyhow::Result<()> {
-    let image = harness::image::write(cluster.directory(), pods::IMAGE)?;
-    cluster.pintle(&["image", "import", &image.to_string_lossy()])
 }
 
 fn progress(what: &str) -> anyhow::Result<()> {

@@ -16,7 +16,9 @@ use crate::report::{Measurement, Unit, median, millis, quantile};
 /// The image of all pods.
 pub(crate) const IMAGE: &str = "localhost/busybox:1";
 /// The timeout for pods to start or to be deleted.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(280);
+/// The program of the pods that have probes.
+pub(crate) const WEB_SERVER: &str = "httpd";
 
 /// When a watch first showed a pod as bound, and as running.
 #[derive(Clone, Copy, Default)]
@@ -84,7 +86,7 @@ async fn run(pods: &Api<Pod>, names: &[String]) -> anyhow::Result<BTreeMap<Strin
 }
 
 /// Deletes all pods, and returns the time until they are gone.
-async fn clear(pods: &Api<Pod>) -> anyhow::Result<Duration> {
+pub(crate) async fn clear(pods: &Api<Pod>) -> anyhow::Result<Duration> {
     let began = Instant::now();
     pods.delete_collection(&DeleteParams::default(), &ListParams::default())
         .await?;
@@ -168,4 +170,38 @@ pub(crate) async fn at_once(
         Unit::Milliseconds,
     ));
     Ok(())
+}
+
+/// Creates web servers on a node, each with HTTP liveness and readiness probes every 10 s, and waits until all are ready.
+pub(crate) async fn start_probed(pods: &Api<Pod>, node: &str, count: usize) -> anyhow::Result<()> {
+    let probe = json!({"httpGet": {"path": "/hosts", "port": 8080}, "timeoutSeconds": 5});
+    let container = json!({
+        "name": "main", "image": IMAGE, "command": [WEB_SERVER, "-f", "-p", "8080", "-h", "/etc"],
+        "livenessProbe": probe, "readinessProbe": probe,
+    });
+    for number in 0..count {
+        let pod = serde_json::from_value(json!({
+            "metadata": {"name": format!("web-{number}")},
+            "spec": {"nodeName": node, "terminationGracePeriodSeconds": 1, "containers": [container]},
+        }))?;
+        pods.create(&PostParams::default(), &pod).await?;
+    }
+    let began = Instant::now();
+    while count_healthy(pods).await? < count {
+        anyhow::ensure!(
+            began.elapsed() < TIMEOUT,
+            "timed out waiting for pods to be ready"
+        );
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    Ok(())
+}
+
+/// The number of containers that are ready and have never restarted.
+pub(crate) async fn count_healthy(pods: &Api<Pod>) -> anyhow::Result<usize> {
+    let all = pods.list(&ListParams::default()).await?.into_iter();
+    let containers = all.filter_map(|it| it.status?.container_statuses).flatten();
+    Ok(containers
+        .filter(|it| it.ready && it.restart_count == 0)
+        .count())
 }

@@ -20,6 +20,7 @@ pub(crate) enum Unit {
     MegabytesPerDay,
     /// Of two measurements.
     Ratio,
+    Count,
 }
 
 /// One line of the table.
@@ -55,13 +56,18 @@ impl Measurement {
             Unit::PercentOfCore => "% of a core",
             Unit::MegabytesPerDay => "MB a day",
             Unit::Ratio => "times",
+            Unit::Count => "",
         };
         let verdict = match self.target {
             None => "",
             Some(target) if self.value <= target => "reached",
             Some(_) => "missed",
         };
-        let digits = if self.value < 10.0 { 2 } else { 0 };
+        let digits = if self.value < 10.0 && !unit.is_empty() {
+            2
+        } else {
+            0
+        };
         vec![
             self.name.clone(),
             format!("{:.digits$} {unit}", self.value),

@@ -12,10 +12,9 @@ use kube::{Api, Client};
 use serde_json::json;
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::HOST;
 use crate::report::{Measurement, Unit, median, quantile};
 
-/// The address of this machine, which takes the traffic of all Services.
-const HOST: &str = "10.99.0.1";
 /// Concurrent requests while Services are created.
 const CONCURRENCY: usize = 16;
 /// A connection attempt that takes longer is abandoned: a packet was dropped.
