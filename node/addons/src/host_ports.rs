@@ -20,9 +20,10 @@ use reconcile::{FailureLog, call};
 use tokio::sync::watch;
 
 use crate::informer::RETRY_INTERVAL;
-use crate::load_balancer;
 use crate::nodes::NodeInfo;
 
+/// The Node annotation with the report on the ports of LoadBalancer Services.
+pub(crate) const LOAD_BALANCER_ANNOTATION: &str = "pintle.io/load-balancer-ports";
 /// The Node annotation in which the gateway reports, for each port, why it could not open it; empty if it has.
 pub const GATEWAY_ANNOTATION: &str = "pintle.io/gateway-ports";
 /// How long a port stays a program's after it was last seen in use.
@@ -152,7 +153,7 @@ impl HostPorts {
             node.report::<BTreeMap<String, String>>(key)
                 .unwrap_or_default()
         };
-        let balancers = report(load_balancer::ANNOTATION).into_iter();
+        let balancers = report(LOAD_BALANCER_ANNOTATION).into_iter();
         let balancers = balancers.map(|(port, cause)| (port, cause, Claimant::LoadBalancer("")));
         let gateway = report(GATEWAY_ANNOTATION)
             .into_iter()

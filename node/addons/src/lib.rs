@@ -8,6 +8,9 @@
 //! ```
 //! An agent can write nothing but its own Node. An unused add-on has one idle watch; its other informers start with
 //! its first object.
+//!
+//! The layers below those four: [`annotations`], [`host_ports`] and [`switches`]; then [`class`], [`directory`],
+//! [`ext4`], [`informer`], [`nodes`] and [`warnings`].
 
 pub mod annotations;
 pub mod class;

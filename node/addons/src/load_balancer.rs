@@ -15,11 +15,10 @@ use kube::Resource as _;
 use kube::runtime::watcher::Config;
 use reconcile::informer::Key;
 
+use crate::host_ports::LOAD_BALANCER_ANNOTATION as ANNOTATION;
 pub use controller::LoadBalancers;
 pub use ports::PortHolder;
 
-/// The Node annotation with a [`PortReport`].
-pub(crate) const ANNOTATION: &str = "pintle.io/load-balancer-ports";
 const FIELD_MANAGER: &str = "pintle-load-balancer";
 /// The most ports of all Services, so that a node's report fits the 256 KiB that its annotations share.
 const MAX_PORTS: usize = 10_000;

@@ -10,8 +10,8 @@ use kube::{Api, Client};
 use reconcile::events::{EventType, Recorder};
 use reconcile::informer::{self, Change, Store};
 
-use crate::forward::Reply;
-use crate::publish::{NAME, NAMESPACE};
+use crate::model::{NAME, NAMESPACE};
+use crate::reply::Reply;
 
 const DNS_PORT: u16 = 53;
 /// The TTL of extra hosts, in seconds.

@@ -18,12 +18,12 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use hickory_server::proto::op::{Query, ResponseCode};
-use hickory_server::proto::rr::Record;
 use parking_lot::Mutex;
 use reconcile::FailureLog;
 
 use crate::config::Config;
 use crate::metrics::Metrics;
+pub(crate) use crate::reply::Reply;
 use cache::Cache;
 pub(crate) use exchange::PAYLOAD;
 
@@ -33,27 +33,6 @@ const MAX_IN_FLIGHT: usize = 1000;
 const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(2);
 /// Completes "failed to".
 const FORWARD: &str = "forward a DNS query";
-
-/// The result of a forwarded query.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reply {
-    pub(crate) code: ResponseCode,
-    pub(crate) answers: Vec<Record>,
-    pub(crate) authorities: Vec<Record>,
-    pub(crate) additionals: Vec<Record>,
-}
-
-impl Reply {
-    /// A reply with a response code and no records.
-    pub(crate) fn of(code: ResponseCode) -> Self {
-        Self {
-            code,
-            answers: Vec::new(),
-            authorities: Vec::new(),
-            additionals: Vec::new(),
-        }
-    }
-}
 
 /// A query, and whether DNSSEC signatures are requested.
 type Question = (Query, bool);

@@ -8,6 +8,9 @@
 //! ```
 //! The records follow the Kubernetes DNS specification 1.1.0, with the TTLs and extra names of CoreDNS, which clients
 //! expect. Queries are served from memory and never cause a request to the API server.
+//!
+//! The layers, from the top: `node`; `backend` and `publish`; `server` and `source`; `listen`; `serve`; `forward`,
+//! `update` and `zone`; `config`; `clients`, `metrics`, `model`, `reply` and `statistics`.
 
 mod backend;
 mod clients;
@@ -18,6 +21,7 @@ mod metrics;
 mod model;
 mod node;
 mod publish;
+mod reply;
 mod serve;
 mod server;
 mod source;

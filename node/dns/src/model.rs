@@ -6,6 +6,11 @@ use k8s_openapi::api::core::v1 as core;
 use k8s_openapi::api::discovery::v1 as discovery;
 use serde::{Deserialize, Serialize};
 
+/// The namespace of DNS's own Service and ConfigMap, as in Kubernetes.
+pub(crate) const NAMESPACE: &str = "kube-system";
+/// Their name.
+pub(crate) const NAME: &str = "kube-dns";
+
 /// The fields of a Service that DNS needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Service {

@@ -13,13 +13,10 @@ use reconcile::{Error, FailureLog};
 use serde_json::{Value, json};
 use tokio::sync::{Notify, watch};
 
+use crate::model::{NAME, NAMESPACE};
 use crate::source::Source;
 use crate::{Dns, Ports};
 
-/// The namespace of the Service, as in Kubernetes.
-pub(crate) const NAMESPACE: &str = "kube-system";
-/// The name of the Service.
-pub(crate) const NAME: &str = "kube-dns";
 const SERVICES: &str = "/api/v1/namespaces/kube-system/services";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices";
 /// The retry interval; at the first start the namespace may not exist yet.

@@ -18,7 +18,7 @@ use crate::forward::resolv;
 use crate::model::{Service, Slice};
 use crate::update::{Settings, Update, ZoneChange};
 use crate::zone::Zone;
-use crate::{Dns, config, publish};
+use crate::{Dns, config, model};
 
 /// How long a handover waits for the ConfigMap, which a node may not be allowed to read.
 const CONFIG_TIMEOUT: Duration = Duration::from_secs(5);
@@ -214,8 +214,8 @@ impl Source {
         | ZoneChange::Slice {
             namespace, service, ..
         } = &change
-            && namespace == publish::NAMESPACE
-            && service == publish::NAME
+            && namespace == model::NAMESPACE
+            && service == model::NAME
         {
             self.published.notify_one();
             self.peers_changed.notify_one();

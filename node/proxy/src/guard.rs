@@ -20,7 +20,7 @@ use reconcile::informer::Key;
 
 use crate::routes::VXLAN_PORT;
 use crate::service::{Port, Service};
-use crate::source::{ServiceInputs, Source};
+use crate::source::{Machines, ServiceInputs, Source};
 use host::Host;
 
 /// What the `externalIPs` and load balancer addresses of Services may not take, beside the ports that programs on the
@@ -37,18 +37,6 @@ impl Reserved {
     pub fn new(ports: Vec<u16>, networks: Vec<Prefix>) -> Self {
         Self { ports, networks }
     }
-}
-
-/// The addresses of the cluster's machines, as the API has them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Machines {
-    /// Those of this node.
-    pub(crate) own: BTreeSet<IpAddr>,
-    /// The InternalIPs of other nodes.
-    pub(crate) internal: BTreeSet<IpAddr>,
-    /// The ExternalIPs of other nodes, which may be behind NAT.
-    pub(crate) external: BTreeSet<IpAddr>,
-    pub(crate) api_servers: BTreeSet<SocketAddr>,
 }
 
 /// An address, protocol and port of a Service that gets no rule here, with the cause if users need to know it.

@@ -10,6 +10,9 @@
 //! The behavior is that of Kubernetes' `kube-proxy` in `nftables` mode, in a table of the same name, so that either can
 //! take over from the other. [`routes`] makes pods on other nodes reachable, which Kubernetes leaves to network plugins.
 //! Two Services survive the failure of a server sooner than their EndpointSlices show it: see [`probe`] and [`local_dns`].
+//!
+//! The layers, from the top: `run`, `sync` and `firewall`; `guard`, `health`, `table`, `flows` and `uplink`; `source`,
+//! `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `host`, `netlink` and `metrics`.
 
 mod endpoint;
 pub mod firewall;
@@ -17,6 +20,7 @@ mod flows;
 mod guard;
 mod health;
 mod host;
+mod layout;
 mod local_dns;
 mod metrics;
 mod netlink;

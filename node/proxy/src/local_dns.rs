@@ -17,6 +17,7 @@ use std::time::Duration;
 use nftables::{TCP, UDP};
 use tokio::sync::watch;
 
+pub use crate::service::LocalDns;
 use crate::service::{Port, Service};
 
 /// The namespace and the name of the Service.
@@ -27,17 +28,6 @@ pub(crate) const HEARTBEAT_PORT: u16 = 9;
 pub(crate) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 const DNS_PORT: u16 = 53;
-
-/// A cluster DNS server that runs in the proxy's process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LocalDns {
-    /// The address that pods send their queries to.
-    pub cluster_ip: IpAddr,
-    /// Where the server listens for UDP.
-    pub udp: SocketAddr,
-    /// Where it listens for TCP.
-    pub tcp: SocketAddr,
-}
 
 impl LocalDns {
     /// The Service with this server in front, or `None` if it selects the pods of another DNS deployment. A cluster

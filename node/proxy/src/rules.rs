@@ -20,8 +20,8 @@ use std::net::{IpAddr, SocketAddr};
 use nftables::{Data, Element, Field, Prefix, Rule, Set, SetUse, Type, UDP, Value, Verdict};
 
 use crate::endpoint::{Choice, NodeTopology, Slice, choose};
+use crate::layout::{MASQUERADE, Map, REJECT};
 use crate::service::{Port, Service};
-use crate::table::{MASQUERADE, Map, REJECT};
 
 /// The settings that apply to all Services on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

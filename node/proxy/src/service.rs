@@ -1,13 +1,11 @@
 //! The proxy's model of a Service: the fields that rules are built from.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1 as core;
 use nftables::Prefix;
-
-use crate::local_dns::LocalDns;
 
 /// The limit on external addresses times ports, for Services that the API server has not checked for it.
 const EXTERNAL_PAIRS_MAX: usize = 65_536;
@@ -43,6 +41,17 @@ pub(crate) struct Service {
     pub(crate) has_selector: bool,
     /// For `kube-dns`: the server that takes precedence over the endpoints.
     pub(crate) local_dns: Option<LocalDns>,
+}
+
+/// A cluster DNS server that runs in the proxy's process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LocalDns {
+    /// The address that pods send their queries to.
+    pub cluster_ip: IpAddr,
+    /// Where the server listens for UDP.
+    pub udp: SocketAddr,
+    /// Where it listens for TCP.
+    pub tcp: SocketAddr,
 }
 
 /// A port of a Service.

@@ -14,7 +14,6 @@ use reconcile::informer::{self, Change, Key, Store};
 use tokio::sync::{Notify, watch};
 
 use crate::endpoint::Slice;
-use crate::guard::Machines;
 use crate::local_dns::{self, LocalDns};
 use crate::probe;
 use crate::service::Service;
@@ -37,6 +36,18 @@ pub(crate) struct Source {
     pub(crate) api_servers: watch::Sender<BTreeSet<SocketAddr>>,
     /// The cluster IP of DNS, while other nodes can stand in for this node's server.
     pub(crate) dns_heartbeat: watch::Sender<Option<IpAddr>>,
+}
+
+/// The addresses of the cluster's machines, as the API has them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Machines {
+    /// Those of this node.
+    pub(crate) own: BTreeSet<IpAddr>,
+    /// The InternalIPs of other nodes.
+    pub(crate) internal: BTreeSet<IpAddr>,
+    /// The ExternalIPs of other nodes, which may be behind NAT.
+    pub(crate) external: BTreeSet<IpAddr>,
+    pub(crate) api_servers: BTreeSet<SocketAddr>,
 }
 
 /// A Service, or `None` if it was deleted, and its EndpointSlices.

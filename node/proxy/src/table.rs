@@ -15,70 +15,15 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use nftables::{
-    Batch, Chain, Data, Element, Family, Field, Hook, Prefix, Rule, Set, Table, Type, priority,
-};
+use nftables::{Batch, Chain, Data, Element, Family, Field, Hook, Prefix, Rule, Table, priority};
 
+use crate::layout::{MASQUERADE, Map, REJECT};
 use crate::rules::{Datagrams, Entry, ServiceRules, Settings};
 
 /// The name of the tables.
 pub(crate) const NAME: &str = "kube-proxy";
-/// The bit of the packet mark that requests masquerading.
-pub(crate) const MASQUERADE: u32 = 0x4000;
-/// The chain that rejects packets.
-pub(crate) const REJECT: &str = "reject-chain";
 /// The chain that dispatches to the Services' chains.
 const SERVICES: &str = "services";
-
-/// The maps and sets of a table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Map {
-    /// All cluster IPs; their other ports are refused.
-    ClusterIps,
-    /// Pairs of a local endpoint's address with itself, which match hairpin traffic.
-    Hairpins,
-    ServiceIps,
-    NodePorts,
-    NoEndpointIps,
-    NoEndpointPorts,
-    FirewallIps,
-}
-
-impl Map {
-    const ALL: [Self; 7] = [
-        Self::ClusterIps,
-        Self::Hairpins,
-        Self::ServiceIps,
-        Self::NodePorts,
-        Self::NoEndpointIps,
-        Self::NoEndpointPorts,
-        Self::FirewallIps,
-    ];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::ClusterIps => "cluster-ips",
-            Self::Hairpins => "hairpin-connections",
-            Self::ServiceIps => "service-ips",
-            Self::NodePorts => "service-nodeports",
-            Self::NoEndpointIps => "no-endpoint-services",
-            Self::NoEndpointPorts => "no-endpoint-nodeports",
-            Self::FirewallIps => "firewall-ips",
-        }
-    }
-
-    fn set(self, ipv6: bool) -> Set {
-        let ip = if ipv6 { Type::Ip6 } else { Type::Ip4 };
-        match self {
-            Self::ClusterIps => Set::new(self.name(), &[ip]),
-            Self::Hairpins => Set::new(self.name(), &[ip, ip]),
-            Self::NodePorts | Self::NoEndpointPorts => {
-                Set::verdicts(self.name(), &[Type::Protocol, Type::Port])
-            }
-            _ => Set::verdicts(self.name(), &[ip, Type::Protocol, Type::Port]),
-        }
-    }
-}
 
 /// Identifies a Service. Its order decides between two Services that claim the same address.
 pub(crate) type Owner = String;

@@ -19,7 +19,7 @@ fn restored(has_gateway: bool) -> HostPorts {
             format!(r#"{{"80": "", "443": "{taken}"}}"#),
         ),
         (
-            load_balancer::ANNOTATION,
+            LOAD_BALANCER_ANNOTATION,
             format!(r#"{{"TCP/22": "{taken}", "TCP/80": "{taken}", "TCP/443": ""}}"#),
         ),
     ];

@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use nftables::{Field, Rule, Set, Type, UDP, Verdict};
 
 use super::{Entry, ServiceRules, spread};
+use crate::layout::Map;
 use crate::local_dns::{HEARTBEAT_PORT, HEARTBEAT_TIMEOUT};
-use crate::table::Map;
 
 const ALIVE: &str = "local-dns-alive";
 const HEARTBEAT: &str = "local-dns-heartbeat";

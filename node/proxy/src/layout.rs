@@ -1,0 +1,58 @@
+//! The maps, chain and packet mark that the rules of all Services share.
+
+use nftables::{Set, Type};
+
+/// The bit of the packet mark that requests masquerading.
+pub(crate) const MASQUERADE: u32 = 0x4000;
+/// The chain that rejects packets.
+pub(crate) const REJECT: &str = "reject-chain";
+
+/// The maps and sets of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Map {
+    /// All cluster IPs; their other ports are refused.
+    ClusterIps,
+    /// Pairs of a local endpoint's address with itself, which match hairpin traffic.
+    Hairpins,
+    ServiceIps,
+    NodePorts,
+    NoEndpointIps,
+    NoEndpointPorts,
+    FirewallIps,
+}
+
+impl Map {
+    pub(crate) const ALL: [Self; 7] = [
+        Self::ClusterIps,
+        Self::Hairpins,
+        Self::ServiceIps,
+        Self::NodePorts,
+        Self::NoEndpointIps,
+        Self::NoEndpointPorts,
+        Self::FirewallIps,
+    ];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::ClusterIps => "cluster-ips",
+            Self::Hairpins => "hairpin-connections",
+            Self::ServiceIps => "service-ips",
+            Self::NodePorts => "service-nodeports",
+            Self::NoEndpointIps => "no-endpoint-services",
+            Self::NoEndpointPorts => "no-endpoint-nodeports",
+            Self::FirewallIps => "firewall-ips",
+        }
+    }
+
+    pub(crate) fn set(self, ipv6: bool) -> Set {
+        let ip = if ipv6 { Type::Ip6 } else { Type::Ip4 };
+        match self {
+            Self::ClusterIps => Set::new(self.name(), &[ip]),
+            Self::Hairpins => Set::new(self.name(), &[ip, ip]),
+            Self::NodePorts | Self::NoEndpointPorts => {
+                Set::verdicts(self.name(), &[Type::Protocol, Type::Port])
+            }
+            _ => Set::verdicts(self.name(), &[ip, Type::Protocol, Type::Port]),
+        }
+    }
+}
