@@ -267,19 +267,32 @@ def measure_lists(plane: Plane, pods: int) -> None:
             seconds.append(time.monotonic() - begin)
         medians[name] = statistics.median(seconds)
         report(f"{name} list of all pods, s", medians[name])
-        report(f"{name} list of all pods, times JSON's", medians[name] / medians["JSON"])
+        report(
+            f"{name} list of all pods, times JSON's", medians[name] / medians["JSON"]
+        )
         report(f"{name} list of all pods, bytes per pod", size / pods)
 
 
-def measure_idle(plane: Plane, name: str, nodes: int, empty_mib: float, seconds: int) -> None:
+def measure_idle(
+    plane: Plane, name: str, nodes: int, empty_mib: float, seconds: int
+) -> None:
     """The server's cost per node while nothing changes, and what the simulator takes beside it."""
     simulator = plane.processes["nodes"].pid
     before, simulator_before = plane.cpu(), cpu_seconds(simulator)
     time.sleep(seconds)
-    report(f"{name}: CPU per node, millicores", (plane.cpu() - before) / seconds / nodes * 1e3)
-    report(f"{name}: RSS per node, KiB", (plane.memory_mib("VmRSS") - empty_mib) / nodes * 1024)
+    report(
+        f"{name}: CPU per node, millicores",
+        (plane.cpu() - before) / seconds / nodes * 1e3,
+    )
+    report(
+        f"{name}: RSS per node, KiB",
+        (plane.memory_mib("VmRSS") - empty_mib) / nodes * 1024,
+    )
     report(f"{name}: watches per node", plane.watches() / nodes)
-    report(f"{name}: simulator's cores", (cpu_seconds(simulator) - simulator_before) / seconds)
+    report(
+        f"{name}: simulator's cores",
+        (cpu_seconds(simulator) - simulator_before) / seconds,
+    )
     report(f"{name}: simulator's RSS, MiB", memory_mib(simulator, "VmRSS"))
 
 
@@ -304,7 +317,9 @@ def full(pintle: str, nodes: int, seconds: int) -> None:
                 plane.create_namespace(namespace)
             count = min(100, nodes - first)
             deploy(plane, namespace, count, 30, True)
-            report(f"RSS with {30 * (first + count)} pods, MiB", plane.memory_mib("VmRSS"))
+            report(
+                f"RSS with {30 * (first + count)} pods, MiB", plane.memory_mib("VmRSS")
+            )
         report("CPU per pod, ms", (plane.cpu() - before) / (30 * nodes) * 1e3)
         measure_idle(plane, "with pods", nodes, empty_mib, seconds)
         measure_lists(plane, 30 * nodes)
@@ -320,10 +335,19 @@ def full(pintle: str, nodes: int, seconds: int) -> None:
         report("after a kill: a new Deployment runs, s", time.monotonic() - killed)
         # Longer than the node monitor's grace period.
         time.sleep(50)
-        report("after a kill: open watches, % of before", 100 * plane.watches() / watches)
-        leases = plane.items("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases")
-        renewed = (datetime.fromisoformat(it["spec"]["renewTime"]).timestamp() for it in leases)
-        report("after a kill: nodes with an expired Lease", sum(it < time.time() - 40 for it in renewed))
+        report(
+            "after a kill: open watches, % of before", 100 * plane.watches() / watches
+        )
+        leases = plane.items(
+            "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+        )
+        renewed = (
+            datetime.fromisoformat(it["spec"]["renewTime"]).timestamp() for it in leases
+        )
+        report(
+            "after a kill: nodes with an expired Lease",
+            sum(it < time.time() - 40 for it in renewed),
+        )
         report_health()
 
 
@@ -355,8 +379,15 @@ if __name__ == "__main__":
         command = commands.add_parser(function.__name__, help=function.__doc__)
         command.set_defaults(run=function)
         if function is full:
-            command.add_argument("--nodes", type=positive, default=5000, help="default: 5000")
-            command.add_argument("--seconds", type=positive, default=60, help="of each measurement; default: 60")
+            command.add_argument(
+                "--nodes", type=positive, default=5000, help="default: 5000"
+            )
+            command.add_argument(
+                "--seconds",
+                type=positive,
+                default=60,
+                help="of each measurement; default: 60",
+            )
     arguments = vars(parser.parse_args())
     # Stops the servers, as Ctrl-C does.
     signal.signal(signal.SIGTERM, signal.default_int_handler)

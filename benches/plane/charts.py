@@ -60,7 +60,10 @@ class Chart:
             "args": [f"--{self.words(2)}={self.value()}" for _ in flags],
             "env": env,
             "resources": {
-                "requests": {"cpu": f"{self.random.randint(1, 20)}0m", "memory": "32Mi"},
+                "requests": {
+                    "cpu": f"{self.random.randint(1, 20)}0m",
+                    "memory": "32Mi",
+                },
                 "limits": {"memory": f"{64 << self.random.randrange(5)}Mi"},
             },
             "securityContext": {
@@ -104,11 +107,17 @@ class Chart:
         if self.chance(0.25):
             spec["initContainers"] = [self.container("prepare", 4, volumes)]
         if self.chance(0.25):
-            term = {"labelSelector": self.selector, "topologyKey": "kubernetes.io/hostname"}
+            term = {
+                "labelSelector": self.selector,
+                "topologyKey": "kubernetes.io/hostname",
+            }
             terms = [{"weight": 100, "podAffinityTerm": term}]
             apart = {"preferredDuringSchedulingIgnoredDuringExecution": terms}
             spec["affinity"] = {"podAntiAffinity": apart}
-        return {"metadata": {"labels": self.labels, "annotations": annotations}, "spec": spec}
+        return {
+            "metadata": {"labels": self.labels, "annotations": annotations},
+            "spec": spec,
+        }
 
     def pod(self, name: str, **spec: object) -> Object:
         return {
@@ -118,7 +127,10 @@ class Chart:
 
     def located(self, api: str, plural: str, **fields: object) -> tuple[str, Object]:
         metadata = {"name": self.app, "labels": self.labels}
-        return f"{api}/namespaces/{self.namespace}/{plural}", {"metadata": metadata, **fields}
+        return f"{api}/namespaces/{self.namespace}/{plural}", {
+            "metadata": metadata,
+            **fields,
+        }
 
     def workload(self, replicas: int) -> list[tuple[str, Object]]:
         """The Deployment and what its pods mount, each with the path of its collection."""
@@ -127,16 +139,27 @@ class Chart:
             data = {self.words(3, "."): self.value() for _ in range(20)}
             objects.append(self.located("/api/v1", "configmaps", data=data))
         if self.has_secret:
-            objects.append(self.located("/api/v1", "secrets", data={"key": self.digest()}))
-        spec = {"replicas": replicas, "selector": self.selector, "template": self.template}
+            objects.append(
+                self.located("/api/v1", "secrets", data={"key": self.digest()})
+            )
+        spec = {
+            "replicas": replicas,
+            "selector": self.selector,
+            "template": self.template,
+        }
         return [*objects, self.located("/apis/apps/v1", "deployments", spec=spec)]
 
     def network(self, client: str) -> list[tuple[str, Object]]:
         """The Service, and a policy that admits the application `client` and a scraper in another namespace."""
-        service = {"selector": {NAME: self.app}, "ports": [{"port": 80, "targetPort": "http"}]}
+        service = {
+            "selector": {NAME: self.app},
+            "ports": [{"port": 80, "targetPort": "http"}],
+        }
         caller = {"podSelector": {"matchLabels": {NAME: client}}}
         scraper = {
-            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "load"}},
+            "namespaceSelector": {
+                "matchLabels": {"kubernetes.io/metadata.name": "load"}
+            },
             "podSelector": {"matchLabels": {NAME: "d0"}},
         }
         rules = [

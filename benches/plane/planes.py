@@ -143,14 +143,20 @@ class Plane:
         """Lets hollow nodes watch on Kubernetes what `pintle up` lets them."""
         rbac, proxy = "/apis/rbac.authorization.k8s.io/v1", "system:kube-proxy"
         resources = ["configmaps", "namespaces", "networkpolicies", "persistentvolumes"]
-        impersonate = {"verbs": ["impersonate"], "resources": ["users"], "resourceNames": [proxy]}
+        impersonate = {
+            "verbs": ["impersonate"],
+            "resources": ["users"],
+            "resourceNames": [proxy],
+        }
         for kind, subject, rule in [
             ("Group", "system:nodes", impersonate),
             ("User", proxy, {"verbs": ["list", "watch"], "resources": resources}),
         ]:
             name = {"name": f"hollow:{subject}"}
             rules = [rule | {"apiGroups": ["", "networking.k8s.io"]}]
-            self.request("POST", f"{rbac}/clusterroles", {"metadata": name, "rules": rules})
+            self.request(
+                "POST", f"{rbac}/clusterroles", {"metadata": name, "rules": rules}
+            )
             binding = {
                 "metadata": name,
                 "roleRef": name | {"kind": "ClusterRole"},
@@ -233,10 +239,17 @@ class Plane:
     def start_nodes(self, count: int, pods: int, *more: str) -> None:
         flags = f"hollow-nodes --count={count} --zones=3 --pods={max(110, 2 * pods // count)} --cpu=64"
         self.spawn(
-            "nodes", self.pintle, *flags.split(), f"--kubeconfig={self.kubeconfig}", "--pki-dir=pki", *more
+            "nodes",
+            self.pintle,
+            *flags.split(),
+            f"--kubeconfig={self.kubeconfig}",
+            "--pki-dir=pki",
+            *more,
         )
         log = self.directory / "nodes.log"
-        self.wait("the nodes' watches", lambda: "all nodes registered" in log.read_text())
+        self.wait(
+            "the nodes' watches", lambda: "all nodes registered" in log.read_text()
+        )
 
         def is_ready(node: Any) -> bool:
             return "podCIDR" in node["spec"] and not node["spec"].get("taints")
