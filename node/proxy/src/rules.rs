@@ -46,8 +46,8 @@ pub(crate) struct Entry {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ServiceRules {
     pub(crate) chains: BTreeMap<String, Vec<Rule>>,
-    /// The sets for session affinity.
-    pub(crate) memories: BTreeMap<String, Set>,
+    /// The sets that packets update, for session affinity and the DNS heartbeat.
+    pub(crate) dynamic_sets: BTreeMap<String, Set>,
     pub(crate) entries: BTreeMap<Entry, Option<Data>>,
     /// The valid UDP endpoints of each Service address, for conntrack cleanup.
     pub(crate) datagrams: Datagrams,

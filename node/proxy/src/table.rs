@@ -135,8 +135,8 @@ impl State {
                 before.entry(entry.clone()).or_insert_with(holds);
             }
             self.claim(&owner, &known, &service_rules);
-            for (name, set) in &service_rules.memories {
-                if !known.memories.contains_key(name) {
+            for (name, set) in &service_rules.dynamic_sets {
+                if !known.dynamic_sets.contains_key(name) {
                     batch.add_set(&table, set);
                 }
             }
@@ -173,8 +173,8 @@ impl State {
                     self.retired.insert(name);
                 }
             }
-            for name in known.memories.into_keys() {
-                if !service_rules.memories.contains_key(&name) {
+            for name in known.dynamic_sets.into_keys() {
+                if !service_rules.dynamic_sets.contains_key(&name) {
                     batch.delete_set(&table, &name);
                 }
             }

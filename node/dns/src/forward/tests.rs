@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use hickory_server::proto::op::{Message, MessageType, OpCode};
 use hickory_server::proto::rr::rdata::SOA;
-use hickory_server::proto::rr::{Name, RData, RecordType};
+use hickory_server::proto::rr::{Name, RData, Record, RecordType};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, UdpSocket};
 

@@ -46,7 +46,7 @@ pub(super) fn rules(
         ];
         service_rules.chains.insert(chain, steps);
         let set = Set::new(&clients, &[address]).dynamic(time);
-        service_rules.memories.insert(clients, set);
+        service_rules.dynamic_sets.insert(clients, set);
     }
     let drawn = Set::verdicts("", &[Type::Number]);
     let drawn = SetUse::Inline(Box::new(drawn), verdicts);

@@ -24,7 +24,7 @@ pub(super) fn failover(
         false => (Field::Ip4Destination, Type::Ip4),
     };
     let alive = Set::new(ALIVE, &[kind]).dynamic(HEARTBEAT_TIMEOUT);
-    service_rules.memories.insert(ALIVE.to_owned(), alive);
+    service_rules.dynamic_sets.insert(ALIVE.to_owned(), alive);
     let own = Rule::new().from_this_host();
     let refresh = own.remember(&[destination], ALIVE, None).drop();
     service_rules

@@ -123,9 +123,9 @@ fn local_traffic_from_outside_stays_on_the_node() {
         rules.chains[LOCAL],
         [spread(Rule::new(), 6, &[target], false)]
     );
-    let rules = &rules.chains[EXTERNAL];
-    assert_eq!(rules.len(), 3);
-    assert_eq!(rules[2], Rule::new().goto(LOCAL));
+    let chain = &rules.chains[EXTERNAL];
+    assert_eq!(chain.len(), 3);
+    assert_eq!(chain[2], Rule::new().goto(LOCAL));
     // Without a local endpoint external traffic is dropped, but not that of pods and the node.
     let rules = rules_with(&local, &[("10.244.1.2", "there")]);
     assert_eq!(rules.chains[EXTERNAL].len(), 2);
@@ -169,14 +169,14 @@ fn session_affinity_keeps_a_clients_endpoint() {
     let rules = rules_with(&sticky, &[("10.244.0.2", "here"), ("10.244.1.2", "there")]);
     let endpoint = "default/web/tcp/http/10.244.0.2/8080";
     let clients = format!("affinity-60-{endpoint}");
-    let rules = &rules.chains[CLUSTER];
-    assert_eq!(rules.len(), 3);
+    let chain = &rules.chains[CLUSTER];
+    assert_eq!(chain.len(), 3);
     let known = Rule::new().is_in(&[Field::Ip4Source], &*clients);
-    assert_eq!(rules[0], known.goto(format!("endpoint-{endpoint}")));
+    assert_eq!(chain[0], known.goto(format!("endpoint-{endpoint}")));
     assert_eq!(rules.chains.len(), 4);
     let set = Set::new(&clients, &[Type::Ip4]).dynamic(Duration::from_secs(60));
-    assert_eq!(rules.memories[&clients], set);
-    assert_eq!(rules.memories.len(), 2);
+    assert_eq!(rules.dynamic_sets[&clients], set);
+    assert_eq!(rules.dynamic_sets.len(), 2);
 }
 
 #[test]
