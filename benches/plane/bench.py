@@ -288,7 +288,7 @@ def measure_idle(
         f"{name}: RSS per node, KiB",
         (plane.memory_mib("VmRSS") - empty_mib) / nodes * 1024,
     )
-    report(f"{name}: watches per node", plane.watches() / nodes)
+    report(f"{name}: open watches", plane.watches())
     report(
         f"{name}: simulator's cores",
         (cpu_seconds(simulator) - simulator_before) / seconds,
