@@ -10,7 +10,7 @@ use crate::rig::{LIMIT, Machine, Network};
 
 /// Copies a node's present kubeconfigs, and returns a kubectl command with each.
 fn copy_credentials(node: &Machine, copy: &str) -> [String; 2] {
-    [("kubelet", "get services"), ("kube-proxy", "get pods -A")].map(|(user, command)| {
+    [("kubelet", "get services"), ("kube-proxy", "get nodes")].map(|(user, command)| {
         let from = node.data_dir().join(format!("pki/{user}.kubeconfig"));
         fs::copy(from, node.directory().join(format!("{copy}-{user}"))).unwrap();
         format!("--kubeconfig={copy}-{user} {command}")
