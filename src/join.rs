@@ -35,7 +35,7 @@ use crate::admin::block_on;
 use crate::data_dir;
 use crate::data_dir::lifecycle::{self, Lifecycle, State};
 use crate::data_dir::lock::Lock;
-use crate::token::format::{Pin, Role, Token, server_url};
+use crate::join_token::format::{Pin, Role, Token, server_url};
 use crate::up::{Up, machine, role_args};
 pub(crate) use approver::start as admit_nodes;
 use server_flags::GivenServerFlags;
@@ -119,7 +119,7 @@ impl Join {
             !self.up.server.no_node,
             "--no-node requires a server token: create one with `pintle token create --role server`"
         );
-        allocator::give_back();
+        allocator::start_background_thread();
         self.up.log.init();
         self.server_flags.warn();
         role_args::log(&self.up.node.roles.check()?);

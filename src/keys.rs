@@ -20,7 +20,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::admin::{self, Admin};
 use crate::data_dir::rotation::{Phase, Rotation, Scope};
-pub(crate) use crate::key_rotation::follow;
 use crate::key_rotation::plan::{Plan, Plans};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -65,7 +65,7 @@ impl Role {
     pub(crate) fn run(&self, arguments: Vec<OsString>) -> ExitCode {
         // Pods have a process each, which has little to give back. A daemon must be confined before it has a thread.
         if ![runtime::shim::ROLE, crate::up::daemons::ROLE].contains(&self.name) {
-            allocator::give_back();
+            allocator::start_background_thread();
         }
         (self.run)(arguments)
     }

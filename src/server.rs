@@ -21,7 +21,6 @@ use anyhow::Context;
 
 use crate::admin::{self, Admin};
 use crate::members;
-pub(crate) use crate::members::register;
 use crate::table::{self, Format};
 pub(crate) use join::Joining;
 

@@ -9,7 +9,6 @@ use std::io::Write;
 use clap::Subcommand;
 
 use crate::admin::block_on;
-pub(crate) use crate::backup::ScheduleFlags;
 
 /// The subcommand of `pintle snapshot`.
 #[derive(clap::Args)]

@@ -17,7 +17,7 @@ use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::rotation::Rotation;
 use crate::join::{network, servers};
 use crate::join_token::format::{Pin, Role, Token};
-pub(crate) use crate::join_token::{format, objects, sealed};
+use crate::join_token::{format, objects, sealed};
 use crate::table::{self, Format};
 
 /// How long the check of an advertised address may take. A slow server is not an unreachable one.

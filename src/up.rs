@@ -107,7 +107,7 @@ impl Up {
 
     /// Runs the server until SIGTERM or SIGINT.
     pub(crate) fn start(&self) -> anyhow::Result<()> {
-        allocator::give_back();
+        allocator::start_background_thread();
         self.log.init();
         let warnings = self.check_flags()?;
         data_dir::replacement::recover(&self.data_dir)?;
@@ -227,7 +227,7 @@ impl Up {
                     growing = self.admit_servers(started.admin, peer).boxed_local();
                     if let Some(store) = handles.store.get().filter(|_| !self.server.safe_mode) {
                         let node = node_config.map(|it| it.name.as_str());
-                        rotating = crate::keys::follow::until_restart(store.clone(), &self.data_dir, node).boxed_local();
+                        rotating = crate::key_rotation::follow::until_restart(store.clone(), &self.data_dir, node).boxed_local();
                     }
                     (running, components) = (Some(started.stop), started.components);
                 }

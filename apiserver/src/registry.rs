@@ -64,7 +64,7 @@ impl ServedResource {
             selectable: Arc::new(Selectable::builtin(&resource.group, &resource.kind)),
             printer: Printer::builtin(&resource.group, &resource.kind),
             custom: None,
-            kept_as: versions::kept_as(&kind.api_version(), &kind.kind),
+            kept_as: versions::storage_version(&kind.api_version(), &kind.kind),
             resource,
         }
     }

@@ -199,7 +199,7 @@ pub async fn serve_on(
     let mut tls = serving_tls(&flags)?;
     tls.suites = tls::parse_suites(flags.tls_cipher_suites.iter().map(String::as_str))?;
     tls.min = tls_min(flags.tls_min_version.as_deref().unwrap_or_default())?;
-    let certificate = tls::Server::asking(&tls)?;
+    let certificate = tls::Server::with_unverified_client_cert(&tls)?;
     let listener = serve::bind(SocketAddr::new(flags.bind_address, flags.secure_port)).await?;
     let address = listener.local_addr()?;
     tracing::info!("Serving securely on {address}");

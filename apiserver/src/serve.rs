@@ -119,7 +119,7 @@ async fn connection<A: Handler>(
         None => http(TokioIo::new(socket), peer, handler, stop).await,
         Some(tls) => match tls.accept(socket).await {
             Ok(stream) => {
-                peer.certificates = Arc::new(tls::Server::shown(&stream));
+                peer.certificates = Arc::new(tls::Server::peer_chain(&stream));
                 http(TokioIo::new(stream), peer, handler, stop).await
             }
             Err(rejected) => {

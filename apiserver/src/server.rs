@@ -332,7 +332,7 @@ impl Server {
         };
         route::check(&info, &parts, &endpoint, warnings)?;
         let part = endpoint.subresource(&info.subresource);
-        if part.is_some() && connect::is_elsewhere(&info.resource, &info.subresource) {
+        if part.is_some() && connect::is_proxied(&info.resource, &info.subresource) {
             if info.verb == "get" && connect::is_stream(&info.resource, &info.subresource) {
                 // Browsers open streams by GET, but read access must not allow running commands.
                 let creating = Info {
@@ -353,7 +353,7 @@ impl Server {
                 query: &ctx.query,
                 parts,
             };
-            return connect::answer(&self.cache, &self.shared.kubelets, request, body).await;
+            return connect::handle(&self.cache, &self.shared.kubelets, request, body).await;
         }
         let ctx = Arc::new(request_context(
             info,

@@ -12,7 +12,7 @@ use apiserver::chain::warning;
 use apiserver::go;
 use apiserver::storage::{encoding, keys};
 use apiserver::verb::options::ListOptions;
-use harness::nearly;
+use harness::fuzz_decoder;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use serde_json::json;
 
@@ -29,7 +29,7 @@ fn paths_do_not_panic() {
         "/apis/a.b/v1/things/%2e%2e/%ff",
         "//api//v1//",
     ]);
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let path = String::from_utf8_lossy(bytes);
         for method in [Method::GET, Method::POST, Method::DELETE, Method::OPTIONS] {
             let list_query = ListQuery {
@@ -52,7 +52,7 @@ fn queries_do_not_panic() {
         "watch=true&resourceVersion=12&resourceVersionMatch=NotOlderThan&sendInitialEvents=1&allowWatchBookmarks=true",
         "timeoutSeconds=5&timeout=1h2m&a&&=&%zz",
     ]);
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let text = String::from_utf8_lossy(bytes);
         let query = Query::read(&text);
         for is_watch in [false, true] {
@@ -72,7 +72,7 @@ fn headers_do_not_panic() {
         "system:serviceaccount:a:b",
         "a%2Fb%zz",
     ]);
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let text = String::from_utf8_lossy(bytes);
         let _ = accept(&text, true, true);
         let _ = bearer(&text);
@@ -110,7 +110,7 @@ fn stored_values_do_not_panic() {
         let encoded = encoding::encode(&mut object, is_protobuf);
         encoded.unwrap().to_vec()
     });
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let _ = encoding::decode(bytes);
     });
 }

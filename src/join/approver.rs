@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::csr::{self, ADDRESS, Kind, LABEL, condition};
 use super::{credentials, network, removal};
-use crate::token::objects::{self, ONE_TIME, USED_BY, annotation};
+use crate::join_token::objects::{self, ONE_TIME, USED_BY, annotation};
 use crate::up::rbac;
 use policy::{Application, ClusterState};
 

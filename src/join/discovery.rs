@@ -18,8 +18,8 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout};
 
 use super::connection::{connect, unverified_chain};
-use crate::token::format::{Pin, Token};
-use crate::token::objects::CA_PATH;
+use crate::join_token::format::{Pin, Token};
+use crate::join_token::objects::CA_PATH;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a server may lag behind the one on which the token was created.

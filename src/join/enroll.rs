@@ -14,7 +14,7 @@ use super::network::Network;
 use super::own_node::{self, OwnNode};
 use super::servers::Known;
 use super::{credentials, removal};
-use crate::token::format::Token;
+use crate::join_token::format::Token;
 use crate::up::node_name;
 
 /// How long a start waits to learn whether the node was removed. It also starts while no server responds.

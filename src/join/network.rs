@@ -13,7 +13,7 @@ use reconcile::call;
 use serde_json::{Value, json};
 
 use super::credentials;
-use crate::token::objects::NETWORK;
+use crate::join_token::objects::NETWORK;
 use crate::up::addons::replaced::{self, Replaced};
 use crate::up::service_cidr::ServiceCidr;
 

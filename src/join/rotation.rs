@@ -16,8 +16,8 @@ use super::connection::{KeyPair, connect_as};
 use super::csr::{Identity, Kind, Requester};
 use super::failover::{Connector, Failover, Open};
 use super::{credentials, discovery};
-use crate::token::format::Pin;
-use crate::token::objects::CA_PATH;
+use crate::join_token::format::Pin;
+use crate::join_token::objects::CA_PATH;
 
 const MIN_DELAY: Duration = Duration::from_secs(1);
 const MAX_DELAY: Duration = Duration::from_secs(60);

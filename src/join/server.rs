@@ -8,10 +8,10 @@ use serde_json::json;
 
 use super::discovery::{Cluster, discover, when_authorized};
 use crate::data_dir::cluster_files::ClusterFiles;
+use crate::join_token::format::Token;
+use crate::join_token::objects::{FILES, ONE_TIME, USED_BY, annotation, files_path};
+use crate::join_token::sealed;
 use crate::server::Joining;
-use crate::token::format::Token;
-use crate::token::objects::{FILES, ONE_TIME, USED_BY, annotation, files_path};
-use crate::token::sealed;
 use crate::up::Up;
 
 /// Makes the data directory that of a further server. A failure leaves a one-time token unused.

@@ -13,7 +13,7 @@ use kube::{Api, Client};
 use serde::{Deserialize, Serialize};
 
 use super::credentials;
-use crate::token::format::Token;
+use crate::join_token::format::Token;
 
 /// Selects the EndpointSlices of the API servers in the namespace `default`.
 pub(super) const SELECTOR: &str = "kubernetes.io/service-name=kubernetes";

@@ -12,7 +12,7 @@ use super::address::Exit;
 use super::store::Store;
 use crate::data_dir::lifecycle;
 use crate::data_dir::membership::{Membership, Peer};
-use crate::server::register;
+use crate::members::register;
 
 impl Up {
     /// Runs the store until the cluster lists this server under its address, or until `interrupted` completes.

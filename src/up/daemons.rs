@@ -143,7 +143,7 @@ fn serve(arguments: &[String]) -> anyhow::Result<()> {
     // What only the loader and the start have touched. A failure only costs memory.
     let _ = sys::memory::release_executable();
     confinement.enter()?;
-    allocator::give_back();
+    allocator::start_background_thread();
     Ok(match kind {
         Kind::Dns => dns::run_daemon(child),
         Kind::Gateway => gateway::run_daemon(child, workers),

@@ -49,7 +49,7 @@ pub(crate) struct ServerFlags {
     #[command(flatten)]
     pub(crate) addons: super::addons::AddonFlags,
     #[command(flatten)]
-    pub(crate) snapshots: crate::snapshot::ScheduleFlags,
+    pub(crate) snapshots: crate::backup::ScheduleFlags,
     #[command(flatten)]
     pub(crate) roles: ServerArgs,
 }

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::str::FromStr;
 
 use anyhow::{Context, anyhow, bail};
-use store::config::Loudness;
+use store::config::NoticeLevel;
 use unenforced::Warnings;
 
 /// Flags of kube-apiserver whose values add to Pintle's, which nodes and service accounts depend on.
@@ -166,7 +166,7 @@ impl ServerArgs {
             .result
             .map_err(|error| anyhow!("--etcd-arg: {error}"))?;
         let notices = parsed.notices.into_iter().filter(|notice| {
-            notice.loudness != Loudness::Info
+            notice.loudness != NoticeLevel::Info
                 && !usual.iter().any(|other| other.message == notice.message)
         });
         Ok(notices

@@ -14,7 +14,7 @@ use super::{Up, encryption};
 use crate::data_dir::lifecycle::{self, Lifecycle};
 use crate::data_dir::membership::Peer;
 use crate::join::removal::Revoked;
-use crate::server::register;
+use crate::members::register;
 
 /// What the store and the API server share with the components that start after them.
 #[derive(Default)]

@@ -47,7 +47,7 @@ const LOADS: [&str; 8] = [
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leases_locks_and_watches_survive_faults() {
     let go_client = table::build_go_client().unwrap();
-    if !netns::is_alone() {
+    if !netns::is_isolated() {
         let _serial = SERIAL.lock().await;
         return run_in_private_namespaces("table::leases_locks_and_watches_survive_faults");
     }
@@ -111,7 +111,7 @@ fn violations(outcome: &Outcome) -> Vec<String> {
 }
 
 fn run_in_private_namespaces(test: &str) {
-    let mut command = netns::again_with_host_pids().unwrap();
+    let mut command = netns::reexec_with_host_pids().unwrap();
     command.args([test, "--exact", "--nocapture"]);
     let output = harness::output(&mut command, 10 * TIMEOUT).unwrap();
     let [stdout, stderr] =

@@ -23,13 +23,13 @@ use harness::netns;
 
 #[test]
 fn no_inflated_object_takes_the_node() {
-    if netns::is_alone() {
+    if netns::is_isolated() {
         return run::run();
     }
     clients::build();
-    // `netns::alone` has a time limit, and holds back the output.
+    // `netns::isolate` has a time limit, and holds back the output.
     let test = std::thread::current().name().unwrap().to_owned();
-    let mut inside = netns::again().unwrap();
+    let mut inside = netns::reexec().unwrap();
     inside.args([&test, "--exact", "--nocapture"]);
     assert!(inside.status().unwrap().success());
 }

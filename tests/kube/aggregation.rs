@@ -10,7 +10,7 @@ use harness::eventually;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Options};
-use crate::papers::Authority;
+use crate::identities::Authority;
 use crate::wire::Client;
 use extension::{Extension, VERSION};
 

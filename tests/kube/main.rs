@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 #![allow(clippy::print_stdout, reason = "measurements are printed")]
 
+mod access_control;
 mod aggregation;
 mod cluster;
 mod down;
@@ -12,6 +13,7 @@ mod fuzz;
 mod go;
 mod health;
 mod hostile;
+mod identities;
 mod initial_sync;
 mod issuer;
 mod kills;
@@ -20,10 +22,8 @@ mod kubelet;
 mod lists;
 mod memory;
 mod nesting;
-mod papers;
 mod python;
 mod races;
-mod refusals;
 mod resume;
 mod rust;
 mod stored;

@@ -92,7 +92,7 @@ impl Client {
     }
 
     /// A copy with a bearer token.
-    pub(crate) fn bearing(&self, token: &str) -> Self {
+    pub(crate) fn with_token(&self, token: &str) -> Self {
         self.with(format!("Authorization: Bearer {token}"))
     }
 

@@ -18,7 +18,7 @@ fn text_address(pid: u32) -> String {
 
 #[test]
 fn the_servers_code_moves_between_starts() {
-    if !netns::alone("aslr::the_servers_code_moves_between_starts").unwrap() {
+    if !netns::isolate("aslr::the_servers_code_moves_between_starts").unwrap() {
         return;
     }
     let mut up = Up::start(&[]);

@@ -10,7 +10,7 @@ const KUBECTLS: [&str; 3] = ["kubectl.1.29", "kubectl.1.32", "kubectl"];
 
 #[test]
 fn images_scheduling_and_streams() {
-    if !netns::alone("daily::images_scheduling_and_streams").unwrap() {
+    if !netns::isolate("daily::images_scheduling_and_streams").unwrap() {
         return;
     }
     let up = Up::start(&[]);

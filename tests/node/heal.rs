@@ -6,7 +6,7 @@ use crate::up::Up;
 
 #[test]
 fn killed_containers_and_a_killed_pintle_recover() {
-    if !netns::alone("heal::killed_containers_and_a_killed_pintle_recover").unwrap() {
+    if !netns::isolate("heal::killed_containers_and_a_killed_pintle_recover").unwrap() {
         return;
     }
     let mut up = Up::start(&[]);
@@ -19,7 +19,7 @@ fn killed_containers_and_a_killed_pintle_recover() {
 
 #[test]
 fn pods_of_a_lost_node_are_replaced() {
-    if !netns::alone("heal::pods_of_a_lost_node_are_replaced").unwrap() {
+    if !netns::isolate("heal::pods_of_a_lost_node_are_replaced").unwrap() {
         return;
     }
     // Leases are renewed every ten seconds.

@@ -14,7 +14,7 @@ const RELEASED: &str = "PINTLE_RELEASED_BINARY";
 
 /// Runs a script on a machine of its own, and takes down every data directory that it has used.
 fn run(test: &str, text: &str) {
-    if !netns::alone(&format!("host::{test}")).unwrap() {
+    if !netns::isolate(&format!("host::{test}")).unwrap() {
         return;
     }
     netns::machine().unwrap();

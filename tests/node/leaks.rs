@@ -6,7 +6,7 @@ use crate::up::Up;
 
 #[test]
 fn pods_that_are_gone_leave_nothing() {
-    if !netns::alone("leaks::pods_that_are_gone_leave_nothing").unwrap() {
+    if !netns::isolate("leaks::pods_that_are_gone_leave_nothing").unwrap() {
         return;
     }
     let mut up = Up::start(&[]);

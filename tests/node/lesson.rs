@@ -8,7 +8,7 @@ use crate::up::Up;
 
 #[test]
 fn pods_run_are_reached_by_name_and_leave_nothing() {
-    if !netns::alone("lesson::pods_run_are_reached_by_name_and_leave_nothing").unwrap() {
+    if !netns::isolate("lesson::pods_run_are_reached_by_name_and_leave_nothing").unwrap() {
         return;
     }
     let up = Up::start(&[]);
@@ -18,7 +18,7 @@ fn pods_run_are_reached_by_name_and_leave_nothing() {
 
 #[test]
 fn pods_run_on_containerd_and_survive_its_restart() {
-    if !netns::alone("lesson::pods_run_on_containerd_and_survive_its_restart").unwrap() {
+    if !netns::isolate("lesson::pods_run_on_containerd_and_survive_its_restart").unwrap() {
         return;
     }
     let mut up = Up::start_on_containerd();

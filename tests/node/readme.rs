@@ -103,7 +103,7 @@ impl Drop for Terminals {
 
 #[test]
 fn the_quick_start_works() {
-    if !netns::alone("readme::the_quick_start_works").unwrap() {
+    if !netns::isolate("readme::the_quick_start_works").unwrap() {
         return;
     }
     let [up, commands] = blocks("Run it")[..] else {
@@ -123,7 +123,7 @@ fn the_quick_start_works() {
 
 #[test]
 fn the_store_runs_alone() {
-    if !netns::alone("readme::the_store_runs_alone").unwrap() {
+    if !netns::isolate("readme::the_store_runs_alone").unwrap() {
         return;
     }
     let [etcd, commands] = blocks("Run only the store")[..] else {

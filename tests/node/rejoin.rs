@@ -23,7 +23,7 @@ pod/{name} condition met"
 #[test]
 fn a_joined_node_follows_pods_and_services_after_each_restart() {
     let test = "rejoin::a_joined_node_follows_pods_and_services_after_each_restart";
-    if !netns::alone(test).unwrap() {
+    if !netns::isolate(test).unwrap() {
         return;
     }
     let mut up = Up::start(&[]);

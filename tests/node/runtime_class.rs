@@ -6,7 +6,7 @@ use crate::up::Up;
 
 #[test]
 fn a_runtime_class_selects_the_runtime() {
-    if !netns::alone("runtime_class::a_runtime_class_selects_the_runtime").unwrap() {
+    if !netns::isolate("runtime_class::a_runtime_class_selects_the_runtime").unwrap() {
         return;
     }
     // Debian 12's runsc cannot start its own network stack on a recent kernel.

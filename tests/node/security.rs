@@ -7,7 +7,7 @@ use crate::up::Up;
 #[test]
 fn anonymous_users_pods_and_nodes_are_confined() {
     let test = "security::anonymous_users_pods_and_nodes_are_confined";
-    if !netns::alone(test).unwrap() {
+    if !netns::isolate(test).unwrap() {
         return;
     }
     let up = Up::start(&[]);

@@ -40,7 +40,7 @@ enum Fault {
 #[test]
 fn the_cluster_survives_the_failure_of_any_server() {
     let duration = variable("PINTLE_HA_SECONDS").map(Duration::from_secs);
-    if !netns::is_alone() {
+    if !netns::is_isolated() {
         return rerun_isolated(duration.is_some());
     }
     let seed = variable("PINTLE_HA_SEED").unwrap_or(1);
@@ -148,7 +148,7 @@ impl Fault {
 
 /// As [`Network::isolated`], with more time. The long form prints as it goes.
 fn rerun_isolated(is_long: bool) {
-    let mut again = netns::again().unwrap();
+    let mut again = netns::reexec().unwrap();
     let test = std::thread::current().name().unwrap().to_owned();
     again.args([&test, "--exact", "--nocapture"]);
     if is_long {

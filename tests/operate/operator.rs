@@ -30,7 +30,7 @@ const DEFAULT_STEPS: u64 = 4;
 fn data_survives_random_commands_and_faults() {
     let first = variable(SEED).unwrap_or(1);
     let steps = variable("PINTLE_OPERATOR_STEPS").unwrap_or(DEFAULT_STEPS);
-    if netns::is_alone() {
+    if netns::is_isolated() {
         return run(&Plan::new(first, steps));
     }
     let seeds = first..first + variable("PINTLE_OPERATOR_SEEDS").unwrap_or(1);
@@ -46,7 +46,7 @@ fn data_survives_random_commands_and_faults() {
 /// Runs one seed in namespaces of its own. It prints as it goes.
 fn passes_isolated(seed: u64) -> bool {
     let test = std::thread::current().name().unwrap().to_owned();
-    let mut again = netns::again().unwrap();
+    let mut again = netns::reexec().unwrap();
     again.args([&test, "--exact", "--nocapture"]);
     let status = again.env(SEED, seed.to_string()).status();
     status.unwrap().success()

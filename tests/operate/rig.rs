@@ -33,13 +33,13 @@ impl Network {
     /// returns `None` once that run has passed.
     pub(crate) fn isolated() -> Option<Self> {
         let test = std::thread::current().name().unwrap().to_owned();
-        let is_inside = netns::alone(&test).unwrap_or_else(|error| panic!("{error}"));
+        let is_inside = netns::isolate(&test).unwrap_or_else(|error| panic!("{error}"));
         is_inside.then(Self::new)
     }
 
     /// The network of a process that is already isolated.
     pub(crate) fn new() -> Self {
-        assert!(netns::is_alone());
+        assert!(netns::is_isolated());
         netns::private_node_paths().unwrap();
         let setup = "echo 1 > /proc/sys/net/ipv4/ip_forward
             for subnet in 0 1; do

@@ -88,7 +88,7 @@ pub fn close_template(endpoint: &ServedResource, object: &mut Value, old: &Value
         return;
     };
     if let Some(template) = object.pointer_mut(at) {
-        prepare::close(template, old.pointer(at).unwrap_or(&Value::Null));
+        prepare::drop_disabled_fields(template, old.pointer(at).unwrap_or(&Value::Null));
     }
 }
 
@@ -137,7 +137,7 @@ fn keep_omitted_status(new: &mut Value, old: &Value) {
 fn keep_only_ephemeral_containers(new: &mut Value, old: &Value) {
     let sent = std::mem::replace(&mut new["spec"], old["spec"].clone());
     restore(&mut new["spec"], &sent, "/ephemeralContainers");
-    prepare::close(new, old);
+    prepare::drop_disabled_fields(new, old);
 }
 
 /// A pod that runs nowhere has nothing to wait for.

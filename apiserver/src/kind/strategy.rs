@@ -237,7 +237,7 @@ impl Strategy {
         if let Some(path) = self.pod_template
             && let Some(template) = new.pointer_mut(path)
         {
-            pod::prepare::close(template, old.pointer(path).unwrap_or(&Value::Null));
+            pod::prepare::drop_disabled_fields(template, old.pointer(path).unwrap_or(&Value::Null));
         }
     }
 }

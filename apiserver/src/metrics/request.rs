@@ -65,7 +65,7 @@ impl RequestLabels {
     /// Returns the labels of a request for a served resource.
     #[must_use]
     pub fn resource(info: &Info, is_apply: bool, is_dry: bool) -> Self {
-        let is_connect = crate::connect::is_elsewhere(&info.resource, &info.subresource);
+        let is_connect = crate::connect::is_proxied(&info.resource, &info.subresource);
         let verb = match info.verb {
             _ if is_connect => "CONNECT",
             "patch" if is_apply => "APPLY",

@@ -51,7 +51,7 @@ pub(super) fn check(
             patch::type_of(&parts.headers, resource)?;
         }
     } else if resource.subresource(&info.subresource).is_some()
-        && connect::is_elsewhere(&info.resource, &info.subresource)
+        && connect::is_proxied(&info.resource, &info.subresource)
     {
         return connect::check_method(&info.subresource, &parts.method);
     } else {

@@ -6,7 +6,7 @@ use api::apply::{self, ApplyError, FieldSet, Request, SameSchema, Versions};
 use api::schema::{Gvk, TypeId};
 use api::status::{Cause, Reason};
 use api::versions;
-use api::wire::MOST_NESTING;
+use api::wire::MAX_NESTING;
 use api::wire::nesting::is_too_deep;
 use serde_json::Value;
 
@@ -98,7 +98,7 @@ pub(super) fn written_across(
     // An object that is stored too deep can still be changed, or its finalizers could never be removed.
     if is_too_deep(&new) && !live.is_some_and(is_too_deep) {
         return Err(Status::bad_request(format!(
-            "the object is nested deeper than {MOST_NESTING} levels"
+            "the object is nested deeper than {MAX_NESTING} levels"
         )));
     }
     with(ctx, converted, |request| match live {

@@ -43,7 +43,7 @@ fn main() -> ExitCode {
 /// Restarts this program in private network and mount namespaces, if the command needs them.
 fn isolate(arguments: &Arguments) -> anyhow::Result<()> {
     let is_table = matches!(arguments.command, Some(Command::Table(_)));
-    if netns::is_alone() || !(is_table || arguments.bench.distance_ms.is_some()) {
+    if netns::is_isolated() || !(is_table || arguments.bench.distance_ms.is_some()) {
         return Ok(());
     }
     ensure!(
@@ -53,7 +53,7 @@ fn isolate(arguments: &Arguments) -> anyhow::Result<()> {
     if is_table {
         table::build_go_client()?;
     }
-    let error = netns::again_with_host_pids()?
+    let error = netns::reexec_with_host_pids()?
         .args(std::env::args_os().skip(1))
         .exec();
     Err(error).context("failed to start unshare")

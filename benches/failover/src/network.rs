@@ -52,9 +52,9 @@ impl Network {
     /// Creates the hosts.
     ///
     /// # Errors
-    /// If the process was not started by [`netns::again_with_host_pids`], or the kernel lacks veth, TUN or nftables.
+    /// If the process was not started by [`netns::reexec_with_host_pids`], or the kernel lacks veth, TUN or nftables.
     pub fn new(hosts: usize) -> anyhow::Result<Network> {
-        ensure!(netns::is_alone(), "not in a private network namespace");
+        ensure!(netns::is_isolated(), "not in a private network namespace");
         // Packets return from the delay line on another device than their source's.
         netns::script(
             "cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 0 >conf/all/rp_filter; echo 0 >conf/default/rp_filter",

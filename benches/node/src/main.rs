@@ -107,8 +107,10 @@ fn run() -> anyhow::Result<ExitCode> {
         volume::time_writes(&mut stdout())?;
         return Ok(ExitCode::SUCCESS);
     }
-    if !netns::is_alone() {
-        let status = netns::again()?.args(std::env::args_os().skip(1)).status()?;
+    if !netns::is_isolated() {
+        let status = netns::reexec()?
+            .args(std::env::args_os().skip(1))
+            .status()?;
         return Ok(match status.success() {
             true => ExitCode::SUCCESS,
             false => ExitCode::FAILURE,

@@ -10,7 +10,7 @@ use api::schema::{Gvk, TypeId, builtin};
 use api::selector::{FieldSelector, LabelSelector, Selectable, requirements};
 use api::wire::{envelope, json, parse_duration, protobuf, yaml};
 use api::{crd, defaults, patch};
-use harness::nearly;
+use harness::fuzz_decoder;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -62,7 +62,7 @@ fn holds(id: TypeId, tree: &Value) {
 
 #[test]
 fn json_is_read_or_rejected() {
-    nearly(&objects(), |bytes| {
+    fuzz_decoder(&objects(), |bytes| {
         let _ = json::kind(bytes);
         let Ok(any) = json::read_any(bytes) else {
             return;
@@ -86,7 +86,7 @@ fn yaml_is_read_or_rejected() {
         let value: Value = serde_json::from_slice(&object).unwrap();
         seeds.push(yaml::write(&value).into_bytes());
     }
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let _ = yaml::to_json(bytes);
         let Ok(any) = yaml::read_any(bytes) else {
             return;
@@ -114,7 +114,7 @@ fn protobuf_is_read_or_rejected() {
         }
         seeds.push(envelope::write(builtin(), id, &sealed).unwrap());
     }
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let _ = envelope::split(bytes);
         if let Ok(mut tree) = envelope::read(builtin(), bytes) {
             let (_, id) = type_of(&tree);
@@ -135,7 +135,7 @@ fn patches_are_applied_or_rejected() {
         r#"{"metadata":{"labels":{"a":null,"c":"d"}},"spec":{"containers":[{"name":"c","image":"x"}]}}"#,
         r#"{"spec":{"$setElementOrder/containers":[{"name":"b"},{"name":"c"}],"containers":[{"name":"b","image":"y"},{"$patch":"delete","name":"c"}],"nodeSelector":{"$patch":"replace","z":"1"},"$retainKeys":["containers"],"$deleteFromPrimitiveList/x":["a"]}}"#,
     ]);
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let _ = patch::json::apply(&base, bytes);
         let Ok(tree) = json::read_any(bytes) else {
             return;
@@ -155,7 +155,7 @@ fn applies_and_updates_keep_owners_or_are_rejected() {
         id,
         served: &["v1"],
     };
-    nearly(&bytes(&[POD]), |bytes| {
+    fuzz_decoder(&bytes(&[POD]), |bytes| {
         let Ok(read) = json::read(builtin(), id, bytes) else {
             return;
         };
@@ -192,7 +192,7 @@ fn selectors_are_read_or_rejected() {
         "example.com/a == b",
         r"metadata.name=a,spec.nodeName!=b\,c\=d,status.phase==Running",
     ]);
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let Ok(text) = std::str::from_utf8(bytes) else {
             return;
         };
@@ -226,7 +226,7 @@ fn quantities_and_durations_are_read_or_rejected() {
         "-1.5us",
         "+.5n",
     ]);
-    nearly(&seeds, |bytes| {
+    fuzz_decoder(&seeds, |bytes| {
         let Ok(text) = std::str::from_utf8(bytes) else {
             return;
         };
@@ -241,7 +241,7 @@ fn quantities_and_durations_are_read_or_rejected() {
 
 #[test]
 fn tables_print_any_object() {
-    nearly(&objects(), |bytes| {
+    fuzz_decoder(&objects(), |bytes| {
         let Ok(any) = json::read_any(bytes) else {
             return;
         };
@@ -268,7 +268,7 @@ fn crds_are_usable_or_rejected() {
     .unwrap();
     let definition = Gvk::new("apiextensions.k8s.io", "v1", "CustomResourceDefinition");
     let id = builtin().kind(&definition).unwrap();
-    nearly(&bytes(&[DEFINITION]), |bytes| {
+    fuzz_decoder(&bytes(&[DEFINITION]), |bytes| {
         let Ok(read) = json::read(builtin(), id, bytes) else {
             return;
         };

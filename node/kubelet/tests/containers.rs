@@ -13,7 +13,7 @@ use harness::{Containerd, Kubernetes, netns, script};
 
 #[test]
 fn a_pod_runs_logs_and_is_deleted() {
-    if !netns::alone("a_pod_runs_logs_and_is_deleted").unwrap() {
+    if !netns::isolate("a_pod_runs_logs_and_is_deleted").unwrap() {
         return;
     }
     netns::private_node_paths().unwrap();

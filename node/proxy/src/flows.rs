@@ -30,7 +30,7 @@ pub(crate) fn forget(datagrams: &Datagrams, ipv6: bool) {
     }
     let done = conntrack::list(UDP, ipv6)
         .map(|flows| stale(flows, datagrams))
-        .and_then(|flows| conntrack::forget(&flows));
+        .and_then(|flows| conntrack::delete(&flows));
     if let Err(error) = done {
         tracing::warn!(%error, "failed to delete stale conntrack entries: UDP traffic may still go to removed endpoints");
     }

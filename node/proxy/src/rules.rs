@@ -295,7 +295,9 @@ impl OnePort<'_> {
             return;
         }
         let ours = ranges.iter().filter(|range| range.is_ipv6() == self.ipv6);
-        let mut rules: Vec<Rule> = ours.map(|range| Rule::new().from(range).leave()).collect();
+        let mut rules: Vec<Rule> = ours
+            .map(|range| Rule::new().from(range).return_())
+            .collect();
         rules.push(Rule::new().drop());
         let chain = format!("firewall-{}", self.name);
         service_rules.chains.insert(chain.clone(), rules);

@@ -30,8 +30,8 @@ use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::prelude::FromDer as _;
 
 use crate::join::csr::{ADDRESS, Kind, NODE_PREFIX, NODES, PREVIOUS, PROXY_USER};
-use crate::token::format::Role;
-use crate::token::objects::{USER_PREFIX, annotation, group};
+use crate::join_token::format::Role;
+use crate::join_token::objects::{USER_PREFIX, annotation, group};
 
 /// The state of the cluster that a decision depends on.
 pub(super) struct ClusterState {

@@ -293,7 +293,7 @@ fn mutated_tokens_never_authenticate_another_user() {
     ])
     .unwrap();
     let token = jwt.sign("somebody", 5).unwrap();
-    harness::nearly(&[token.clone().into_bytes()], |bytes| {
+    harness::fuzz_decoder(&[token.clone().into_bytes()], |bytes| {
         let Ok(text) = std::str::from_utf8(bytes) else {
             return;
         };

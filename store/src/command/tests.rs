@@ -156,7 +156,7 @@ fn mutated_commands_do_not_panic() {
         [command.encode(1).to_vec(), by]
     });
     let seeds: Vec<Vec<u8>> = encoded.collect();
-    harness::nearly(&seeds, |bytes| {
+    harness::fuzz_decoder(&seeds, |bytes| {
         let bytes = Bytes::copy_from_slice(bytes);
         let _ = Command::kind_name(&bytes);
         // Whatever decodes must round-trip.

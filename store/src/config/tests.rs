@@ -626,7 +626,7 @@ fn mutated_files_do_not_panic() {
         "feature-gates: a=true\nelection-timeout: 1e3\nmax-txn-ops: -1\nsnapshot-count: !!str 5\n",
     ];
     let seeds = seeds.map(|text| text.as_bytes().to_vec());
-    harness::nearly(&seeds, |bytes| {
+    harness::fuzz_decoder(&seeds, |bytes| {
         std::fs::write(&path, bytes).unwrap();
         let _ = result(&[&flag]);
     });
@@ -642,7 +642,7 @@ fn mutated_flags_do_not_panic() {
         "--corrupt-check-time=-5s --max-request-bytes=18446744073709551616 --force-new-cluster=maybe",
     ];
     let seeds = seeds.map(|text| text.as_bytes().to_vec());
-    harness::nearly(&seeds, |bytes| {
+    harness::fuzz_decoder(&seeds, |bytes| {
         let text = String::from_utf8_lossy(bytes).into_owned();
         let flags: Vec<&str> = text.split(' ').collect();
         let _ = result(&flags);

@@ -62,7 +62,7 @@ fn mutated_objects_do_not_panic() {
         r#"{"name":"r","perm":{"permType":"READWRITE","key":"","range_end":"\\u0000"}}"#,
     ];
     let seeds = seeds.map(|text| text.as_bytes().to_vec());
-    harness::nearly(&seeds, |bytes| {
+    harness::fuzz_decoder(&seeds, |bytes| {
         let Ok(text) = std::str::from_utf8(bytes) else {
             return;
         };

@@ -285,7 +285,7 @@ fn mutated_files_do_not_panic() {
     write(&file, &description(), &records);
     let seed = std::fs::read(&file).unwrap();
     let changed = dir.path().join("changed.db");
-    harness::nearly(&[seed], |bytes| {
+    harness::fuzz_decoder(&[seed], |bytes| {
         std::fs::write(&changed, bytes).unwrap();
         let _ = status(&changed);
         let _ = hash_kv(&changed, 0);

@@ -50,7 +50,7 @@ async fn main() -> anyhow::Result<ExitCode> {
     let mut passed = true;
     if let Some(directory) = &options.inside {
         ensure!(
-            harness::netns::is_alone(),
+            harness::netns::is_isolated(),
             "--inside needs private namespaces"
         );
         scenarios.retain(|it| options.only.contains(&it.id()));
@@ -74,7 +74,7 @@ async fn main() -> anyhow::Result<ExitCode> {
 async fn run_isolated(options: &Options, ids: &[String]) -> anyhow::Result<bool> {
     let mut terminate = signal(SignalKind::terminate())?;
     let directory = Directory::new()?;
-    let mut command = tokio::process::Command::from(harness::netns::again()?);
+    let mut command = tokio::process::Command::from(harness::netns::reexec()?);
     command.arg("--inside").arg(directory.path());
     command.args(ids.iter().map(|id| format!("--only={id}")));
     command.args(std::env::args_os().skip(1));

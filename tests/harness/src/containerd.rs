@@ -16,7 +16,7 @@ const NETWORK: &str = include_str!("../../../docs/containerd/pods.conflist");
 /// The sandbox image.
 const PAUSE: &str = "localhost/pause:1";
 
-/// A running containerd. It is killed on drop; containers keep running until the end of [`netns::alone`].
+/// A running containerd. It is killed on drop; containers keep running until the end of [`netns::isolate`].
 #[derive(Debug)]
 pub struct Containerd {
     dir: PathBuf,
@@ -24,7 +24,7 @@ pub struct Containerd {
 }
 
 impl Containerd {
-    /// Starts containerd within [`netns::alone`]. It creates `dir` and keeps all state there.
+    /// Starts containerd within [`netns::isolate`]. It creates `dir` and keeps all state there.
     ///
     /// # Errors
     /// [`Error::NotReady`] with the end of its log.

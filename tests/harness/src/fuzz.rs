@@ -22,7 +22,7 @@ const EDGE_BYTES: [u8; 8] = [0x00, 0x01, 0x7f, 0x80, 0xff, b'{', b'"', b'\\'];
 ///
 /// # Panics
 /// `decode` does; or a variable is no number.
-pub fn nearly(seeds: &[Vec<u8>], mut decode: impl FnMut(&[u8])) {
+pub fn fuzz_decoder(seeds: &[Vec<u8>], mut decode: impl FnMut(&[u8])) {
     let number = |name| Some(std::env::var(name).ok()?.parse().expect("a number"));
     let end = Instant::now() + Duration::from_secs(number("PINTLE_FUZZ_SECONDS").unwrap_or(0));
     let mut random = StdRng::seed_from_u64(number("PINTLE_FUZZ_SEED").unwrap_or(1));

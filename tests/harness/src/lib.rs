@@ -9,7 +9,7 @@
 //! - [`script`]: shell commands with their expected output; [`image`]: a container image; [`Registry`]: a registry to
 //!   pull it from; [`Containerd`]: an external runtime to run it.
 //! - [`eventually`]: poll a condition with a timeout, in place of a sleep.
-//! - [`nearly`]: fuzz a decoder with mutated seeds.
+//! - [`fuzz_decoder`]: fuzz a decoder with mutated seeds.
 //! - [`output`]: run a command to completion, with a timeout.
 //!
 //! Nothing here speaks the etcd protocol: tests bring the client they want to test with.
@@ -20,6 +20,7 @@
 mod cluster;
 mod command;
 mod containerd;
+mod deprecated;
 mod dialer;
 mod error;
 mod fuzz;
@@ -46,7 +47,7 @@ pub use cluster::{Cluster, ClusterOptions, Host};
 pub use command::{output, tool};
 pub use containerd::Containerd;
 pub use error::Error;
-pub use fuzz::{change, nearly};
+pub use fuzz::{change, fuzz_decoder};
 pub use http::get;
 pub use kubernetes::Kubernetes;
 pub use links::{Held, Links};
@@ -56,6 +57,9 @@ pub use registry::Registry;
 pub use rustix::process::Signal;
 pub use server::{Options, Server};
 pub use wait::{eventually, eventually_async, uninterrupted};
+
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_root::*;
 
 /// Finds one of our own built binaries, such as `etcd` or `etcdctl`.
 ///

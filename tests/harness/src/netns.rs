@@ -12,6 +12,9 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::{Error, output};
 
+#[allow(deprecated, reason = "alias of a released name")]
+pub use crate::deprecated::in_netns::*;
+
 /// Set in the re-executed, isolated process.
 const INSIDE: &str = "PINTLE_TEST_NETWORK";
 /// The timeout for the isolated test.
@@ -22,11 +25,11 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 ///
 /// # Errors
 /// [`Error::Network`] with the output of the isolated test, if it fails.
-pub fn alone(test: &str) -> Result<bool, Error> {
-    if is_alone() {
+pub fn isolate(test: &str) -> Result<bool, Error> {
+    if is_isolated() {
         return Ok(true);
     }
-    let output = stdout_of(again()?.args([test, "--exact", "--nocapture"]))?;
+    let output = stdout_of(reexec()?.args([test, "--exact", "--nocapture"]))?;
     if output.contains("running 1 test") {
         return Ok(false);
     }
@@ -34,9 +37,9 @@ pub fn alone(test: &str) -> Result<bool, Error> {
     Err(Error::Network { output })
 }
 
-/// Whether this process was started by [`again`].
+/// Whether this process was started by [`reexec`].
 #[must_use]
-pub fn is_alone() -> bool {
+pub fn is_isolated() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
@@ -45,7 +48,7 @@ pub fn is_alone() -> bool {
 ///
 /// # Errors
 /// [`Error::Io`] if the program cannot be found.
-pub fn again() -> Result<Command, Error> {
+pub fn reexec() -> Result<Command, Error> {
     let program =
         std::env::current_exe().map_err(Error::io("find the running program", "/proc/self/exe"))?;
     let mut command = Command::new("unshare");
@@ -64,12 +67,12 @@ pub fn again() -> Result<Command, Error> {
     Ok(command)
 }
 
-/// Like [`again`], but without a PID namespace: the command becomes the program, which receives signals itself, and
+/// Like [`reexec`], but without a PID namespace: the command becomes the program, which receives signals itself, and
 /// its children can clean up after it has been killed.
 ///
 /// # Errors
 /// [`Error::Io`] if the program cannot be found.
-pub fn again_with_host_pids() -> Result<Command, Error> {
+pub fn reexec_with_host_pids() -> Result<Command, Error> {
     let program =
         std::env::current_exe().map_err(Error::io("find the running program", "/proc/self/exe"))?;
     let prepare = "mkdir -p /run/netns && mount -t tmpfs none /run/netns \
@@ -82,7 +85,7 @@ pub fn again_with_host_pids() -> Result<Command, Error> {
     Ok(command)
 }
 
-/// Prepares the namespaces of [`alone`] for a node: an address, a default route through the interface `uplink`, and no
+/// Prepares the namespaces of [`isolate`] for a node: an address, a default route through the interface `uplink`, and no
 /// state of other nodes.
 ///
 /// # Errors

@@ -20,9 +20,9 @@ impl Laptop {
     /// Reruns the calling test in namespaces of its own, as [`crate::rig::Network::isolated`] does. Only its single
     /// commands have a time limit.
     pub(crate) fn isolated() -> Option<Self> {
-        if !netns::is_alone() {
+        if !netns::is_isolated() {
             let test = std::thread::current().name().unwrap().to_owned();
-            let mut again = netns::again().unwrap();
+            let mut again = netns::reexec().unwrap();
             let done = again.args([&test, "--exact", "--nocapture"]).output();
             let done = done.unwrap();
             let printed = [done.stdout, done.stderr].concat();

@@ -242,7 +242,7 @@ fn mutated_tokens_never_authenticate_as_another_user() {
         token(json!({})).into_bytes(),
         b"eyJhbGciOiJub25lIn0.e30.".to_vec(),
     ];
-    harness::nearly(&seeds, |bytes| {
+    harness::fuzz_decoder(&seeds, |bytes| {
         let Ok(text) = std::str::from_utf8(bytes) else {
             return;
         };

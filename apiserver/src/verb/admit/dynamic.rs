@@ -1,7 +1,7 @@
 //! Runs admission policies and webhooks for a verb: builds their attributes, and decodes what they mutate.
 
 use api::schema::{Gvk, builtin};
-use api::wire::MOST_NESTING;
+use api::wire::MAX_NESTING;
 use api::wire::nesting::is_too_deep;
 use serde_json::{Value, json};
 
@@ -172,7 +172,7 @@ fn decode_mutated(target: &Target, mut object: Value) -> Result<Value> {
     }
     if is_too_deep(&object) {
         return Err(Status::internal(format!(
-            "the mutated object is nested deeper than {MOST_NESTING} levels"
+            "the mutated object is nested deeper than {MAX_NESTING} levels"
         )));
     }
     let (schema, id) = expected.schema;

@@ -55,7 +55,7 @@ impl Mock {
         let listener = serve::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let (stop, stopped) = watch::channel(false);
-        let tls = tls::Server::asking(&settings).unwrap();
+        let tls = tls::Server::with_unverified_client_cert(&settings).unwrap();
         tokio::spawn(serve::serve(
             listener,
             Some(tls),

@@ -27,7 +27,7 @@ const NOT_RBAC: [&str; 2] = [
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_request_of_a_separate_role_is_forbidden() {
     // kube-proxy writes nftables rules.
-    if !netns::alone("roles::no_request_of_a_separate_role_is_forbidden").unwrap() {
+    if !netns::isolate("roles::no_request_of_a_separate_role_is_forbidden").unwrap() {
         return;
     }
     netns::machine().unwrap();

@@ -97,7 +97,7 @@ fn a_program_that_restarts_keeps_its_port() {
 
 #[test]
 fn the_hosts_addresses_and_listeners_are_read() {
-    if !netns::alone("guard::tests::the_hosts_addresses_and_listeners_are_read").unwrap() {
+    if !netns::isolate("guard::tests::the_hosts_addresses_and_listeners_are_read").unwrap() {
         return;
     }
     netns::script("ip link add eth0 type veth peer name eth1; ip address add 192.0.2.1 peer 192.0.2.9 dev eth0").unwrap();

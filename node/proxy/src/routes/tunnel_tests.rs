@@ -33,7 +33,8 @@ done
 
 #[test]
 fn pods_on_other_subnets_are_reached_by_vxlan() {
-    if !netns::alone("routes::tunnel_tests::pods_on_other_subnets_are_reached_by_vxlan").unwrap() {
+    if !netns::isolate("routes::tunnel_tests::pods_on_other_subnets_are_reached_by_vxlan").unwrap()
+    {
         return;
     }
     netns::script(NETWORK).unwrap();

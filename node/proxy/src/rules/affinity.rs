@@ -41,7 +41,7 @@ pub(super) fn rules(
         let chosen = Element::new(number).to(Verdict::Goto(chain.clone()));
         verdicts.push(chosen);
         let steps = vec![
-            Rule::new().remember(&[client], &clients, None),
+            Rule::new().update_set(&[client], &clients, None),
             Rule::new().is(Field::Protocol, protocol).dnat(*target),
         ];
         service_rules.chains.insert(chain, steps);

@@ -26,7 +26,7 @@ pub(super) fn failover(
     let alive = Set::new(ALIVE, &[kind]).dynamic(HEARTBEAT_TIMEOUT);
     service_rules.dynamic_sets.insert(ALIVE.to_owned(), alive);
     let own = Rule::new().from_this_host();
-    let refresh = own.remember(&[destination], ALIVE, None).drop();
+    let refresh = own.update_set(&[destination], ALIVE, None).drop();
     service_rules
         .chains
         .insert(HEARTBEAT.to_owned(), vec![refresh]);

@@ -156,7 +156,7 @@ fn source_ranges_restrict_load_balancers() {
     let range = "198.51.100.0/24".parse().unwrap();
     assert_eq!(
         rules.chains[chain],
-        [Rule::new().from(&range).leave(), Rule::new().drop()]
+        [Rule::new().from(&range).return_(), Rule::new().drop()]
     );
 }
 

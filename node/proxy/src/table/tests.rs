@@ -105,7 +105,7 @@ fn the_first_service_wins_a_contested_address() {
 /// Connections within one machine, whose programs are the endpoints.
 #[test]
 fn ipv6_has_the_same_rules() {
-    if !netns::alone("table::tests::ipv6_has_the_same_rules").unwrap() {
+    if !netns::isolate("table::tests::ipv6_has_the_same_rules").unwrap() {
         return;
     }
     let lines = "ip address add fd01::1/128 dev lo; ip address add fd01::2/128 dev lo

@@ -35,7 +35,8 @@ fn forwards() -> bool {
 
 #[test]
 fn forwarding_serves_only_the_cluster_and_is_restored() {
-    if !netns::alone("uplink::tests::forwarding_serves_only_the_cluster_and_is_restored").unwrap() {
+    if !netns::isolate("uplink::tests::forwarding_serves_only_the_cluster_and_is_restored").unwrap()
+    {
         return;
     }
     netns::script(NETWORK).unwrap();

@@ -28,7 +28,7 @@ const OUTSIDE: &str = "outside";
 
 #[test]
 fn services_lead_to_their_endpoints() {
-    if !netns::alone("services_lead_to_their_endpoints").unwrap() {
+    if !netns::isolate("services_lead_to_their_endpoints").unwrap() {
         return;
     }
     network::make();

@@ -20,7 +20,7 @@ fn mutated_forms_do_not_panic() {
         "PUT /a refresh=true&ttl=1&noValueOnSuccess=F",
     ];
     let mut store = Store::default();
-    harness::nearly(&seeds.map(|seed| seed.as_bytes().to_vec()), |bytes| {
+    harness::fuzz_decoder(&seeds.map(|seed| seed.as_bytes().to_vec()), |bytes| {
         let text = String::from_utf8_lossy(bytes);
         let mut words = text.splitn(3, ' ');
         let mut word = || words.next().unwrap_or_default();
@@ -56,7 +56,7 @@ fn mutated_forms_do_not_panic() {
 #[test]
 fn mutated_credentials_do_not_panic() {
     let seeds = ["Basic cm9vdDpwdw==", "basic Og==", "Bearer x", "Basic !!"];
-    harness::nearly(&seeds.map(|seed| seed.as_bytes().to_vec()), |bytes| {
+    harness::fuzz_decoder(&seeds.map(|seed| seed.as_bytes().to_vec()), |bytes| {
         let Ok(value) = HeaderValue::from_bytes(bytes) else {
             return;
         };
@@ -74,7 +74,7 @@ fn mutated_users_and_roles_do_not_panic() {
         r#"{"role":"r","permissions":{"kv":{"read":["/*",""],"write":null}}}"#,
         r#"{"role":"r","grant":{"kv":{"read":["/a*"]}},"revoke":{"kv":{}}}"#,
     ];
-    harness::nearly(&seeds.map(|seed| seed.as_bytes().to_vec()), |bytes| {
+    harness::fuzz_decoder(&seeds.map(|seed| seed.as_bytes().to_vec()), |bytes| {
         auth::read_any(bytes);
     });
 }

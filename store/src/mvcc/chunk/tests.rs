@@ -232,7 +232,7 @@ fn mutated_chunks_are_rejected() {
     let seeds = KINDS.map(|value| sample(value).1);
     let seeds = [&seeds[0], &seeds[1]].map(|built| [built.headers.to_vec(), built.values.to_vec()]);
     let seeds: Vec<Vec<u8>> = seeds.into_iter().flatten().collect();
-    harness::nearly(&seeds, |bytes| {
+    harness::fuzz_decoder(&seeds, |bytes| {
         let _ = is_whole(bytes);
         let _ = read_headers(bytes, |_| {});
         let opened = Values::open(Bytes::copy_from_slice(bytes));

@@ -17,7 +17,7 @@ fn mutated_frames_are_rejected() {
         Frame::Hello(hello).seal(1).to_vec(),
         Frame::Position(position).seal(1).to_vec(),
     ];
-    harness::nearly(&seeds, |bytes| {
+    harness::fuzz_decoder(&seeds, |bytes| {
         let opened = Frame::open(Bytes::copy_from_slice(bytes), 1);
         // Only unmodified frames pass the checksum.
         assert_eq!(opened.is_ok(), seeds.iter().any(|seed| seed == bytes));

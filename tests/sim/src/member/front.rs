@@ -1,7 +1,7 @@
 //! Client request handling, as in the store's gRPC services.
 
 use store::apply::{Outcome, Reply, execute_readonly};
-use store::lease::{Noted, Renewal};
+use store::lease::{CheckpointRef, Renewal};
 use store::mvcc::RangeQuery;
 use store::raft::{Event, ProposeError, ReadError};
 use tokio::sync::oneshot;
@@ -31,13 +31,16 @@ pub(super) struct Waiters {
 
 struct Renewing {
     op: u64,
-    cleared_checkpoint: Option<Noted>,
+    cleared_checkpoint: Option<CheckpointRef>,
     on: Awaiting,
 }
 
 enum Awaiting {
     Leadership(oneshot::Receiver<Result<(), ReadError>>),
-    CheckpointCleared(Noted, oneshot::Receiver<Result<Outcome, ProposeError>>),
+    CheckpointCleared(
+        CheckpointRef,
+        oneshot::Receiver<Result<Outcome, ProposeError>>,
+    ),
     Gone,
     Ready,
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use store::apply::Outcome;
 use store::command::{Command, LeaseCheckpoint, LeaseExpire};
-use store::lease::{Due, Which};
+use store::lease::{DueProposal, LeaseRef};
 use store::raft::{Event, ProposeError};
 use tokio::sync::oneshot;
 
@@ -22,7 +22,7 @@ const TIMEOUT: Time = 7 * SECOND;
 
 /// Expiry proposals in flight, with their start time and result channel.
 pub(super) type Expiries =
-    BTreeMap<Which, (Time, oneshot::Receiver<Result<Outcome, ProposeError>>)>;
+    BTreeMap<LeaseRef, (Time, oneshot::Receiver<Result<Outcome, ProposeError>>)>;
 
 impl Member {
     pub(super) fn expire_leases(&mut self, env: &mut Environment) {
@@ -51,9 +51,9 @@ impl Member {
         let mut leases = Vec::new();
         for due in due {
             match due {
-                Due::Checkpoint(lease, seconds) => leases.push(lease.left(seconds)),
-                Due::Expire(lease) => {
-                    let Which { id, granted } = lease;
+                DueProposal::Checkpoint(lease, seconds) => leases.push(lease.left(seconds)),
+                DueProposal::Expire(lease) => {
+                    let LeaseRef { id, granted } = lease;
                     let end = LeaseExpire { term, id, granted };
                     let response = self.propose(&Command::LeaseExpire(end), env);
                     if let Some(running) = &mut self.running {

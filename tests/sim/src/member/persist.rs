@@ -113,7 +113,7 @@ impl Member {
             && running.is_full
             && running.writing.is_none()
         {
-            running.wal.look_for_space();
+            running.wal.check_space();
             running.is_full = running.wal.space_is_low();
         }
     }

@@ -70,7 +70,7 @@ struct Floor {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    allocator::give_back();
+    allocator::start_background_thread();
     let address: SocketAddr = flag("--listen-client-urls=http://")?.parse()?;
     let peer_address: SocketAddr = flag("--listen-peer-urls=http://")?.parse()?;
     let (name, cluster) = (flag("--name=")?, flag("--initial-cluster=")?);

@@ -1,7 +1,7 @@
 //! Invalid tokens.
 
 use super::*;
-use crate::papers::{claims, header, key, seconds, signed, signed_by_secret, unsigned};
+use crate::identities::{claims, header, key, seconds, signed, signed_by_secret, unsigned};
 
 const OWN: &str = "/api/v1/namespaces/work/configmaps/own";
 
@@ -24,7 +24,7 @@ fn tokens_need_the_right_signature_issuer_audience_and_validity() {
     };
     // Control: a token signed here with the server's key is valid, so the cases below fail for the intended reason.
     let anonymous = fixture.cluster.client(None);
-    allowed(&anonymous.bearing(&own(&claims)).get(OWN));
+    allowed(&anonymous.with_token(&own(&claims)).get(OWN));
     let mut broken = good.clone().into_bytes();
     let last = broken.len() - 10;
     broken[last] = if broken[last] == b'A' { b'B' } else { b'A' };
@@ -85,11 +85,11 @@ fn tokens_need_the_right_signature_issuer_audience_and_validity() {
         ("long", "x".repeat(60_000)),
     ];
     for (what, token) in tokens {
-        let reply = anonymous.bearing(&token).get(OWN);
+        let reply = anonymous.with_token(&token).get(OWN);
         assert_eq!(reply.code, 401, "{what}: {}", reply.text());
         unauthorized(&reply);
         // An invalid token is rejected even on public paths.
-        unauthorized(&anonymous.bearing(&token).get("/healthz"));
+        unauthorized(&anonymous.with_token(&token).get("/healthz"));
     }
     unauthorized(&anonymous.with("Authorization: Bearer \u{fc}").get(OWN));
     // Without a bearer token the request is anonymous, not unauthorized.
@@ -120,7 +120,7 @@ fn bound_tokens_expire_with_their_object() {
     let secret = admin.make("/api/v1/namespaces/work/secrets", &named("one"));
     let bound = |kind: &str, object: &Value| {
         let metadata = &object["metadata"];
-        anonymous.bearing(&fixture.token(&json!({"boundObjectRef": {
+        anonymous.with_token(&fixture.token(&json!({"boundObjectRef": {
             "apiVersion": "v1", "kind": kind, "name": metadata["name"], "uid": metadata["uid"],
         }})))
     };
@@ -140,12 +140,12 @@ fn bound_tokens_expire_with_their_object() {
     // A recreated object has another UID.
     admin.make("/api/v1/namespaces/work/secrets", &named("one"));
     unauthorized(&of_secret.get(OWN));
-    let free = anonymous.bearing(&fixture.token(&json!({})));
+    let free = anonymous.with_token(&fixture.token(&json!({})));
     allowed(&free.get(OWN));
     let path = "/api/v1/namespaces/work/serviceaccounts";
     allowed(&admin.json("DELETE", &format!("{path}/robot"), &now));
     ends(&free);
     admin.make(path, &named("robot"));
     unauthorized(&free.get(OWN));
-    allowed(&anonymous.bearing(&fixture.token(&json!({}))).get(OWN));
+    allowed(&anonymous.with_token(&fixture.token(&json!({}))).get(OWN));
 }

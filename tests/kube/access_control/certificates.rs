@@ -41,6 +41,6 @@ fn certificates_need_a_trusted_ca_client_usage_and_validity() {
         .admin
         .make("/api/v1/namespaces/work/serviceaccounts", &named("robot"));
     let client = fixture.cluster.client(Some(&other.client("jane", &admins)));
-    let reply = client.bearing(&fixture.token(&json!({}))).get("/api");
+    let reply = client.with_token(&fixture.token(&json!({}))).get("/api");
     allowed(&reply);
 }

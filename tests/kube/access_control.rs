@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Options};
-use crate::papers::Authority;
+use crate::identities::Authority;
 use crate::wire::{Client, Reply};
 
 mod anonymous;
@@ -80,7 +80,10 @@ impl Fixture {
             "subjects": [{"kind": "ServiceAccount", "name": "robot", "namespace": "work"}],
         });
         self.admin.make(&of("rolebindings"), &binding);
-        let robot = self.cluster.client(None).bearing(&self.token(&json!({})));
+        let robot = self
+            .cluster
+            .client(None)
+            .with_token(&self.token(&json!({})));
         // Wait until the authorizer has seen the Role.
         let review = json!({"spec": {"resourceAttributes": {
             "namespace": "work",
