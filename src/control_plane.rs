@@ -1,6 +1,8 @@
 //! The in-process controller manager and scheduler of a server. Each controller runs under the same identity as in
 //! Kubernetes, so RBAC applies to it. With several servers, both run only where they hold their Lease.
 
+pub(crate) mod addon_controllers;
+
 use std::future::Future;
 use std::sync::Arc;
 
@@ -19,11 +21,11 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::data_dir::membership::Peer;
-use crate::up::addons::controllers::Controllers;
-use crate::up::cluster_cidr::ClusterCidr;
-use crate::up::flags::ServerFlags;
-use crate::up::rbac;
-use crate::up::role_args::path_flag;
+use crate::rbac;
+use crate::settings::cluster_cidr::ClusterCidr;
+use crate::settings::role_args::path_flag;
+use crate::up_flags::server_flags::ServerFlags;
+use addon_controllers::Controllers;
 
 /// The Lease of the controllers, in `kube-system`.
 pub(crate) const CONTROLLER_MANAGER: &str = "kube-controller-manager";

@@ -7,10 +7,11 @@ use std::{fs, io};
 
 use anyhow::{Context, bail, ensure};
 
+use crate::data_dir;
 use crate::data_dir::lock::Lock;
 use crate::data_dir::removal::{self, Deletion};
-use crate::up::{claim, pods};
-use crate::{data_dir, locate};
+use crate::local_node::{claim, pods};
+use crate::locate;
 
 /// The flags of `pintle down`.
 #[derive(clap::Args)]
@@ -28,15 +29,6 @@ pub(crate) struct Down {
 }
 
 impl Down {
-    /// The command without `--purge`.
-    pub(crate) fn keeping_data(data_dir: PathBuf) -> Self {
-        Self {
-            data_dir,
-            purge: false,
-            delete_volumes: false,
-        }
-    }
-
     /// Runs the command and reports on `out`.
     pub(crate) fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let shown = self.data_dir.display();

@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use proto::cri::ListImagesRequest;
 
+use crate::image_import::{import_archive, runtime_error};
 use crate::image_source::Archive;
-use crate::node_images::{NodeImages, import_archive, runtime_error};
+use crate::node_images::NodeImages;
 
 /// The flags and subcommand of `pintle image`.
 #[derive(clap::Args)]

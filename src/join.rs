@@ -8,22 +8,11 @@
 //! A join that fails leaves the data directory as it was, and one that is interrupted can be repeated. Later starts need
 //! no token, and do not use one unless the node's certificate has expired or been revoked, or the server's store is lost.
 
-mod approver;
-pub(crate) mod connection;
-mod credentials;
-mod csr;
-mod discovery;
 mod enroll;
-mod failover;
-pub(crate) mod network;
+mod member;
 mod node;
-pub(crate) mod own_node;
-pub(crate) mod removal;
-mod rotation;
 mod server;
 mod server_flags;
-pub(crate) mod servers;
-pub(crate) mod trust;
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -36,8 +25,10 @@ use crate::data_dir;
 use crate::data_dir::lifecycle::{self, Lifecycle, State};
 use crate::data_dir::lock::Lock;
 use crate::join_token::format::{Pin, Role, Token, server_url};
-use crate::up::{Up, machine, role_args};
-pub(crate) use approver::start as admit_nodes;
+use crate::machine;
+use crate::node_bootstrap::{csr, servers, trust};
+use crate::settings::role_args;
+use crate::up_flags::UpFlags;
 use server_flags::GivenServerFlags;
 
 /// The flags of `pintle join`.
@@ -59,7 +50,7 @@ pub(crate) struct Join {
     #[command(flatten)]
     server_flags: GivenServerFlags,
     #[command(flatten)]
-    pub(crate) up: Up,
+    pub(crate) up: UpFlags,
 }
 
 impl Join {
@@ -123,7 +114,7 @@ impl Join {
         self.up.log.init();
         self.server_flags.warn();
         role_args::log(&self.up.node.roles.check()?);
-        crate::doctor::preflight(&self.up, false)?;
+        crate::preflight::run(&self.up, false)?;
         let lock = data_dir::exists(data_dir).then(|| Lock::take(data_dir));
         let lock = lock.transpose()?;
         let identity = csr::Identity {
@@ -150,7 +141,7 @@ impl Join {
             }
             enrollment.save(data_dir)?;
             if !has_joined {
-                crate::doctor::warn_of_clashes(&self.up);
+                crate::preflight::warn_of_clashes(&self.up);
             }
         }
         Lifecycle::read(data_dir)?.confirm()?;

@@ -14,7 +14,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Command};
 
 use crate::data_dir::lock::{self, Lock};
-use crate::up::claim;
+use crate::local_node::claim;
 use crate::{config, shell};
 
 /// The data directory of a command without `--data-dir`.

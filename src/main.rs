@@ -3,48 +3,73 @@
 //! The role is chosen by the first argument (`pintle etcd …`) or by `argv[0]` (`etcd …`, through a symlink that
 //! `pintle install` creates), so that test harnesses that expect the etcd and Kubernetes binaries find them.
 
-mod admin;
-mod admin_kubeconfig;
-mod backup;
-mod certificates;
+// Commands. None imports another, and every module imports only from its own layer and those below.
 mod cluster;
 mod completion;
-mod config;
-mod container;
-mod control_plane;
-mod data_dir;
 mod doctor;
 mod down;
-mod health;
-mod help;
 mod image;
-mod image_source;
 mod import;
 mod install;
 mod join;
-mod join_token;
-mod key_rotation;
 mod keys;
 mod kubeconfig;
+mod rootless;
+mod server;
+mod service;
+mod snapshot;
+mod status;
+mod token;
+mod up;
+mod version;
+mod volume;
+
+// Starting and running a server or a joined node.
+mod control_plane;
+mod greeting;
+mod node_bootstrap;
+mod preflight;
+mod server_process;
+mod systemd;
+mod up_flags;
+
+// Finding and operating on a cluster; the role table and its users.
+mod admin;
+mod backup;
+mod health;
+mod help;
+mod join_token;
+mod key_rotation;
 mod locate;
 mod members;
 mod node_images;
 mod own_image;
+mod roles;
+
+// This machine's node.
+mod local_node;
+
+// Settings, identities and files of a cluster.
+mod admin_kubeconfig;
+mod certificates;
+mod config;
+mod data_dir;
+mod metrics;
+mod rbac;
+mod role_label;
+mod settings;
+mod user_kubeconfig;
+
+// The host, the terminal and other utilities.
+mod container;
+mod image_import;
+mod image_source;
+mod machine;
+mod memory;
 mod probe;
 mod progress;
-mod roles;
-mod rootless;
-mod server;
-mod service;
 mod shell;
-mod snapshot;
-mod status;
 mod table;
-mod token;
-mod up;
-mod user_kubeconfig;
-mod version;
-mod volume;
 
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write};
@@ -66,7 +91,7 @@ struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    up: up::Up,
+    up: up_flags::UpFlags,
 }
 
 #[derive(Subcommand)]
@@ -74,7 +99,7 @@ enum Command {
     /// Create a symlink to this binary for each role (etcd, kubelet, ...)
     Install(install::Install),
     /// Run a complete Kubernetes cluster in one process
-    Up(up::Up),
+    Up(up_flags::UpFlags),
     /// Create and manage named clusters of several nodes on this machine
     Cluster(cluster::Clusters),
     /// Join this machine to a cluster, as a node or a further server
@@ -137,7 +162,7 @@ fn main() -> ExitCode {
         Command::Rootless(it) => {
             run_rootless(&it).unwrap_or_else(|error| end("rootless", Err(error)))
         }
-        Command::Up(up) => up.run(),
+        Command::Up(up) => up::run(&up),
         Command::Install(install) => end("install", install.run(&mut std::io::stdout())),
         Command::Cluster(cluster) => cluster
             .run(&mut std::io::stdout())
@@ -191,7 +216,7 @@ fn command() -> clap::Command {
 
 /// The command and its arguments, with the config files applied.
 fn configure(arguments: Vec<OsString>) -> anyhow::Result<(clap::Command, Vec<OsString>)> {
-    service::notify::take_socket().context("failed to execute pintle again")?;
+    systemd::notify::take_socket().context("failed to execute pintle again")?;
     config::apply(help::arrange(command()), arguments, service::config_files)
 }
 

@@ -4,14 +4,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use kubelet::cri::{Cri, image};
-use proto::archives::ImportRequest;
-use proto::archives::archives_client::ArchivesClient;
 use proto::cri::{ImageStatusRequest, RemoveImageRequest};
 use tonic::transport::{Channel, Endpoint};
 
 use crate::data_dir;
-use crate::up::container_runtime::ContainerRuntime;
-use crate::up::identity::NodeId;
+use crate::image_import::runtime_error;
+use crate::local_node::container_runtime::ContainerRuntime;
+use crate::local_node::identity::NodeId;
 
 /// A connection to a container runtime.
 pub(crate) struct NodeImages {
@@ -74,29 +73,4 @@ impl NodeImages {
         removed.map_err(runtime_error)?;
         Ok(status.into_inner().image.is_some())
     }
-}
-
-/// Imports an archive and returns the names of its images.
-pub(crate) async fn import_archive(
-    channel: &Channel,
-    file: &Path,
-    name: &str,
-) -> anyhow::Result<Vec<String>> {
-    let path = std::fs::canonicalize(file)
-        .with_context(|| format!("failed to find {}", file.display()))?;
-    let (path, name) = (path.display().to_string(), name.to_owned());
-    let mut archives = ArchivesClient::new(channel.clone());
-    let response = archives.import(ImportRequest { path, name }).await;
-    Ok(response.map_err(runtime_error)?.into_inner().references)
-}
-
-/// Converts a gRPC status to an error that shows only the runtime's message.
-pub(crate) fn runtime_error(status: tonic::Status) -> anyhow::Error {
-    if status.code() == tonic::Code::Unimplemented {
-        return anyhow::anyhow!(
-            "this container runtime does not support importing archives: use its own tool, for containerd \
-             `ctr --namespace k8s.io images import <file>`"
-        );
-    }
-    anyhow::anyhow!("{}", status.message())
 }

@@ -40,7 +40,10 @@ const OWN: [Role; 2] = [
 
 /// The roles that only Pintle starts: for each pod and container, for DNS and the gateway, and in the test pod of `doctor`.
 const INTERNAL: [Role; 3] = [
-    role(crate::up::daemons::ROLE, crate::up::daemons::run),
+    role(
+        crate::local_node::daemons::ROLE,
+        crate::local_node::daemons::run,
+    ),
     role(runtime::shim::ROLE, runtime::shim::run),
     role(crate::probe::ROLE, crate::probe::run),
 ];
@@ -64,7 +67,7 @@ impl Role {
     /// Runs the role; the first argument is the program name.
     pub(crate) fn run(&self, arguments: Vec<OsString>) -> ExitCode {
         // Pods have a process each, which has little to give back. A daemon must be confined before it has a thread.
-        if ![runtime::shim::ROLE, crate::up::daemons::ROLE].contains(&self.name) {
+        if ![runtime::shim::ROLE, crate::local_node::daemons::ROLE].contains(&self.name) {
             allocator::start_background_thread();
         }
         (self.run)(arguments)

@@ -1,28 +1,17 @@
-//! `pintle server`, and what a cluster of several servers needs. Each server runs a store member, an API server that
-//! calls it in-process, and candidates for the controller manager's and the scheduler's Leases.
+//! `pintle server`: lists, removes, resets and recovers servers.
 //!
-//! ```text
-//! joining server                                    existing server
-//!   join: requests the store's URL ── ConfigMap ──▶ store_url: opens its ports, if it was alone, and responds
-//!   join: adds itself as a learner ───── gRPC ────▶ store
-//!   register: starts, catches up, has itself promoted, and only then starts its API server
-//! ```
+//! Each server runs a store member, an API server that calls it in-process, and candidates for the controller manager's
+//! and the scheduler's Leases.
 
-mod join;
 mod recover;
 mod remove;
 mod reset;
-pub(crate) mod store_url;
 
 use std::io::Write;
-use std::net::{SocketAddr, TcpListener};
-
-use anyhow::Context;
 
 use crate::admin::{self, Admin};
 use crate::members;
 use crate::table::{self, Format};
-pub(crate) use join::Joining;
 
 /// The flags of `pintle server`.
 #[derive(clap::Args)]
@@ -76,10 +65,4 @@ impl Server {
             Action::Reset { admin } => reset::run(&admin.data_dir, out),
         }
     }
-}
-
-/// Checks that `address`, whose port `flag` sets, is free to listen on.
-pub(crate) fn check_port(flag: &str, address: SocketAddr) -> anyhow::Result<()> {
-    let bound = TcpListener::bind(address).map(drop);
-    bound.with_context(|| format!("failed to listen on {address} ({flag})"))
 }

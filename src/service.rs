@@ -3,9 +3,7 @@
 //! Unit files are world-readable, so the flags go into a config file that only root reads. An installation that fails
 //! to start is rolled back.
 
-pub(crate) mod notify;
 mod plan;
-pub(crate) mod shutdown;
 mod systemctl;
 mod unit;
 
@@ -20,7 +18,8 @@ use anyhow::{Context, anyhow, bail, ensure};
 use indicatif::ProgressBar;
 
 use crate::data_dir::lock::Lock;
-use crate::down::Down;
+use crate::local_node::pods;
+use crate::systemd::shutdown;
 use plan::Plan;
 use unit::{MAIN, PODS, Units};
 
@@ -131,7 +130,7 @@ fn install(command: &[OsString], starts: bool, out: &mut dyn Write) -> anyhow::R
             );
         }
         if service.is_none() {
-            crate::doctor::preflight(&plan.up, plan.is_server)?;
+            crate::preflight::run(&plan.up, plan.is_server)?;
         }
     }
     let units = units.map(|(name, text)| (Path::new(UNIT_DIR).join(name), Some(text.into_bytes())));
@@ -230,7 +229,10 @@ fn uninstall(out: &mut dyn Write) -> anyhow::Result<()> {
     let _ = systemctl::run(&["reset-failed", MAIN]);
     writeln!(out, "The service is removed.")?;
     if let Some(data_dir) = data_dir.filter(|path| crate::data_dir::exists(path)) {
-        Down::keeping_data(data_dir.clone()).run(&mut io::sink())?;
+        let path = fs::canonicalize(&data_dir)
+            .with_context(|| format!("failed to find {}", data_dir.display()))?;
+        let _lock = Lock::take_over(&path)?;
+        pods::end(&path)?;
         writeln!(
             out,
             "The cluster's data is kept; `pintle down --purge --data-dir {data_dir:?}` deletes it."

@@ -15,9 +15,9 @@ use reconcile::call;
 use crate::admin::{self, Admin};
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::rotation::Rotation;
-use crate::join::{network, servers};
-use crate::join_token::format::{Pin, Role, Token};
-use crate::join_token::{format, objects, sealed};
+use crate::join_token::format::{self, Pin, Role, Token};
+use crate::join_token::{objects, sealed};
+use crate::node_bootstrap::{network, servers};
 use crate::table::{self, Format};
 
 /// How long the check of an advertised address may take. A slow server is not an unreachable one.

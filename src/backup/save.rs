@@ -17,8 +17,8 @@ use super::file::{self, FORMAT, Manifest, Position};
 use super::name::{self, Kind, store_id};
 use super::target::Target;
 use crate::data_dir::cluster_files::ClusterFiles;
+use crate::machine;
 use crate::progress::Progress;
-use crate::up::machine;
 
 /// Where a new snapshot goes.
 pub(crate) enum Destination {

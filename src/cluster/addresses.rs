@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::host::BRIDGE;
 use super::state::{Name, Spec};
-use crate::up::machine::{Route, overlap};
+use crate::machine::{Route, overlap};
 
 /// The /16 networks from which subnets are chosen, each with the third byte to begin with.
 const POOLS: [[u8; 3]; 3] = [[10, 213, 1], [172, 27, 1], [192, 168, 200]];

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::state::{Cluster, Node};
 use super::wait::POLL_INTERVAL;
-use crate::up::readiness::State;
+use crate::local_node::readiness::State;
 use crate::user_kubeconfig::UserKubeconfig;
 
 pub(super) const API_PORT: u16 = 6443;

@@ -21,7 +21,7 @@ use crate::backup::install::Installer;
 use crate::backup::save::download;
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::progress::Progress;
-use crate::up::store::{Store, tls_flags};
+use crate::server_process::store::{Store, tls_flags};
 use crate::{admin, data_dir};
 
 #[derive(clap::Args)]
@@ -198,7 +198,7 @@ async fn copy_nodes(source: &Cluster, cluster: &mut Cluster) -> anyhow::Result<(
             if from.join(access).exists() {
                 copy::tree(&from.join(access), &to.join(access)).await?;
             }
-        } else if from.join(crate::up::storage::IMAGE).exists() {
+        } else if from.join(crate::local_node::storage::IMAGE).exists() {
             note(&format!(
                 "{} keeps its images in a disk image: only loaded ones are cloned.",
                 node.name

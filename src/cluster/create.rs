@@ -117,7 +117,7 @@ impl Placement {
         out: &mut dyn Write,
     ) -> anyhow::Result<()> {
         let began = Instant::now();
-        crate::up::machine::check_cgroups()?;
+        crate::machine::check_cgroups()?;
         let is_abandoned = |home: super::state::Home| {
             !home.is_locked() && home.spec().is_ok_and(|it| !it.is_complete)
         };
@@ -178,7 +178,7 @@ impl Placement {
         let others = others.filter_map(|it| Some((it.clone(), all.read(&it).ok()?.spec)));
         let taken = Taken {
             clusters: &Vec::from_iter(others),
-            routes: &crate::up::machine::routes(),
+            routes: &crate::machine::routes(),
             arguments,
         };
         let mut spec = Spec {

@@ -18,7 +18,8 @@ use tokio_util::sync::CancellationToken;
 use super::addresses::Subnet;
 use super::links::{self, Links};
 use super::state::Home;
-use crate::up::{claim, machine};
+use crate::local_node::claim;
+use crate::machine;
 
 /// The bridge on the host.
 pub(super) const BRIDGE: &str = "pintle-local";

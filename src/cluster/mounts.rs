@@ -17,7 +17,7 @@ use rustix::mount::{
 use super::cgroup::Cgroup;
 use super::dns;
 use super::state::{Cluster, Node};
-use crate::up::addons::Addon;
+use crate::settings::addons::Addon;
 
 /// The same on every node, so that paths in objects and records stay right in a clone.
 pub(super) const DATA_DIR: &str = "/var/lib/pintle";

@@ -29,7 +29,7 @@ pub(super) async fn start(cluster: &Cluster) -> anyhow::Result<()> {
     let lock = host::lock()?;
     let taken = Taken {
         clusters: &[],
-        routes: &crate::up::machine::routes(),
+        routes: &crate::machine::routes(),
         arguments: &cluster.spec.arguments,
     };
     if let Some(clash) = taken.clash(subnet) {

@@ -15,11 +15,12 @@ use serde_json::{Value, json};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
-use super::Check;
 use crate::admin::{self, Admin};
-use crate::node_images::{NodeImages, import_archive};
+use crate::image_import::import_archive;
+use crate::local_node::node_name;
+use crate::node_images::NodeImages;
+use crate::preflight::Check;
 use crate::probe::{self, Finding, Step};
-use crate::up::node_name;
 use crate::{data_dir, own_image};
 
 /// Unlike `default`, this namespace seldom has a quota or a NetworkPolicy.

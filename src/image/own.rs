@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 
 use super::Image;
-use crate::node_images::import_archive;
+use crate::image_import::import_archive;
 use crate::own_image::write;
 use crate::roles;
 

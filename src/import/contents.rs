@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use store::snapshot::Import;
 
-use crate::up::encryption;
+use crate::settings::encryption;
 
 /// kubeadm's record of its ClusterConfiguration.
 pub(super) const KUBEADM_CONFIG: &str = "/registry/configmaps/kube-system/kubeadm-config";

@@ -14,7 +14,7 @@ use x509_parser::pem::Pem;
 
 use super::contents::{AUTHENTICATION, Contents};
 use super::settings::Settings;
-use crate::up::imported::{API_NAMES, ISSUERS};
+use crate::settings::imported::{API_NAMES, ISSUERS};
 
 /// Contents by their paths below `pki/`.
 pub(super) type Files = BTreeMap<String, String>;

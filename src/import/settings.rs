@@ -13,9 +13,9 @@ use reconcile::call::{array, text};
 use serde_json::Value;
 
 use super::contents::{API_SERVICE, Contents, KUBEADM_CONFIG, NODES, SERVICE_CIDR};
-use crate::up::cluster_cidr::ClusterCidr;
-use crate::up::imported::DEFAULT_ISSUER;
-use crate::up::service_cidr::ServiceCidr;
+use crate::settings::cluster_cidr::ClusterCidr;
+use crate::settings::imported::DEFAULT_ISSUER;
+use crate::settings::service_cidr::ServiceCidr;
 
 /// The beginnings of the API server flags that are imported, or for which a Pintle server has its own equivalent.
 const COVERED: &[&str] = &[
@@ -259,7 +259,7 @@ fn cluster_cidr(
         None => ClusterCidr::default(),
     };
     ensure!(
-        !crate::up::machine::overlap(pods.network, services.0),
+        !crate::machine::overlap(pods.network, services.0),
         "the pod CIDR {pods} overlaps the Service CIDR {services}: pass --cluster-cidr"
     );
     for (_, node) in contents.objects(NODES) {

@@ -7,15 +7,15 @@ use anyhow::{Context, bail, ensure};
 use jiff::Timestamp;
 use kube::config::Kubeconfig;
 
-use super::connection::{KeyPair, connect, pem};
-use super::csr::{Identity, Kind, NODE_PREFIX, Requester};
-use super::discovery::{Cluster, discover};
-use super::network::Network;
-use super::own_node::{self, OwnNode};
-use super::servers::Known;
-use super::{credentials, removal};
 use crate::join_token::format::Token;
-use crate::up::node_name;
+use crate::local_node::node_name;
+use crate::node_bootstrap::connection::{KeyPair, connect, pem};
+use crate::node_bootstrap::csr::{Identity, Kind, NODE_PREFIX, Requester};
+use crate::node_bootstrap::discovery::{Cluster, discover};
+use crate::node_bootstrap::network::Network;
+use crate::node_bootstrap::own_node::{self, OwnNode};
+use crate::node_bootstrap::servers::Known;
+use crate::node_bootstrap::{credentials, removal};
 
 /// How long a start waits to learn whether the node was removed. It also starts while no server responds.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);

@@ -14,21 +14,23 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::csr::{Identity, Kind};
-use super::failover::{Connector, Failover};
-use super::rotation::{Rotation, opener};
-use super::servers::{self, Known};
-use super::{credentials, own_node, trust};
-use crate::service::{notify, shutdown};
-use crate::up::address::{self, Exit};
-use crate::up::node::{self, KubeletTlsConfig};
-use crate::up::node_config::NodeConfig;
-use crate::up::readiness::Readiness;
-use crate::up::service_cidr::ServiceCidr;
-use crate::up::{Up, claim, memory};
+use crate::local_node::address::{self, Exit};
+use crate::local_node::claim;
+use crate::local_node::node::{self, KubeletTlsConfig};
+use crate::local_node::node_config::NodeConfig;
+use crate::local_node::readiness::Readiness;
+use crate::memory;
+use crate::node_bootstrap::csr::{Identity, Kind};
+use crate::node_bootstrap::failover::{Connector, Failover};
+use crate::node_bootstrap::rotation::{Rotation, opener};
+use crate::node_bootstrap::servers::{self, Known};
+use crate::node_bootstrap::{credentials, own_node, trust};
+use crate::settings::service_cidr::ServiceCidr;
+use crate::systemd::{notify, shutdown};
+use crate::up_flags::UpFlags;
 
 /// Runs until SIGTERM or SIGINT. The caller has locked the data directory.
-pub(super) fn run(up: &Up, known: Known, out: &mut dyn Write) -> anyhow::Result<()> {
+pub(super) fn run(up: &UpFlags, known: Known, out: &mut dyn Write) -> anyhow::Result<()> {
     let node_config = up.node.resolve(&up.data_dir)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         // The node's roles get the stack that they have on a server.
@@ -36,7 +38,7 @@ pub(super) fn run(up: &Up, known: Known, out: &mut dyn Write) -> anyhow::Result<
         .enable_all()
         .build()
         .context("failed to start the async runtime")?;
-    crate::up::metrics::export_certificates(&up.data_dir);
+    crate::metrics::export_certificates(&up.data_dir);
     up.node.warn_unused(false);
     runtime
         .block_on(run_until_signal(&node_config, known, out))?
@@ -77,7 +79,7 @@ async fn run_until_signal(
         recorded = replaced => recorded.map(|()| Exit::Restart),
         () = terminated => Ok(Exit::Stop),
         _ = interrupt.recv() => {
-            crate::up::greeting::say_that_pods_go_on(data_dir);
+            crate::greeting::say_that_pods_go_on(data_dir);
             Ok(Exit::Stop)
         }
     };

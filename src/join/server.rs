@@ -6,16 +6,16 @@ use base64::engine::general_purpose::STANDARD;
 use reconcile::call;
 use serde_json::json;
 
-use super::discovery::{Cluster, discover, when_authorized};
+use super::member::Joining;
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::join_token::format::Token;
 use crate::join_token::objects::{FILES, ONE_TIME, USED_BY, annotation, files_path};
 use crate::join_token::sealed;
-use crate::server::Joining;
-use crate::up::Up;
+use crate::node_bootstrap::discovery::{Cluster, discover, when_authorized};
+use crate::up_flags::UpFlags;
 
 /// Makes the data directory that of a further server. A failure leaves a one-time token unused.
-pub(super) async fn join(up: &Up, token: &Token) -> anyhow::Result<()> {
+pub(super) async fn join(up: &UpFlags, token: &Token) -> anyhow::Result<()> {
     let Cluster { url, client, .. } = discover(token).await?;
     let (id, path) = (&token.id, files_path(&token.id));
     let secret = when_authorized(|| call::get(&client, &path)).await;

@@ -4,7 +4,7 @@ use clap::error::Error;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
-use crate::up::flags::ServerFlags;
+use crate::up_flags::server_flags::ServerFlags;
 
 /// The names of the given flags. It adds no flag of its own.
 pub(super) struct GivenServerFlags(Vec<String>);

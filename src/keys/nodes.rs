@@ -1,4 +1,4 @@
-//! Takes the worker nodes into a phase, a tenth of them at a time. [`crate::join::trust`] is their part.
+//! Takes the worker nodes into a phase, a tenth of them at a time. [`crate::node_bootstrap::trust`] is their part.
 
 use std::io::Write;
 
@@ -7,8 +7,8 @@ use reconcile::call::{self, text};
 
 use super::{Progress, Rotate, TimedOut};
 use crate::data_dir::rotation::Rotation;
-use crate::join::trust::{DONE, ORDER, Order};
 use crate::join_token::objects::annotation;
+use crate::node_bootstrap::trust::{DONE, ORDER, Order};
 
 const NODES: &str = "/api/v1/nodes";
 

@@ -10,10 +10,10 @@ use tokio::net::TcpStream;
 use super::{Progress, Rotate};
 use crate::admin;
 use crate::data_dir::rotation::{Phase, Rotation};
-use crate::join::connection::{host_and_port, pem};
 use crate::key_rotation::parcel::Parcel;
 use crate::key_rotation::plan::{Plan, Plans};
 use crate::members::label;
+use crate::node_bootstrap::connection::{host_and_port, pem};
 
 enum Step {
     /// This server has entered the phase.

@@ -10,7 +10,7 @@ use crate::admin::{self, Admin};
 use crate::data_dir::lifecycle;
 use crate::data_dir::lock::Lock;
 use crate::data_dir::membership::{Membership, Peer};
-use crate::up::store::Store;
+use crate::server_process::store::Store;
 
 pub(super) fn run(admin: &Admin, out: &mut dyn Write) -> anyhow::Result<()> {
     admin.check()?;
@@ -61,7 +61,11 @@ async fn force_new_cluster(data_dir: &Path, peer: &Peer) -> anyhow::Result<()> {
         format!("--advertise-client-urls={any}"),
         format!("--listen-peer-urls={any}"),
     ];
-    let flags = [&flags[..], &crate::up::store::tls_flags(data_dir)].concat();
+    let flags = [
+        &flags[..],
+        &crate::server_process::store::tls_flags(data_dir),
+    ]
+    .concat();
     let (stop, stopped) = watch::channel(false);
     let Store {
         serving, routes, ..

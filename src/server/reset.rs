@@ -8,7 +8,7 @@ use anyhow::{Context, anyhow, ensure};
 use crate::data_dir::lifecycle::{Lifecycle, State};
 use crate::data_dir::lock::Lock;
 use crate::data_dir::{self, command, removal};
-use crate::up::pods;
+use crate::local_node::pods;
 
 pub(super) fn run(path: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
     let shown = path.display();

@@ -7,9 +7,9 @@ use anyhow::{Context, anyhow, ensure};
 use clap::{ArgMatches, FromArgMatches as _};
 
 use super::FLAGS_FILE;
-use crate::config;
-use crate::data_dir;
-use crate::up::{Up, role_args};
+use crate::settings::role_args;
+use crate::up_flags::UpFlags;
+use crate::{config, data_dir};
 
 const DEFAULT_DATA_DIR: &str = "/var/lib/pintle";
 const HEADER: &str =
@@ -22,7 +22,7 @@ pub(super) struct Plan {
     /// The new content of the flags file; `None` keeps the file.
     pub(super) flags: Option<String>,
     /// The effective flags, with an absolute data directory.
-    pub(super) up: Up,
+    pub(super) up: UpFlags,
     /// Whether the machine is known to run a server; a token does not show its role here.
     pub(super) is_server: bool,
 }
@@ -37,7 +37,7 @@ impl Plan {
                 installed.to_vec(),
                 None,
                 &name,
-                Up::from_arg_matches(&matches)?,
+                UpFlags::from_arg_matches(&matches)?,
             );
         }
         let mut words = command.to_vec();
@@ -57,7 +57,7 @@ impl Plan {
         let root = crate::command();
         let definition = root.find_subcommand(&name).unwrap_or(&root);
         let mut flags = format!("{HEADER}{}", config::render(definition, &given)?);
-        let mut up = Up::from_arg_matches(&effective)?;
+        let mut up = UpFlags::from_arg_matches(&effective)?;
         let flag = config::flag_of(definition, "data-dir");
         if !flag.is_some_and(|flag| config::is_given(&effective, flag)) {
             up.data_dir = default_data_dir(&up.data_dir, installed)?;
@@ -83,7 +83,7 @@ impl Plan {
         arguments: Vec<String>,
         flags: Option<String>,
         name: &str,
-        mut up: Up,
+        mut up: UpFlags,
     ) -> anyhow::Result<Self> {
         up.data_dir = std::path::absolute(&up.data_dir)?;
         let is_server = name == "up" || data_dir::is_server(&up.data_dir);

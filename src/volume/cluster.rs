@@ -39,7 +39,7 @@ impl Cluster {
         data_dir: &Path,
         kubeconfig: Option<&Path>,
     ) -> anyhow::Result<Self> {
-        let node = crate::up::node_name::recorded(data_dir);
+        let node = crate::local_node::node_name::recorded(data_dir);
         let node = node.with_context(|| format!("{} has no node", data_dir.display()))?;
         let admin = data_dir.join("admin.kubeconfig");
         let is_server = admin.exists();

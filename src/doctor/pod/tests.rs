@@ -1,5 +1,5 @@
-use super::super::Status::{Failure, Ok};
 use super::*;
+use crate::preflight::Status::{Failure, Ok};
 
 #[test]
 fn only_reported_steps_pass() {

@@ -1,0 +1,99 @@
+//! Node address changes. The address is part of certificates, listeners and Endpoints, so when the machine loses it
+//! and gets another, the process shuts down and executes itself again. Pods keep running, as with any restart.
+
+use std::io;
+use std::net::{IpAddr, UdpSocket};
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::Context;
+use rustix::process::{Pid, WaitOptions, waitpid};
+
+use super::node_config::NodeConfig;
+use crate::machine;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
+/// The children of the process before it executed itself again, separated by spaces.
+const CHILDREN: &str = "PINTLE_INHERITED_CHILDREN";
+
+/// What follows a shutdown.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Exit {
+    Stop,
+    Restart,
+}
+
+impl Exit {
+    /// Returns for a stop, and replaces the process for a restart.
+    pub(crate) fn finish(self) -> anyhow::Result<()> {
+        if matches!(self, Self::Stop) {
+            return Ok(());
+        }
+        // By its own path the process keeps its name; after an upgrade on disk that path is gone.
+        let program = std::env::current_exe().ok().filter(|path| path.exists());
+        let mut arguments = std::env::args_os();
+        let error = Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()))
+            .arg0(arguments.next().unwrap_or_default())
+            .args(arguments)
+            .env(CHILDREN, children())
+            .exec();
+        Err(error).context("failed to restart")
+    }
+}
+
+/// Completes when the machine has lost the node's detected address and has another. A new default route alone, as
+/// from a VPN, changes nothing.
+pub(crate) async fn changed(node_config: Option<&NodeConfig>) {
+    let Some(node_config) = node_config else {
+        return std::future::pending().await;
+    };
+    reap_inherited();
+    let (old, mut warned) = (node_config.address, false);
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        if is_assigned(old) {
+            warned = false;
+        } else if let Some(new) = machine::address()
+            .ok()
+            .filter(|new| node_config.address_detected && *new != old)
+        {
+            tracing::warn!(%old, %new, "node address changed, restarting");
+            return;
+        } else if !std::mem::replace(&mut warned, true) {
+            tracing::warn!(address = %old, "node address is not assigned to this machine: pods may fail to reach the API server and DNS");
+        }
+    }
+}
+
+/// Whether an address is one of this machine's.
+pub(crate) fn is_assigned(address: IpAddr) -> bool {
+    let bound = UdpSocket::bind((address, 0));
+    let is_gone = |error: &io::Error| error.kind() == io::ErrorKind::AddrNotAvailable;
+    !bound.as_ref().is_err_and(is_gone)
+}
+
+fn children() -> String {
+    let threads = std::fs::read_dir("/proc/self/task")
+        .into_iter()
+        .flatten()
+        .flatten();
+    let lists =
+        threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("children")).ok());
+    lists.collect()
+}
+
+/// Shims that were started before a restart are still children, and would stay as zombies.
+fn reap_inherited() {
+    let list = std::env::var(CHILDREN).unwrap_or_default();
+    let pids = list
+        .split_whitespace()
+        .filter_map(|pid| Pid::from_raw(pid.parse().ok()?));
+    let mut pids: Vec<Pid> = pids.collect();
+    tokio::spawn(async move {
+        while !pids.is_empty() {
+            pids.retain(|pid| matches!(waitpid(Some(*pid), WaitOptions::NOHANG), Ok(None)));
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    });
+}

@@ -1,0 +1,124 @@
+//! The parts of a node's network that give way to a replacement: the routes to other nodes' pods, and kube-proxy.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::{Node, ObjectReference};
+use kube::{Api, Client};
+use nftables::Prefix;
+use proxy::routes::PodRoutes;
+use reconcile::events::{EventType, Recorder};
+use reconcile::supervise;
+use tokio_util::sync::CancellationToken;
+
+use super::node_config::NodeConfig;
+use crate::settings::addons::Addon;
+
+/// How often the CNI configuration is read.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// A file in the node's state directory: the nftables table `kube-proxy` is no longer Pintle's.
+const PROXY_REMOVED: &str = "kube-proxy-removed";
+
+/// Keeps the routes while the pod network needs them, and removes them otherwise: they would take precedence over a
+/// plugin's route into its tunnel.
+pub(super) async fn route(node: NodeConfig, client: Client, pods: Prefix, stop: CancellationToken) {
+    let needs_routes = || !node.replaced.has(Addon::PodNetwork) && node.network.needs_routes();
+    while !stop.is_cancelled() {
+        let (is_needed, phase) = (needs_routes(), stop.child_token());
+        let polling = phase.run_until_cancelled(async {
+            while needs_routes() == is_needed {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+            phase.cancel();
+        });
+        if is_needed {
+            let routes = PodRoutes {
+                node: node.name.clone(),
+            }
+            .within(pods);
+            node.other_nodes.send_replace([].into());
+            tokio::join!(
+                polling,
+                supervise(vec![Arc::new(routes)], client.clone(), phase.clone())
+            );
+        } else {
+            if let Err(error) = proxy::routes::clear().await {
+                tracing::warn!(%error, "failed to remove the routes to pods");
+            }
+            tokio::join!(
+                polling,
+                phase.run_until_cancelled(follow_other_nodes(&node, &client))
+            );
+        }
+    }
+}
+
+/// On a node with the built-in bridge, reports each CNI configuration that is ignored.
+pub(super) async fn report_ignored_plugins(node: NodeConfig, client: Client) {
+    let (events, mut reported) = (
+        Recorder::on_node(&client, "kubelet", &node.name),
+        Vec::new(),
+    );
+    loop {
+        let files = node.network.other_configs();
+        if let Some(file) = files
+            .iter()
+            .find(|it| !reported.contains(*it))
+            .map(|it| it.display())
+        {
+            let remedy = "to use it, start the servers with --disable pod-network";
+            tracing::warn!(%file, "ignoring the host's CNI configuration and using the built-in bridge; {remedy}");
+            let object = ObjectReference {
+                kind: Some("Node".to_owned()),
+                name: Some(node.name.clone()),
+                uid: Some(node.name.clone()),
+                ..ObjectReference::default()
+            };
+            let message = format!(
+                "The CNI configuration {file} is ignored, and pods use the built-in bridge; {remedy}"
+            );
+            events.record_ref(object, EventType::Warning, "CNIConfigIgnored", message);
+        }
+        reported = files;
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Removes the rules of a kube-proxy that has been turned off. That happens once, because Kubernetes' own kube-proxy
+/// uses a table of the same name.
+pub(super) fn settle_proxy_rules(node: &NodeConfig) -> anyhow::Result<()> {
+    let marker = node.id.state_dir().join(PROXY_REMOVED);
+    match (node.replaced.has(Addon::KubeProxy), marker.exists()) {
+        (true, false) => {
+            proxy::cleanup()?;
+            std::fs::write(marker, "")?;
+        }
+        (false, true) => std::fs::remove_file(marker)?,
+        _ => {}
+    }
+    Ok(())
+}
+
+async fn follow_other_nodes(node: &NodeConfig, client: &Client) {
+    let changes = addons::informer::Changes::default();
+    let nodes = changes.watch(
+        Api::all(client.clone()),
+        reconcile::informer::config(),
+        internal_ip,
+    );
+    nodes.synced().await;
+    loop {
+        let others = nodes.all().into_iter().filter(|it| it.0.name != node.name);
+        node.other_nodes
+            .send_replace(others.filter_map(|it| *it.1).collect());
+        changes.wait(None).await;
+    }
+}
+
+fn internal_ip(node: Node) -> Option<Ipv4Addr> {
+    let addresses = node.status?.addresses?.into_iter();
+    addresses
+        .filter(|it| it.type_ == "InternalIP")
+        .find_map(|it| it.address.parse().ok())
+}

@@ -1,0 +1,147 @@
+//! Checks of the host's network: its owner, the node's name and address, overlapping CIDRs and firewalls.
+
+use super::{Check, Subject};
+use crate::local_node::{address, claim, node};
+use crate::machine::{self, Route};
+
+/// Whether another node runs in this network namespace.
+pub(super) fn owner(subject: &Subject<'_>) -> Check {
+    match (subject.process, claim::running_node()) {
+        (Some(pid), _) => Check::ok("node", format!("running as process {pid}")),
+        (None, Some(message)) => Check::fatal("node", message),
+        (None, None) => Check::ok("node", "no node is running on this machine"),
+    }
+}
+
+pub(super) fn name(subject: &Subject<'_>) -> Check {
+    match subject.up.node.valid_name(&subject.up.data_dir) {
+        Ok(name) => Check::ok("name", name),
+        Err(error) => Check::fatal("name", format!("{error:#}")),
+    }
+}
+
+/// The `kubernetes` Service leads to the node's address, so the API server has to listen there.
+pub(super) fn api_for_pods(subject: &Subject<'_>) -> Option<Check> {
+    let server = &subject.up.server;
+    let (bound, node) = (server.bind_address?, subject.up.node.address().ok()?);
+    let is_reachable = bound.is_unspecified()
+        || bound == node
+        || (!bound.is_loopback() && server.roles.configures_advertise_address());
+    let message = format!(
+        "with --bind-address {bound}, pods cannot reach the API server, which they expect at {node}: leave the flag \
+         out, or pass --bind-address {node}"
+    );
+    (subject.is_server && !is_reachable).then(|| Check::warning("api", message))
+}
+
+pub(super) fn address(subject: &Subject<'_>) -> Check {
+    match subject.up.node.address() {
+        Ok(ip) if subject.is_starting || address::is_assigned(ip) => {
+            Check::ok("address", ip.to_string())
+        }
+        Ok(ip) => Check::failure(
+            "address",
+            format!("--node-ip {ip} is not assigned to this machine: assign it, or pass another"),
+        ),
+        // The flags of a running node are not known here.
+        Err(_) if subject.process.is_some() => Check::ok("address", "set by --node-ip"),
+        Err(error) => Check::fatal("address", format!("{error:#}")),
+    }
+}
+
+pub(super) fn cidrs(subject: &Subject<'_>) -> Vec<Check> {
+    // A node that is about to join does not know the cluster's ranges yet.
+    if !subject.is_server && !subject.up.data_dir.join("pki/ca.crt").exists() {
+        return Vec::new();
+    }
+    let (services, pods) = match subject.up.cidrs() {
+        Ok(cidrs) => cidrs,
+        // The start reports it, if the flags apply to this machine.
+        Err(_) if subject.is_starting => return Vec::new(),
+        Err(error) => return vec![Check::failure("cidrs", format!("{error:#}"))],
+    };
+    let routes = if subject.has_node() {
+        machine::routes()
+    } else {
+        Vec::new()
+    };
+    let mut checks = Vec::new();
+    for Route {
+        network,
+        interface,
+        has_gateway,
+    } in pods.clashes(&routes)
+    {
+        let message = format!(
+            "the pod CIDR {pods} overlaps the network {network} on {interface}: a pod hides the machine there that \
+             has its address; to avoid that, create the cluster with another `pintle up --cluster-cidr`"
+        );
+        checks.push(match has_gateway {
+            true => Check::warning("cidrs", message),
+            false => Check::failure("cidrs", message),
+        });
+    }
+    for Route {
+        network, interface, ..
+    } in services.clashes(&routes)
+    {
+        let message = format!(
+            "the Service CIDR {services} overlaps the network {network} on {interface}: a Service hides the machine \
+             there that has its cluster IP; to avoid that, create the cluster with another `pintle up --service-cidr`"
+        );
+        checks.push(Check::warning("cidrs", message));
+    }
+    if checks.is_empty() {
+        let nodes = pods.max_nodes();
+        checks.push(Check::ok(
+            "cidrs",
+            format!("pods in {pods} (up to {nodes} nodes), Services in {services}"),
+        ));
+    }
+    checks
+}
+
+pub(crate) fn firewall(subject: &Subject<'_>) -> Vec<Check> {
+    let flags = &subject.up.node;
+    let interface = node::bridge(flags.is_embedded());
+    let found = crate::admin::block_on(async { Ok(proxy::firewall::survey(&interface).await?) });
+    let found = match found {
+        Ok(found) if found.is_empty() => {
+            return vec![Check::ok("firewall", "nothing drops traffic by default")];
+        }
+        Ok(found) => found,
+        Err(error) => {
+            return vec![Check::warning(
+                "firewall",
+                format!("failed to list the nftables tables: {error:#}"),
+            )];
+        }
+    };
+    let check = |it: proxy::firewall::HostFirewall| {
+        let name = &it.name;
+        let advice = format!(
+            "accept the interface {interface} and the pod CIDR in its input and forward chains"
+        );
+        match it.missing_program {
+            _ if !it.is_managed => Check::warning(
+                "firewall",
+                format!("{name} drops traffic by default and is not managed by Pintle: {advice}"),
+            ),
+            _ if !flags.adds_firewall_rules() => Check::warning(
+                "firewall",
+                format!("{name} may drop traffic, and --no-firewall-rules is set: {advice}"),
+            ),
+            Some(program) => Check::failure(
+                "firewall",
+                format!("Pintle needs `{program}` to allow pod traffic in {name}: install it"),
+            ),
+            None => Check::ok(
+                "firewall",
+                format!(
+                    "Pintle allows pod traffic in {name}; for a machine that joins, open the servers' ports yourself"
+                ),
+            ),
+        }
+    };
+    found.into_iter().map(check).collect()
+}

@@ -1,0 +1,32 @@
+//! The role label of a server's Node, which a kubelet may not set itself.
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::Node;
+use kube::{Api, Client};
+use reconcile::informer::wait_for;
+use reconcile::{FailureLog, call};
+
+pub(crate) const LABEL: &str = "node-role.kubernetes.io/control-plane";
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Labels the Node once it is registered. A value that the user has given the label stays.
+pub(crate) async fn set(admin: Client, name: String) {
+    wait_for(Api::<Node>::all(admin.clone()), &name, |node| {
+        node.map(|_| ())
+    })
+    .await;
+    let (path, failures) = (format!("/api/v1/nodes/{name}"), FailureLog::default());
+    let add = |node: &mut serde_json::Value| {
+        let value = &mut node["metadata"]["labels"][LABEL];
+        let is_missing = value.is_null();
+        if is_missing {
+            *value = "".into();
+        }
+        Ok(is_missing)
+    };
+    while let Err(error) = call::edit(&admin, &path, add).await {
+        failures.transient("set the role label of node", &name, error);
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+}
