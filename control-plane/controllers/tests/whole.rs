@@ -412,12 +412,15 @@ async fn elections(client: &Client) {
         lease["spec"]["holderIdentity"] == "two"
     })
     .await;
-    call::edit(client, lease, |lease| {
-        lease["spec"]["holderIdentity"] = json!("three");
-        Ok(true)
-    })
-    .await
-    .unwrap();
+    // On a slow machine, the leader's renewals can outlast the retries of one edit.
+    let taken = eventually_async(TIMEOUT, async || {
+        let edit = call::edit(client, lease, |lease| {
+            lease["spec"]["holderIdentity"] = json!("three");
+            Ok(true)
+        });
+        edit.await.is_ok()
+    });
+    assert!(taken.await);
     assert!(two.await.unwrap(), "the lease was taken");
 }
 
