@@ -187,7 +187,7 @@ fn turns(
     took.sort_unstable();
     let (p50, p99) = (took[rounds / 2], took[rounds * 99 / 100]);
     Ok(format!(
-        "p50 {p50:?}, p99 {p99:?}, {cpu:.1} µs of processor time"
+        "p50 {p50:?}, p99 {p99:?}, {cpu:.1} µs of CPU time"
     ))
 }
 

@@ -23,7 +23,7 @@ pub(super) enum Stage {
     RequestReceived,
     ResponseStarted,
     ResponseComplete,
-    /// Never emitted: a panic ends the process.
+    /// Accepted in `omitStages`, but never emitted.
     Panic,
 }
 

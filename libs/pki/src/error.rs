@@ -14,7 +14,7 @@ pub enum PkiError {
         /// The underlying I/O error.
         why: io::Error,
     },
-    /// A file or folder cannot be written.
+    /// A file or directory cannot be written.
     #[error("cannot write {}: {why}", .path.display())]
     Write {
         /// The file that could not be written.

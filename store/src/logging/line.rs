@@ -105,7 +105,7 @@ pub(super) fn render(format: LogFormat, level: LogLevel, caller: &str, fields: &
     }
 }
 
-/// The last folder and file with the line, as zap shortens it.
+/// The last directory and file with the line, as zap shortens it.
 pub(super) fn caller(metadata: &Metadata<'_>) -> String {
     let file = metadata.file().unwrap_or("unknown");
     let start = file.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);

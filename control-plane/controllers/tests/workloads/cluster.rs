@@ -17,7 +17,7 @@ use crate::machines;
 /// A generous timeout for every wait.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
 
-/// The processes of a cluster and their folder. They are killed when this is dropped.
+/// The processes of a cluster and their directory. They are killed when this is dropped.
 pub(crate) struct Processes {
     children: Vec<(&'static str, Child)>,
     directory: tempfile::TempDir,
