@@ -186,9 +186,7 @@ fn turns(
     let cpu = (cpu()? - before).as_secs_f64() * 1e6 / rounds as f64;
     took.sort_unstable();
     let (p50, p99) = (took[rounds / 2], took[rounds * 99 / 100]);
-    Ok(format!(
-        "p50 {p50:?}, p99 {p99:?}, {cpu:.1} µs of CPU time"
-    ))
+    Ok(format!("p50 {p50:?}, p99 {p99:?}, {cpu:.1} µs of CPU time"))
 }
 
 /// CPU time of this process.
