@@ -231,11 +231,15 @@ pub async fn serve_on(
     let looping = tokio::spawn(production.loops.run(server.clone(), stop.clone()));
     let compacting = tokio::spawn(compaction::run(store, interval, stop.clone()));
     let bootstrap = start::run(server.clone(), stop.clone());
-    let shown = server.clone();
+    let (shown, mut stopped) = (server.clone(), stop.clone());
     let starting = tokio::spawn(async move {
         let server = shown;
         bootstrap.await;
-        server.shared().crds_loaded().await;
+        tokio::select! {
+            biased;
+            () = server.shared().crds_loaded() => {}
+            _ = stopped.wait_for(|stopped| *stopped) => return,
+        }
         // The receiver may have been dropped.
         let _ = ready.send(Ready { address, server });
     });

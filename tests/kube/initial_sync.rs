@@ -1,7 +1,8 @@
-//! A request that arrives before the authorizers have read their objects waits for them.
+//! An API server that has not yet read the store.
 
-use harness::Signal;
+use harness::{Signal, eventually};
 
+use crate::LIMIT;
 use crate::cluster::{Api, Cluster, Options};
 
 #[test]
@@ -22,4 +23,13 @@ fn a_starting_server_does_not_deny_an_authorized_request() {
     for (mut wire, code) in requests {
         assert_eq!(wire.head().unwrap().code, code);
     }
+}
+
+#[test]
+fn a_server_that_never_reached_its_store_stops_on_sigterm() {
+    let store = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", store.local_addr().unwrap());
+    let mut api = Api::start(&url, &Options::default());
+    api.signal(Signal::TERM);
+    assert!(eventually(LIMIT, || !api.is_running()), "{}", api.log());
 }
