@@ -227,7 +227,10 @@ impl AuthChain {
 
     /// Keeps the authorizers current from the watch cache, and reloads the configuration files, until `stop` becomes true.
     pub async fn follow(self: Arc<Self>, cache: Arc<Cache>, mut stop: watch::Receiver<bool>) {
-        cache.filled().await;
+        tokio::select! {
+            () = cache.filled() => {}
+            _ = stop.wait_for(|stopped| *stopped) => return,
+        }
         let mut following = tokio::task::JoinSet::new();
         for (resource, kind) in RBAC {
             let prefix = keys::resource_prefix("rbac.authorization.k8s.io", resource);
