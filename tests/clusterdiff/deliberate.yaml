@@ -4,6 +4,10 @@
 - scenarios: ['*']
   facts: [Pod/*.containers.*.user]
 
+# InPlacePodLevelResourcesVerticalScaling, which Kubernetes 1.34 lacks, adds the pod's own resources to its status.
+- scenarios: ['*']
+  facts: [Pod/a.allocatedResources.*, Pod/a.resources.*]
+
 # Kubernetes 1.34 gives an HPA no generation (kubernetes/kubernetes#138228).
 - scenarios: [autoscaler]
   facts: [HorizontalPodAutoscaler/*.metadata.generation, HorizontalPodAutoscaler/*.observedGeneration]

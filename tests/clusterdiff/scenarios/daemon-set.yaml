@@ -1,6 +1,8 @@
 .v2: &v2 {template: {metadata: {labels: {version: two}}}}
 
 follows-node-labels:
+  # The scheduler may see a pod before its node's new label.
+  ignore: [events.*.FailedScheduling]
   nodes: 2
   steps:
   - {create: DaemonSet/agent, spec: {template: {spec: {nodeSelector: {disk: fast}}}}}
