@@ -46,22 +46,30 @@ impl Cache {
     pub(crate) async fn backfill(&self, resource_prefix: &str, since: i64) -> Arc<Backfill> {
         let bucket = self.bucket(resource_prefix);
         let mut slot = bucket.backfill.lock().await;
-        let (epoch, until) = (bucket.epoch(), self.listed_revision());
-        let mut since = since.max(until - MAX_REVISIONS);
-        if let Some(kept) = slot
-            .clone()
-            .filter(|it| it.epoch == epoch && it.since <= since)
-        {
-            return kept;
-        }
-        let events = timeout(TIMEOUT, self.read_events(resource_prefix, since, until)).await;
-        let events = events.unwrap_or_else(|error| Err(StoreError::Unavailable(error.to_string())));
-        let events = events.unwrap_or_else(|error| {
+        let (epoch, listed) = (bucket.epoch(), self.listed_revision());
+        let mut since = since.max(listed - MAX_REVISIONS);
+        // Clients come with many different revisions, and each event is read only once.
+        let (until, mut events) = match slot.clone().filter(|it| it.epoch == epoch) {
+            Some(kept) if kept.since <= since => return kept,
+            Some(kept) => (kept.since, kept.events.clone()),
+            None => (listed, Vec::new()),
+        };
+        let budget = MAX_MEMORY - events.iter().map(|it| it.memory()).sum::<usize>();
+        let older = timeout(
+            TIMEOUT,
+            self.read_events(resource_prefix, since, until, budget),
+        )
+        .await;
+        let older = older.unwrap_or_else(|error| Err(StoreError::Unavailable(error.to_string())));
+        let (older, is_complete) = older.unwrap_or_else(|error| {
             tracing::debug!(resource = resource_prefix, %error, "failed to read past events");
-            // Other clients must not each wait for another attempt.
-            since = 0;
-            Vec::new()
+            (VecDeque::new(), false)
         });
+        events.splice(..0, older);
+        if !is_complete {
+            // Still older events would leave a gap, and other clients must not each wait for another attempt.
+            since = 0;
+        }
         let backfill = Arc::new(Backfill {
             epoch,
             since,
@@ -77,18 +85,21 @@ impl Cache {
         backfill
     }
 
+    /// Returns the newest events of a range of revisions that fit into `budget` bytes, and whether those are all.
     async fn read_events(
         &self,
         resource_prefix: &str,
         since: i64,
         until: i64,
-    ) -> Result<Vec<Arc<Event>>, StoreError> {
+        budget: usize,
+    ) -> Result<(VecDeque<Arc<Event>>, bool), StoreError> {
         let start = format!("{}{resource_prefix}/", self.prefix).into_bytes();
         let mut watch = self
             .store
             .watch(&start, &after_prefix(&start), since + 1)
             .await?;
         let (mut events, mut memory, mut reached) = (VecDeque::new(), 0, since);
+        let mut is_complete = true;
         while reached < until {
             let batch = next_batch(&mut watch).await?;
             for change in batch.changes.iter().filter(|it| it.revision() <= until) {
@@ -96,15 +107,16 @@ impl Cache {
                     memory += event.memory();
                     events.push_back(Arc::new(event));
                 }
-                while memory > MAX_MEMORY
+                while memory > budget
                     && let Some(oldest) = events.pop_front()
                 {
                     memory -= oldest.memory();
+                    is_complete = false;
                 }
             }
             reached = batch.revision;
         }
-        Ok(events.into())
+        Ok((events, is_complete))
     }
 
     /// Completes a change with the previous state of its object.

@@ -113,13 +113,6 @@ impl Resumable {
         if revision < start {
             // A restore can compact the store to make all clients list again.
             check_not_compacted(cache, revision).await?;
-            let backfill = cache.backfill(&ctx.endpoint.folder, revision).await;
-            let events = backfill.events.iter().filter(|it| it.revision > revision);
-            missed.extend(
-                events
-                    .filter(|it| Kind::of(it, selector).is_some())
-                    .cloned(),
-            );
         }
         // All nodes make the same requests for Services and EndpointSlices.
         let query = (&ctx.info.path, &options.labels, &options.fields);
@@ -132,6 +125,18 @@ impl Resumable {
         };
         let digest = digest
             .ok_or_else(|| Status::expired(format!("too old resource version: {revision}")))?;
+        // Most clients have missed nothing.
+        if revision < start
+            && matches!(request, Request::Token { digest: claimed, .. } if claimed != digest)
+        {
+            let backfill = cache.backfill(&ctx.endpoint.folder, revision).await;
+            let events = backfill.events.iter().filter(|it| it.revision > revision);
+            missed.extend(
+                events
+                    .filter(|it| Kind::of(it, selector).is_some())
+                    .cloned(),
+            );
+        }
         let digest = missed
             .iter()
             .fold(digest, |digest, event| undo(digest, event, selector));
