@@ -242,7 +242,17 @@ impl Bucket {
     }
 
     fn notify_watchers(&self) {
-        self.count.send_replace(self.event_count());
+        let count = {
+            let ring = &mut self.state.lock().ring;
+            ring.readers = self.fan_out();
+            ring.end()
+        };
+        self.count.send_replace(count);
+    }
+
+    /// The number of cursors that read every event.
+    fn fan_out(&self) -> usize {
+        self.count.receiver_count()
     }
 
     /// The [position](Cursor::position) of a cursor that has taken all events so far.

@@ -115,6 +115,8 @@ struct Watch<F> {
     cursor: Cursor,
     resumable: Option<Resumable>,
     pacer: Pacer,
+    /// Whether this is a Pintle node's watch of EndpointSlices, which needs only the latest state of each.
+    is_coalescing: bool,
     /// Initial objects that have not been sent yet.
     initial: VecDeque<Object>,
     is_protobuf: bool,
@@ -193,6 +195,13 @@ pub async fn watch<F: Framer>(
     if let Some(field) = selector.indexed_field(ctx) {
         cursor.narrow(field);
     }
+    let mut end = Instant::now() + timeout.min(MAX_TIMEOUT);
+    if resumable.is_some() {
+        end = pacing::align(end);
+    }
+    let is_coalescing = resumable.is_some()
+        && ctx.user.name == "system:kube-proxy"
+        && ctx.info.resource == "endpointslices";
     // Boxed, since the stream would otherwise have space for two copies.
     let watch = Box::new(Watch {
         cache: cache.clone(),
@@ -202,12 +211,13 @@ pub async fn watch<F: Framer>(
         cursor,
         resumable,
         pacer: Pacer::default(),
+        is_coalescing,
         initial,
         is_protobuf: response::is_cached_protobuf(&ctx.endpoint, ctx.accepted),
         initial_end,
         bookmarks: options.bookmarks,
         next_bookmark: Instant::now() + BOOKMARK_INTERVAL,
-        end: Instant::now() + timeout.min(MAX_TIMEOUT),
+        end,
         stop,
         too_old,
         is_over: false,
@@ -230,7 +240,10 @@ impl<F: Framer> Watch<F> {
             if let Some(frames) = self.initial_frames() {
                 return Some(frames);
             }
-            if let Some(delay) = self.pacer.delay() {
+            let fan_out = self.is_coalescing.then(|| self.cursor.fan_out());
+            // A watch ends only when it finds no event, which a busy one never does after a delay.
+            let is_ending = Instant::now() >= self.end || *self.stop.borrow();
+            if let Some(delay) = self.pacer.delay(fan_out).filter(|_| !is_ending) {
                 tokio::time::sleep(delay).await;
             }
             match self.next_events() {
@@ -343,12 +356,19 @@ impl<F: Framer> Watch<F> {
 
     fn event_frames(&mut self, events: &[Arc<Event>]) -> Bytes {
         let mut frames = Vec::new();
-        for event in events {
+        for (index, event) in events.iter().enumerate() {
             let Some(kind) = Kind::of(event, &self.selector) else {
                 continue;
             };
             if let Some(resumable) = &mut self.resumable {
                 resumable.record(event, kind);
+            }
+            let mut later = events[index + 1..].iter();
+            if self.is_coalescing
+                && kind == Kind::Modified
+                && later.any(|it| it.object.key == event.object.key)
+            {
+                continue;
             }
             let left = (kind == Kind::Deleted && event.kind != EventKind::Deleted)
                 .then(|| event.before_as_of());

@@ -12,6 +12,9 @@ const PATH: &str = "/api/v1/namespaces/default/endpoints";
 /// The state that a client keeps between watches.
 #[derive(Clone)]
 struct Position {
+    path: &'static str,
+    /// The user to impersonate.
+    user: Option<&'static str>,
     version: String,
     token: String,
 }
@@ -19,6 +22,8 @@ struct Position {
 impl Position {
     async fn listed(client: &Client) -> Self {
         Self {
+            path: PATH,
+            user: None,
             version: version(&client.get(PATH).await.ok()),
             token: "new".to_owned(),
         }
@@ -28,11 +33,15 @@ impl Position {
     async fn watch(&mut self, client: &Client, count: Option<usize>) -> Result<Vec<String>, u16> {
         let (from, seconds) = (&self.version, count.map_or(1, |_| 60));
         let path = format!(
-            "{PATH}?watch=1&labelSelector=on=yes&resourceVersion={from}&timeoutSeconds={seconds}"
+            "{}?watch=1&labelSelector=on=yes&resourceVersion={from}&timeoutSeconds={seconds}",
+            self.path
         );
-        let request = client
+        let mut request = client
             .request(Method::GET, &path)
             .header("pintle-resume", &self.token);
+        if let Some(user) = self.user {
+            request = request.header("impersonate-user", user);
+        }
         let mut response = request.send().await.unwrap();
         if !response.status().is_success() {
             return Err(response.status().as_u16());
@@ -119,7 +128,62 @@ async fn a_token_of_another_history_is_rejected() {
         let mut position = Position {
             version: version.to_owned(),
             token: token.to_owned(),
+            ..own
         };
         assert_eq!(position.watch(&server.client, Some(0)).await, Err(status));
+    }
+}
+
+#[tokio::test]
+async fn clients_that_are_further_and_further_behind_each_get_what_they_missed() {
+    let environment = Environment::new();
+    let first = environment.start_pintle(&FLAGS).await.unwrap();
+    let mut positions = Vec::new();
+    for name in ["a", "b", "c"] {
+        let mut position = Position::listed(&first.client).await;
+        position.watch(&first.client, Some(0)).await.unwrap();
+        positions.push(position);
+        put(&first.client, name, "yes", "1").await;
+    }
+    let second = environment.start_pintle(&FLAGS).await.unwrap();
+    for seen in [2, 1, 0, 1] {
+        let missed = &["ADDED a", "ADDED b", "ADDED c"][seen..];
+        let mut position = positions[seen].clone();
+        let events = position.watch(&second.client, Some(missed.len())).await;
+        assert_eq!(events.unwrap(), missed);
+    }
+}
+
+#[tokio::test]
+async fn only_kube_proxy_skips_superseded_versions_of_an_endpoint_slice() {
+    const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
+    let server = Environment::new().start_pintle(&FLAGS).await.unwrap();
+    let client = &server.client;
+    let start = Position::listed(client).await;
+    let slice = |name, data| json!({"metadata": {"name": name, "labels": {"on": "yes", "data": data}}, "addressType": "IPv4"});
+    for name in ["a", "b"] {
+        client.post(SLICES, &slice(name, "1")).await.ok();
+    }
+    for (name, data) in [("a", "2"), ("b", "2"), ("a", "3")] {
+        client
+            .put(&format!("{SLICES}/{name}"), &slice(name, data))
+            .await
+            .ok();
+    }
+    // A consistent list waits until the cache has the events.
+    client.get(SLICES).await.ok();
+    for (user, updates) in [
+        ("other", &["MODIFIED a", "MODIFIED b", "MODIFIED a"][..]),
+        ("system:kube-proxy", &["MODIFIED b", "MODIFIED a"]),
+    ] {
+        let mut position = Position {
+            path: SLICES,
+            user: Some(user),
+            ..start.clone()
+        };
+        let events = position.watch(client, Some(1)).await.unwrap();
+        assert_eq!(events, [&["ADDED a", "ADDED b"], updates].concat());
+        // The token accounts for the skipped version.
+        assert_eq!(position.watch(client, Some(0)).await.unwrap(), [""; 0]);
     }
 }

@@ -24,7 +24,8 @@ pub struct Cursor {
     /// Events up to this revision are skipped. It may be ahead of the cache, if the client comes from a server that has
     /// progressed further.
     since: i64,
-    count: watch::Receiver<u64>,
+    /// `None` in a narrowed cursor.
+    count: Option<watch::Receiver<u64>>,
     /// If set, it has the numbers of the next events, in place of `next`.
     route: Option<Arc<Route>>,
     open: Open,
@@ -37,7 +38,7 @@ impl Cursor {
             next,
             passed,
             since,
-            count: bucket.count.subscribe(),
+            count: Some(bucket.count.subscribe()),
             route: None,
             open: Open::default(),
         }
@@ -62,7 +63,12 @@ impl Cursor {
             wake: Notify::new(),
         });
         state.routes.add(route.clone());
-        self.route = Some(route);
+        (self.route, self.count) = (Some(route), None);
+    }
+
+    /// See [`Bucket::fan_out`].
+    pub(crate) fn fan_out(&self) -> usize {
+        self.bucket.fan_out()
     }
 
     /// Returns the pending events without waiting, up to `limit` events or about [`MAX_BATCH_BYTES`].
@@ -133,11 +139,10 @@ impl Cursor {
             while route.pending.lock().is_empty() {
                 route.wake.notified().await;
             }
-            return;
+        } else if let Some(count) = &mut self.count {
+            // The bucket, and with it the sender, is held by this cursor.
+            let _ = count.wait_for(|count| *count > self.next).await;
         }
-        let next = self.next;
-        // The bucket, and with it the sender, is held by this cursor.
-        let _ = self.count.wait_for(|count| *count > next).await;
     }
 }
 

@@ -13,8 +13,11 @@ use super::block::{BLOCK_EVENTS, Block, Events};
 use super::{Event, FieldValue};
 use crate::cache::Entry;
 
-/// The tail keeps at least this many bytes of objects.
-const TAIL_BYTES: usize = 512 << 10;
+/// The bytes of objects that the tail keeps. Each reader that falls behind the tail may decompress a block again, so
+/// it grows with their number.
+const TAIL_BYTES_PER_READER: usize = 8 << 10;
+const MIN_TAIL_BYTES: usize = 512 << 10;
+const MAX_TAIL_BYTES: usize = 8 << 20;
 
 /// Events by their number, which counts from the first that the resource has had.
 #[derive(Debug, Default)]
@@ -31,6 +34,8 @@ pub(super) struct Ring {
     tail_bytes: usize,
     /// The memory of the blocks and the tail.
     memory: usize,
+    /// The number of cursors that read every event.
+    pub(super) readers: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -102,7 +107,8 @@ impl Ring {
         self.tail_bytes += size;
         self.memory += event.memory();
         self.tail.push_back(event);
-        if self.tail_bytes <= TAIL_BYTES || self.tail.len() < 2 * BLOCK_EVENTS {
+        let kept = (self.readers * TAIL_BYTES_PER_READER).clamp(MIN_TAIL_BYTES, MAX_TAIL_BYTES);
+        if self.tail_bytes <= kept || self.tail.len() < 2 * BLOCK_EVENTS {
             return;
         }
         let events: Events = self.tail.drain(..BLOCK_EVENTS).collect();
