@@ -108,8 +108,7 @@ fn enqueue_owners<K: Replicated>(
         return;
     }
     for owner in owners.within(&change.key.namespace, |_| true) {
-        let set = owner.as_set();
-        if Selector::new(Some(&set.spec.selector)).matches(&**pod) {
+        if Selector::new(Some(&owner.label_selector())).matches(&**pod) {
             queue.add(shared_informer::key(&*owner));
         }
     }

@@ -34,6 +34,10 @@ pub trait Replicated: Kind {
     }
     /// The object as a `ReplicaSet`.
     fn as_set(&self) -> ReplicaSet;
+    /// The selector of its pods.
+    fn label_selector(&self) -> LabelSelector {
+        self.as_set().spec.selector
+    }
     /// The object with another status.
     #[must_use]
     fn with_status(&self, status: ReplicaSetStatus) -> Self;
@@ -51,6 +55,10 @@ impl Replicated for ReplicaSet {
 
     fn as_set(&self) -> ReplicaSet {
         self.clone()
+    }
+
+    fn label_selector(&self) -> LabelSelector {
+        self.spec.selector.clone()
     }
 
     fn with_status(&self, status: ReplicaSetStatus) -> Self {
