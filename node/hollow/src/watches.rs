@@ -2,23 +2,22 @@
 //!
 //! `tests/operate/node_load.rs` compares them with those of a joined node.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::sync::Arc;
 
 use addons::informer::{Changes, on_demand};
 use addons::network_policy::Subscription;
+use api::wire::json::span;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Node, PersistentVolume, Secret, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
-use kube::api::ApiResource;
-use kube::core::{DynamicResourceScope, ObjectMeta};
 use kube::runtime::watcher::Config;
 use kube::{Api, Client, Resource};
 use reconcile::informer::{self, Store, config};
-use reconcile::list_watch;
-use serde::{Deserialize, Deserializer};
+use reconcile::list_watch::{Event, json};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -87,10 +86,7 @@ async fn track_policies(client: Client, has_policies: watch::Sender<bool>) {
 }
 
 fn all<K: Resource<DynamicType = ()>>(client: &Client, config: Config) -> BoxFuture<'static, ()> {
-    discard(
-        Api::all_with(client.clone(), &ApiResource::erase::<K>(&())),
-        config,
-    )
+    discard(client, K::url_path(&(), None), config)
 }
 
 fn one<K: Resource<DynamicType = ()>>(
@@ -98,59 +94,45 @@ fn one<K: Resource<DynamicType = ()>>(
     namespace: &str,
     name: &str,
 ) -> BoxFuture<'static, ()> {
-    let api = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<K>(&()));
-    discard(api, config().fields(&format!("metadata.name={name}")))
+    let config = config().fields(&format!("metadata.name={name}"));
+    discard(client, K::url_path(&(), Some(namespace)), config)
 }
 
-fn discard(api: Api<VersionOnly>, config: Config) -> BoxFuture<'static, ()> {
-    list_watch::run(api, config, drop).boxed()
+fn discard(client: &Client, path: String, config: Config) -> BoxFuture<'static, ()> {
+    json::run(client.clone(), path, config, Arc::new(VersionOnly)).boxed()
 }
 
-/// An object of which only the resource version is decoded, from which a watch resumes.
-#[derive(Deserialize)]
-struct VersionOnly {
-    #[serde(deserialize_with = "version_only")]
-    metadata: ObjectMeta,
+/// Reads only the resource version, from which a watch resumes. Parsing each object once for every node would take
+/// more CPU than the server that is being measured.
+struct VersionOnly;
+
+impl json::Handler for VersionOnly {
+    fn apply(&self, json: &str) -> serde_json::Result<String> {
+        // None of the watched kinds has nested metadata, and quotes in strings are escaped.
+        const START: &str = r#""metadata":{"#;
+        let version = memchr::memmem::find(json.as_bytes(), START.as_bytes()).and_then(|at| {
+            let metadata = &json[at + START.len() - 1..];
+            Some(&metadata[span::find(metadata.as_bytes(), &["resourceVersion"])?])
+        });
+        serde_json::from_str(version.unwrap_or_default())
+    }
+
+    fn notify(&self, _: Event<Infallible>) {}
 }
 
-fn version_only<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Metadata {
-        resource_version: Option<String>,
-    }
-    let Metadata { resource_version } = Metadata::deserialize(deserializer)?;
-    Ok(ObjectMeta {
-        resource_version,
-        ..ObjectMeta::default()
-    })
-}
+#[cfg(test)]
+mod tests {
+    use super::json::Handler as _;
+    use super::*;
 
-impl Resource for VersionOnly {
-    type DynamicType = ApiResource;
-    type Scope = DynamicResourceScope;
-
-    fn kind(resource: &ApiResource) -> Cow<'_, str> {
-        Cow::from(&resource.kind)
-    }
-
-    fn group(resource: &ApiResource) -> Cow<'_, str> {
-        Cow::from(&resource.group)
-    }
-
-    fn version(resource: &ApiResource) -> Cow<'_, str> {
-        Cow::from(&resource.version)
-    }
-
-    fn plural(resource: &ApiResource) -> Cow<'_, str> {
-        Cow::from(&resource.plural)
-    }
-
-    fn meta(&self) -> &ObjectMeta {
-        &self.metadata
-    }
-
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        &mut self.metadata
+    #[test]
+    fn only_the_objects_own_resource_version_is_read() {
+        let object = serde_json::json!({
+            "data": {"metadata": r#"{"metadata":{"resourceVersion":"1"}}"#},
+            "metadata": {"labels": {"resourceVersion": "2"}, "resourceVersion": "3"},
+            "spec": {"claimRef": {"resourceVersion": "4"}},
+        });
+        assert_eq!(VersionOnly.apply(&object.to_string()).unwrap(), "3");
+        assert!(VersionOnly.apply(r#"{"metadata":{}}"#).is_err());
     }
 }
