@@ -9,7 +9,7 @@ mod cluster;
 mod earlier;
 
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
@@ -20,9 +20,6 @@ const RESULTS: &str = "benches/results";
 /// The conda-forge package with Kubernetes' control plane and kubeadm.
 const KUBERNETES_PACKAGE: &str = "kubernetes-server=1.34.3";
 const KUBELET_PACKAGE: &str = "kubernetes-node=1.34.3";
-
-/// The store as it is installed, and its load generator.
-const BUILD_STORE: [&str; 6] = ["build", "--profile=dist", "-p", "etcdproxy", "-p", "load"];
 
 /// Builds what is measured, then runs the table; `arguments` go to the load generator.
 pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
@@ -54,24 +51,40 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             plane(workspace, rest)
         }
         _ => {
-            cargo(workspace, &BUILD_STORE)?;
+            let links = build_and_link(workspace)?;
+            cargo(workspace, &["build", "--release", "-p", "load"])?;
             let mut arguments = match arguments {
                 [] => ["table", "--last", RESULTS].map(str::to_owned).to_vec(),
                 given => given.to_vec(),
             };
             run_last_again(workspace, &mut arguments)?;
-            measure(workspace, "dist/load", &arguments)
+            if !arguments
+                .iter()
+                .any(|it| it.split('=').next() == Some("--ours"))
+            {
+                arguments.push(format!("--ours={}", links.join("etcd").display()));
+            }
+            measure(workspace, "release/load", &arguments)
         }
     }
 }
 
-/// Runs the failover benchmark or the failure table with the `pintle` binary, through the links that users install.
-fn failover(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
-    cargo(workspace, &["build", "--release", "-p", "pintle"])?;
-    cargo(workspace, &["build", "--release", "-p", "failover"])?;
-    let links = workspace.join("target/release/links");
-    let mut install = Command::new(workspace.join("target/release/pintle"));
+/// Builds README's binary in a checkout, and returns the directory of the links that users install.
+fn build_and_link(tree: &Path) -> anyhow::Result<PathBuf> {
+    cargo(
+        tree,
+        &["build", "--release", "-p", "pintle", "--target-dir=target"],
+    )?;
+    let links = tree.join("target/release/links");
+    let mut install = Command::new(tree.join("target/release/pintle"));
     crate::run_visibly(install.args(["install", "--dir"]).arg(&links))?;
+    Ok(links)
+}
+
+/// Runs the failover benchmark or the failure table.
+fn failover(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
+    let links = build_and_link(workspace)?;
+    cargo(workspace, &["build", "--release", "-p", "failover"])?;
     let mut command = Command::new(workspace.join("target/release/failover"));
     command
         .args(arguments)
@@ -141,11 +154,8 @@ fn run_last_again(workspace: &Path, arguments: &mut Vec<String>) -> anyhow::Resu
     };
     crate::say(&format!("baseline commit: {commit}"))?;
     let tree = earlier::check_out(workspace, &commit)?;
-    // The same packages are named, so that dependencies have the same features.
-    let only_the_server = ["--bin=etcd", "--target-dir=target"];
-    cargo(&tree, &[&BUILD_STORE[..], &only_the_server].concat())?;
     arguments.drain(position);
-    let server = tree.join("target/dist/etcd");
+    let server = build_and_link(&tree)?.join("etcd");
     arguments.push(format!("--earlier={}", server.display()));
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! `floor`: a no-op etcd server that stores nothing, as a lower bound for benchmarks.
 //!
 //! It implements as much of etcd's API as the generator needs to put, get and watch, on unmodified tonic. Run in place
-//! of a store (`load table --ours target/dist/floor`), it shows how much of a result is the cost of gRPC.
+//! of a store (`load table --ours target/release/floor`), it shows how much of a result is the cost of gRPC.
 //!
 //! In a cluster the first member leads, and [replicates](relay) each put to the others. With `--durable` every member
 //! [writes a sector](log) per put. Nothing is batched, so both are lower bounds only for a single client.
