@@ -90,8 +90,8 @@ pub fn ensure_with_lifetime(
     now: SystemTime,
     lifetime: Duration,
 ) -> Result<Pki, PkiError> {
-    files::folder(dir)?;
-    files::folder(&dir.join("etcd"))?;
+    files::create_directory(dir)?;
+    files::create_directory(&dir.join("etcd"))?;
     let ca = authority::ensure(dir, "ca", "kubernetes", now)?;
     let proxies = authority::ensure(dir, "front-proxy-ca", "front-proxy-ca", now)?;
     let store = authority::ensure(dir, "etcd/ca", "etcd-ca", now)?;

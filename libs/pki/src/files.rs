@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::PkiError;
 
 /// Creates a directory and its parents, accessible only to the owner.
-pub(crate) fn folder(path: &Path) -> Result<(), PkiError> {
+pub(crate) fn create_directory(path: &Path) -> Result<(), PkiError> {
     osutil::fs::create_private_dir(path).map_err(PkiError::write(path))
 }
 

@@ -69,7 +69,7 @@ impl Request {
     /// # Errors
     /// A file cannot be written.
     pub fn keep(self, dir: &Path, stem: &str, cert_pem: String) -> Result<Pair, PkiError> {
-        files::folder(dir)?;
+        files::create_directory(dir)?;
         let (cert, key) = (
             dir.join(format!("{stem}.crt")),
             dir.join(format!("{stem}.key")),

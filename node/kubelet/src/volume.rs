@@ -66,7 +66,7 @@ pub struct Unmounted {
 ///
 /// The first volume that fails.
 pub fn prepare(
-    folder: &Path,
+    pod_dir: &Path,
     sources: &Sources<'_>,
     claims: &BTreeMap<String, Result<PathBuf, String>>,
     now: Timestamp,
@@ -88,7 +88,7 @@ pub fn prepare(
         if locations.contains_key(&volume.name) {
             continue;
         }
-        let location = set_up_volume(folder, volume, sources, none, budget, now)
+        let location = set_up_volume(pod_dir, volume, sources, none, budget, now)
             .map_err(|cause| unmounted(&volume.name, &cause))?;
         locations.insert(volume.name.clone(), location);
     }
@@ -103,7 +103,7 @@ fn unmounted(volume: &str, cause: &str) -> Unmounted {
 }
 
 fn set_up_volume(
-    folder: &Path,
+    pod_dir: &Path,
     volume: &Volume,
     sources: &Sources<'_>,
     certificates: Certificates<'_>,
@@ -123,7 +123,7 @@ fn set_up_volume(
         ));
     }
     let kind = kind(volume).ok_or("volume type is not supported")?;
-    let path = folder.join("volumes").join(kind).join(&volume.name);
+    let path = pod_dir.join("volumes").join(kind).join(&volume.name);
     let is_new = !path.exists();
     fs::create_dir_all(&path).map_err(text)?;
     if let Some(source) = &volume.empty_dir {
@@ -150,8 +150,8 @@ fn set_up_volume(
 }
 
 /// The directory of a volume whose files have been written before.
-fn written(folder: &Path, volume: &Volume) -> Option<VolumeLocation> {
-    let path = folder
+fn written(pod_dir: &Path, volume: &Volume) -> Option<VolumeLocation> {
+    let path = pod_dir
         .join("volumes")
         .join(kind(volume)?)
         .join(&volume.name);

@@ -1,7 +1,7 @@
 //! Tests against the fixtures of k8s.io/api, which has a full object of every kind in all three encodings. Pintle's
 //! output must equal Go's byte for byte.
 //!
-//! The objects are taken from the folder that `PINTLE_K8S_API_TESTDATA` names, or from the Go module.
+//! The objects are taken from the directory that `PINTLE_K8S_API_TESTDATA` names, or from the Go module.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,9 +14,9 @@ use serde_json::Value;
 
 const MODULE: &str = "k8s.io/api@v0.37.2";
 
-fn folder() -> PathBuf {
-    if let Some(folder) = std::env::var_os("PINTLE_K8S_API_TESTDATA") {
-        return folder.into();
+fn directory() -> PathBuf {
+    if let Some(directory) = std::env::var_os("PINTLE_K8S_API_TESTDATA") {
+        return directory.into();
     }
     let output = Command::new("go")
         .args(["mod", "download", "-json", MODULE])
@@ -42,11 +42,11 @@ struct Object {
 }
 
 fn objects() -> Vec<Object> {
-    let folder = folder();
+    let directory = directory();
     let mut found = BTreeMap::new();
     let mut seen = BTreeSet::new();
-    for entry in fs::read_dir(&folder).expect("the folder of upstream's objects") {
-        let path = entry.expect("an entry of the folder").path();
+    for entry in fs::read_dir(&directory).expect("the directory of upstream's objects") {
+        let path = entry.expect("an entry of the directory").path();
         if path.extension().is_none_or(|extension| extension != "json") {
             continue;
         }
@@ -90,7 +90,7 @@ fn objects() -> Vec<Object> {
         assert!(
             without || seen.contains(kind),
             "{kind:?} is not in {}",
-            folder.display()
+            directory.display()
         );
     }
     found.into_values().collect()

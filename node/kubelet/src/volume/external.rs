@@ -82,8 +82,8 @@ impl ExternalVolumes {
                     mount_options: &[],
                     is_read_only: false,
                 };
-                let folder = super::pod_folder(&shared.settings.root_dir, pod.uid());
-                Source::Mounted(volume.set_up(&folder).await.map_err(|it| it.to_string())?)
+                let pod_dir = super::pod_folder(&shared.settings.root_dir, pod.uid());
+                Source::Mounted(volume.set_up(&pod_dir).await.map_err(|it| it.to_string())?)
             }
             (None, None, None) => {
                 let claim = claim_name(pod, volume).unwrap_or_default();

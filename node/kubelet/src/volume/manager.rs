@@ -78,7 +78,7 @@ impl VolumeManager {
     ) -> io::Result<Vec<Unmounted>> {
         let (shared, pod, mut mounted) = (shared.clone(), pod.clone(), self.mounted.clone());
         let refreshed = self.change_directory(move || {
-            let folder = super::pod_folder(&shared.settings.root_dir, pod.uid());
+            let pod_dir = super::pod_folder(&shared.settings.root_dir, pod.uid());
             let sources = Sources {
                 pod: &pod,
                 values: &contents.values,
@@ -98,14 +98,20 @@ impl VolumeManager {
                 }
                 let was_mounted = mounted.remove(&volume.name).is_some() || is_running;
                 let (now, started) = (Timestamp::now(), Instant::now());
-                let written =
-                    super::set_up_volume(&folder, volume, &sources, certificates, &mut budget, now);
+                let written = super::set_up_volume(
+                    &pod_dir,
+                    volume,
+                    &sources,
+                    certificates,
+                    &mut budget,
+                    now,
+                );
                 metrics::mount_ended(volume, written.as_ref().ok(), started);
                 let location = match written {
                     Ok(location) => Some(location),
                     Err(cause) => {
                         failures.push(unmounted(&volume.name, &cause));
-                        super::written(&folder, volume).filter(|_| was_mounted)
+                        super::written(&pod_dir, volume).filter(|_| was_mounted)
                     }
                 };
                 mounted.extend(location.map(|it| (volume.name.clone(), it)));

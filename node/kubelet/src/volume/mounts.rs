@@ -17,14 +17,14 @@ use crate::worker_state::Failure;
 /// The hosts file, which the kubelet writes for each pod.
 const HOSTS: &str = "/etc/hosts";
 
-/// The mounts of a container: its volumes, `/etc/hosts` and the termination message file. `folder` is the pod's
+/// The mounts of a container: its volumes, `/etc/hosts` and the termination message file. `pod_dir` is the pod's
 /// directory, and `hosts` the content of its hosts file.
 ///
 /// # Errors
 ///
 /// If a `subPath` is invalid, or on an I/O error.
 pub fn mounts(
-    folder: &Path,
+    pod_dir: &Path,
     pod: &Pod,
     member: &Member<'_>,
     locations: &VolumeLocations,
@@ -42,7 +42,7 @@ pub fn mounts(
                 mount.name, container.name
             ))
         })?;
-        let parts = folder.join("volume-subpaths").join(&mount.name);
+        let parts = pod_dir.join("volume-subpaths").join(&mount.name);
         let sub_path_target = parts.join(&container.name).join(index.to_string());
         let mut converted =
             cri_mount(mount, location, &sub_path_target, variables).map_err(fail)?;
@@ -55,16 +55,16 @@ pub fn mounts(
     }
     let has = |path: &str| mounts.iter().any(|mount| mount.container_path == path);
     if !has(HOSTS) {
-        let file = folder.join("etc-hosts");
-        fs::create_dir_all(folder).map_err(disk)?;
+        let file = pod_dir.join("etc-hosts");
+        fs::create_dir_all(pod_dir).map_err(disk)?;
         overwrite(&file, hosts).map_err(disk)?;
         mounts.push(plain(&file, HOSTS));
     }
     let message = container.termination_message_path.as_deref();
     if let Some(path) = message.filter(|path| !path.is_empty()) {
-        let folder = folder.join("containers").join(&container.name);
-        fs::create_dir_all(&folder).map_err(disk)?;
-        let file = folder.join(format!("{:08x}", rand::random::<u32>()));
+        let container_dir = pod_dir.join("containers").join(&container.name);
+        fs::create_dir_all(&container_dir).map_err(disk)?;
+        let file = container_dir.join(format!("{:08x}", rand::random::<u32>()));
         fs::write(&file, "").map_err(disk)?;
         fs::set_permissions(&file, fs::Permissions::from_mode(0o666)).map_err(disk)?;
         mounts.push(plain(&file, path));

@@ -26,13 +26,13 @@ const DATA: &str = "..data";
 /// The new symlink, before it is renamed.
 const NEXT: &str = "..data_tmp";
 
-/// Makes `folder` hold exactly these files, owned by `group` if set. Returns whether anything changed.
+/// Makes `volume_dir` hold exactly these files, owned by `group` if set. Returns whether anything changed.
 ///
 /// # Errors
 ///
 /// If a path escapes the directory, or on an I/O error.
 pub fn write(
-    folder: &Path,
+    volume_dir: &Path,
     payload: &Payload,
     group: Option<u32>,
     now: Timestamp,
@@ -40,16 +40,16 @@ pub fn write(
     for path in payload.keys() {
         check(path)?;
     }
-    let current = fs::read_link(folder.join(DATA)).ok();
+    let current = fs::read_link(volume_dir.join(DATA)).ok();
     // The link is in the volume, so it is trusted only to name a sibling.
     let current = current.filter(|name| name.file_name() == Some(name.as_os_str()));
-    let current = current.map(|name| folder.join(name));
+    let current = current.map(|name| volume_dir.join(name));
     if current
         .as_ref()
         .is_some_and(|current| is_same(current, payload))
     {
         // The links may be missing, if the kubelet died before it made them.
-        link(folder, payload)?;
+        link(volume_dir, payload)?;
         return Ok(false);
     }
     let name = format!(
@@ -57,27 +57,27 @@ pub fn write(
         now.strftime("%Y_%m_%d_%H_%M_%S"),
         now.subsec_nanosecond()
     );
-    let fresh = folder.join(&name);
+    let fresh = volume_dir.join(&name);
     fs::create_dir(&fresh)?;
-    let next = folder.join(NEXT);
+    let next = volume_dir.join(NEXT);
     let publish = || {
         fill(&fresh, payload, group)?;
         let _ = fs::remove_file(&next);
         symlink(&name, &next)?;
-        fs::rename(&next, folder.join(DATA))
+        fs::rename(&next, volume_dir.join(DATA))
     };
     // Each retry has a new name, so failed attempts would pile up on a disk that is nearly full.
     publish().inspect_err(|_| drop(sys::fs::remove_tree(&fresh)))?;
-    link(folder, payload)?;
+    link(volume_dir, payload)?;
     if let Some(old) = current.filter(|old| *old != fresh) {
         sys::fs::remove_tree(&old)?;
     }
     Ok(true)
 }
 
-/// Whether a set of files has been published in `folder`.
-pub(super) fn is_written(folder: &Path) -> bool {
-    folder.join(DATA).is_symlink()
+/// Whether a set of files has been published in `volume_dir`.
+pub(super) fn is_written(volume_dir: &Path) -> bool {
+    volume_dir.join(DATA).is_symlink()
 }
 
 /// Writes the files into an empty directory. No mode depends on the umask.
@@ -117,19 +117,19 @@ fn check(path: &str) -> io::Result<()> {
     Ok(())
 }
 
-fn is_same(folder: &Path, payload: &Payload) -> bool {
+fn is_same(volume_dir: &Path, payload: &Payload) -> bool {
     let mut there = BTreeSet::new();
-    if collect(folder, folder, &mut there).is_err() || there.len() != payload.len() {
+    if collect(volume_dir, volume_dir, &mut there).is_err() || there.len() != payload.len() {
         return false;
     }
     payload.iter().all(|(path, file)| {
-        let path = folder.join(path);
+        let path = volume_dir.join(path);
         fs::read(path).is_ok_and(|data| data == file.data)
     })
 }
 
-fn collect(root: &Path, folder: &Path, all: &mut BTreeSet<PathBuf>) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+fn collect(root: &Path, volume_dir: &Path, all: &mut BTreeSet<PathBuf>) -> io::Result<()> {
+    for entry in fs::read_dir(volume_dir)? {
         let path = entry?.path();
         if path.is_dir() {
             collect(root, &path, all)?;
@@ -141,18 +141,18 @@ fn collect(root: &Path, folder: &Path, all: &mut BTreeSet<PathBuf>) -> io::Resul
 }
 
 /// Creates the top-level symlinks, and removes stale ones.
-fn link(folder: &Path, payload: &Payload) -> io::Result<()> {
+fn link(volume_dir: &Path, payload: &Payload) -> io::Result<()> {
     let tops: BTreeSet<&str> = payload
         .keys()
         .filter_map(|path| path.split('/').next())
         .collect();
     for top in &tops {
-        let link = folder.join(top);
+        let link = volume_dir.join(top);
         if fs::symlink_metadata(&link).is_err() {
             symlink(Path::new(DATA).join(top), link)?;
         }
     }
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(volume_dir)? {
         let entry = entry?;
         let name = entry.file_name();
         let name = name.to_string_lossy();

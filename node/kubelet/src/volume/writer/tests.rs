@@ -20,8 +20,8 @@ fn files(list: &[(&str, &str)]) -> Payload {
         .collect()
 }
 
-fn names(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).unwrap();
+fn names(volume_dir: &Path) -> Vec<String> {
+    let entries = fs::read_dir(volume_dir).unwrap();
     let mut names: Vec<String> = entries
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .filter(|name| !name.starts_with("..1"))
@@ -32,31 +32,50 @@ fn names(folder: &Path) -> Vec<String> {
 
 #[test]
 fn files_are_updated_atomically() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
+    let volume_dir = tempfile::tempdir().unwrap();
+    let volume_dir = volume_dir.path();
     let at = |second| Timestamp::from_second(second).unwrap();
-    assert!(write(folder, &files(&[("a", "1"), ("deep/b", "2")]), None, at(1)).unwrap());
-    assert_eq!(names(folder), ["..data", "a", "deep"]);
-    assert_eq!(fs::read_to_string(folder.join("deep/b")).unwrap(), "2");
-    let mode = fs::metadata(folder.join("a")).unwrap().permissions().mode();
+    assert!(
+        write(
+            volume_dir,
+            &files(&[("a", "1"), ("deep/b", "2")]),
+            None,
+            at(1)
+        )
+        .unwrap()
+    );
+    assert_eq!(names(volume_dir), ["..data", "a", "deep"]);
+    assert_eq!(fs::read_to_string(volume_dir.join("deep/b")).unwrap(), "2");
+    let mode = fs::metadata(volume_dir.join("a"))
+        .unwrap()
+        .permissions()
+        .mode();
     assert_eq!(mode & 0o777, 0o640);
-    let first = fs::read_link(folder.join("..data")).unwrap();
+    let first = fs::read_link(volume_dir.join("..data")).unwrap();
 
-    assert!(!write(folder, &files(&[("a", "1"), ("deep/b", "2")]), None, at(2)).unwrap());
-    assert_eq!(fs::read_link(folder.join("..data")).unwrap(), first);
+    assert!(
+        !write(
+            volume_dir,
+            &files(&[("a", "1"), ("deep/b", "2")]),
+            None,
+            at(2)
+        )
+        .unwrap()
+    );
+    assert_eq!(fs::read_link(volume_dir.join("..data")).unwrap(), first);
 
-    assert!(write(folder, &files(&[("a", "new"), ("c", "3")]), None, at(3)).unwrap());
-    assert_eq!(names(folder), ["..data", "a", "c"]);
-    assert_eq!(fs::read_to_string(folder.join("a")).unwrap(), "new");
-    assert!(!folder.join(first).exists());
+    assert!(write(volume_dir, &files(&[("a", "new"), ("c", "3")]), None, at(3)).unwrap());
+    assert_eq!(names(volume_dir), ["..data", "a", "c"]);
+    assert_eq!(fs::read_to_string(volume_dir.join("a")).unwrap(), "new");
+    assert!(!volume_dir.join(first).exists());
 }
 
 #[test]
 fn escaping_paths_are_rejected() {
-    let folder = tempfile::tempdir().unwrap();
+    let volume_dir = tempfile::tempdir().unwrap();
     for path in ["", "/etc/passwd", "../x", "a/../../x", "..data"] {
         let written = write(
-            folder.path(),
+            volume_dir.path(),
             &files(&[(path, "")]),
             None,
             Timestamp::UNIX_EPOCH,
