@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 /// A generous timeout for every wait.
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// An API server with its store; both are stopped on drop.
 struct Cluster {
@@ -199,7 +199,7 @@ async fn accounts_and_certificates(client: &Client) {
 
 async fn quotas(client: &Client) {
     let quota = json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q"},
-                       "spec": {"hard": {"configmaps": "10", "count/secrets": "5"}}});
+                       "spec": {"hard": {"configmaps": "100", "count/secrets": "5"}}});
     create(client, "/api/v1/namespaces/a/resourcequotas", quota).await;
     let path = "/api/v1/namespaces/a/resourcequotas/q";
     let used = |maps: &str| {

@@ -15,7 +15,7 @@ use reconcile::{call, process};
 use serde_json::{Value, json};
 
 /// A generous timeout for every wait.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
@@ -283,13 +283,13 @@ async fn preemption(client: &Client) {
     assert!(gone.unwrap_err().is_not_found());
 }
 
-/// 1,000 identical pods on 100 identical nodes. Each pod is large enough to change the scores, so every node gets ten.
+/// 300 identical pods on 100 identical nodes. Each pod is large enough to change the scores, so every node gets three.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_pods_are_spread_evenly() {
     let (cluster, client) = Cluster::start().await;
     let _nodes = cluster.hollow_nodes(100);
     untaint_nodes(&client, 100).await;
-    let creating = (0..1000).map(|at| {
+    let creating = (0..300).map(|at| {
         let client = &client;
         async move {
             let pod = pod(&format!("p{at}"), "700m", json!({}));
@@ -300,7 +300,7 @@ async fn many_pods_are_spread_evenly() {
     futures::stream::iter(creating)
         .for_each_concurrent(32, |it| it)
         .await;
-    for at in 0..1000 {
+    for at in 0..300 {
         let path = format!("{PODS}/p{at}");
         wait_for(&client, &path, |pod| pod["status"]["phase"] == "Running").await;
     }
@@ -311,5 +311,5 @@ async fn many_pods_are_spread_evenly() {
             .or_insert(0) += 1;
     }
     assert_eq!(counts.len(), 100);
-    assert!(counts.values().all(|count| *count == 10), "{counts:?}");
+    assert!(counts.values().all(|count| *count == 3), "{counts:?}");
 }

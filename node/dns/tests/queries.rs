@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 /// A generous timeout for every wait.
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 
@@ -148,8 +148,12 @@ async fn objects(client: &Client) {
 
 /// A response that is too large for UDP is fetched over TCP.
 async fn large() {
-    let lines = dig("+short many.default.svc.cluster.local").await;
-    assert_eq!(lines.lines().count(), 200, "{lines}");
+    let mut lines = String::new();
+    let is_complete = eventually_async(TIMEOUT, async || {
+        lines = dig("+short many.default.svc.cluster.local").await;
+        lines.lines().count() == 200
+    });
+    assert!(is_complete.await, "{lines}");
     let cut = dig("+noall +comments +ignore many.default.svc.cluster.local").await;
     assert!(cut.contains("flags: qr aa tc"), "{cut}");
 }
@@ -159,8 +163,7 @@ async fn forwarded(client: &Client, other: Dns, stop: &CancellationToken) {
     tokio::spawn(running);
     // The same objects have names in the other server's zone.
     assert_resolves("web.default.svc.example", "10.96.0.20").await;
-    let alias = dig("+short out.default.svc.cluster.local").await;
-    assert_eq!(alias, "x.default.svc.example.\n");
+    assert_resolves("out.default.svc.cluster.local", "x.default.svc.example.").await;
     let looped = dig("+noall +comments +tries=1 +timeout=15 example.org").await;
     assert!(looped.contains("status: SERVFAIL"), "{looped}");
 }

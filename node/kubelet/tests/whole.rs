@@ -136,8 +136,13 @@ async fn a_pod_stays_ready_while_its_image_is_replaced() {
     let restarted =
         |pod: &serde_json::Value| pod["status"]["containerStatuses"][0]["restartCount"] == 1;
     cluster.until(cluster::POD, restarted).await;
-    let states = cluster.pods_since(version.as_str().unwrap()).await;
-    assert!(states.iter().any(restarted));
+    // The watch may time out before it has sent every state.
+    let mut states = Vec::new();
+    let is_complete = harness::eventually_async(cluster::TIMEOUT, async || {
+        states = cluster.pods_since(version.as_str().unwrap()).await;
+        states.iter().any(restarted)
+    });
+    assert!(is_complete.await);
     for pod in states {
         assert_eq!(
             pod["status"]["containerStatuses"][0]["ready"], true,

@@ -232,7 +232,7 @@ fn replaced_blob_files_do_not_pile_up_in_a_long_run() {
         save_large_value(&*backend, round);
     }
     let is_bounded = || blob_files(dir.path()) < 70;
-    assert!(harness::eventually(Duration::from_secs(20), is_bounded));
+    assert!(harness::eventually(Duration::from_secs(120), is_bounded));
 }
 
 #[test]

@@ -68,13 +68,12 @@ fn queue() -> (
 fn small_batches_run_inline_and_large_ones_on_the_thread() {
     let (queue, reports, thread) = queue();
     let own = std::thread::current().id();
-    // The thread may still hold the lock.
-    while queue.consumer.is_locked() {
-        std::thread::yield_now();
-    }
-    queue.push(entries(2));
-    queue.run_inline();
-    assert_eq!(reports.try_recv().unwrap(), (own, 2));
+    // Until the thread has parked, it may take the task first.
+    assert!(harness::eventually(LIMIT, || {
+        queue.push(entries(2));
+        queue.run_inline();
+        reports.recv_timeout(LIMIT).unwrap() == (own, 2)
+    }));
     queue.push(entries(1_000));
     queue.run_inline();
     assert_eq!(

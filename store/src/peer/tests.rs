@@ -29,7 +29,7 @@ use crate::serve::{self, Options, Services};
 const CLUSTER: u64 = 0xc1;
 
 /// The timeout for any awaited condition.
-const DEADLINE: Duration = Duration::from_secs(20);
+const DEADLINE: Duration = Duration::from_secs(120);
 
 /// The transport's timeouts. They never fire: a lost stream drops its messages, and no Raft retransmits them here.
 const LONG_TIMEOUT: Duration = Duration::from_secs(600);

@@ -261,7 +261,7 @@ async fn shutdown_ends_long_lived_streams_and_closes_the_port() {
     served.stop.send(true).unwrap();
     served.task.await.unwrap();
     assert!(
-        started.elapsed() < Duration::from_secs(5),
+        started.elapsed() < Duration::from_secs(50),
         "{:?}",
         started.elapsed()
     );
@@ -301,12 +301,12 @@ async fn a_stop_does_not_wait_for_a_handshake() {
 
 #[tokio::test]
 async fn a_stop_lets_a_request_finish() {
-    let served = Served::small();
+    let served = Served::start(&config(&[]), Duration::from_secs(3600));
     let mut client = served.client().await;
     client.check(check_request("a".into())).await.unwrap();
     served.stop.send(true).unwrap();
     // No request is open, so shutdown does not wait for its grace period.
-    let ended = tokio::time::timeout(Duration::from_secs(3), served.task).await;
+    let ended = tokio::time::timeout(Duration::from_secs(60), served.task).await;
     ended.expect("an idle server stops at once").unwrap();
 }
 

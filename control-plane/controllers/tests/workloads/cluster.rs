@@ -15,7 +15,7 @@ use tokio::task::AbortHandle;
 use crate::machines;
 
 /// A generous timeout for every wait.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The processes of a cluster and their directory. They are killed when this is dropped.
 pub(crate) struct Processes {

@@ -121,7 +121,7 @@ async fn start() -> (Processes, harness::Server) {
         let request = http::Request::get("/readyz").body(Vec::new()).unwrap();
         admin.request_text(request).await.is_ok()
     };
-    assert!(eventually_async(TIMEOUT * 3, is_ready).await);
+    assert!(eventually_async(TIMEOUT, is_ready).await);
 
     // At this verbosity every error response is logged, also one that a controller ignores.
     let mut manager = role("kube-controller-manager");

@@ -18,9 +18,9 @@ pub(crate) async fn by_kubectl(cluster: &Cluster) {
             "{reported}"
         );
     };
-    done(kubectl("rollout status deployment/web --timeout=30s"));
+    done(kubectl("rollout status deployment/web --timeout=100s"));
     kubectl("set image deployment/web one=two");
-    done(kubectl("rollout status deployment/web --timeout=30s"));
+    done(kubectl("rollout status deployment/web --timeout=100s"));
     let images = |pods: &[Value], image: &str| {
         let is_match =
             |pod: &Value| pod["spec"]["containers"][0]["image"] == image && !call::is_deleting(pod);
@@ -36,7 +36,7 @@ pub(crate) async fn by_kubectl(cluster: &Cluster) {
         kubectl("rollout undo deployment/web"),
         "deployment.apps/web rolled back"
     );
-    done(kubectl("rollout status deployment/web --timeout=30s"));
+    done(kubectl("rollout status deployment/web --timeout=100s"));
     cluster.pods("app=web", |pods| images(pods, "one")).await;
     let web = cluster.get(path).await;
     assert_eq!(
@@ -47,7 +47,7 @@ pub(crate) async fn by_kubectl(cluster: &Cluster) {
         kubectl("rollout restart deployment/web"),
         "deployment.apps/web restarted"
     );
-    done(kubectl("rollout status deployment/web --timeout=30s"));
+    done(kubectl("rollout status deployment/web --timeout=100s"));
     // While it is paused, only its size changes.
     kubectl("rollout pause deployment/web");
     kubectl("set image deployment/web one=three");
@@ -58,7 +58,7 @@ pub(crate) async fn by_kubectl(cluster: &Cluster) {
         })
         .await;
     kubectl("rollout resume deployment/web");
-    done(kubectl("rollout status deployment/web --timeout=30s"));
+    done(kubectl("rollout status deployment/web --timeout=100s"));
     let web = cluster.get(path).await;
     let conditions = call::array(&web, "/status/conditions");
     let mut reasons: Vec<_> = conditions
@@ -75,7 +75,7 @@ pub(crate) async fn by_kubectl(cluster: &Cluster) {
         r#"patch deployment/web -p {"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}"#,
     );
     kubectl("set image deployment/web one=four");
-    done(kubectl("rollout status deployment/web --timeout=30s"));
+    done(kubectl("rollout status deployment/web --timeout=100s"));
     kubectl("delete deployment/web");
     cluster.pods("app=web", <[_]>::is_empty).await;
 }

@@ -24,6 +24,10 @@ pub(crate) async fn replicas(cluster: &Cluster) {
     cluster
         .create("/api/v1/namespaces/default/pods", orphan)
         .await;
+    // A controller that sees the ReplicaSet before the pod creates one pod too many.
+    cluster
+        .wait_for("/api/v1/namespaces/default/pods/orphan", is_ready)
+        .await;
     let set = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "rs"}, "spec": {
         "replicas": 5, "selector": {"matchLabels": {"app": "rs"}}, "template": template("rs")}});
     cluster.create(sets, set).await;
@@ -104,7 +108,7 @@ pub(crate) async fn daemon_sets(cluster: &Cluster) {
             set["spec"]["template"]["spec"]["containers"][0]["image"] = "j".into()
         })
         .await;
-    let reported = cluster.kubectl("rollout status daemonset/ds --timeout=30s");
+    let reported = cluster.kubectl("rollout status daemonset/ds --timeout=100s");
     assert!(
         reported.ends_with("daemon set \"ds\" successfully rolled out"),
         "{reported}"
@@ -185,7 +189,7 @@ pub(crate) async fn stateful_sets(cluster: &Cluster) {
             set["spec"]["template"]["spec"]["containers"][0]["image"] = "j".into()
         })
         .await;
-    let reported = cluster.kubectl("rollout status statefulset/db --timeout=30s");
+    let reported = cluster.kubectl("rollout status statefulset/db --timeout=100s");
     // The API server defaults the partition to 0, so kubectl reports a partitioned rollout.
     assert!(
         reported.ends_with("partitioned roll out complete: 3 new pods have been updated..."),

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use crate::runtime::Runtime;
 
 /// A generous timeout for every wait.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 /// The API path of the test pod.
 pub(crate) const POD: &str = "/api/v1/namespaces/default/pods/web";
 

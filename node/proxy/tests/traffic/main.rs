@@ -23,7 +23,7 @@ use network::{datagram, fetch};
 use objects::{endpoints, service};
 
 /// A generous timeout for every wait.
-const LIMIT: Duration = Duration::from_secs(20);
+const LIMIT: Duration = Duration::from_secs(120);
 const OUTSIDE: &str = "outside";
 
 #[test]
@@ -169,9 +169,10 @@ fn balancer(objects: &Objects) {
         network::fetch_from(OUTSIDE, "192.0.2.130", "192.0.2.201:80"),
         "timed out"
     );
-    let health = || harness::get("192.0.2.2:30999", "/healthz").unwrap();
-    assert!(eventually(LIMIT, || health().0 == 200));
-    let (_, body) = health();
+    let health = || harness::get("192.0.2.2:30999", "/healthz");
+    let has_status = |status| health().is_ok_and(|it| it.0 == status);
+    assert!(eventually(LIMIT, || has_status(200)));
+    let (_, body) = health().unwrap();
     let body: serde_json::Value = serde_json::from_str(&body).unwrap();
     let wanted = json!({
         "service": {"namespace": "default", "name": "balanced"},
@@ -179,7 +180,7 @@ fn balancer(objects: &Objects) {
     });
     assert_eq!(body, wanted);
     objects.endpoints("balanced", &[]);
-    assert!(eventually(LIMIT, || health().0 == 503));
+    assert!(eventually(LIMIT, || has_status(503)));
 }
 
 fn affinity(objects: &Objects) {
@@ -224,5 +225,5 @@ fn datagrams(objects: &Objects) {
 fn restored_after_flush() {
     netns::script("nft flush ruleset").unwrap();
     let back = || fetch("p2", "10.96.0.22:80") == "connection refused";
-    assert!(eventually(Duration::from_secs(60), back));
+    assert!(eventually(LIMIT, back));
 }

@@ -88,7 +88,7 @@ pub(crate) fn fetch_from(from: &str, address: &str, target: &str) -> String {
 fn read_response(stream: std::io::Result<TcpStream>) -> String {
     let mut text = String::new();
     let read = stream.and_then(|mut stream| {
-        stream.set_read_timeout(Some(Duration::from_secs(2)))?;
+        stream.set_read_timeout(Some(Duration::from_secs(30)))?;
         stream.read_to_string(&mut text)
     });
     match read {

@@ -1,10 +1,10 @@
 //! Tests of the container lifecycle.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use proto::cri::*;
 
-use crate::node::{Node, shell, strings};
+use crate::node::{Node, TIMEOUT, shell, strings};
 
 #[tokio::test]
 async fn a_container_runs_and_leaves_its_log_and_exit_code() {
@@ -83,20 +83,23 @@ async fn stopping_sends_the_stop_signal_and_then_sigkill() {
     let mut node = Node::start().await;
     let config = node.pod_config("stop");
     let pod = node.pod(config).await;
-    let graceful = "trap 'echo bye; exit 3' TERM; while :; do sleep 0.01; done";
+    let graceful = "trap 'echo bye; exit 3' TERM; : >/ready; while :; do sleep 0.01; done";
     let graceful = node.run(&pod, shell(graceful)).await;
     let ignores_term = node
-        .run(&pod, shell("trap '' TERM; while :; do sleep 0.01; done"))
+        .run(
+            &pod,
+            shell("trap '' TERM; : >/ready; while :; do sleep 0.01; done"),
+        )
         .await;
-    // Both have set their traps once they run a sleep.
+    // Both have set their traps once the file exists.
     for id in [&graceful, &ignores_term] {
-        let found = "until ps | grep -v grep | grep -q sleep; do :; done";
+        let found = "until [ -e /ready ]; do sleep 0.01; done";
         assert_eq!(node.exec(id, found).await.0, 0);
     }
     for (id, code) in [(&graceful, 3), (&ignores_term, 137)] {
         let request = StopContainerRequest {
             container_id: id.clone(),
-            timeout: if code == 3 { 20 } else { 1 },
+            timeout: if code == 3 { 120 } else { 1 },
         };
         node.cri.stop_container(request).await.unwrap();
         let status = node.status(id).await;
@@ -140,7 +143,7 @@ async fn each_state_change_emits_an_event() {
     node.cri.remove_container(request).await.unwrap();
     let mut kinds = Vec::new();
     while kinds.len() < 4 {
-        let event = tokio::time::timeout(Duration::from_secs(10), events.message()).await;
+        let event = tokio::time::timeout(TIMEOUT, events.message()).await;
         let event = event.unwrap().unwrap().unwrap();
         assert_eq!(event.pod_sandbox_status.as_ref().unwrap().id, pod);
         if event.container_id == id {

@@ -12,7 +12,7 @@ use proto::cri::*;
 use tonic::transport::Channel;
 
 /// A timeout that suffices on a busy machine.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) struct Node {
     server: Option<Child>,
@@ -210,7 +210,7 @@ impl Node {
         let request = ExecSyncRequest {
             container_id: id.to_owned(),
             cmd: strings(&["sh", "-c", script]),
-            timeout: 20,
+            timeout: 120,
         };
         let reply = self.cri.exec_sync(request).await.unwrap().into_inner();
         let text = String::from_utf8_lossy(&reply.stdout).into_owned();

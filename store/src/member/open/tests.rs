@@ -328,7 +328,7 @@ fn a_stale_snapshot_is_ignored() {
     drop(opened);
     crate::backend::await_closed(
         &host.member().join("sled"),
-        std::time::Duration::from_secs(10),
+        std::time::Duration::from_secs(60),
     )
     .unwrap();
     let opened = host.open();

@@ -32,7 +32,7 @@ fn restore(file: &Path, data_dir: &Path, bump_revision: u64) -> Result<Restored,
 /// Waits for sled's lock, which its threads release shortly after the database is dropped.
 fn backend(data_dir: &Path) -> Arc<SledBackend> {
     let path = data_dir.join("member/sled");
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + Duration::from_secs(60);
     loop {
         match SledBackend::open(&path) {
             Ok(backend) => return Arc::new(backend),

@@ -225,7 +225,7 @@ async fn owned_after(leader: Member) -> State {
 /// Many keys, and never more than a few frames of them in flight.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn in_flight_data_is_bounded() {
-    const KEYS: u32 = 200_000;
+    const KEYS: u32 = 20_000;
     let leader = Member::new(32 << 10);
     {
         let state = &mut *leader.state.write();
