@@ -22,8 +22,13 @@ fn pods_of_a_lost_node_are_replaced() {
     if !netns::isolate("heal::pods_of_a_lost_node_are_replaced").unwrap() {
         return;
     }
-    // Leases are renewed every ten seconds.
+    // Leases are renewed every three seconds, so that a slow node does not count as lost.
+    let config = tempfile::NamedTempFile::new().unwrap();
+    let text = "{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, nodeLeaseDurationSeconds: 12}";
+    std::fs::write(&config, text).unwrap();
+    let kubelet = format!("--kubelet-arg=config={}", config.path().display());
     let up = Up::start(&[
+        &kubelet,
         "--node-monitor-grace-period=14s",
         "--default-toleration-seconds=2",
     ]);

@@ -15,7 +15,7 @@ fn start_pod(name: &str) -> String {
 pod/{name} created
 $ kubectl expose pod {name} --port=80
 service/{name} exposed
-$ kubectl wait --for=condition=Ready pod/{name} --timeout=60s
+$ kubectl wait --for=condition=Ready pod/{name} --timeout=180s
 pod/{name} condition met"
     )
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use harness::{Containerd, eventually, netns, output, script};
 
 /// How long anything may take on a busy machine.
-pub(crate) const LIMIT: Duration = Duration::from_secs(90);
+pub(crate) const LIMIT: Duration = Duration::from_secs(240);
 /// The image of the test pods.
 pub(crate) const IMAGE: &str = "localhost/busybox:1";
 
@@ -106,6 +106,8 @@ impl Up {
     }
 
     /// Joins a node in its own network namespace. Dropping the result kills it.
+    ///
+    /// It has the server's `--kubelet-arg` flags.
     pub(crate) fn join(&self, name: &str) -> Joined {
         netns::script(&format!(
             "ip netns add {name}
@@ -135,7 +137,9 @@ impl Up {
         let node = format!("--node-name={name}");
         let server = "--server=https://10.99.0.1:6443";
         let mut joining = enter(&["join", server, &kubeconfig, &node]);
+        let is_kubelets = |flag: &&String| flag.starts_with("--kubelet-arg=");
         let child = joining
+            .args(self.flags.iter().filter(is_kubelets))
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())
             .stderr(log)

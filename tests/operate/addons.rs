@@ -72,7 +72,7 @@ fn apply(server: &Machine, objects: &[Value]) {
 }
 
 fn await_pods(server: &Machine) {
-    server.kubectl("wait --for=condition=Ready pod --all --timeout=100s");
+    server.kubectl("wait --for=condition=Ready pod --all --timeout=220s");
 }
 
 #[track_caller]

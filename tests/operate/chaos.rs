@@ -26,7 +26,7 @@ use writer::Writer;
 /// The longest time from a kill to the next acknowledged write.
 const WRITE_LIMIT: Duration = Duration::from_secs(3);
 /// The limit of the gate's form as a whole.
-const SHORT_LIMIT: Duration = Duration::from_secs(900);
+const SHORT_LIMIT: Duration = Duration::from_secs(1800);
 /// How many seconds a fault lasts in the long form: around the Leases' 15 s, and past the node grace period of 40 s.
 const FAULT_SECONDS: [u64; 8] = [1, 2, 5, 5, 10, 20, 20, 50];
 

@@ -73,6 +73,11 @@ fn pods_and_a_node_outlast_an_interrupted_rotation() {
         read(&one, "admin.kubeconfig"),
     )
     .unwrap();
+    // A container runs before its ID is in the pod's status.
+    one.await_kubectl(
+        "get pods -o jsonpath={.items[*].status.phase}",
+        "Running Running",
+    );
     let containers = "get pods -o jsonpath={..containerID}";
     let before = [containers, "config current-context"].map(|it| one.kubectl(it));
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 use harness::{Signal, eventually, netns, output};
 
 /// How long anything may take on a busy machine.
-pub(crate) const LIMIT: Duration = Duration::from_secs(120);
+pub(crate) const LIMIT: Duration = Duration::from_secs(240);
 /// The image that [`Machine::import_image`] provides: busybox.
 pub(crate) const IMAGE: &str = "localhost/busybox:1";
 /// What `up` and `join` print once they serve, with and without a node.

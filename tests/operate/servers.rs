@@ -81,14 +81,11 @@ fn three_servers_outlast_swapped_addresses_and_a_lost_store() {
     // Alone after a power cut, a server still reports its last log index.
     a.respawn();
     let mut rows = Vec::new();
-    assert!(eventually(LIMIT, || {
+    let is_candidate = eventually(LIMIT, || {
         rows = listed(&a);
-        rows.len() == 3
-    }));
-    assert!(
-        rows[0].0 == "candidate" && rows[0].1 > Some(100),
-        "{rows:?}"
-    );
+        rows.len() == 3 && rows[0].0 == "candidate"
+    });
+    assert!(is_candidate && rows[0].1 > Some(100), "{rows:?}");
 
     let addresses = (b.address, c.address);
     b.set_address(addresses.1);

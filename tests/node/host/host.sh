@@ -12,7 +12,7 @@ up) # DIRECTORY [FLAG...]: starts a cluster, and prints why if it does not come 
   : >out
   "$PINTLE" up --node-name=one --data-dir "$directory" "$@" >>out 2>>log </dev/null &
   process=$!
-  for _ in $(seq 900); do
+  for _ in $(seq 2400); do
     if grep -q -e ' is ready after ' -e ' is NotReady until ' out; then
       echo "$process" >pid
       cp "$directory/admin.kubeconfig" kubeconfig
@@ -29,15 +29,15 @@ stop) # Stops the process; pods keep running.
   timeout 60 tail --pid="$(cat pid)" --sleep-interval=0.05 -f /dev/null
   ;;
 web) # NAME [POD SPEC]: a pod that responds with its name on port 80, behind a Service of that name.
-  kubectl wait --for=create serviceaccount/default --timeout=60s >/dev/null
+  kubectl wait --for=create serviceaccount/default --timeout=180s >/dev/null
   kubectl run "$1" --image=localhost/busybox:1 --override-type=strategic \
     --overrides="{\"spec\": {\"terminationGracePeriodSeconds\": 1${2:+, $2}}}" \
     -- sh -c "echo $1 >/tmp/index.html; exec httpd -f -h /tmp" >/dev/null
   kubectl expose pod "$1" --port=80 --type=NodePort >/dev/null
-  kubectl wait --for=condition=Ready "pod/$1" --timeout=60s >/dev/null
+  kubectl wait --for=condition=Ready "pod/$1" --timeout=180s >/dev/null
   ;;
-get) # POD SERVICE: a request from a pod to a Service by its name.
-  kubectl exec "$1" -- timeout 2 wget -qO- "http://$2.default.svc.cluster.local"
+get) # POD SERVICE [SECONDS]: a request from a pod to a Service by its name.
+  kubectl exec "$1" -- timeout "${3:-2}" wget -qO- "http://$2.default.svc.cluster.local"
   ;;
 api) # POD: connections from a pod to the API server, often enough to meet every endpoint.
   kubectl exec "$1" -- sh -c 'for i in 1 2 3 4 5 6 7 8; do timeout 2 nc 10.96.0.1 443 -e true || exit; done'

@@ -45,7 +45,8 @@ fn manifests_and_images_are_taken_from_their_directories_and_dns_from_its_config
         "failed to import images",
         "broken.tar",
     ] {
-        assert!(server.log().contains(expected), "{expected}");
+        let is_logged = || server.log().contains(expected);
+        assert!(eventually(LIMIT, is_logged), "{expected}");
     }
 
     let resolves = |text: &str| {

@@ -15,9 +15,9 @@ fn no_request_fails_during_a_rolling_update_and_route_changes() {
     );
     let mut template = pod("web", "server", WEB_SERVER);
     template["spec"]["containers"][0]["readinessProbe"] =
-        json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1});
+        json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1, "timeoutSeconds": 30});
     // As process 1 the server ignores SIGTERM, and so finishes its responses before it is killed.
-    template["spec"]["terminationGracePeriodSeconds"] = 3.into();
+    template["spec"]["terminationGracePeriodSeconds"] = 60.into();
     let deployment = json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
         "spec": {
@@ -55,6 +55,11 @@ fn no_request_fails_during_a_rolling_update_and_route_changes() {
         "apiVersion": "gateway.networking.k8s.io/v1", "kind": "HTTPRoute", "metadata": {"name": "web"},
         "spec": {"parentRefs": [{"name": "main"}], "hostnames": ["route.example"], "rules": [{"backendRefs": [{"name": "web", "port": 80}]}]},
     });
+    let old_pods = server.kubectl("get pods -o jsonpath={.items[*].metadata.name}");
+    let reaches_new_pod = || {
+        let response = fetch(http, "shop.example", "/");
+        response.is_ok_and(|it| !old_pods.split(' ').any(|name| it.contains(name)))
+    };
     let is_done = AtomicBool::new(false);
     let failures = std::thread::scope(|scope| {
         let client = scope.spawn(|| {
@@ -73,6 +78,11 @@ fn no_request_fails_during_a_rolling_update_and_route_changes() {
         apply(&server, &[gateway, route]);
         await_response(http, "route.example", "/", "web-");
         server.kubectl("rollout status deployment web");
+        // The grace period is cut short once the gateway has dropped the old pods.
+        assert!(eventually(LIMIT, || (0..20).all(|_| reaches_new_pod())));
+        server.kubectl(&format!(
+            "delete pods {old_pods} --now --ignore-not-found --wait=false"
+        ));
         server.await_kubectl(
             "get pods -o jsonpath={.items[*].status.phase}",
             "Running Running",

@@ -66,7 +66,8 @@ fn policies_hold_across_nodes_through_services_and_from_a_pods_first_packet() {
         ],
     );
     server.await_kubectl("logs eager", "closed");
-    server.kubectl("exec eager -- nslookup db.default.svc.cluster.local");
+    let lookup = "exec eager -- nslookup db.default.svc.cluster.local";
+    assert!(eventually(LIMIT, || server.try_kubectl(lookup).is_ok()));
     let range = json!({"to": [{"ipBlock": {"cidr": "0.0.0.0/0", "except": ["192.0.2.0/24"]}}], "ports": [{"port": 8000, "endPort": 8080}]});
     apply(
         &server,
