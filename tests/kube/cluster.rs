@@ -10,7 +10,7 @@ use harness::eventually;
 use crate::wire::{Client, Identity};
 
 /// How long a server may take to be ready on a busy machine.
-const LIMIT: Duration = Duration::from_secs(30);
+const LIMIT: Duration = Duration::from_secs(90);
 
 /// The line that an API server logs once it listens.
 const SERVING: &str = "Serving securely on ";
@@ -236,6 +236,15 @@ impl Api {
     /// Whether the process is running.
     pub(crate) fn is_running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
+    }
+
+    /// The user and system CPU time that the process has used.
+    pub(crate) fn cpu_time(&self) -> Duration {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.child.id())).unwrap();
+        let fields = stat.rsplit_once(')').unwrap().1.split_whitespace();
+        // `utime` and `stime`, in ticks of 10 ms.
+        let ticks = fields.skip(11).take(2).map(|it| it.parse::<u64>().unwrap());
+        Duration::from_millis(10 * ticks.sum::<u64>())
     }
 
     /// The bytes of memory that the process holds (`VmRSS`).

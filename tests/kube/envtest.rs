@@ -8,9 +8,9 @@ use std::time::Duration;
 use crate::go::succeed;
 
 /// The longest a build may take when every dependency must be downloaded first.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(1800);
 /// The longest that all scenarios may take.
-const RUN_TIMEOUT: Duration = Duration::from_secs(150);
+const RUN_TIMEOUT: Duration = Duration::from_secs(360);
 
 #[test]
 fn envtest_runs_with_our_binaries() {

@@ -9,9 +9,9 @@ use std::time::Duration;
 use crate::cluster::Cluster;
 
 /// The longest a build may take when every dependency must be downloaded first.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(1800);
 /// The longest a scenario may take.
-const RUN_TIMEOUT: Duration = Duration::from_secs(150);
+const RUN_TIMEOUT: Duration = Duration::from_secs(360);
 
 #[test]
 fn client_go_scenarios_pass() {

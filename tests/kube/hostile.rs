@@ -19,7 +19,7 @@ mod watches;
 /// The allowed RSS growth per test.
 const GROWTH_MAX: u64 = 192 * 1024 * 1024;
 
-/// A cluster with a namespace and a request timeout of two seconds.
+/// A cluster with a namespace.
 struct Fixture {
     cluster: Cluster,
     admin: Client,
@@ -30,7 +30,7 @@ const MAPS: &str = "/api/v1/namespaces/work/configmaps";
 
 impl Fixture {
     fn new() -> Self {
-        Self::within("2s")
+        Self::within("90s")
     }
 
     /// Starts a cluster with another request timeout.

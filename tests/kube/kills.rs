@@ -196,11 +196,7 @@ fn a_watch_over_a_restart_misses_no_deletion() {
 #[test]
 fn the_server_survives_a_store_outage() {
     let mut store = harness::Server::start(harness::binary("etcd").unwrap(), &[]).unwrap();
-    let options = Options {
-        flags: vec!["--request-timeout=5s".to_owned()],
-        ..Options::default()
-    };
-    let api = Api::start(&store.client_url(), &options);
+    let api = Api::start(&store.client_url(), &Options::default());
     api.await_ready();
     let admin = api.admin();
     let path = "/api/v1/namespaces/default/configmaps";
@@ -213,11 +209,13 @@ fn the_server_survives_a_store_outage() {
         assert_eq!(old.code, 200, "{}", old.text());
         let list = admin.get(&format!("{path}?resourceVersion=0"));
         assert_eq!(list.code, 200, "{}", list.text());
+        let all = format!("{path}?timeout=5s");
+        let one = format!("{path}/before?timeout=5s");
         for reply in [
-            admin.get(path),
-            admin.get(&format!("{path}/before")),
-            admin.json("POST", path, &object("meanwhile")),
-            admin.send("DELETE", &format!("{path}/before"), &[], b""),
+            admin.get(&all),
+            admin.get(&one),
+            admin.json("POST", &all, &object("meanwhile")),
+            admin.send("DELETE", &one, &[], b""),
         ] {
             assert!((500..=504).contains(&reply.code), "{}", reply.text());
             assert_eq!(reply.value()["kind"], "Status");

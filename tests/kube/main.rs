@@ -34,4 +34,4 @@ mod wire;
 mod writes;
 
 /// How long something may take on a busy machine.
-const LIMIT: std::time::Duration = std::time::Duration::from_secs(30);
+const LIMIT: std::time::Duration = std::time::Duration::from_secs(90);

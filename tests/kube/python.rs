@@ -8,9 +8,9 @@ use crate::cluster::Cluster;
 use crate::go::succeed;
 
 /// The longest that pip may take when everything has to be downloaded first.
-const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(1800);
 /// The longest that all scenarios may take.
-const RUN_TIMEOUT: Duration = Duration::from_secs(150);
+const RUN_TIMEOUT: Duration = Duration::from_secs(360);
 
 #[test]
 fn python_client_scenarios_pass() {
@@ -22,12 +22,15 @@ fn python_client_scenarios_pass() {
     )
     .unwrap();
     // Reuse an existing environment; pip checks its versions.
-    succeed(
-        Command::new(python).args(["-m", "venv"]).arg(&dir),
-        BUILD_TIMEOUT,
-    );
-    let mut install = Command::new(dir.join("bin/pip"));
+    if !(dir.join("bin/python").exists() && dir.join("bin/pip").exists()) {
+        succeed(
+            Command::new(python).args(["-m", "venv"]).arg(&dir),
+            BUILD_TIMEOUT,
+        );
+    }
+    let mut install = Command::new(dir.join("bin/python"));
     install
+        .args(["-m", "pip"])
         .args(["install", "--quiet", "--disable-pip-version-check", "-r"])
         .arg(sources.join("requirements.txt"));
     succeed(&mut install, BUILD_TIMEOUT);

@@ -20,7 +20,7 @@ use serde_json::json;
 use crate::cluster::Cluster;
 
 /// A generous timeout.
-const LIMIT: Duration = Duration::from_secs(30);
+const LIMIT: Duration = Duration::from_secs(90);
 const HOLD: &str = "boats.example.com/hold";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -10,8 +10,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use serde_json::Value;
 
-/// The read timeout.
-const LIMIT: Duration = Duration::from_secs(30);
+/// Shorter than the read timeout, because a flood ends with it if the server stops reading.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A certificate and its key, PEM.
 #[derive(Clone, Debug)]
@@ -96,11 +96,12 @@ impl Client {
         self.with(format!("Authorization: Bearer {token}"))
     }
 
+    /// Opens a connection. The first write does the TLS handshake, for which the server waits only ten seconds.
     pub(crate) fn connect(&self) -> io::Result<Wire> {
         let socket = TcpStream::connect(&self.address)?;
         socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(LIMIT))?;
-        socket.set_write_timeout(Some(LIMIT))?;
+        socket.set_read_timeout(Some(crate::LIMIT))?;
+        socket.set_write_timeout(Some(WRITE_TIMEOUT))?;
         let name = ServerName::try_from("127.0.0.1").unwrap();
         let connection = ClientConnection::new(self.config.clone(), name);
         let connection = connection.map_err(io::Error::other)?;

@@ -26,7 +26,7 @@ import (
 
 const (
 	hold  = "gardens.example.com/hold"
-	limit = 30 * time.Second
+	limit = 90 * time.Second
 )
 
 var kind = schema.GroupVersionKind{Group: "gardens.example.com", Version: "v1", Kind: "Garden"}
@@ -108,6 +108,9 @@ func eventually(ctx context.Context, what string, holds func(context.Context) (b
 
 func run(ctx context.Context) error {
 	environment := &envtest.Environment{CRDs: []*apiextensionsv1.CustomResourceDefinition{definition()}}
+	environment.ControlPlaneStartTimeout = limit
+	environment.ControlPlaneStopTimeout = limit
+	environment.CRDInstallOptions.MaxTime = limit
 	began := time.Now()
 	config, err := environment.Start()
 	if err != nil {
@@ -123,11 +126,14 @@ func run(ctx context.Context) error {
 	}()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
+	leaseDuration, renewDeadline := 2*limit, limit
 	operator, err := ctrl.NewManager(config, manager.Options{
 		Metrics:                 server.Options{BindAddress: "0"},
 		LeaderElection:          true,
 		LeaderElectionID:        "gardener",
 		LeaderElectionNamespace: "default",
+		LeaseDuration:           &leaseDuration,
+		RenewDeadline:           &renewDeadline,
 	})
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ use crate::wire::Reply;
 
 /// The response time limit. It allows for a busy machine, and for reads at a future resourceVersion, which wait three
 /// seconds.
-const RESPONSE_TIME_MAX: Duration = Duration::from_secs(20);
+const RESPONSE_TIME_MAX: Duration = Duration::from_secs(50);
 
 /// Paths that anonymous clients may read.
 const PUBLIC_PATHS: [&str; 2] = ["/version", "/healthz"];

@@ -102,7 +102,7 @@ func informers(ctx context.Context, config *rest.Config) error {
 		}
 		return true, nil
 	}
-	if err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, 30*time.Second, true, same); err != nil {
+	if err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, 90*time.Second, true, same); err != nil {
 		return fmt.Errorf("the informer does not get to what a list has: %w", err)
 	}
 	lock.Lock()

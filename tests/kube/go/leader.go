@@ -30,8 +30,8 @@ func leader(ctx context.Context, config *rest.Config) error {
 				Client:     client.CoordinationV1(),
 				LockConfig: resourcelock.ResourceLockConfig{Identity: name},
 			},
-			LeaseDuration:   3 * time.Second,
-			RenewDeadline:   2 * time.Second,
+			LeaseDuration:   15 * time.Second,
+			RenewDeadline:   10 * time.Second,
 			RetryPeriod:     200 * time.Millisecond,
 			ReleaseOnCancel: true,
 			Callbacks: leaderelection.LeaderCallbacks{

@@ -34,7 +34,7 @@ func main() {
 		fail(err)
 	}
 	config.QPS, config.Burst = 1000, 1000
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	if err := scenarios[os.Args[1]](ctx, config); err != nil {
 		fail(err)

@@ -1,17 +1,31 @@
 //! Small bodies that expand when they are decoded.
 
 use super::*;
+use crate::wire::Reply;
+
+/// The server's CPU time for one request. Unlike elapsed time, it does not grow with the machine's load.
+const CPU_TIME_MAX: Duration = Duration::from_secs(30);
+
+impl Fixture {
+    /// Sends a request as the admin, and checks the CPU time that it takes.
+    fn send_bounded(&self, method: &str, path: &str, headers: &[&str], body: &[u8]) -> Reply {
+        let before = self.cluster.cpu_time();
+        let reply = self.admin.send(method, path, headers, body);
+        let used = self.cluster.cpu_time().saturating_sub(before);
+        assert!(used < CPU_TIME_MAX, "{method} {headers:?}: {used:?}");
+        reply
+    }
+}
 
 #[test]
 fn expanding_bodies_are_bounded() {
     let fixture = Fixture::new();
     let post = |media: &str, body: &[u8]| {
         let media = format!("Content-Type: {media}");
-        fixture.admin.send("POST", MAPS, &[&media], body)
+        fixture.send_bounded("POST", MAPS, &[&media], body)
     };
     let json = "application/json";
     let refused = |media: &str, body: &[u8], codes: &[u16]| {
-        let began = std::time::Instant::now();
         let reply = post(media, body);
         assert!(
             codes.contains(&reply.code),
@@ -20,7 +34,6 @@ fn expanding_bodies_are_bounded() {
             reply.text()
         );
         assert_eq!(reply.value()["code"], reply.code);
-        assert!(began.elapsed() < LIMIT, "{:?}", began.elapsed());
     };
     // Over the body size limit, with and without Content-Length.
     let long = vec![b' '; 3 * 1024 * 1024 + 1];
@@ -60,7 +73,7 @@ fn expanding_bodies_are_bounded() {
     // Compressed bodies are not decompressed.
     let mut packed = vec![0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3];
     packed.extend([0; 1000]);
-    let reply = fixture.admin.send(
+    let reply = fixture.send_bounded(
         "POST",
         MAPS,
         &["Content-Type: application/json", "Content-Encoding: gzip"],
@@ -73,7 +86,7 @@ fn expanding_bodies_are_bounded() {
         .collect();
     let strict = format!("{MAPS}?fieldValidation=Strict");
     let body = format!("{{{}}}", many.join(","));
-    let reply = fixture.admin.send(
+    let reply = fixture.send_bounded(
         "POST",
         &strict,
         &["Content-Type: application/json"],
@@ -81,7 +94,7 @@ fn expanding_bodies_are_bounded() {
     );
     assert_eq!(reply.code, 400);
     assert!(reply.body.len() < 100_000, "{}", reply.body.len());
-    let reply = fixture.admin.send(
+    let reply = fixture.send_bounded(
         "POST",
         MAPS,
         &["Content-Type: application/json"],
@@ -106,7 +119,7 @@ fn list_items_and_warnings_are_limited() {
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
         let media = format!("Content-Type: application/{media}");
         let body = object.to_string();
-        fixture.admin.send(method, path, &[&media], body.as_bytes())
+        fixture.send_bounded(method, path, &[&media], body.as_bytes())
     };
     let one = format!("{MAPS}/before?fieldManager=me");
     for (method, path, media) in [
@@ -145,9 +158,7 @@ fn patches_cannot_grow_an_object_without_bound() {
     let one = format!("{MAPS}/seed");
     let patch = |media: &str, body: &Value| {
         let media = format!("Content-Type: {media}");
-        fixture
-            .admin
-            .send("PATCH", &one, &[&media], body.to_string().as_bytes())
+        fixture.send_bounded("PATCH", &one, &[&media], body.to_string().as_bytes())
     };
     // Each operation doubles the data.
     let copies: Vec<Value> = (0..64)
@@ -170,7 +181,7 @@ fn patches_cannot_grow_an_object_without_bound() {
         reply.code,
         reply.text()
     );
-    let deep = (0..100_000).fold("1".to_owned(), |inner, _| format!("{{\"a\":{inner}}}"));
+    let deep = "{\"a\":".repeat(100_000) + "1" + &"}".repeat(100_000);
     for media in [
         "application/merge-patch+json",
         "application/strategic-merge-patch+json",
@@ -179,9 +190,7 @@ fn patches_cannot_grow_an_object_without_bound() {
     ] {
         let header = format!("Content-Type: {media}");
         let path = format!("{one}?fieldManager=me");
-        let reply = fixture
-            .admin
-            .send("PATCH", &path, &[&header], deep.as_bytes());
+        let reply = fixture.send_bounded("PATCH", &path, &[&header], deep.as_bytes());
         assert!(
             matches!(reply.code, 400 | 422),
             "{media}: {} {}",
@@ -195,7 +204,7 @@ fn patches_cannot_grow_an_object_without_bound() {
 /// Merging must take linear time, not quadratic.
 #[test]
 fn long_lists_are_merged_in_time() {
-    let fixture = Fixture::within("60s");
+    let fixture = Fixture::new();
     // A pod's `env` is immutable, but a PodTemplate's is not.
     let path = "/api/v1/namespaces/work/podtemplates";
     let created = |letter: &str, count: usize| {
@@ -212,9 +221,7 @@ fn long_lists_are_merged_in_time() {
     let count = 3000;
     let done = |what: &str, method: &str, path: &str, media: &str, body: &Value| {
         let media = format!("Content-Type: {media}");
-        let reply = fixture
-            .admin
-            .send(method, path, &[&media], body.to_string().as_bytes());
+        let reply = fixture.send_bounded(method, path, &[&media], body.to_string().as_bytes());
         assert!(
             matches!(reply.code, 200 | 201),
             "{what}: {} {}",

@@ -97,11 +97,12 @@ fn frame_floods_close_the_connection() {
     }
     // More streams than a connection may have, each with a body that never arrives.
     let mut wire = connect(&fixture);
+    let path = format!("{MAPS}?timeout=2s");
     let post = block(&[
         (":method", "POST"),
         (":scheme", "https"),
         (":authority", "x"),
-        (":path", MAPS),
+        (":path", path.as_str()),
         ("content-type", "application/json"),
     ]);
     let chunks = (0..5000_u32).map(|number| frame(HEADERS, END_HEADERS, 2 * number + 1, &post));

@@ -3,12 +3,12 @@
 use super::*;
 
 /// Objects, and the bytes of each.
-const OBJECTS: usize = 2000;
-const BYTES: usize = 5000;
+const OBJECTS: usize = 500;
+const BYTES: usize = 20_000;
 
 #[test]
 fn an_unread_list_buffers_only_one_chunk() {
-    let fixture = Fixture::within("60s");
+    let fixture = Fixture::new();
     let value = "x".repeat(BYTES);
     let mut wire = fixture.admin.connect().unwrap();
     for number in 0..OBJECTS {
@@ -21,12 +21,17 @@ fn an_unread_list_buffers_only_one_chunk() {
         wire.write(&request).unwrap();
         assert_eq!(wire.reply("POST").unwrap().code, 201);
     }
+    // A list waits only a few seconds for the watch cache.
+    let first = format!("{MAPS}?limit=1");
+    assert!(eventually(LIMIT, || fixture.admin.get(&first).code == 200));
     let with = fixture.cluster.memory();
-    let mut held: Vec<Wire> = (0..100).map(|_| fixture.admin.connect().unwrap()).collect();
-    for wire in &mut held {
+    let mut held = Vec::new();
+    for _ in 0..100 {
+        let mut wire = fixture.admin.connect().unwrap();
         wire.write(&fixture.admin.request("GET", MAPS, &[], b""))
             .unwrap();
         assert_eq!(wire.head().unwrap().code, 200);
+        held.push(wire);
     }
     fixture.serves("meanwhile");
     let more = fixture.cluster.memory().saturating_sub(with);

@@ -8,6 +8,8 @@ use super::*;
 
 /// Connections of each kind.
 const MANY: usize = 100;
+/// Below the header timeout and the default request timeout, so that neither passes for the timeout under test.
+const CUT_OFF_WITHIN: Duration = Duration::from_secs(30);
 
 #[test]
 fn slow_clients_do_not_block_others() {
@@ -33,7 +35,7 @@ fn slow_clients_do_not_block_others() {
     let mut bodies: Vec<Wire> = (0..MANY)
         .map(|_| {
             let mut wire = fixture.admin.connect().unwrap();
-            let head = format!("POST {MAPS} HTTP/1.1\r\nHost: x\r\n{long}\r\n{{");
+            let head = format!("POST {MAPS}?timeout=2s HTTP/1.1\r\nHost: x\r\n{long}\r\n{{");
             wire.write(head.as_bytes()).unwrap();
             wire
         })
@@ -53,13 +55,13 @@ fn slow_clients_do_not_block_others() {
         );
         assert_eq!(reply.value()["reason"], "Timeout");
     }
-    assert!(began.elapsed() < LIMIT, "{:?}", began.elapsed());
+    assert!(began.elapsed() < CUT_OFF_WITHIN, "{:?}", began.elapsed());
     for wire in &mut bodies {
-        assert!(is_closed(wire, LIMIT));
+        assert!(is_closed(wire, CUT_OFF_WITHIN));
     }
     // The TLS handshake times out after ten seconds.
     for socket in &mut silent {
-        socket.set_read_timeout(Some(LIMIT)).unwrap();
+        socket.set_read_timeout(Some(CUT_OFF_WITHIN)).unwrap();
         let mut rest = Vec::new();
         let ended = socket.read_to_end(&mut rest);
         assert!(
@@ -146,6 +148,7 @@ fn slow_large_bodies_are_not_all_buffered() {
     );
     let mut codes = std::collections::BTreeMap::new();
     for wire in &mut held {
+        wire.wait_for(CUT_OFF_WITHIN);
         // A rejected client that kept sending was disconnected.
         let code = wire.reply("POST").map_or(0, |reply| reply.code);
         *codes.entry(code).or_insert(0) += 1;

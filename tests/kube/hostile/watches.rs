@@ -1,5 +1,7 @@
 //! Many watches, and unread watches.
 
+use std::io::BufRead as _;
+
 use super::*;
 
 /// Watches of each kind.
@@ -9,6 +11,23 @@ fn begin(client: &Client, path: &str) -> Wire {
     let mut wire = client.connect().unwrap();
     wire.write(&client.request("GET", path, &[], b"")).unwrap();
     wire
+}
+
+/// Reads events up to the first for which `is_last` holds.
+fn read_events(wire: &mut Wire, mut is_last: impl FnMut(&Value) -> bool) {
+    let mut line = Vec::new();
+    loop {
+        let chunk = wire.chunk().unwrap();
+        assert!(!chunk.is_empty(), "the watch ended early");
+        let mut rest = chunk.as_slice();
+        while rest.read_until(b'\n', &mut line).unwrap() > 0 && line.ends_with(b"\n") {
+            let event: Value = serde_json::from_slice(&line).unwrap();
+            if is_last(&event) {
+                return;
+            }
+            line.clear();
+        }
+    }
 }
 
 #[test]
@@ -29,18 +48,13 @@ fn a_thousand_watches_get_every_event() {
     for number in 0..20 {
         fixture.serves(&format!("n{number}"));
     }
+    let expected: Vec<String> = (0..20).map(|number| format!("n{number}")).collect();
     for wire in &mut watches {
-        let mut received = Vec::new();
-        while received.iter().filter(|byte| **byte == b'\n').count() < 20 {
-            received.extend(wire.chunk().unwrap());
-        }
-        let names: Vec<Value> = String::from_utf8_lossy(&received)
-            .lines()
-            .map(|line| {
-                serde_json::from_str::<Value>(line).unwrap()["object"]["metadata"]["name"].clone()
-            })
-            .collect();
-        let expected: Vec<String> = (0..20).map(|number| format!("n{number}")).collect();
+        let mut names: Vec<Value> = Vec::new();
+        read_events(wire, |event| {
+            names.push(event["object"]["metadata"]["name"].clone());
+            names.len() == expected.len()
+        });
         assert_eq!(names, expected);
     }
     drop(watches);
@@ -73,18 +87,8 @@ fn unread_watches_use_little_memory() {
         })
     };
     // The reading watcher gets the last event.
-    let mut line = Vec::new();
-    let mut last = Value::Null;
-    while last != "2500" {
-        for byte in reading.chunk().unwrap() {
-            line.push(byte);
-            if byte == b'\n' {
-                let event: Value = serde_json::from_slice(&line).unwrap();
-                last = event["object"]["data"]["n"].clone();
-                line.clear();
-            }
-        }
-    }
+    let is_last = |event: &Value| event["object"]["data"]["n"] == "2500";
+    read_events(&mut reading, is_last);
     writer.join().unwrap();
     fixture.serves("meanwhile");
     let with = fixture.cluster.memory();
@@ -96,15 +100,9 @@ fn unread_watches_use_little_memory() {
     // A late reader gets either an expiry error or all events.
     let mut slow = watches.into_iter().next().unwrap();
     assert_eq!(slow.head().unwrap().code, 200);
-    let mut received = Vec::new();
-    let is_complete = |received: &[u8]| {
-        let text = String::from_utf8_lossy(received);
-        text.contains("too old resource version") || text.contains("\"n\":\"2500\"")
-    };
-    while !is_complete(&received[received.len().saturating_sub(120_000)..]) {
-        let chunk = slow.chunk().unwrap();
-        assert!(!chunk.is_empty(), "the watch ended without an error");
-        received.extend(chunk);
-    }
+    read_events(&mut slow, |event| {
+        let message = event["object"]["message"].as_str().unwrap_or_default();
+        message.contains("too old resource version") || is_last(event)
+    });
     fixture.finish("unread watches");
 }

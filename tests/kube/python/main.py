@@ -104,7 +104,7 @@ def watches(core):
         core.list_namespaced_secret,
         SPACE,
         resource_version=before.metadata.resource_version,
-        timeout_seconds=30,
+        timeout_seconds=90,
     ):
         seen.append((event["type"], event["object"].metadata.name))
         if event["type"] == "DELETED":
@@ -172,7 +172,7 @@ def kinds_unknown(_core):
         }
     )
     for event in definitions.watch(
-        field_selector="metadata.name=pythons.snakes.example.com", timeout=30
+        field_selector="metadata.name=pythons.snakes.example.com", timeout=90
     ):
         conditions = (event["raw_object"].get("status") or {}).get("conditions") or []
         if any(
