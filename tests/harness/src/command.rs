@@ -1,13 +1,16 @@
 //! Runs a subprocess to completion with a timeout, and finds installed tools.
 
 use std::fs::{self, File};
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::{Error, eventually};
+
+/// How long [`spawn`] retries.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs `command` without stdin and returns its output, whatever its exit code.
 ///
@@ -16,12 +19,11 @@ use crate::{Error, eventually};
 /// `limit`.
 pub fn output(command: &mut Command, limit: Duration) -> Result<Output, Error> {
     let line = line(command);
-    let mut child = command
+    command
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .map_err(Error::io("start", &line))?;
+        .stderr(Stdio::piped());
+    let mut child = spawn(command).map_err(Error::io("start", &line))?;
     // Drain both pipes concurrently, so that the child does not block on a full one.
     let stdout = drain(child.stdout.take());
     let stderr = drain(child.stderr.take());
@@ -69,6 +71,23 @@ pub(crate) fn line(command: &Command) -> String {
         .map(|word| word.to_string_lossy())
         .collect::<Vec<_>>()
         .join(" ")
+}
+
+/// Starts `command`, and retries on ETXTBSY. A program that was just written stays open for writing in any child that
+/// another thread forked meanwhile, until that child calls exec.
+pub(crate) fn spawn(command: &mut Command) -> io::Result<Child> {
+    let start = Instant::now();
+    loop {
+        match command.spawn() {
+            Err(error)
+                if error.kind() == io::ErrorKind::ExecutableFileBusy
+                    && start.elapsed() < BUSY_TIMEOUT =>
+            {
+                thread::sleep(crate::wait::POLL)
+            }
+            outcome => return outcome,
+        }
+    }
 }
 
 /// Kills and reaps `child`.

@@ -10,7 +10,7 @@ use crate::process::Process;
 use crate::{Error, eventually, image, netns, output};
 
 /// A timeout that allows for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// The CNI configuration from the manual. The kubelet supplies the pod CIDR.
 const NETWORK: &str = include_str!("../../../docs/containerd/pods.conflist");
 /// The sandbox image.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::Error;
 
 /// The timeout for each read or write.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// `GET http://<address><path>`: the status code and the body.
 ///

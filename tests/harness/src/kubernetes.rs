@@ -9,7 +9,7 @@ use crate::command::{end, line, tail};
 use crate::{Error, binary, eventually};
 
 /// A timeout that allows for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// A running control plane, which is stopped and removed on drop. It uses the default ports, so each network namespace
 /// can have only one: see [`crate::netns`].

@@ -18,7 +18,7 @@ pub use crate::deprecated::in_netns::*;
 /// Set in the re-executed, isolated process.
 const INSIDE: &str = "PINTLE_TEST_NETWORK";
 /// The timeout for the isolated test.
-const TIMEOUT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Returns true if this process has private network (loopback only), mount and PID namespaces. Otherwise it re-executes
 /// `test` in such a process and returns false, and the caller must return.

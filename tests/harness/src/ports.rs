@@ -1,41 +1,30 @@
 //! Ephemeral port allocation for test servers.
 //!
-//! A server that does not print its port must be given one before it starts, so there is a race between allocating the
-//! port and binding it. [`crate::Server`] restarts with new ports when it loses that race; the members of a
-//! [`crate::Cluster`] have theirs reserved.
+//! A server that does not print its port must be given one before it starts. The port is reserved, or the kernel could
+//! hand it to another test before the server binds it, or between two runs of the server.
 
 #[cfg(test)]
 mod tests;
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::{Mutex, PoisonError};
 
 use socket2::{Domain, Socket, Type};
 
 use crate::Error;
 
-/// A TCP port on 127.0.0.1 that was free a moment ago.
+/// A TCP port on 127.0.0.1 on which nothing listens, reserved until this process exits. A listener needs
+/// `SO_REUSEADDR`, which Rust and Go set by default.
 ///
 /// # Errors
 /// [`Error::Io`] when the kernel has no port left.
 pub fn free_port() -> Result<u16, Error> {
-    let [port] = free_ports()?;
+    static HELD: Mutex<Vec<Reserved>> = Mutex::new(Vec::new());
+    let reserved = Reserved::new()?;
+    let port = reserved.port();
+    let mut held = HELD.lock().unwrap_or_else(PoisonError::into_inner);
+    held.push(reserved);
     Ok(port)
-}
-
-/// `N` different ports: all are held until the last is known.
-pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], Error> {
-    let mut ports = [0; N];
-    let mut held = Vec::with_capacity(N);
-    for port in &mut ports {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
-            .map_err(Error::io("get a port on", "127.0.0.1"))?;
-        *port = listener
-            .local_addr()
-            .map_err(Error::io("read the port of", "127.0.0.1"))?
-            .port();
-        held.push(listener);
-    }
-    Ok(ports)
 }
 
 /// A TCP port on 127.0.0.1 that stays free for one server, over all its restarts, until this is

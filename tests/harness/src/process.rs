@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, kill_process};
 
-use crate::command::{appending, end, line, tail};
+use crate::command::{appending, end, line, spawn, tail};
 use crate::{Error, Signal, eventually};
 
 /// The line that etcd logs at each start, once it has joined its cluster and serves.
@@ -50,12 +50,11 @@ impl Process {
                 command.env_remove(name);
             }
         }
-        let child = command
+        command
             .stdin(Stdio::null())
             .stdout(appending(&self.log)?)
-            .stderr(appending(&self.log)?)
-            .spawn()
-            .map_err(Error::io("start", &self.line))?;
+            .stderr(appending(&self.log)?);
+        let child = spawn(command).map_err(Error::io("start", &self.line))?;
         self.child = Some(child);
         Ok(())
     }

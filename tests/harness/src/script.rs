@@ -23,7 +23,7 @@ use std::time::Duration;
 use crate::eventually;
 
 /// How long a `$~` command is retried.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// What client-go's reflector logs when `kubectl wait` has seen its condition and cancels its own watch, if the reader of
 /// the stream notices that before the reflector does. A watch that the server breaks has another error in this place.

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::ports::free_ports;
+use crate::ports::Reserved;
 use crate::process::{Process, port_was_taken};
 use crate::{Error, Signal, get};
 
@@ -66,8 +66,8 @@ pub struct Server {
     /// Removed on drop; `None` if the caller supplied the directory.
     _temp: Option<TempDir>,
     dir: PathBuf,
-    client_port: u16,
-    peer_port: u16,
+    client: Reserved,
+    peer: Reserved,
     process: Process,
 }
 
@@ -101,14 +101,17 @@ impl Server {
             _temp: temp,
             process: Process::new(dir.join("server.log")),
             dir,
-            client_port: 0,
-            peer_port: 0,
+            client: Reserved::new()?,
+            peer: Reserved::new()?,
         };
         for attempt in 1..=PORT_TRIES {
-            [server.client_port, server.peer_port] = free_ports()?;
             match server.launch() {
                 Err(Error::Exited { log, .. })
-                    if attempt < PORT_TRIES && port_was_taken(&log) && !server.has_data() => {}
+                    if attempt < PORT_TRIES && port_was_taken(&log) && !server.has_data() =>
+                {
+                    server.client = Reserved::new()?;
+                    server.peer = Reserved::new()?;
+                }
                 result => return result.map(|()| server),
             }
         }
@@ -124,16 +127,7 @@ impl Server {
         if self.process.pid().is_some() {
             self.stop()?;
         }
-        // A client that keeps redialing the stopped server can briefly get that port as its own ephemeral port.
-        let mut result = Ok(());
-        for _ in 0..PORT_TRIES {
-            result = self.launch();
-            match &result {
-                Err(Error::Exited { log, .. }) if port_was_taken(log) => {}
-                _ => return result,
-            }
-        }
-        result
+        self.launch()
     }
 
     /// Sends SIGTERM and waits for the exit. Returns `None` if the server is already stopped.
@@ -171,7 +165,7 @@ impl Server {
     /// The address for clients without a scheme: `127.0.0.1:<port>`.
     #[must_use]
     pub fn endpoint(&self) -> String {
-        format!("127.0.0.1:{}", self.client_port)
+        format!("127.0.0.1:{}", self.client.port())
     }
 
     /// `--data-dir`.
@@ -216,7 +210,7 @@ impl Server {
     fn command(&self) -> Command {
         let (client, peer) = (
             self.client_url(),
-            format!("http://127.0.0.1:{}", self.peer_port),
+            format!("http://127.0.0.1:{}", self.peer.port()),
         );
         let mut command = Command::new(&self.options.binary);
         command

@@ -13,6 +13,9 @@ use tempfile::TempDir;
 
 use crate::{Error, Options, Server, eventually, get, output, tool};
 
+/// Deadlines for a shell that never exits. The second applies if the shell was killed before its first command.
+const LIMITS: [Duration; 2] = [Duration::from_millis(300), Duration::from_secs(20)];
+
 /// Writes an executable script and returns its path.
 fn script(dir: &TempDir, body: &str) -> PathBuf {
     let path = dir.path().join("server");
@@ -59,16 +62,15 @@ fn a_server_that_never_gets_ready_is_killed() {
         &dir,
         &format!("echo $$ > {}; exec sleep 600", pid_file.display()),
     );
-    let mut options = Options::new(binary);
-    options.ready_limit = Duration::from_millis(300);
-    let error = Server::start_with(options).unwrap_err();
-    assert!(matches!(error, Error::NotReady { .. }), "{error}");
-    let pid: u32 = fs::read_to_string(pid_file)
-        .unwrap()
-        .trim()
-        .parse()
-        .unwrap();
-    assert!(!process_runs(pid));
+    let pid = LIMITS.into_iter().find_map(|limit| {
+        let mut options = Options::new(&binary);
+        options.ready_limit = limit;
+        let error = Server::start_with(options).unwrap_err();
+        assert!(matches!(error, Error::NotReady { .. }), "{error}");
+        let pid = fs::read_to_string(&pid_file).ok()?;
+        pid.trim().parse::<u32>().ok()
+    });
+    assert!(!process_runs(pid.unwrap()));
 }
 
 #[test]
@@ -139,14 +141,15 @@ fn output_captures_both_streams_and_enforces_the_deadline() {
     );
 
     let mut command = Command::new("sh");
-    let error = output(
-        command.args(["-c", "echo begun; exec sleep 600"]),
-        Duration::from_millis(300),
-    );
-    let Err(Error::Deadline { output, .. }) = error else {
-        panic!("{error:?}")
-    };
-    assert_eq!(output, "begun\n");
+    command.args(["-c", "echo begun; exec sleep 600"]);
+    let printed = LIMITS.into_iter().find_map(|limit| {
+        let error = output(&mut command, limit);
+        let Err(Error::Deadline { output, .. }) = error else {
+            panic!("{error:?}")
+        };
+        (!output.is_empty()).then_some(output)
+    });
+    assert_eq!(printed.unwrap(), "begun\n");
 }
 
 #[test]

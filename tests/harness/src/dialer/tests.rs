@@ -17,5 +17,7 @@ fn this_process_is_found_by_its_connection() {
     assert_eq!(owner(found, &[1, own]), Some(own));
     assert_eq!(owner(found, &[]), None);
     drop(dialed);
-    assert_eq!(socket(local, remote), None);
+    // A child that another test has forked shares the socket until it calls exec.
+    let limit = std::time::Duration::from_secs(60);
+    assert!(crate::eventually(limit, || socket(local, remote).is_none()));
 }

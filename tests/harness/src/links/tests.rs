@@ -104,6 +104,9 @@ fn a_one_way_cut_buffers_that_direction_until_healed() {
 fn dropping_buffered_bytes_closes_their_connection() {
     let pair = Pair::new();
     let (mut zero, mut one) = pair.connect();
+    // The proxy must be forwarding before the loss.
+    send(&mut zero, "first");
+    receives(&mut one, "first");
     pair.links.isolate(1);
     send(&mut zero, "never");
     is_silent(&mut one);

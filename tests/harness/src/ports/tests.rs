@@ -7,7 +7,10 @@ fn a_reserved_port_can_be_bound_by_successive_listeners() {
     let reserved = Reserved::new().unwrap();
     let address = (Ipv4Addr::LOCALHOST, reserved.port());
     for _ in 0..2 {
-        assert!(TcpStream::connect(address).is_err());
+        // A child that another test has forked shares the last listener until it calls exec.
+        let limit = std::time::Duration::from_secs(60);
+        let is_closed = || TcpStream::connect(address).is_err();
+        assert!(crate::eventually(limit, is_closed));
         let listener = TcpListener::bind(address).unwrap();
         let dialed = TcpStream::connect(address).unwrap();
         drop(listener.accept().unwrap());
