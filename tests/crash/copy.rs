@@ -22,6 +22,12 @@ pub(crate) fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Whether all bytes are zero. Slices are compared by `memcmp`, which is fast in a debug build too.
+pub(crate) fn is_zero(bytes: &[u8]) -> bool {
+    static ZEROS: [u8; BLOCK] = [0; BLOCK];
+    bytes.chunks(BLOCK).all(|block| ZEROS.starts_with(block))
+}
+
 fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
     let mut from = File::open(from)?;
     let mut to = File::create(to)?;
@@ -32,7 +38,7 @@ fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
         if count == 0 {
             break;
         }
-        if block[..count].iter().all(|byte| *byte == 0) {
+        if is_zero(&block[..count]) {
             to.seek(SeekFrom::Current(count as i64))?;
         } else {
             to.write_all(&block[..count])?;

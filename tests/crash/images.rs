@@ -15,7 +15,7 @@ use rand::{Rng, SeedableRng};
 use tempfile::TempDir;
 
 use crate::client::Client;
-use crate::copy::copy_dir;
+use crate::copy::{copy_dir, is_zero};
 
 const SECTOR: u64 = 512;
 /// Images of each kind: evenly spread over the log's sectors.
@@ -132,8 +132,9 @@ async fn outcome(dir: &Path) -> Outcome {
 /// The bytes of the first segment up to the end of its last frame, in whole sectors.
 fn written(log: &Path) -> u64 {
     let bytes = fs::read(log).unwrap();
-    let last = bytes.iter().rposition(|byte| *byte != 0).unwrap() as u64;
-    (last + 1).next_multiple_of(SECTOR)
+    let mut sectors = bytes.chunks(SECTOR as usize);
+    let last = sectors.rposition(|sector| !is_zero(sector)).unwrap() as u64;
+    (last + 1) * SECTOR
 }
 
 fn write(image: &TempDir, at: u64, bytes: &[u8]) {
@@ -236,10 +237,14 @@ async fn a_flipped_bit_in_the_checkpoint_is_never_wrong_data() {
     let root = base.dir.path().join("data/member");
     let files = files_below(&root.join("sled"));
     assert!(!files.is_empty());
+    let used: Vec<Vec<usize>> = files
+        .iter()
+        .map(|(_, bytes)| (0..bytes.len()).filter(|at| bytes[*at] != 0).collect())
+        .collect();
     let mut refused = 0;
     for number in 0..3 * IMAGES as usize {
         let (file, bytes) = &files[number % files.len()];
-        let used: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
+        let used = &used[number % files.len()];
         let at = used[random.random_range(0..used.len())];
         let mut damaged = bytes.clone();
         damaged[at] ^= 1 << random.random_range(0..8);
@@ -293,7 +298,7 @@ fn files_below(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
             continue;
         }
         let bytes = fs::read(entry.path()).unwrap();
-        if bytes.iter().any(|byte| *byte != 0) {
+        if !is_zero(&bytes) {
             files.push((entry.path(), bytes));
         }
     }

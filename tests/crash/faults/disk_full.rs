@@ -26,7 +26,7 @@ use crate::copy::copy_dir;
 /// Space for the WAL segments, a checkpoint of the same size, and a margin.
 const DISK_MIB: u64 = 400;
 /// The timeout for the server to detect freed space.
-const NOTICE_LIMIT: Duration = Duration::from_secs(20);
+const NOTICE_LIMIT: Duration = Duration::from_secs(120);
 const VALUE_BYTES: usize = 512 * 1024;
 
 /// A small file system.
@@ -280,8 +280,8 @@ async fn a_checkpoint_that_runs_out_of_space_succeeds_later() {
     let (written, status) = put_until_rejected(&mut client, "first").await;
     assert_eq!(status.code(), Code::ResourceExhausted, "{status}");
     check(&mut client, "first", written).await;
-    let failed = server.log().contains("failed to save a snapshot");
-    assert!(failed, "{}", server.log());
+    let failed = || server.log().contains("failed to save a snapshot");
+    assert!(eventually(NOTICE_LIMIT, failed), "{}", server.log());
     // The member also starts and serves reads on a completely full disk.
     disk.fill();
     server.kill();

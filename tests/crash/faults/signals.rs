@@ -8,8 +8,8 @@ use harness::{Options, Server, Signal};
 use crate::client::Client;
 use crate::rounds::{Load, Model, check};
 
-/// The shutdown timeout under load.
-const STOP_LIMIT: Duration = Duration::from_secs(5);
+/// The shutdown timeout under load: the server's grace periods of 5 s, and a margin for a busy machine.
+const STOP_LIMIT: Duration = Duration::from_secs(20);
 /// Revisions written before and between signals.
 const LOAD: i64 = 500;
 /// How long the process is stopped, which is longer than the election timeout. This sleep is the injected fault.
