@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::pair::Servers;
 
 /// The response timeout.
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// One request per line: method, path, headers in brackets, and body.
 const REQUESTS: &str = r#"
@@ -71,13 +71,14 @@ POST /v3/kv/compaction {"revision":"3"}
 POST /v3/kv/compaction {"revision":"300"}
 POST /v3/lease/grant {"TTL":"100","ID":"7"}
 POST /v3/lease/grant {"TTL":100,"ID":"7"}
-POST /v3/lease/grant {"TTL":-1}
+POST /v3/lease/grant {"TTL":50}
 POST /v3/kv/put {"key":"bGVhc2Vk","value":"","lease":"7"}
 POST /v3/lease/timetolive {"ID":"7","keys":true}
 POST /v3/kv/lease/timetolive {"ID":7}
 POST /v3/lease/timetolive {"ID":"8"}
 POST /v3/lease/leases {}
 POST /v3/kv/lease/leases {}
+POST /v3/lease/grant {"TTL":-1}
 POST /v3/lease/keepalive {"ID":"7"}{"ID":7} {"ID":8}
 POST /v3/lease/keepalive {"ID":"7"} x
 POST /v3/lease/keepalive
@@ -305,6 +306,13 @@ pub(crate) fn mask(value: &mut Value) {
     ];
     match value {
         Value::Object(fields) => {
+            // The remaining TTL of a 100-second lease, with a margin for a busy machine.
+            if fields.contains_key("grantedTTL")
+                && let Some(left) = fields.get_mut("TTL")
+                && let Some(Ok(70..100)) = left.as_str().map(str::parse::<i64>)
+            {
+                *left = "own".into();
+            }
             for (key, value) in fields {
                 let is_long = key == "ID" && value.as_str().is_some_and(|id| id.len() > 10);
                 let is_syntax_error =

@@ -246,18 +246,36 @@ impl Pair {
 
     /// After a blocked call was canceled, waits until both servers have removed the waiter's key.
     async fn settle(&self, step: &Step) {
-        let (name, lease) = match step {
-            Step::Lock { request, .. } => (&request.name, request.lease),
-            Step::Campaign { request, .. } => (&request.name, request.lease),
-            _ => return,
+        let Some((key, _)) = waiter(step) else {
+            return;
         };
-        let mut key = name.to_vec();
-        key.extend(format!("/{}", go_hex(lease)).into_bytes());
-        let key = Bytes::from(key);
         tokio::join!(
             await_count(&self.a, key.clone(), Bytes::new(), 0),
             await_count(&self.b, key, Bytes::new(), 0)
         );
+    }
+}
+
+/// The key that a lock or campaign creates, and its lease.
+fn waiter(step: &Step) -> Option<(Bytes, i64)> {
+    let (name, lease) = match step {
+        Step::Lock { request, .. } => (&request.name, request.lease),
+        Step::Campaign { request, .. } => (&request.name, request.lease),
+        _ => return None,
+    };
+    let mut key = name.to_vec();
+    key.extend(format!("/{}", go_hex(lease)).into_bytes());
+    Some((key.into(), lease))
+}
+
+/// Waits until a blocked call has created its key. If it were canceled earlier, the sides' revisions would differ.
+async fn await_queued(side: &Side, step: &Step) {
+    // The key is unknown if the server picks the lease.
+    if let Some((key, lease)) = waiter(step)
+        && lease != 0
+        && !side.ids.is_open(lease)
+    {
+        await_count(side, key, Bytes::new(), 1).await;
     }
 }
 
@@ -295,10 +313,16 @@ async fn both(a: &Side, b: &Side, step: &Step) -> (Outcome, Outcome) {
     while from_a.is_none() || from_b.is_none() {
         let silent = from_a.is_none() && from_b.is_none();
         let limit = if silent { window } else { RESPONSE_TIMEOUT };
+        let expired = async {
+            sleep_until(begin + limit).await;
+            if silent {
+                tokio::join!(await_queued(a, step), await_queued(b, step));
+            }
+        };
         tokio::select! {
             reply = &mut send_a, if from_a.is_none() => from_a = Some(reply),
             reply = &mut send_b, if from_b.is_none() => from_b = Some(reply),
-            () = sleep_until(begin + limit) => {
+            () = expired => {
                 if silent {
                     return (blocked.clone(), blocked);
                 }

@@ -67,7 +67,9 @@ fn every_member_enforces_permissions() {
     }
     // A killed member keeps its auth state and catches up with later changes.
     cluster.kill(2);
-    succeed(&first, "root:secret", "role grant-permission r readwrite c");
+    // The killed member may have been the leader.
+    let grant = || etcdctl(&first, "root:secret", "role grant-permission r readwrite c");
+    assert!(eventually(TIMEOUT, || grant().0), "{}", grant().1);
     cluster.launch(&[2]).unwrap();
     let last = cluster.endpoint(2);
     let put = || etcdctl(&last, "u:pw", "put c 1");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use harness::{output, peers};
 
 /// How long one command may take.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Runs a command with these arguments, and nothing in its environment.
 pub(crate) fn run(program: &Path, arguments: &[&str]) -> Output {
@@ -24,7 +24,12 @@ pub(crate) fn capture(program: &Path, arguments: &[&str]) -> (bool, String) {
     (output.status.success(), text)
 }
 
-/// [`capture`] for the real `etcdctl`.
+/// [`capture`] for the real `etcdctl`, with timeouts for a busy machine unless the arguments set one.
 pub(crate) fn etcdctl(arguments: &[&str]) -> (bool, String) {
-    capture(&peers::etcdctl().unwrap(), arguments)
+    let mut all = Vec::new();
+    if !arguments.iter().any(|word| word.contains("-timeout")) {
+        all.extend(["--dial-timeout=30s", "--command-timeout=30s"]);
+    }
+    all.extend_from_slice(arguments);
+    capture(&peers::etcdctl().unwrap(), &all)
 }

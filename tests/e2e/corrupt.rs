@@ -15,8 +15,8 @@ use crate::client::TIMEOUT;
 
 /// The member from the other history.
 const DIVERGED: usize = 2;
-/// Bootstrap attempts until both histories have the same term, since an election may fail.
-const BOOTSTRAP_ATTEMPTS: usize = 5;
+/// Bootstrap attempts until two successive histories have the same term, since an election may fail.
+const BOOTSTRAP_ATTEMPTS: usize = 12;
 
 #[test]
 fn a_diverged_member_does_not_start() {
@@ -72,24 +72,26 @@ fn the_compaction_hash_check_detects_a_diverged_member() {
 fn with_diverged_member(flags: &[&str]) -> Cluster {
     let options = ClusterOptions::new(harness::binary("etcd").unwrap(), 3);
     let mut cluster = Cluster::start(options.flags(flags.iter().copied())).unwrap();
-    let first = history(&mut cluster, "one");
+    let mut previous = history(&mut cluster, "one");
     let kept = |member: usize| cluster.data_dir(member).with_extension("kept");
     let kept: Vec<_> = (0..cluster.len()).map(kept).collect();
-    for (member, kept) in kept.iter().enumerate() {
-        fs::rename(cluster.data_dir(member), kept).unwrap();
-    }
     let mut found = false;
-    for _ in 0..BOOTSTRAP_ATTEMPTS {
+    for attempt in 0..BOOTSTRAP_ATTEMPTS {
+        for (member, kept) in kept.iter().enumerate() {
+            fs::rename(cluster.data_dir(member), kept).unwrap();
+        }
         cluster.launch(&[0, 1, 2]).unwrap();
-        found = history(&mut cluster, "two") == first;
+        let latest = history(&mut cluster, &format!("{attempt:03}"));
+        found = latest == previous;
         if found {
             break;
         }
-        for member in 0..cluster.len() {
-            fs::remove_dir_all(cluster.data_dir(member)).unwrap();
+        previous = latest;
+        for kept in &kept {
+            fs::remove_dir_all(kept).unwrap();
         }
     }
-    assert!(found, "the second history never has the term of the first");
+    assert!(found, "no two successive histories have the same term");
     for (member, kept) in kept.iter().enumerate() {
         if member != DIVERGED {
             fs::remove_dir_all(cluster.data_dir(member)).unwrap();

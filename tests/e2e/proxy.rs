@@ -298,7 +298,7 @@ fn keepalives_are_coalesced_and_proxies_discover_each_other() {
     let known = || proxies[0].capture(&["member", "list"]).1;
     let all = |list: &str| proxies.iter().all(|proxy| list.contains(&proxy.address));
     assert!(eventually(TIMEOUT, || all(&known())), "{}", known());
-    let (_, granted) = proxies[0].capture(&["lease", "grant", "2"]);
+    let (_, granted) = proxies[0].capture(&["lease", "grant", "4"]);
     let lease = granted.split(' ').nth(1).unwrap().to_owned();
     let keep = |proxy: &ProxyProcess| {
         Command::new(peers::etcdctl().unwrap())
@@ -317,7 +317,7 @@ fn keepalives_are_coalesced_and_proxies_discover_each_other() {
         let _ = renewer.kill();
         let _ = renewer.wait();
     }
-    assert!(left.contains("granted with TTL(2s), remaining("), "{left}");
+    assert!(left.contains("granted with TTL(4s), remaining("), "{left}");
     let health = harness::get(&proxies[0].address, "/proxy/health").unwrap();
     assert_eq!(health, (200, r#"{"health":"true","reason":""}"#.into()));
 }

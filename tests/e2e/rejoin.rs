@@ -80,8 +80,9 @@ async fn a_member_that_was_away_for_long_rejoins_by_a_snapshot() {
     let during = probe.end().await;
     let rss_peak = memory(pid, "VmHWM:");
 
+    let has_snapshot = || snapshots_received(&cluster, lagging) > 0;
     assert!(
-        snapshots_received(&cluster, lagging) > 0,
+        harness::eventually(client::TIMEOUT, has_snapshot),
         "there was no snapshot"
     );
     client::healthy(&cluster, &all).await;
@@ -105,7 +106,8 @@ async fn a_member_that_was_away_for_long_rejoins_by_a_snapshot() {
 
 /// The revision that a member knows.
 async fn revision(cluster: &Cluster, member: usize) -> i64 {
-    let status = client::status(cluster, member).await.unwrap();
+    let status = async || client::status(cluster, member).await.ok();
+    let status = client::eventually("a status", status).await;
     status.header.unwrap().revision
 }
 

@@ -65,7 +65,9 @@ fn three_members_are_restored_from_one_backup() {
         "4",
         "--command-timeout=30s",
     ];
-    assert_eq!(etcdctl(&put), (true, "OK\n".to_owned()));
+    // The killed member may have been the leader.
+    let is_put = || etcdctl(&put) == (true, "OK\n".to_owned());
+    assert!(harness::eventually(crate::client::TIMEOUT, is_put));
     let hash = |member: &Member| {
         let endpoint = ["--endpoints", &member.client, "endpoint", "hashkv"];
         let (_, printed) = etcdctl(&endpoint);

@@ -13,15 +13,20 @@ use crate::command::{etcdctl, run};
 
 /// Checks that both `etcdctl`s have the same exit code, stdout and last line of stderr.
 fn same(arguments: &[&str]) {
-    let output_of = |program: &Path| {
-        let output = run(program, arguments);
+    let output_of = |program: &Path, timeouts: &[&str]| {
+        let output = run(program, &[timeouts, arguments].concat());
         let errors = String::from_utf8_lossy(&output.stderr).into_owned();
         let last = errors.lines().last().unwrap_or_default().to_owned();
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         (output.status.code(), stdout, last)
     };
-    let ours = output_of(&harness::binary("etcdctl").unwrap());
-    let real = output_of(&peers::etcdctl().unwrap());
+    let programs = [harness::binary("etcdctl"), peers::etcdctl()].map(Result::unwrap);
+    let both = |timeouts: &[&str]| programs.each_ref().map(|path| output_of(path, timeouts));
+    let [mut ours, mut real] = both(&["--command-timeout=2s"]);
+    if ours != real {
+        // On a busy machine, the short timeout can end a command that would succeed.
+        [ours, real] = both(&["--command-timeout=30s", "--dial-timeout=30s"]);
+    }
     assert_eq!(ours, real, "{arguments:?}");
 }
 
@@ -78,6 +83,9 @@ fn client_and_server_certificates_are_verified() {
         ])
         .stderr(fs::File::create(&log).unwrap());
     let _server = Running(command.spawn().unwrap());
+    let output_of = || fs::read_to_string(&log).unwrap();
+    let is_ready = || output_of().contains("ready to serve client requests");
+    assert!(eventually(TIMEOUT, is_ready), "{}", output_of());
     let (ca, cert, key) = (path("ca.pem"), path("client.pem"), path("client-key.pem"));
     let known = [
         "--endpoints",
@@ -112,7 +120,7 @@ fn client_and_server_certificates_are_verified() {
     let bare = secure.trim_start_matches("https://");
     let plain = format!("http://{bare}");
     let own = ["--cert", &cert, "--key", &key];
-    let (short, get) = (["--command-timeout=2s"], ["get", "a"]);
+    let get = ["get", "a"];
     let flags: [&[&str]; 11] = [
         &[],
         &["--cacert", &ca],
@@ -131,7 +139,7 @@ fn client_and_server_certificates_are_verified() {
         let at = ["--endpoints", endpoint];
         std::thread::scope(|scope| {
             for flags in flags {
-                scope.spawn(move || same(&[&at[..], flags, &short, &get].concat()));
+                scope.spawn(move || same(&[&at[..], flags, &get].concat()));
             }
         });
     }
@@ -160,7 +168,6 @@ fn client_and_server_certificates_are_verified() {
         nameless.contains("etcdserver: user name is empty"),
         "{nameless}"
     );
-    let output_of = || fs::read_to_string(&log).unwrap();
     let line = "tls: client didn't provide a certificate";
     assert!(eventually(TIMEOUT, || output_of().contains(line)));
     assert!(output_of().contains("rejected connection on client endpoint"));

@@ -24,6 +24,7 @@ fn etcdctl_v2(endpoints: &[String], arguments: &[&str]) -> (bool, String) {
         .env_clear()
         .env("ETCDCTL_API", "2")
         .args(["--endpoints", &endpoints.join(",")])
+        .args(["--timeout=30s", "--total-timeout=30s"])
         .args(arguments);
     let output = harness::output(&mut command, TIMEOUT).unwrap();
     let text = [output.stdout, output.stderr].concat();
@@ -66,7 +67,9 @@ fn all_members_have_the_v2_keys() {
     // A member that is down long enough to need a Raft snapshot.
     trio.kill(2);
     for number in 0..60 {
-        done(number % 2, &["set", &format!("/a/{number}"), "v"]);
+        // The killed member may have been the leader.
+        let set = || etcdctl_v2(at(number % 2), &["set", &format!("/a/{number}"), "v"]);
+        assert!(eventually(TIMEOUT, || set().0), "{}", set().1);
     }
     trio.launch(&[2]).unwrap();
     assert!(eventually(TIMEOUT, agree), "{}", keys(&endpoints[2]));

@@ -11,7 +11,7 @@ use crate::mask::Mask;
 use crate::script::{Case, FORMATS, read};
 use crate::side::{Client, Outcome, run, settle};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 struct ThreeMembers {
     servers: Vec<Server>,

@@ -7,7 +7,7 @@ use harness::eventually;
 use crate::script::{Case, read};
 use crate::side::{Live, Side};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A command line for the server of `side`.
 fn at(side: &Side, line: &str) -> Case {
@@ -33,9 +33,12 @@ fn locks_pass_between_both_clients() {
     first.interrupt();
     assert!(eventually(TIMEOUT, || has_printed(&second, "second")));
 
-    let go = ours.path("go");
-    let hold = format!("lock lock -- sh -c 'while [ ! -e {go} ]; do sleep 0.05; done'");
+    let (held, go) = (ours.path("held"), ours.path("go"));
+    let hold =
+        format!("lock lock -- sh -c 'touch {held}; while [ ! -e {go} ]; do sleep 0.05; done'");
     let _third = ours.spawn(&at(&real, &hold));
+    // Until then, the only key may still be the second's.
+    assert!(eventually(TIMEOUT, || std::fs::exists(&held).unwrap()));
     let holds = eventually(TIMEOUT, || {
         String::from_utf8_lossy(&ours.run(&waiters).stdout).contains("\"count\":1")
     });

@@ -7,7 +7,7 @@ use harness::eventually;
 use crate::script::{Case, read};
 use crate::side::Side;
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 fn case(line: &str) -> Case {
     read(line).remove(0)

@@ -9,7 +9,7 @@ use harness::{Signal, eventually};
 use tempfile::TempDir;
 
 /// The timeout for anything that must happen eventually.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A running or finished etcdctl; dropping it kills it.
 pub(crate) struct Etcdctl {

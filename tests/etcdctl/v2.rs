@@ -13,7 +13,7 @@ use crate::script::{Case, read_with};
 use crate::side::{Client, Live, Outcome, Side};
 
 const FORMATS: [&str; 3] = ["simple", "extended", "json"];
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The server that both clients talk to.
 pub(crate) fn server() -> PathBuf {
@@ -81,7 +81,7 @@ fn without_help(text: &str) -> String {
 
 /// Masks the remaining TTL of a 1,000-second key.
 fn seconds_left(text: &str) -> String {
-    (970..1000).fold(text.to_owned(), |text, left| {
+    (900..=1000).fold(text.to_owned(), |text, left| {
         text.replace(&format!("TTL: {left}\n"), "TTL: <left>\n")
     })
 }

@@ -9,7 +9,7 @@ use harness::{Options, Server, eventually, free_port};
 use crate::side::{Client, run_unmasked};
 use crate::v2::{case, real_client, server};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 struct Pair {
     client: Client,

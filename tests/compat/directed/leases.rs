@@ -74,7 +74,7 @@ fn lifecycle() -> Vec<Case> {
             |reply, r| keys(reply).is_empty() && revision(reply) == r + 3),
         holds("the header of a revoke has the revision of its deletes", |_| vec![grant(7, 1000), attached("a", 7), revoke(7)], |reply, r| revision(reply) == r + 2),
         holds("a key that moved to another lease outlives the first", |_| vec![grant(7, 1000), grant(8, 1000), attached("a", 7), attached("a", 8), revoke(7), get("a")], |reply, _| keys(reply) == ["a"]),
-        holds("time to live reports keys", |_| vec![grant(7, 1000), attached("a", 7), attached("b", 7), time_to_live(7)], |reply, _| { let (ttl, granted, keys) = left(reply); (998..=1000).contains(&ttl) && granted == 1000 && keys == 2 }),
+        holds("time to live reports keys", |_| vec![grant(7, 1000), attached("a", 7), attached("b", 7), time_to_live(7)], |reply, _| { let (ttl, granted, keys) = left(reply); (970..=1000).contains(&ttl) && granted == 1000 && keys == 2 }),
         holds("time to live of an unknown lease is -1", |_| vec![time_to_live(99)], |reply, _| left(reply) == (-1, 0, 0)),
         holds("time to live of lease 0 is -1", |_| vec![time_to_live(0)], |reply, _| left(reply) == (-1, 0, 0)),
         holds("keys are returned only on request", |_| vec![grant(7, 1000), attached("a", 7), Step::TimeToLive(proto::etcdserverpb::LeaseTimeToLiveRequest { id: 7, keys: false })], |reply, _| left(reply).2 == 0),

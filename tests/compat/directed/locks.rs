@@ -142,7 +142,7 @@ fn leadership() -> Vec<Case> {
         holds("a resignation ends the leadership", |r| vec![grant(7, 1000), campaign("e", 7, "x", false), resign(Some(seven(r + 1))), get("e/7")], |reply, _| keys(reply).is_empty()),
         rejected("a resignation without a leader", |_| vec![resign(None)], Unknown, NO_LEADER_KEY),
         holds("a resignation with another revision does nothing", |r| vec![grant(7, 1000), campaign("e", 7, "x", false), resign(Some(seven(r + 9))), get("e/7")], |reply, _| keys(reply) == ["e/7"]),
-        holds("an observer receives the leader at once", |_| vec![grant(7, 1000), campaign("e", 7, "x", false), observe("e")], |reply, _| leads(reply).value == "x"),
+        holds("an observer receives the leader at once", |_| vec![grant(7, 1000), campaign("e", 7, "x", false), Step::Start(Box::new(observe("e"))), Step::Join], |reply, _| leads(reply).value == "x"),
         blocks("an observer waits for a leader", |_| vec![observe("e")]),
         holds("a waiting observer receives the next leader", |_| vec![grant(7, 1000), Step::Start(Box::new(observe("e"))), count("e", 0), campaign("e", 7, "x", false), Step::Join], |reply, _| leads(reply).key == "e/7"),
     ]

@@ -96,12 +96,13 @@ impl Burst {
 async fn renewals_on_one_stream_share_quorum_rounds() {
     const RENEWALS: i64 = 30_000;
     const GRANTED: i64 = 50;
+    const TTL: i64 = 240;
     let _serial = SERIAL.lock().await;
     let cluster = Cluster::start(options()).unwrap();
     lead_by_first(&cluster).await;
     let mut leases = LeaseClient::new(load::connection(&cluster.client_url(0)));
     for id in RENEWALS - GRANTED + 1..=RENEWALS {
-        let request = pb::LeaseGrantRequest { id, ttl: 60 };
+        let request = pb::LeaseGrantRequest { id, ttl: TTL };
         leases.lease_grant(request).await.unwrap();
     }
     // With one round per renewal, the granted leases would be reached after ten minutes.
@@ -112,7 +113,7 @@ async fn renewals_on_one_stream_share_quorum_rounds() {
         (1..=RENEWALS).for_each(|id| burst.message(1, &pb::LeaseKeepAliveRequest { id }));
         let responses: Vec<pb::LeaseKeepAliveResponse> =
             burst.exchange(&cluster.endpoint(member), 1, RENEWALS as usize);
-        let expected = (1..=RENEWALS).map(|id| (id, if id > RENEWALS - GRANTED { 60 } else { 0 }));
+        let expected = (1..=RENEWALS).map(|id| (id, if id > RENEWALS - GRANTED { TTL } else { 0 }));
         assert!(responses.iter().map(|r| (r.id, r.ttl)).eq(expected));
     }
 }

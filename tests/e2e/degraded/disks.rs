@@ -61,10 +61,8 @@ async fn a_leader_with_a_stalled_disk_gives_up_its_renewals_and_clients() {
         (!accepts_clients(&cluster, 0)).then_some(())
     })
     .await;
-    assert!(warns(
-        &cluster.log(0),
-        &["closing client listeners", "stalled"]
-    ));
+    let texts = ["closing client listeners", "stalled"];
+    assert!(eventually(TIMEOUT, || warns(&cluster.log(0), &texts)));
     harness::signal(&mut strace.0, Signal::TERM).unwrap();
     put_eventually(&cluster, 0).await;
 }
@@ -89,10 +87,8 @@ exec unshare --mount sh -c 'mount -t tmpfs -o size=110m,mode=700 tmpfs "${{2#*=}
     options.binary = script;
     let mut cluster = Cluster::start(options).unwrap();
     assert!(eventually(TIMEOUT, || !accepts_clients(&cluster, 2)));
-    assert!(warns(
-        &cluster.log(2),
-        &["closing client listeners", "no space left"]
-    ));
+    let texts = ["closing client listeners", "no space left"];
+    assert!(eventually(TIMEOUT, || warns(&cluster.log(2), &texts)));
     put_eventually(&cluster, 1).await;
 
     cluster.kill(0);

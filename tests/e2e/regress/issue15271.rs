@@ -36,8 +36,9 @@ async fn issue_15271_a_watch_does_not_go_back_over_a_snapshot() {
     writers.more(100).await;
     drop(writers.end().await);
     client::healthy(&cluster, &all).await;
+    let has_snapshot = || snapshots_received(&cluster, lagging) > 0;
     assert!(
-        snapshots_received(&cluster, lagging) > 0,
+        harness::eventually(client::TIMEOUT, has_snapshot),
         "there was no snapshot"
     );
     let newest = revision(&channels[leader]).await;

@@ -49,8 +49,9 @@ async fn issue_20221_a_future_watch_gets_no_earlier_events() {
     for watch in 0..starts.len() - 1 {
         watch_stream.until_of(watch, newest).await;
     }
+    let has_snapshot = || snapshots_received(&cluster, lagging) > 0;
     assert!(
-        snapshots_received(&cluster, lagging) > 0,
+        harness::eventually(client::TIMEOUT, has_snapshot),
         "there was no snapshot"
     );
     assert!(watch_stream.events[starts.len() - 1].is_empty());
