@@ -19,6 +19,7 @@ mod flow_control;
 mod health;
 mod negotiation;
 mod packed;
+mod policy;
 mod resume;
 mod switches;
 mod validation;
