@@ -40,13 +40,14 @@ pub fn eventually(limit: Duration, mut condition: impl FnMut() -> bool) -> bool 
 pub async fn eventually_async(limit: Duration, mut condition: impl AsyncFnMut() -> bool) -> bool {
     let start = Instant::now();
     loop {
+        let check = Instant::now();
         if condition().await {
             return true;
         }
         if start.elapsed() >= limit {
             return false;
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(check.elapsed().clamp(POLL, POLL_MAX)).await;
     }
 }
 
