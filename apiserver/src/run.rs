@@ -169,6 +169,7 @@ pub async fn serve_on(
         &flags.disable_admission_plugins,
     )?
     .with_config(&mut plugin_config)?
+    .with_plugin(options.admission_plugin)
     .with_privileged(flags.allow_privileged)
     .with_tolerations(DefaultTolerationSeconds {
         not_ready: flags.default_not_ready_toleration_seconds,
@@ -183,7 +184,7 @@ pub async fn serve_on(
         auth_chain.clone(),
         admission,
         ranges,
-        Kubelets::new(&flags)?,
+        Kubelets::with_tunnels(&flags, options.accepts_tunnels)?,
         Aggregation::new(&flags),
         Limits::new(&flags),
         metrics,

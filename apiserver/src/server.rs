@@ -8,6 +8,7 @@ pub mod health;
 mod index;
 mod managed;
 mod node_stream;
+mod node_tunnel;
 mod own;
 mod panics;
 mod presentation;
@@ -271,6 +272,9 @@ impl Server {
         };
         let is_revoked = self.check_revocation(&peer, &user).await?;
         audit::authenticated(&user).await?;
+        if info.path == tunnel::PATH && self.shared.kubelets.accepts_tunnels() {
+            return Box::pin(self.accept_tunnel(&user, parts, is_revoked)).await;
+        }
         let user = self
             .impersonated(user, &info, &query, &parts.headers)
             .await?;

@@ -51,6 +51,8 @@ pub(crate) struct Failover {
     epoch: Mutex<CancellationToken>,
     /// How many servers the cluster advertises, or how many URLs are known until it has said so.
     count: Mutex<usize>,
+    /// For the tunnel agent, which a switch does not concern.
+    servers: watch::Sender<tunnel::Servers>,
     check_now: Notify,
 }
 
@@ -96,6 +98,10 @@ impl Failover {
     pub(crate) fn new(known: Known) -> Arc<Self> {
         Arc::new(Self {
             count: Mutex::new(known.urls.len()),
+            servers: watch::Sender::new(tunnel::Servers {
+                urls: known.urls.clone(),
+                advertised: Vec::new(),
+            }),
             known: watch::Sender::new(known),
             epoch: Mutex::default(),
             check_now: Notify::new(),
@@ -130,6 +136,11 @@ impl Failover {
         self.known.subscribe()
     }
 
+    /// The servers to offer a tunnel to, as they change.
+    pub(crate) fn servers(&self) -> watch::Receiver<tunnel::Servers> {
+        self.servers.subscribe()
+    }
+
     /// The current server, and the token that is cancelled when it is left.
     pub(super) fn current(&self) -> (String, CancellationToken) {
         let epoch = self.epoch.lock();
@@ -143,6 +154,12 @@ impl Failover {
             known.learn(advertised);
             *known != before
         });
+        let new = tunnel::Servers {
+            urls: self.known.borrow().urls.clone(),
+            advertised: advertised.to_vec(),
+        };
+        self.servers
+            .send_if_modified(|servers| std::mem::replace(servers, new) != *servers);
         *self.count.lock() = advertised.len();
         if advertised.len() > 1 {
             self.check_now.notify_one();

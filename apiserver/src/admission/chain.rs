@@ -1,6 +1,8 @@
 //! The admission chain: all plugins in kube-apiserver's order, selected by `--enable-admission-plugins` and
 //! `--disable-admission-plugins`.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 
 use super::config::Config;
@@ -197,6 +199,8 @@ static KNOWN: [PluginEntry; 39] = [
 #[derive(Debug)]
 pub struct Chain {
     plugins: Vec<Box<dyn Plugin>>,
+    /// That of a program that embeds the server.
+    extra: Option<Arc<dyn Plugin>>,
     dynamic: Plugins,
     absent: Vec<&'static str>,
     provisions_namespaces: bool,
@@ -232,6 +236,7 @@ impl Chain {
         });
         let mut chain = Self {
             plugins: Vec::new(),
+            extra: None,
             dynamic: Plugins::default(),
             absent: Vec::new(),
             provisions_namespaces: has(enabled, auto_provision::NAME),
@@ -280,6 +285,12 @@ impl Chain {
             plugin.configure(config)?;
         }
         Ok(self)
+    }
+
+    /// Sets a plugin that runs after the built-in ones.
+    pub(crate) fn with_plugin(mut self, plugin: Option<Arc<dyn Plugin>>) -> Self {
+        self.extra = plugin;
+        self
     }
 
     /// Whether `NamespaceAutoProvision` is enabled.
@@ -385,8 +396,11 @@ impl Chain {
 
     fn applicable(&self, request: &Request<'_>) -> impl Iterator<Item = &dyn Plugin> {
         let operation = request.operation;
-        let plugins = self.plugins.iter().map(AsRef::as_ref);
-        plugins.filter(move |plugin| plugin.handles(operation))
+        let plugins = self.plugins.iter().map(|it| &**it as &dyn Plugin);
+        let extra = self.extra.iter().map(|it| &**it as &dyn Plugin);
+        plugins
+            .chain(extra)
+            .filter(move |plugin| plugin.handles(operation))
     }
 }
 

@@ -1,12 +1,14 @@
-//! Dials TCP and TLS connections to kubelets, pods and Services.
+//! Dials TCP and TLS connections to kubelets, pods and Services. A node's tunnel replaces TCP to its kubelet.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::location::{Location, TlsMode};
+use super::location::{self, Location, TlsMode};
+use crate::cache::Cache;
 use crate::flags::Flags;
 
 /// The timeout for establishing a connection.
@@ -23,6 +25,9 @@ pub struct Kubelets {
     insecure_tls: tls::Client,
     /// The node address types, most preferred first.
     pub(super) preferred: Vec<String>,
+    /// Always verifies, since another machine may have a node's private address here. `None` without tunnels.
+    probe_tls: Option<tls::Client>,
+    pub(crate) tunnels: Arc<tunnel::Registry>,
 }
 
 /// A byte stream to a backend, plain or TLS.
@@ -36,6 +41,10 @@ impl Kubelets {
     /// # Errors
     /// A certificate or key file is unreadable or malformed.
     pub fn new(flags: &Flags) -> Result<Self, tls::Error> {
+        Self::with_tunnels(flags, false)
+    }
+
+    pub(crate) fn with_tunnels(flags: &Flags, accepts_tunnels: bool) -> Result<Self, tls::Error> {
         let path = |file: &Option<PathBuf>| file.clone().unwrap_or_default();
         let settings = tls::Settings {
             cert: path(&flags.kubelet_client_certificate),
@@ -47,7 +56,16 @@ impl Kubelets {
             Some(_) => tls::Trust::Checked,
             None => tls::Trust::Anybody,
         };
+        let probe_tls = accepts_tunnels.then(|| {
+            let mut settings = settings.clone();
+            if flags.kubelet_certificate_authority.is_none() {
+                settings.trusted_ca = path(&flags.client_ca_file);
+            }
+            tls::Client::new(&settings, tls::Trust::Checked)
+        });
         Ok(Self {
+            probe_tls: probe_tls.transpose()?,
+            tunnels: Arc::default(),
             kubelet_tls: tls::Client::new(&settings, trust)?,
             insecure_kubelet_tls: tls::Client::new(&settings, tls::Trust::Anybody)?,
             insecure_tls: tls::Client::new(&tls::Settings::default(), tls::Trust::Anybody)?,
@@ -55,16 +73,43 @@ impl Kubelets {
         })
     }
 
+    pub(crate) fn accepts_tunnels(&self) -> bool {
+        self.probe_tls.is_some()
+    }
+
+    /// Whether a node's kubelet completes a TLS handshake without a tunnel.
+    pub(crate) async fn is_reachable(&self, cache: &Cache, node: &str) -> bool {
+        let (Some(client), Ok(kubelet)) = (&self.probe_tls, location::kubelet(cache, self, node))
+        else {
+            return false;
+        };
+        match socket(&kubelet.host, kubelet.port).await {
+            Ok(socket) => secured(client, &kubelet.host, socket).await.is_ok(),
+            Err(_) => false,
+        }
+    }
+
     /// Connects to a backend. Error messages match Go's.
     pub(super) async fn dial(&self, location: &Location) -> Result<Box<dyn Io>, String> {
-        let socket = socket(&location.host, location.port).await?;
         let client = match location.secured {
-            TlsMode::Plain => return Ok(Box::new(socket)),
+            TlsMode::Plain => return Ok(Box::new(socket(&location.host, location.port).await?)),
             TlsMode::Kubelet => &self.kubelet_tls,
             TlsMode::Unchecked => &self.insecure_kubelet_tls,
             TlsMode::Insecure => &self.insecure_tls,
         };
-        secured(client, &location.host, socket).await
+        let node = location.node.as_deref().unwrap_or_default();
+        // A tunnel may also appear while a firewall drops the direct attempt.
+        let direct = tokio::select! {
+            biased;
+            () = self.tunnels.connected(node), if location.node.is_some() => None,
+            direct = socket(&location.host, location.port) => Some(direct?),
+        };
+        if let Some(socket) = direct {
+            return secured(client, &location.host, socket).await;
+        }
+        let stream = Box::pin(self.tunnels.open(node)).await;
+        let stream = stream.map_err(|error| format!("dial the tunnel of node {node}: {error}"))?;
+        secured(client, &location.host, stream).await
     }
 }
 
@@ -93,7 +138,7 @@ pub(crate) async fn socket(host: &str, port: u16) -> Result<TcpStream, String> {
 pub(crate) async fn secured(
     client: &tls::Client,
     name: &str,
-    socket: TcpStream,
+    socket: impl Io + 'static,
 ) -> Result<Box<dyn Io>, String> {
     match tokio::time::timeout(DIAL_TIMEOUT, client.connect_http1(name, socket)).await {
         Ok(Ok(stream)) => Ok(Box::new(stream)),

@@ -29,6 +29,8 @@ pub(super) enum TlsMode {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Location {
     pub(super) secured: TlsMode,
+    /// The node, if the backend is its kubelet.
+    pub(super) node: Option<String>,
     pub(super) host: String,
     pub(super) port: u16,
     /// Percent-encoded, with a slash at its beginning unless it is empty.
@@ -127,7 +129,7 @@ fn find(
 }
 
 /// The kubelet of a node.
-fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Location> {
+pub(super) fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Location> {
     let node = find(cache, "minions", "nodes", "", name)?;
     let host = preferred(&node, &kubelets.preferred).ok_or_else(|| {
         super::transport_error(format!(
@@ -139,6 +141,7 @@ fn kubelet(cache: &Cache, kubelets: &Kubelets, name: &str) -> Result<Location> {
     let port = port.and_then(|port| u16::try_from(port).ok());
     Ok(Location {
         secured: TlsMode::Kubelet,
+        node: Some(name.to_owned()),
         host: host.to_owned(),
         port: port
             .filter(|port| *port > 0)
@@ -198,6 +201,7 @@ fn at(scheme: &str, host: &str, port: &str) -> Result<Location> {
     };
     Ok(Location {
         secured,
+        node: None,
         host: host.to_owned(),
         port: port.map_err(|_| Status::bad_request("address not allowed"))?,
         path: String::new(),

@@ -26,9 +26,10 @@ use tower::BoxError;
 
 /// Includes the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-/// A connection that has been silent for this long is pinged.
-const PING_INTERVAL: Duration = Duration::from_secs(25);
-const PING_TIMEOUT: Duration = Duration::from_secs(15);
+/// A connection that has been silent for this long is pinged. A node's Lease renewals come just more often.
+const PING_INTERVAL: Duration = Duration::from_secs(11);
+/// With the interval, this is how long watches stay on a connection that a NAT has dropped.
+const PING_TIMEOUT: Duration = Duration::from_secs(8);
 /// A connection without streams is closed after one to two times this.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The limit of streams until the server has sent its own (RFC 9113, 6.5.2).
