@@ -165,9 +165,14 @@ fn settings(options: &Options) -> Result<Settings, Failure> {
         .iter()
         .filter(|_| flags.allocate_node_cidrs)
     {
-        let mut range: Range = text
-            .parse()
-            .map_err(|error| format!("--cluster-cidr: {error}"))?;
+        let mut range =
+            Range::undivided(text).ok_or_else(|| format!("--cluster-cidr: invalid CIDR {text}"))?;
+        if cluster_cidrs
+            .iter()
+            .any(|it: &Range| it.is_ipv4() == range.is_ipv4())
+        {
+            return Err(format!("--cluster-cidr: {text} is a second CIDR of its IP family").into());
+        }
         for services in options
             .service_cluster_ip_range
             .iter()
@@ -177,15 +182,14 @@ fn settings(options: &Options) -> Result<Settings, Failure> {
                 .without(services)
                 .map_err(|error| format!("--service-cluster-ip-range: {error}"))?;
         }
-        let of_kind = if range.is_ipv4() {
-            flags.node_cidr_mask_size_ipv4
+        let (of_family, default) = if range.is_ipv4() {
+            (flags.node_cidr_mask_size_ipv4, 24)
         } else {
-            flags.node_cidr_mask_size_ipv6
+            (flags.node_cidr_mask_size_ipv6, 64)
         };
-        cluster_cidrs.push(match of_kind.or(flags.node_cidr_mask_size) {
-            Some(node_mask) => range.with_node_mask(node_mask)?,
-            None => range,
-        });
+        let divided =
+            range.with_node_mask(of_family.or(flags.node_cidr_mask_size).unwrap_or(default));
+        cluster_cidrs.push(divided.map_err(|error| format!("--cluster-cidr: {text}: {error}"))?);
     }
     let signer = flags
         .cluster_signing_cert_file

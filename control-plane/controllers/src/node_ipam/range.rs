@@ -39,6 +39,16 @@ impl FromStr for Range {
 }
 
 impl Range {
+    /// A cluster CIDR that is one node CIDR until [`Self::with_node_mask`] divides it. It may be smaller than the
+    /// default mask allows.
+    pub(crate) fn undivided(text: &str) -> Option<Self> {
+        parse(text).map(|network| Self {
+            network,
+            node_mask: network.prefix_len(),
+            services: None,
+        })
+    }
+
     /// Sets the prefix length of node CIDRs.
     ///
     /// # Errors
@@ -86,11 +96,29 @@ impl Range {
                 occupied.insert(enclosing.trunc());
             }
         }
-        let is_free = |subnet: &IpNet| {
-            !occupied.contains(subnet) && !larger.iter().any(|other| other.contains(subnet))
-        };
-        let subnet = self.network.subnets(self.node_mask).ok()?.find(is_free)?;
-        Some(subnet.to_string())
+        Some(
+            self.first_free(self.network, &occupied, &larger)?
+                .to_string(),
+        )
+    }
+
+    /// Bisects around the larger subnets: one of IPv6 can hold too many node CIDRs to step through.
+    fn first_free(
+        &self,
+        part: IpNet,
+        occupied: &HashSet<IpNet>,
+        larger: &[IpNet],
+    ) -> Option<IpNet> {
+        if larger.iter().any(|it| it.contains(&part)) {
+            return None;
+        }
+        if larger.iter().any(|it| part.contains(it)) {
+            let mut halves = part.subnets(part.prefix_len() + 1).ok()?;
+            return halves.find_map(|half| self.first_free(half, occupied, larger));
+        }
+        part.subnets(self.node_mask)
+            .ok()?
+            .find(|it| !occupied.contains(it))
     }
 }
 

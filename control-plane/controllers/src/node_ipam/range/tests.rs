@@ -24,6 +24,9 @@ fn the_first_free_cidr_is_allocated() {
             vec!["10.244.0.0/22"],
             Some("10.244.4.0/24"),
         ),
+        ("fd00::/16", vec!["fd00::/17"], Some("fd00:8000::/64")),
+        ("fd00::/48", vec!["10.244.0.0/24"], Some("fd00::/64")),
+        ("10.244.0.0/16", vec!["fd00::/64"], Some("10.244.0.0/24")),
         ("10.1.2.0/24", vec!["10.1.2.0/24"], None),
         ("fd00::/48", vec!["fd00::/64"], Some("fd00:0:0:1::/64")),
     ] {
@@ -46,4 +49,13 @@ fn node_cidrs_avoid_the_service_cidr() {
     let range = range.without("fd00::/108").unwrap();
     assert_eq!(range.free(&[]).as_deref(), Some("10.0.2.0/24"));
     assert!(range.without("10.0.0.0").is_err());
+}
+
+#[test]
+fn a_small_cluster_cidr_works_with_a_longer_mask() {
+    let range = Range::undivided("fd00::/104")
+        .unwrap()
+        .with_node_mask(120)
+        .unwrap();
+    assert_eq!(range.free(&[]).as_deref(), Some("fd00::/120"));
 }
