@@ -13,7 +13,7 @@ use super::plugin::{Lookup, Plugin};
 use super::request::{Operation, Request};
 use crate::fault::Result;
 
-pub use charge::{Charge, charge};
+pub use charge::{Charge, charge, charge_with_lookup};
 
 #[allow(deprecated, reason = "alias of a released name")]
 pub use crate::deprecated::in_admission_quota::*;

@@ -5,6 +5,7 @@
 //! Source of the rules: Kubernetes, `pkg/controller/resourcequota`.
 
 mod charged;
+mod extended;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -111,7 +112,7 @@ impl State {
         let Some(quota) = self.quotas.get(key) else {
             return Ok(());
         };
-        for evaluator in quota::evaluators(&quota) {
+        for evaluator in extended::watched(&quota) {
             let is_known = self.objects.lock().contains_key(&evaluator);
             if !is_known && self.wanted.try_send(evaluator).is_err() {
                 return Err(Error::Malformed(
@@ -154,7 +155,8 @@ impl State {
                     .collect::<Vec<_>>(),
             )
         };
-        let status = quota::status(quota, objects, Timestamp::now());
+        let mut status = quota::status(quota, objects, Timestamp::now());
+        self.add_extended(&key.namespace, quota, &mut status);
         quota::status_differs(quota, &status).then_some(status)
     }
 
@@ -207,8 +209,12 @@ impl State {
         store: Store<Interned<Value>>,
     ) {
         let interner = Interner::default();
+        let is_classes = evaluator == extended::classes();
         let on_change = |change: Change<Interned<Value>>| match change {
             Change::Applied(..) if !store.is_synced() => {}
+            Change::Applied(..) | Change::Deleted(..) if is_classes => {
+                self.enqueue(&evaluator, self.quotas.all(), SETTLE);
+            }
             Change::Applied(key, _) => {
                 self.enqueue(&evaluator, self.quotas.within(&key.namespace), SETTLE);
             }
@@ -222,7 +228,7 @@ impl State {
             Change::Synced => self.enqueue(&evaluator, self.quotas.all(), Duration::ZERO),
         };
         // Counting objects needs only their metadata.
-        if !matches!(evaluator, Evaluator::Count { .. }) {
+        if is_classes || !matches!(evaluator, Evaluator::Count { .. }) {
             let api = informer::object_api(&self.client, &resource, "");
             let extract = |object| interner.share(charged::fields(&evaluator, object));
             let config = informer::config();
@@ -243,7 +249,7 @@ impl State {
 
     fn enqueue(&self, evaluator: &Evaluator, quotas: Vec<(Key, Arc<Value>)>, delay: Duration) {
         for (key, quota) in quotas {
-            if quota::evaluators(&quota).contains(evaluator) {
+            if extended::watched(&quota).contains(evaluator) {
                 self.queue.add_after(key, delay);
             }
         }

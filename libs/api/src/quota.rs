@@ -6,6 +6,7 @@
 //! Source of the rules: Kubernetes, `pkg/quota/v1/evaluator/core`.
 
 mod evaluator;
+pub mod extended;
 mod pod;
 mod pvc;
 mod resource_claim;

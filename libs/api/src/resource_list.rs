@@ -58,6 +58,16 @@ pub fn add(list: &mut ResourceList, other: &ResourceList) {
     }
 }
 
+/// Subtracts `other` from `list`, and removes the resources of which nothing is left.
+pub fn saturating_sub(list: &mut ResourceList, other: &ResourceList) {
+    list.retain(|name, quantity| {
+        if let Some(less) = other.get(name) {
+            quantity.sub(less);
+        }
+        quantity.sign().is_gt()
+    });
+}
+
 /// Sets each resource in `list` to the maximum of both lists.
 pub fn max(list: &mut ResourceList, other: &ResourceList) {
     for (name, quantity) in other {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use api::quota::Evaluator;
+use api::quota::{Evaluator, extended};
 use api::resource_list::{self, ResourceList};
 use jiff::Timestamp;
 use serde_json::Value;
 
+use crate::admission::plugin::Lookup;
 use crate::admission::request::{Operation, Request};
 use crate::admission::unstructured;
 use crate::fault::{Result, Status};
@@ -40,6 +41,30 @@ pub fn charge(
     quotas: &[Value],
     now: Timestamp,
 ) -> Result<Vec<Charge>> {
+    evaluate(request, object, quotas, None, now)
+}
+
+/// As [`charge`], and also charges a new ResourceClaim for the extended resources that its DeviceClasses back.
+///
+/// # Errors
+/// As [`charge`].
+pub fn charge_with_lookup(
+    request: &Request<'_>,
+    object: &Value,
+    quotas: &[Value],
+    lookup: &dyn Lookup,
+    now: Timestamp,
+) -> Result<Vec<Charge>> {
+    evaluate(request, object, quotas, Some(lookup), now)
+}
+
+fn evaluate(
+    request: &Request<'_>,
+    object: &Value,
+    quotas: &[Value],
+    lookup: Option<&dyn Lookup>,
+    now: Timestamp,
+) -> Result<Vec<Charge>> {
     let is_namespace = request.group.is_empty() && request.kind == "Namespace";
     if request.namespace.is_empty() || is_namespace && request.operation == Operation::Create {
         return Ok(Vec::new());
@@ -50,7 +75,11 @@ pub fn charge(
     if !evaluator.handles(request, object) {
         return Ok(Vec::new());
     }
+    // The spec of a claim is immutable.
+    let lookup = lookup
+        .filter(|_| evaluator == Evaluator::DeviceClaims && request.operation == Operation::Create);
     let evaluation = Evaluation {
+        is_new_claim: lookup.is_some(),
         request,
         object,
         evaluator,
@@ -65,7 +94,10 @@ pub fn charge(
     if concerned.is_empty() {
         return Ok(Vec::new());
     }
-    let used = evaluation.evaluator.usage(object, now);
+    let mut used = evaluation.evaluator.usage(object, now);
+    if let Some(lookup) = lookup {
+        used.extend(evaluation.extended_usage(lookup));
+    }
     evaluation.reject_negative(&used)?;
     let mut charges = Vec::new();
     for quota in concerned {
@@ -81,6 +113,7 @@ struct Evaluation<'a> {
     request: &'a Request<'a>,
     object: &'a Value,
     evaluator: Evaluator,
+    is_new_claim: bool,
     now: Timestamp,
 }
 
@@ -89,10 +122,28 @@ impl Evaluation<'_> {
         self.request.forbidden(Some(self.object), why)
     }
 
+    fn tracks(&self, name: &str) -> bool {
+        self.evaluator.tracks(name) || self.is_new_claim && extended::tracks(name)
+    }
+
+    /// What a new ResourceClaim adds. It shares the requests of its pod with that pod's other claims.
+    fn extended_usage(&self, lookup: &dyn Lookup) -> ResourceList {
+        let (group, namespace) = (self.request.group, self.request.namespace);
+        let mut others = Vec::new();
+        if let Some(pod) = extended::pod_name(self.object) {
+            others = lookup.list(group, self.request.resource, namespace);
+            others.retain(|it| extended::pod_name(it) == Some(pod));
+        }
+        let class = |name: &str| lookup.get(group, "deviceclasses", "", name);
+        let pod = |name: &str| lookup.get("", "pods", namespace, name);
+        let mut added = extended::usage(others.iter().chain([self.object]), class, pod, self.now);
+        resource_list::saturating_sub(&mut added, &extended::usage(&others, class, pod, self.now));
+        added
+    }
+
     fn takes(&self, quota: &Value, object: &Value) -> bool {
         let mut hard = unstructured::entries(&quota["status"]["hard"]);
-        hard.any(|(name, _)| self.evaluator.tracks(name))
-            && self.evaluator.is_in_scope(quota, object)
+        hard.any(|(name, _)| self.tracks(name)) && self.evaluator.is_in_scope(quota, object)
     }
 
     /// Whether a quota tracks the object. Fails if the object omits a required resource, or the usage is unknown.
@@ -103,7 +154,7 @@ impl Evaluation<'_> {
         let name = object::name(quota);
         let status = &quota["status"];
         let hard = unstructured::entries(&status["hard"]).map(|(name, _)| name.clone());
-        let restricted: Vec<String> = hard.filter(|name| self.evaluator.tracks(name)).collect();
+        let restricted: Vec<String> = hard.filter(|name| self.tracks(name)).collect();
         if let Some(lack) = self.evaluator.missing_resources(self.object, &restricted) {
             return Err(self.forbidden(format!("failed quota: {name}: {lack}")));
         }

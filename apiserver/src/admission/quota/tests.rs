@@ -3,7 +3,7 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::*;
-use crate::admission::fixture::{TestRequest, creates_pod, rejection, request_for};
+use crate::admission::fixture::{Cluster, TestRequest, creates_pod, rejection, request_for};
 
 fn now() -> Timestamp {
     "2026-01-01T00:00:00Z".parse().unwrap()
@@ -285,4 +285,36 @@ fn setting_a_deadline_moves_a_pod_to_the_terminating_scope() {
     assert!(charged(&update, &new, &full).is_err());
     let same = scoped(json!(["NotTerminating"]), json!([]));
     assert_eq!(charged(&update, &new, &same).unwrap(), []);
+}
+
+#[test]
+fn a_device_is_charged_once_under_each_name_of_its_class() {
+    const GROUP: &str = "resource.k8s.io";
+    let amounts = |explicit: &str, implicit: &str| json!({"requests.example.com/gpu": explicit, "requests.deviceclass.resource.kubernetes.io/gpu": implicit});
+    let quotas = [quota(amounts("9", "9"), amounts("2", "0"))];
+    let request = request_for(Operation::Create, GROUP, "resourceclaims", "ResourceClaim");
+    let used = |claim: &Value, cluster: &Cluster| {
+        let charges = charge_with_lookup(&request.request(), claim, &quotas, cluster, now());
+        charges.unwrap()[0].status["used"].clone()
+    };
+    let class =
+        json!({"metadata": {"name": "gpu"}, "spec": {"extendedResourceName": "example.com/gpu"}});
+    let mut owner = pod(json!({"example.com/gpu": "2"}), json!({}));
+    owner["metadata"]["namespace"] = "n".into();
+    let cluster = Cluster::default()
+        .with(GROUP, "deviceclasses", class)
+        .with("", "pods", owner);
+    let devices = json!({"deviceClassName": "gpu", "allocationMode": "ExactCount", "count": 2});
+    let mut claim = json!({"spec": {"devices": {"requests": [{"exactly": devices}]}}});
+    assert_eq!(used(&claim, &cluster), amounts("4", "2"));
+
+    claim["metadata"] = json!({
+        "namespace": "n",
+        "annotations": {"resource.kubernetes.io/extended-resource-claim": "true"},
+        "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "x", "controller": true}],
+    });
+    assert_eq!(used(&claim, &cluster), amounts("2", "2"));
+    // The pod's request covers only one claim.
+    let cluster = cluster.with(GROUP, "resourceclaims", claim.clone());
+    assert_eq!(used(&claim, &cluster), amounts("4", "2"));
 }

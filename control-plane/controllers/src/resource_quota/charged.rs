@@ -39,9 +39,13 @@ pub(super) fn fields(evaluator: &Evaluator, mut object: DynamicObject) -> Value 
         metadata.annotations = None;
         reduce_pod(&mut spec, &mut status);
     }
+    let owners = metadata
+        .owner_references
+        .filter(|_| *evaluator == Evaluator::DeviceClaims);
     json!({
         "metadata": {
             "annotations": metadata.annotations,
+            "ownerReferences": owners,
             "deletionTimestamp": metadata.deletion_timestamp,
             "deletionGracePeriodSeconds": metadata.deletion_grace_period_seconds,
         },

@@ -33,10 +33,10 @@ const REQUIRED: [&str; 6] = [
     "limits.memory",
 ];
 const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
-const DEVICE_CLASS: &str = "deviceclass.resource.kubernetes.io/";
+pub(super) const DEVICE_CLASS: &str = "deviceclass.resource.kubernetes.io/";
 
 /// Whether a resource name is outside the `kubernetes.io` namespace.
-fn is_third_party(name: &str) -> bool {
+pub(super) fn is_third_party(name: &str) -> bool {
     name.contains('/') && !name.contains("kubernetes.io/")
 }
 
@@ -45,10 +45,7 @@ pub(super) fn tracks(name: &str) -> bool {
     let is_huge = ["hugepages-", "requests.hugepages-"]
         .iter()
         .any(|prefix| name.starts_with(prefix));
-    let is_extended = name
-        .strip_prefix("requests.")
-        .is_some_and(|rest| is_third_party(name) || rest.starts_with(DEVICE_CLASS));
-    NAMES.contains(&name) || is_huge || is_extended
+    NAMES.contains(&name) || is_huge || super::extended::tracks(name)
 }
 
 /// The usage of a pod. One that is terminal, or past its deletion grace period, counts only for `count/pods`.

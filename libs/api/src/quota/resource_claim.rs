@@ -1,6 +1,6 @@
 //! Quota usage of ResourceClaims: their count, and their devices by DeviceClass.
 //!
-//! Extended resources that are backed by a DeviceClass are not counted here.
+//! Extended resources that are backed by a DeviceClass are counted in [`super::extended`].
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::unstructured::{items, text};
 
 const COUNT: &str = "count/resourceclaims.resource.k8s.io";
 /// Follows the name of a DeviceClass.
-const DEVICES: &str = ".deviceclass.resource.k8s.io/devices";
+pub(super) const DEVICES: &str = ".deviceclass.resource.k8s.io/devices";
 /// The maximum number of devices that a claim can be allocated, which is what the mode `All` is charged.
 const MAX_DEVICES: i64 = 32;
 
