@@ -30,20 +30,13 @@ enum Scope {
 /// not enforced; the consequence.
 type Row = (Scope, &'static str, fn(&Value) -> bool, &'static str);
 
-const RESOURCE: &str = "resource.k8s.io";
 const STORAGE: &str = "storage.k8s.io";
 
-const NO_DRA: &str = "the built-in scheduler and kubelet do not allocate devices";
 const NO_SELINUX: &str = "the built-in container runtime applies no SELinux label";
 
 #[rustfmt::skip]
 const TABLE: &[Row] = &[
     (Kind("networking.k8s.io", "NetworkPolicy"), "", any, "the built-in pod network allows all traffic without the network-policy add-on"),
-    (Kind(RESOURCE, "DeviceClass"), "", any, NO_DRA),
-    (Kind(RESOURCE, "DeviceTaintRule"), "", any, NO_DRA),
-    (Kind(RESOURCE, "ResourceClaim"), "", any, NO_DRA),
-    (Kind(RESOURCE, "ResourceClaimTemplate"), "", any, NO_DRA),
-    (Kind(RESOURCE, "ResourceSlice"), "", any, NO_DRA),
     (Kind(STORAGE, "CSIDriver"), "spec.nodeAllocatableUpdatePeriodSeconds", any,
         "the built-in kubelet reads a driver's volume limit only when the driver registers"),
     (Kind(STORAGE, "CSIDriver"), "spec.seLinuxMount", |it| it == true, NO_SELINUX),
@@ -53,7 +46,6 @@ const TABLE: &[Row] = &[
     (Pod, "metadata.annotations", has_bandwidth_annotation, "the built-in pod network does not limit bandwidth"),
     (Pod, "spec.volumes.projected.sources.podCertificate.keyType", |it| it == "RSA3072" || it == "RSA4096" || it == "ECDSAP521",
         "the built-in kubelet cannot generate this key, so the pod does not start; use ED25519, ECDSAP256 or ECDSAP384"),
-    (Pod, "spec.resourceClaims", any, NO_DRA),
 ];
 
 fn any(_: &Value) -> bool {

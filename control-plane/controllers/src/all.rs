@@ -14,6 +14,7 @@ use crate::cluster_role_aggregation::ClusterRoleAggregation;
 use crate::cron_job::CronJobs;
 use crate::daemon_set::DaemonSets;
 use crate::deployment::Deployments;
+use crate::device_taint_eviction::{self, DeviceTaintEviction};
 use crate::disruption::Disruption;
 use crate::endpoint_slice::EndpointSlices;
 use crate::endpoint_slice_mirroring::EndpointSliceMirroring;
@@ -27,10 +28,12 @@ use crate::node_lifecycle::{self, NodeLifecycle};
 use crate::pod_certificate_cleaner::PodCertificateCleaner;
 use crate::pod_gc::PodGc;
 use crate::replica_set::Replicas;
+use crate::resource_claim::ResourceClaims;
 use crate::resource_quota::ResourceQuotas;
 use crate::root_ca::RootCa;
 use crate::service_account::ServiceAccounts;
 use crate::service_cidr::ServiceCidrs;
+use crate::shared_informer::SharedInformer;
 use crate::shared_informers::SharedInformers;
 use crate::stateful_set::StatefulSets;
 use crate::taint_eviction::TaintEviction;
@@ -81,6 +84,7 @@ pub(crate) fn all_with(
     approves: bool,
 ) -> Vec<(&'static str, Arc<dyn Controller>)> {
     let informers = &SharedInformers::default();
+    let resource_claims = &SharedInformer::default();
     let grace = settings.namespace_grace;
     let mut all: Vec<(&'static str, Arc<dyn Controller>)> = vec![
         ("namespace-controller", Arc::new(Namespaces { grace })),
@@ -178,6 +182,14 @@ pub(crate) fn all_with(
         (
             "pod-garbage-collector",
             Arc::new(PodGc::new(informers, settings.terminated_pods)),
+        ),
+        (
+            "resource-claim-controller",
+            Arc::new(ResourceClaims::new(informers, resource_claims)),
+        ),
+        (
+            device_taint_eviction::NAME,
+            Arc::new(DeviceTaintEviction::new(informers, resource_claims)),
         ),
     ];
     if !settings.root_ca.is_empty() {

@@ -10,7 +10,7 @@
 //! 2. The controllers in the table.
 //! 3. Their helpers: `history`, `batch`, `adoption`, `pods`, `nodes`, `live`, `work`, `resync`.
 //! 4. The caches: `shared_informers`, `shared_informer`.
-//! 5. Objects, without I/O: `pod_summary`, `owner`, `selector`, `template`, `amount`, `object`, `intern`.
+//! 5. Objects, without I/O: `pod_summary`, `device_summary`, `owner`, `selector`, `template`, `amount`, `object`, `intern`.
 //!
 //! | Controller | Reconciles |
 //! |---|---|
@@ -36,6 +36,7 @@
 //! | [`pod_gc`] | orphaned and terminated pods |
 //! | [`disruption`] | the `status` of PodDisruptionBudgets |
 //! | [`volume_binder`], [`volume_protection`], [`ephemeral_volume`] | PVCs and PVs |
+//! | [`resource_claim`], [`device_taint_eviction`] | ResourceClaims; pods that use tainted devices |
 //! | [`certificates`] | CertificateSigningRequests |
 
 mod adoption;
@@ -51,6 +52,8 @@ pub mod cron_job;
 pub mod daemon_set;
 pub mod deployment;
 mod deprecated;
+mod device_summary;
+mod device_taint_eviction;
 pub mod disruption;
 pub mod endpoint_slice;
 pub mod endpoint_slice_mirroring;
@@ -73,6 +76,7 @@ pub mod pod_gc;
 mod pod_summary;
 mod pods;
 pub mod replica_set;
+mod resource_claim;
 pub mod resource_quota;
 mod resync;
 pub mod root_ca;

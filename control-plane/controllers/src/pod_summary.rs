@@ -16,6 +16,7 @@ use k8s_openapi::api::core::v1::{
     ContainerPort, EphemeralVolumeSource, ObjectReference, Pod, Toleration,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use reconcile::informer::Key;
 
 use crate::intern::{Interned, Interner};
 use crate::object::{Metadata, Object};
@@ -47,6 +48,7 @@ pub(crate) struct PodSummary {
     /// The ports of each container, and then of each sidecar.
     pub(crate) ports: Box<[Interned<Box<[ContainerPort]>>]>,
     pub(crate) claims: Box<[ClaimVolume]>,
+    device_claims: Option<Box<DeviceClaims>>,
 
     pub(crate) phase: Interned<String>,
     /// Whether `status.reason` is `Evicted`.
@@ -72,6 +74,23 @@ pub(crate) struct Annotations {
     pub(crate) completion_index: Option<i32>,
     /// The earlier failures of that index: those that count, and the ignored ones.
     pub(crate) index_failures: (i32, i32),
+}
+
+/// The ResourceClaims of a pod. Few pods have any, so the others pay for one pointer.
+#[derive(Clone, Debug, PartialEq)]
+struct DeviceClaims(Box<[DeviceClaim]>);
+
+/// An entry of `spec.resourceClaims`, or the claim for the pod's extended resources, which has no `name`.
+#[derive(Clone, Debug, Default, PartialEq, serde::Deserialize)]
+#[serde(default)]
+pub(crate) struct DeviceClaim {
+    pub(crate) name: String,
+    /// The name of the ResourceClaim; that of a generated one comes from the pod's status.
+    #[serde(rename = "resourceClaimName")]
+    pub(crate) claim: Option<String>,
+    /// Unset if the status says that no claim needs to be generated.
+    #[serde(rename = "resourceClaimTemplateName")]
+    pub(crate) template: Option<String>,
 }
 
 /// A volume that is backed by a PVC.
@@ -105,6 +124,25 @@ pub(crate) struct Restarts {
 }
 
 impl PodSummary {
+    pub(crate) fn device_claims(&self) -> &[DeviceClaim] {
+        self.device_claims
+            .as_ref()
+            .map(|it| &*it.0)
+            .unwrap_or_default()
+    }
+
+    /// The keys of the ResourceClaims whose names are known.
+    pub(crate) fn device_claim_keys(&self) -> impl Iterator<Item = Key> {
+        let names = self
+            .device_claims()
+            .iter()
+            .filter_map(|it| it.claim.clone());
+        names.map(move |name| Key {
+            namespace: self.namespace.to_string(),
+            name,
+        })
+    }
+
     /// The reference for Events about the pod.
     pub(crate) fn object_ref(&self) -> ObjectReference {
         let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());

@@ -20,7 +20,7 @@ pub(super) const CSR_PARTS: [&str; 3] = [CSR_APPROVING, CSR_SIGNING, CSR_CLEANER
 
 /// The controllers that exist here, each with the older name that Kubernetes still takes.
 #[rustfmt::skip]
-pub(super) const IMPLEMENTED: [(&str, Option<&str>); 38] = [
+pub(super) const IMPLEMENTED: [(&str, Option<&str>); 40] = [
     (CSR, None),
     (CSR_APPROVING, Some("csrapproving")),
     (CSR_CLEANER, Some("csrcleaner")),
@@ -30,6 +30,8 @@ pub(super) const IMPLEMENTED: [(&str, Option<&str>); 38] = [
     (token_cleaner::NAME, Some("tokencleaner")),
     (pod_certificate_cleaner::NAME, None),
     (crate::service_cidr::NAME, None),
+    (crate::resource_claim::NAME, Some("resource-claim-controller")),
+    (crate::device_taint_eviction::NAME, None),
     (attributes_class::NAME, None),
     (attach_detach::NAME, Some("attachdetach")),
     ("clusterrole-aggregation-controller", Some("clusterrole-aggregation")),

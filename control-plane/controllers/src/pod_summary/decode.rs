@@ -1,5 +1,7 @@
 //! Decodes a pod's summary from its JSON in one pass, which skips all other fields without allocating.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Affinity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -8,7 +10,10 @@ use serde::Deserialize;
 use serde_json::Result;
 use serde_json::value::RawValue;
 
-use super::{Annotations, ClaimVolume, Condition, Disruption, PodSummary, Restarts};
+use super::{
+    Annotations, ClaimVolume, Condition, DeviceClaim, DeviceClaims, Disruption, PodSummary,
+    Restarts,
+};
 use crate::intern::Interner;
 
 pub(super) fn summary(json: &str, interner: &Interner) -> Result<PodSummary> {
@@ -24,6 +29,7 @@ pub(super) fn summary(json: &str, interner: &Interner) -> Result<PodSummary> {
     let ips = status.pod_ips.iter().flatten();
     let mut summary = PodSummary {
         claims: spec.claims(&name, interner)?,
+        device_claims: device_claims(&spec, &status),
         required_node: required_node(spec.affinity.filter(|_| node.is_empty()))?,
         namespace: interner.get(metadata.namespace)?,
         name,
@@ -121,6 +127,7 @@ struct PodSpec<'a> {
     containers: Option<Vec<Container<'a>>>,
     init_containers: Option<Vec<Container<'a>>>,
     volumes: Option<Vec<Volume<'a>>>,
+    resource_claims: Option<Vec<DeviceClaim>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -133,6 +140,8 @@ struct PodStatus<'a> {
     conditions: Option<Vec<PodCondition<'a>>>,
     container_statuses: Option<Vec<ContainerStatus<'a>>>,
     init_container_statuses: Option<Vec<ContainerStatus<'a>>>,
+    resource_claim_statuses: Option<Vec<DeviceClaim>>,
+    extended_resource_claim_status: Option<DeviceClaim>,
 }
 
 #[derive(Deserialize)]
@@ -295,6 +304,23 @@ impl<'a> ContainerStatus<'a> {
     fn terminated(&self) -> Option<&Terminated<'a>> {
         self.state.as_ref()?.terminated.as_ref()
     }
+}
+
+fn device_claims(spec: &PodSpec<'_>, status: &PodStatus<'_>) -> Option<Box<DeviceClaims>> {
+    let statuses = status.resource_claim_statuses.iter().flatten();
+    let generated: BTreeMap<_, _> = statuses.map(|it| (it.name.as_str(), it)).collect();
+    let mut entries = spec.resource_claims.clone().unwrap_or_default();
+    for entry in entries.iter_mut().filter(|it| it.template.is_some()) {
+        match generated
+            .get(entry.name.as_str())
+            .map(|it| it.claim.clone())
+        {
+            Some(None) => entry.template = None,
+            claim => entry.claim = claim.flatten(),
+        }
+    }
+    entries.extend(status.extended_resource_claim_status.clone());
+    (!entries.is_empty()).then(|| Box::new(DeviceClaims(entries.into())))
 }
 
 fn time(field: Raw<'_>) -> Result<Option<Timestamp>> {

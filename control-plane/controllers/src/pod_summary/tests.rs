@@ -26,7 +26,7 @@ fn replicas_share_labels_owners_tolerations_and_ports() {
     assert!(std::ptr::eq(&*a.tolerations, &*b.tolerations));
     assert!(std::ptr::eq(&*a.ports[0], &*b.ports[0]));
     assert!(
-        size_of::<PodSummary>() <= 432,
+        size_of::<PodSummary>() <= 440,
         "{}",
         size_of::<PodSummary>()
     );

@@ -12,6 +12,7 @@
 mod budgets;
 mod claims;
 mod cluster;
+mod devices;
 mod extremes;
 mod jobs;
 mod machines;
@@ -51,6 +52,7 @@ async fn scenarios(cluster: &Cluster) {
     volumes::are_provisioned_and_attached(cluster).await;
     claims::follow_the_retention_policy(cluster).await;
     claims::regain_their_volumes(cluster).await;
+    devices::are_claimed_and_released(cluster).await;
     nodes::certificates(cluster).await;
     nodes::get_pod_cidrs(cluster).await;
     nodes::are_tainted_while_not_ready(cluster).await;
