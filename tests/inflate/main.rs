@@ -11,6 +11,7 @@ mod api;
 mod case;
 mod cgroup;
 mod clients;
+mod devices;
 mod kinds;
 mod node;
 mod object;

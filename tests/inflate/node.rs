@@ -23,7 +23,7 @@ const LIVEZ_LIMIT: Duration = Duration::from_secs(15);
 const BYSTANDER: &str = "/apis/apps/v1/namespaces/default/deployments/bystander";
 
 /// What an administrator sets up for a tenant. Pod Security keeps its pods from the host's files, and the quota
-/// limits the number of objects.
+/// limits the number of objects. The samples refer to the DeviceClass and the template.
 const TENANT: &str = "
 apiVersion: v1
 kind: List
@@ -33,6 +33,15 @@ items:
   kind: ResourceQuota
   metadata: {name: objects, namespace: inflated}
   spec: {hard: {count/pods: 5, persistentvolumeclaims: 5, count/resourceclaims.resource.k8s.io: 5}}
+- {apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: a}, spec: {extendedResourceName: example.com/r0}}
+- apiVersion: resource.k8s.io/v1
+  kind: ResourceSlice
+  metadata: {name: a}
+  spec: {driver: example.com, allNodes: true, pool: {name: a, generation: 1, resourceSliceCount: 1}, devices: [{name: a}, {name: b}]}
+- apiVersion: resource.k8s.io/v1
+  kind: ResourceClaimTemplate
+  metadata: {name: a, namespace: inflated}
+  spec: {spec: {devices: {requests: [{name: r, exactly: {deviceClassName: a}}]}}}
 ";
 
 pub(crate) struct Node {

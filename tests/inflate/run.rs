@@ -9,6 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 
 use crate::case::{Case, Fill};
+use crate::devices::Scenario;
 use crate::kinds::{self, Kind};
 use crate::node::Node;
 use crate::object;
@@ -84,6 +85,12 @@ pub(crate) fn run() {
     } else {
         let names = words("KINDS");
         let is_chosen = |kind: &&Kind| names.as_ref().is_none_or(|it| it.contains(&kind.name));
+        for scenario in Scenario::ALL {
+            let is_named = |name: &String| name == "Devices" || *name == format!("{scenario:?}");
+            if names.as_ref().is_none_or(|it| it.iter().any(is_named)) {
+                run.scenario(scenario);
+            }
+        }
         kinds.iter().filter(is_chosen).for_each(|it| run.kind(it));
     }
     let stats = run.stats;
@@ -106,6 +113,29 @@ pub(crate) fn run() {
 }
 
 impl Run<'_> {
+    fn scenario(&mut self, scenario: Scenario) {
+        let mut node = self
+            .node
+            .take()
+            .unwrap_or_else(|| Node::start(self.network));
+        self.stats.cases += 1;
+        let start = node.cgroup.cpu_time();
+        match scenario.run(&mut node).and_then(|()| node.take_livez()) {
+            Ok(livez) => {
+                let (cpu, memory) = (node.cgroup.cpu_time() - start, node.take_peak().unwrap());
+                println!(
+                    "{scenario:?}: {cpu:.1?} of CPU time, {memory} MiB, /livez within {livez:?}"
+                );
+                self.node = Some(node);
+            }
+            Err(fault) => {
+                let failure = format!("PINTLE_INFLATE_KINDS={scenario:?}: {fault}");
+                println!("FAILED {failure}");
+                self.stats.failures.push(failure);
+            }
+        }
+    }
+
     fn kind(&mut self, kind: &Kind) {
         let node = self.node.get_or_insert_with(|| Node::start(self.network));
         let sample = object::sample(kind).to_string();

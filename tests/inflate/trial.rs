@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use crate::api::Response;
+use crate::devices;
 use crate::kinds::Kind;
 use crate::node::{NAMESPACE, Node};
 use crate::rig::LIMIT;
@@ -40,6 +41,10 @@ pub(crate) enum Fault {
     Unreadable(&'static str, String),
     #[error("{0} could not be emptied")]
     Undeletable(String),
+    #[error("a valid object was rejected: {0}")]
+    Rejected(String),
+    #[error("timed out waiting for {0}")]
+    Timeout(&'static str),
     #[error("it costs {full:.0?} of CPU time, and {tenth:.0?} at a tenth of the size")]
     Superlinear { full: Duration, tenth: Duration },
 }
@@ -70,11 +75,12 @@ pub(crate) fn measure(
         let cpu = node.cgroup.cpu_time() - start;
         return Ok(Outcome { response, cpu });
     }
-    let path = format!(
-        "{}/{}",
-        kind.collection,
-        response.json()["metadata"]["name"].as_str().unwrap()
-    );
+    let name = response.json()["metadata"]["name"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    let path = format!("{}/{name}", kind.collection);
+    devices::consume(node, &kind.name, &name)?;
     node.settle(WORK_LIMIT);
     node.editor.apply(&path, object)?;
     node.settle(WORK_LIMIT);
@@ -102,7 +108,7 @@ fn remove(node: &Node, path: &str) -> Result<(), Fault> {
     Ok(())
 }
 
-fn empty(node: &Node, collection: &str) -> Result<(), Fault> {
+pub(crate) fn empty(node: &Node, collection: &str) -> Result<(), Fault> {
     let start = Instant::now();
     while start.elapsed() < LIMIT {
         let left = node.admin.list(collection)?;
