@@ -21,7 +21,7 @@ use crate::images::upstream::{self, Upstream};
 use crate::images::{Manifest, Reference, applications};
 use crate::local_cluster::Host;
 use crate::{isolation, peers, process, say};
-use cluster::Cluster;
+use cluster::{Cluster, Topology};
 use ginkgo::{Ginkgo, Selection, Suite};
 use report::Report;
 
@@ -30,9 +30,8 @@ use report::Report;
 pub(crate) struct Options {
     #[command(flatten)]
     selection: Selection,
-    /// Test three servers and two nodes, two of the five behind a router, instead of one server and one node
-    #[arg(long)]
-    ha: bool,
+    #[command(flatten)]
+    topology: Topology,
     /// Test this binary instead of a release build of the workspace
     #[arg(long, value_name = "FILE")]
     pintle: Option<PathBuf>,
@@ -59,6 +58,7 @@ pub(crate) fn run(workspace: &Path, options: &Options) -> anyhow::Result<()> {
         return run_isolated(workspace, options, pintle);
     }
     ensure!(peers::is_root()?, "the nodes need root");
+    options.topology.prepare(options.selection.suite)?;
     programs(workspace, options)?;
     coredns(workspace, options)?;
     peers::versioned_kubectl(workspace)?;
@@ -101,7 +101,7 @@ fn run_isolated(workspace: &Path, options: &Options, pintle: PathBuf) -> anyhow:
     ))?;
     let before = Host::state()?;
     let host = Host { pintle, directory };
-    let cluster = Cluster::start(&host, options.ha, options.selection.suite, images)?;
+    let cluster = Cluster::start(&host, options.topology, options.selection.suite, images)?;
     test(workspace, options, cluster, &programs, &host.directory)?;
     let after = Host::state()?;
     ensure!(

@@ -1,7 +1,7 @@
 //! A cluster of `pintle cluster create`, for tasks that run in the namespaces of [`crate::isolation`].
 
 use std::fs;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -28,7 +28,10 @@ pub(crate) struct LocalCluster {
 #[derive(Deserialize)]
 pub(crate) struct Node {
     pub(crate) name: String,
-    pub(crate) address: Ipv4Addr,
+    pub(crate) address: IpAddr,
+    /// One for each of the cluster's IP families.
+    #[serde(default)]
+    pub(crate) addresses: Vec<IpAddr>,
     /// Of its process 1, if it is running.
     pid: Option<u32>,
 }
@@ -52,8 +55,9 @@ impl Host {
 
     /// The links, addresses, routes, rules, mounts and cgroups that a cluster could leave behind.
     pub(crate) fn state() -> anyhow::Result<String> {
-        let script = "ip -oneline link | cut -d' ' -f2; ip -4 -brief address; ip -4 route show table all
+        let script = "ip -oneline link | cut -d' ' -f2; ip -brief address; ip route show table all
             nft --stateless list ruleset; cat /proc/sys/net/ipv4/ip_forward /proc/self/mountinfo; ls -A /run/pintle
+            grep -s . /proc/sys/net/ipv6/conf/*/forwarding /proc/sys/net/ipv6/conf/*/accept_ra || true
             find /sys/fs/cgroup -maxdepth 2 -name 'pintle-cluster-*'";
         run_quietly(Command::new("sh").args(["-ec", script]))
     }
@@ -112,7 +116,7 @@ impl LocalCluster {
     }
 
     /// The first server's address.
-    pub(crate) fn address(&self) -> anyhow::Result<Ipv4Addr> {
+    pub(crate) fn address(&self) -> anyhow::Result<IpAddr> {
         Ok(self.nodes()?.first().context("there is no node")?.address)
     }
 

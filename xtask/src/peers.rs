@@ -30,7 +30,7 @@ const KUBERNETES: [(&str, &str); 1] = [("./kubectl", "kubectl")];
 const API_SERVER: [(&str, &str); 1] = [("k8s.io/kubernetes/cmd/kube-apiserver", "kube-apiserver")];
 
 /// Kubernetes' e2e suite, its runner, and the programs of its images. A name in `.test` is a package's test binary.
-pub(crate) const E2E: [(&str, &str); 5] = [
+pub(crate) const E2E: [(&str, &str); 7] = [
     ("k8s.io/kubernetes/test/e2e", "e2e.test"),
     ("github.com/onsi/ginkgo/v2/ginkgo", "ginkgo"),
     ("k8s.io/kubernetes/test/images/agnhost", "agnhost"),
@@ -39,6 +39,11 @@ pub(crate) const E2E: [(&str, &str); 5] = [
         "regression-issue-74839",
     ),
     ("k8s.io/sample-apiserver", "sample-apiserver"),
+    (
+        "k8s.io/kubernetes/test/images/sample-device-plugin",
+        "sample-device-plugin",
+    ),
+    ("./hostpathplugin", "hostpathplugin"),
 ];
 
 /// Without optimization, the e2e suite is built in half the time.
@@ -53,7 +58,7 @@ const VERSION_LDFLAGS: &str = "-ldflags=-w -X k8s.io/component-base/version.gitV
 const UNMEASURED: [&str; 2] = ["-gcflags=k8s.io/...=-l -dwarf=false", "-ldflags=-w"];
 
 /// Files that tests need, and the Debian package each comes from.
-const PACKAGES: [(&str, &str); 27] = [
+const PACKAGES: [(&str, &str); 28] = [
     ("/usr/bin/etcd", "etcd-server"),
     ("/usr/bin/etcdctl", "etcd-client"),
     ("/usr/bin/protoc", "protobuf-compiler"),
@@ -62,6 +67,7 @@ const PACKAGES: [(&str, &str); 27] = [
     ("/usr/sbin/ip", "iproute2"),
     ("/usr/sbin/nft", "nftables"),
     ("/usr/sbin/iptables", "iptables"),
+    ("/usr/bin/wireguard-go", "wireguard-go"),
     ("/usr/bin/dig", "bind9-dnsutils"),
     ("/usr/bin/curl", "curl"),
     ("/usr/bin/openssl", "openssl"),

@@ -1,6 +1,6 @@
 // Kubernetes' e2e suite and the programs of its images, for `cargo xtask conformance`.
 //
-// The module has no package, so `go mod tidy` would empty it. After changing a version, update go.sum with
+// No package here imports them, so `go mod tidy` would drop them. After changing a version, update go.sum with
 // `go list -mod=mod -deps -test` and the packages that xtask/src/peers.rs lists.
 module pintle/tests/peers/e2e
 

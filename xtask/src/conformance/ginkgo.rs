@@ -1,6 +1,7 @@
 //! Selects tests of the e2e suite and runs them with ginkgo: first those that can share the cluster, then the others.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::num::NonZeroU16;
 use std::path::Path;
 use std::process::Command;
@@ -22,8 +23,14 @@ const DEFAULT: &str =
 const OTHER_AREAS: &str = "(sig-api-machinery || sig-apps || sig-auth || sig-cli || sig-node)";
 const SLOW: &str =
     "(Slow || Serial) && !Conformance && !Alpha && (sig-apps || sig-node || sig-scheduling)";
+/// Without the test that also needs SCTP in the kernel.
+const DUAL_STACK: &str = "Feature: consistsOf IPv6DualStack";
+/// Without the features that are off by default.
+const DRA: &str = "DRA && !Alpha && (Feature: isSubsetOf DynamicResourceAllocation)";
+/// These API versions are off by default, which their tests have no label for.
+const DRA_SKIPPED: &str = "with v1beta[12] API";
 
-/// Never beside the conformance tests: dynamic resource allocation is not implemented, and SSH would leave the namespaces.
+/// Never beside the conformance tests: dynamic resource allocation has its own suites, and SSH would leave the namespaces.
 const OTHERS_SKIPPED: &str = r"\[DRA\]|SSH";
 
 /// The tests whose images have no stand-in: CSI sidecars, an NFS server, CockroachDB, and a registry with its images.
@@ -76,6 +83,12 @@ pub(super) enum Suite {
     Storage,
     /// The e2e suite's slow and serial tests of sig-apps, sig-node and sig-scheduling
     Slow,
+    /// The e2e suite's dual-stack tests
+    DualStack,
+    /// The e2e suite's tests of dynamic resource allocation for GA features, on three nodes
+    Dra,
+    /// Those for the beta features that Kubernetes enables by default
+    DraBeta,
     /// Gateway API's conformance suite
     Gateway,
     /// The three-tier example
@@ -142,6 +155,7 @@ impl Ginkgo<'_> {
     }
 
     fn command(&self, cluster: &LocalCluster, phase: &Phase) -> anyhow::Result<Command> {
+        let server = SocketAddr::new(cluster.address()?, 6443);
         let mut command = cluster.client(&self.programs.join("ginkgo"));
         command
             .args(["--no-color", "--silence-skips"])
@@ -154,7 +168,7 @@ impl Ginkgo<'_> {
             .args(["--", "--provider=skeleton"])
             .arg(format!("--kubeconfig={}", cluster.kubeconfig().display()))
             // With the kubeconfig's loopback address, the test of HTTP proxies would skip itself.
-            .arg(format!("--host=https://{}:6443", cluster.address()?))
+            .arg(format!("--host=https://{server}"))
             .arg(format!("--kubectl-path={}", self.kubectl.display()))
             // Dumps use SSH. And no system pods are to be waited for, since Pintle's roles are not pods.
             .args(["--disable-log-dump", "--dump-logs-on-failure=false"])
@@ -172,7 +186,11 @@ impl Ginkgo<'_> {
 impl Selection {
     /// Whether tests may skip themselves, as many do where a cloud provider or a feature is missing.
     pub(super) fn may_skip(&self) -> bool {
-        self.others || self.suite.is_some()
+        match self.suite {
+            Some(Suite::DualStack | Suite::Dra | Suite::DraBeta) => false,
+            Some(_) => true,
+            None => self.others,
+        }
     }
 
     fn phases(&self) -> Vec<Phase> {
@@ -187,18 +205,23 @@ impl Selection {
             flags.extend(focus.map(|regex| format!("--focus={regex}")));
             let skipped = self.skip.iter().map(String::as_str);
             let skipped = skipped.chain(self.may_skip().then_some(OTHERS_SKIPPED));
+            let is_dra = matches!(self.suite, Some(Suite::Dra | Suite::DraBeta));
+            let skipped = skipped.chain(is_dra.then_some(DRA_SKIPPED));
             flags.extend(skipped.map(|regex| format!("--skip={regex}")));
             flags.extend(self.flags.iter().cloned());
             Phase { name, flags }
         };
         let parallel = |labels: &str| phase("parallel", self.procs, labels);
         let labels = match self.suite {
-            Some(Suite::Slow) => SLOW,
+            Some(Suite::Slow) => SLOW.to_owned(),
+            Some(Suite::Dra) => format!("{DRA} && !Beta"),
+            Some(Suite::DraBeta) => return vec![parallel(&format!("{DRA} && Beta"))],
+            Some(Suite::DualStack) => return vec![parallel(DUAL_STACK)],
             Some(Suite::Network) => return vec![parallel(&format!("{DEFAULT} && sig-network"))],
             Some(Suite::Storage) => return vec![parallel(&format!("{DEFAULT} && sig-storage"))],
             Some(_) => return vec![parallel("sig-network")],
             None if self.others => return vec![parallel(&format!("{DEFAULT} && {OTHER_AREAS}"))],
-            None => CONFORMANCE,
+            None => CONFORMANCE.to_owned(),
         };
         vec![
             parallel(&format!("{labels} && !{EXCLUSIVE}")),

@@ -60,7 +60,7 @@ const NGINX_CONF: &str = "\
 pid /tmp/nginx.pid;
 error_log stderr;
 events {}
-http { access_log off; server { listen 80; root /usr/share/nginx/html; } }
+http { access_log off; server { listen 80; listen [::]:80; root /usr/share/nginx/html; } }
 ";
 
 const PRINT_EFFECTIVE_UID: &str = r#"#include <stdio.h>
@@ -114,6 +114,8 @@ impl StandIns {
         let etcd = &single("usr/local/bin/etcd", Path::new("/usr/bin/etcd"))?;
         let apiserver = &single("sample-apiserver", &programs.join("sample-apiserver"))?;
         let resets = &single("server", &programs.join("regression-issue-74839"))?;
+        let proxy = &single("hostpathplugin", &programs.join("hostpathplugin"))?;
+        let devices = &single("sampledeviceplugin", &programs.join("sample-device-plugin"))?;
         let coredns = coredns.map(|it| single("coredns", it)).transpose()?;
         let with_agnhost = |extra: &[&Blob], command: &str| {
             let layers = [&[base, shell, tools, agnhost], extra].concat();
@@ -137,6 +139,10 @@ impl StandIns {
                 ),
                 ("etcd", running(&[base, etcd], &[])),
                 ("glibc-dns-testing", running(&[base, shell, tools], &["sh"])),
+                (
+                    "hostpathplugin",
+                    entered(&[base, proxy], &["/hostpathplugin"]),
+                ),
                 ("ipc-utils", running(&[base, shell, tools], &["sh"])),
                 ("kitten", with_agnhost(&[&pet("kitten")?], "test-webserver")),
                 (
@@ -160,6 +166,10 @@ impl StandIns {
                 (
                     "sample-apiserver",
                     entered(&[base, apiserver], &["/sample-apiserver"]),
+                ),
+                (
+                    "sample-device-plugin",
+                    entered(&[base, devices], &["/sampledeviceplugin"]),
                 ),
             ]),
         ))
