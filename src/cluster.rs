@@ -26,6 +26,7 @@ mod links;
 mod list;
 mod machine;
 mod mounts;
+mod network;
 mod nodes;
 mod process;
 mod rekey;

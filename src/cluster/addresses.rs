@@ -9,6 +9,7 @@ use nftables::Prefix;
 use serde::{Deserialize, Serialize};
 
 use super::host::BRIDGE;
+use super::network::{pool_of, subnet_of, to_ipv6};
 use super::state::{Name, Spec};
 use crate::machine::{Route, overlap};
 
@@ -42,15 +43,12 @@ pub(super) enum Invalid {
 }
 
 impl Subnet {
-    pub(super) const LENGTH: u8 = 24;
-
-    pub(super) fn prefix(self) -> Prefix {
-        Prefix::new(self.0.into(), Self::LENGTH).expect("24 is a prefix length")
+    fn prefix(self) -> Prefix {
+        subnet_of(self.0.into())
     }
 
-    /// The /16 that it shares with the other local clusters. The host's firewall has one exception for all of them.
     pub(super) fn pool(self) -> Prefix {
-        Prefix::new(self.0.into(), 16).expect("16 is a prefix length")
+        pool_of(self.0.into())
     }
 
     pub(super) fn gateway(self) -> Ipv4Addr {
@@ -105,9 +103,10 @@ impl Taken<'_> {
             let (network, interface) = (route.network, &route.interface);
             return Some(format!("overlaps this machine's {network} on {interface}"));
         }
+        let own = [subnet.prefix(), subnet_of(to_ipv6(subnet.0))];
         for (flag, default) in INNER_RANGES {
-            let range = value_of(self.arguments, flag).unwrap_or(default);
-            if range.parse().is_ok_and(|it| overlap(it, subnet.prefix())) {
+            let mut ranges = parse_ranges(value_of(self.arguments, flag).unwrap_or(default));
+            if let Some(range) = ranges.find(|range| own.iter().any(|it| overlap(*range, *it))) {
                 return Some(format!("overlaps the cluster's {flag} {range}"));
             }
         }
@@ -151,9 +150,22 @@ impl Taken<'_> {
     /// The pool of the existing clusters, including running ones of other state directories.
     fn pool(&self) -> Option<Prefix> {
         let running = self.routes.iter().find(|it| it.interface == BRIDGE);
-        let running = running.and_then(|it| Prefix::new(it.network.address(), 16).ok());
+        let running = running.map(|it| pool_of(it.network.address()));
         running.or_else(|| Some(self.clusters.first()?.1.subnet.pool()))
     }
+}
+
+/// The ranges in the nodes' flags, each with its flag; those of Services first.
+pub(super) fn given_ranges(arguments: &[String]) -> Vec<(&'static str, Prefix)> {
+    let ranges = INNER_RANGES.into_iter().flat_map(|(flag, _)| {
+        parse_ranges(value_of(arguments, flag).unwrap_or_default()).map(move |it| (flag, it))
+    });
+    ranges.collect()
+}
+
+/// Skips invalid ranges, which `up` reports.
+fn parse_ranges(list: &str) -> impl Iterator<Item = Prefix> {
+    list.split(',').filter_map(|it| it.trim().parse().ok())
 }
 
 /// The last value of a flag, given as `--flag=value` or `--flag value`.

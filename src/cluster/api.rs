@@ -1,5 +1,6 @@
 //! The administrator's access to a cluster, from the host.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -29,8 +30,8 @@ pub(super) fn url(cluster: &Cluster) -> String {
     format!("https://127.0.0.1:{}", cluster.spec.api_port)
 }
 
-pub(super) fn store_url(server: &Node) -> String {
-    format!("https://{}:{STORE_PORT}", server.address)
+pub(super) fn store_url(cluster: &Cluster, server: &Node) -> String {
+    url_of(cluster, server, STORE_PORT)
 }
 
 /// The administrator's kubeconfig for the host.
@@ -40,11 +41,7 @@ pub(super) fn kubeconfig(cluster: &Cluster) -> anyhow::Result<String> {
 
 /// The administrator's kubeconfig for one server's own address.
 pub(super) fn kubeconfig_of(cluster: &Cluster, server: &Node) -> anyhow::Result<String> {
-    kubeconfig_at(
-        cluster,
-        server,
-        &format!("https://{}:{API_PORT}", server.address),
-    )
+    kubeconfig_at(cluster, server, &url_of(cluster, server, API_PORT))
 }
 
 /// Makes the cluster the current context of the invoking user, and returns the file.
@@ -97,6 +94,11 @@ async fn await_object(client: &Client, path: &str, is_met: impl Fn(&Value) -> bo
     while !get().await.is_ok_and(|it| is_met(&it)) {
         tokio::time::sleep(POLL_INTERVAL * 2).await;
     }
+}
+
+fn url_of(cluster: &Cluster, server: &Node, port: u16) -> String {
+    let address = SocketAddr::new(cluster.spec.primary_ip(server), port);
+    format!("https://{address}")
 }
 
 fn kubeconfig_at(cluster: &Cluster, server: &Node, url: &str) -> anyhow::Result<String> {

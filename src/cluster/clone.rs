@@ -56,6 +56,8 @@ impl CloneCluster {
             });
             spec.nodes = nodes.collect();
             spec.nodes.sort_by_key(|it| !it.is_server);
+            spec.ip_family = original.ip_family;
+            spec.has_wireguard = original.has_wireguard;
             spec.images.clone_from(&original.images);
             spec.working_dir.clone_from(&original.working_dir);
             Ok(())
@@ -66,7 +68,7 @@ impl CloneCluster {
             drop(source);
             relay::start(cluster).await?;
             let (client, nodes) = (join::found(cluster).await?, cluster.spec.nodes.clone());
-            rekey::move_nodes(&client, &nodes[1..]).await?;
+            rekey::move_nodes(&cluster.spec, &client, &nodes).await?;
             join::begin(cluster, &nodes[0], &nodes[1..]).await?;
             join::finish(cluster, &client, &nodes).await?;
             rekey::rewrite_secrets(cluster, &client).await
@@ -106,7 +108,7 @@ async fn snapshot_of_leader(source: &Cluster, scratch: &Path) -> anyhow::Result<
     Cgroup::of(&source.home)?.thaw();
     loop {
         for server in source.reachable_servers() {
-            let (data_dir, url) = (source.home.data_dir(server), api::store_url(server));
+            let (data_dir, url) = (source.home.data_dir(server), api::store_url(source, server));
             let status = admin::store_status(&data_dir, &url).await;
             if status.is_ok_and(|it| {
                 it.header

@@ -8,6 +8,7 @@ use std::time::Instant;
 use anyhow::{Context, bail};
 
 use super::addresses::{Published, Subnet, Taken};
+use super::network::IpFamily;
 use super::state::{Cluster, MAX_SERVERS, Name, Spec, StateDir};
 use super::wait::{TimedOut, Timeout};
 use super::{api, boot_unit, host, images, join, lifecycle, machine, note, relay};
@@ -49,6 +50,12 @@ pub(super) struct Create {
     /// Number of further nodes, which run only pods
     #[arg(long, default_value_t = 0, value_name = "N", value_parser = clap::value_parser!(u8).range(..=240))]
     nodes: u8,
+    /// IP families of nodes, pods and Services
+    #[arg(long, value_enum, default_value_t = IpFamily::Ipv4, value_name = "FAMILY")]
+    ip_family: IpFamily,
+    /// Encrypt the pods' traffic between nodes with WireGuard
+    #[arg(long)]
+    wireguard: bool,
     /// Image to load, as with `pintle cluster load`; repeatable
     #[arg(long, value_name = "SOURCE")]
     image: Vec<PathBuf>,
@@ -81,10 +88,16 @@ pub(super) struct Placement {
 impl Create {
     pub(super) async fn run(&self, all: &StateDir, out: &mut dyn Write) -> anyhow::Result<()> {
         let mut flags = self.arguments.iter().filter_map(|it| it.split('=').next());
+        if flags.clone().any(|it| it == "--ip-family") {
+            bail!("--ip-family also determines the nodes' addresses: pass it before `--`");
+        }
         if let Some(flag) = flags.find(|it| RESERVED_FLAGS.contains(it)) {
             bail!("{flag} cannot be passed to the nodes of a local cluster: omit it");
         }
+        self.ip_family.check_ranges(&self.arguments)?;
         let describe = |spec: &mut Spec| {
+            spec.ip_family = self.ip_family;
+            spec.has_wireguard = self.wireguard;
             let servers = (0..self.servers).map(|_| true);
             let mut roles = servers.chain((0..self.nodes).map(|_| false));
             roles.try_for_each(|is_server| spec.add_node(is_server).map(drop))
@@ -106,7 +119,7 @@ impl Create {
 }
 
 impl Placement {
-    /// Makes a cluster: `describe` adds the nodes to its spec, and `build` starts it. A failure removes all of it.
+    /// Makes a cluster: `describe` completes its spec, and `build` starts it. A failure removes all of it.
     pub(super) async fn make(
         &self,
         all: &StateDir,
@@ -184,6 +197,8 @@ impl Placement {
         let mut spec = Spec {
             is_complete: false,
             subnet: taken.subnet(self.subnet)?,
+            ip_family: IpFamily::default(),
+            has_wireguard: false,
             api_port: taken.ports(self.api_port, &self.publish)?,
             published: self.publish.clone(),
             nodes: Vec::new(),
@@ -194,6 +209,7 @@ impl Placement {
             has_context: !self.no_kubeconfig,
         };
         describe(&mut spec)?;
+        spec.ip_family.check_host()?;
         all.add(name, spec)
     }
 }

@@ -9,7 +9,7 @@ use anyhow::Context;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::sync::Semaphore;
 
-use super::addresses::Subnet;
+use super::network::subnet_of;
 
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 /// After this, a query goes to the next resolver as well.
@@ -21,13 +21,13 @@ const MAX_IN_FLIGHT: usize = 512;
 const MAX_MESSAGE: usize = 4096;
 
 /// Serves on the gateway's address, and returns the UDP and the TCP socket.
-pub(super) async fn start(subnet: Subnet) -> anyhow::Result<[SocketAddr; 2]> {
-    let any = (subnet.gateway(), 0);
+pub(super) async fn start(gateway: IpAddr) -> anyhow::Result<[SocketAddr; 2]> {
+    let any = (gateway, 0);
     let failed = "failed to listen for DNS queries";
     let udp = UdpSocket::bind(any).await.context(failed)?;
     let tcp = TcpListener::bind(any).await.context(failed)?;
     let addresses = [udp.local_addr()?, tcp.local_addr()?];
-    let targets = move |client: SocketAddr| match subnet.prefix().contains(client.ip()) {
+    let targets = move |client: SocketAddr| match subnet_of(gateway).contains(client.ip()) {
         true => resolvers(),
         false => Vec::new(),
     };
@@ -37,7 +37,7 @@ pub(super) async fn start(subnet: Subnet) -> anyhow::Result<[SocketAddr; 2]> {
 }
 
 /// A node's `resolv.conf`: the host's, with the relay as the only server.
-pub(super) fn resolv_conf(subnet: Subnet) -> String {
+pub(super) fn resolv_conf(gateway: IpAddr) -> String {
     let host = std::fs::read_to_string(RESOLV_CONF).unwrap_or_default();
     let kept = host.lines().filter(|line| {
         matches!(
@@ -45,7 +45,7 @@ pub(super) fn resolv_conf(subnet: Subnet) -> String {
             Some("search" | "domain" | "options")
         )
     });
-    let server = format!("nameserver {}\n", subnet.gateway());
+    let server = format!("nameserver {gateway}\n");
     kept.fold(server, |text, line| text + line + "\n")
 }
 

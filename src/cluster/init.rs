@@ -15,7 +15,8 @@ use tokio::signal::unix::{self, SignalKind, signal};
 
 use super::cgroup::Cgroup;
 use super::mounts::{self, BIN_DIR, CONFIG, DATA_DIR};
-use super::state::{Cluster, MAX_SERVERS, Node};
+use super::network::{comma_separated, subnet_of};
+use super::state::{Cluster, MAX_SERVERS, Node, Spec};
 
 /// Exists on a node once Pintle has reported that it is ready.
 pub(super) const READY: &str = "/run/node/ready";
@@ -43,7 +44,9 @@ pub(super) async fn run(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     tokio::spawn(mark_ready(notifications));
     for attempt in 1.. {
         let (began, mut command) = (Instant::now(), pintle(cluster));
-        command.args(arguments(node)).args(&cluster.spec.arguments);
+        command
+            .args(arguments(&cluster.spec, node))
+            .args(&cluster.spec.arguments);
         let pid = spawn(command.env("NOTIFY_SOCKET", NOTIFY_SOCKET))?;
         tokio::select! {
             () = reap_until(pid, &mut exits) => {}
@@ -107,7 +110,11 @@ fn pintle(cluster: &Cluster) -> Command {
         .any(|it| it.to_lowercase().ends_with("_proxy"))
     {
         let own = ["NO_PROXY", "no_proxy"].map(|it| spec.environment.get(it).cloned());
-        let all = own.into_iter().flatten().chain([spec.subnet.to_string()]);
+        let subnets = spec
+            .gateways()
+            .into_iter()
+            .map(|it| subnet_of(it).to_string());
+        let all = own.into_iter().flatten().chain(subnets);
         let all = Vec::from_iter(all).join(",");
         command.env("NO_PROXY", &all).env("no_proxy", all);
     }
@@ -117,7 +124,7 @@ fn pintle(cluster: &Cluster) -> Command {
     command
 }
 
-fn arguments(node: &Node) -> Vec<String> {
+fn arguments(spec: &Spec, node: &Node) -> Vec<String> {
     let role = match node.is_server {
         // The further servers of a new cluster are added at once.
         true => [
@@ -132,9 +139,16 @@ fn arguments(node: &Node) -> Vec<String> {
     let common = [
         format!("--data-dir={DATA_DIR}"),
         format!("--node-name={}", node.name),
-        format!("--node-ip={}", node.address),
+        format!("--node-ip={}", comma_separated(&spec.node_ips(node))),
     ];
-    role.into_iter().chain(common).collect()
+    let mut all = Vec::from_iter(role.into_iter().chain(common));
+    if node.is_server && spec.ip_family.has_ipv6() {
+        all.push(format!("--ip-family={}", spec.ip_family.name()));
+    }
+    if node.is_server && spec.has_wireguard {
+        all.push("--wireguard".to_owned());
+    }
+    all
 }
 
 fn spawn(command: &mut Command) -> anyhow::Result<Pid> {

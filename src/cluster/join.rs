@@ -37,7 +37,7 @@ pub(super) async fn found(cluster: &Cluster) -> anyhow::Result<Client> {
         lifecycle::record(&data_dir, State::New)?;
     }
     // With a peer address from the start, it needs no restart to admit a second server.
-    record_peer(&data_dir, peer(server))?;
+    record_peer(&data_dir, peer(cluster, server))?;
     machine::boot(cluster, server).await?;
     let serving = async {
         wait::within(Duration::MAX, || data_dir.join("admin.kubeconfig").exists()).await;
@@ -90,7 +90,7 @@ pub(super) async fn finish(
 /// Takes a node out of the store and the API, as far as it has joined.
 pub(super) async fn leave(cluster: &Cluster, through: &Node, node: &Node) -> anyhow::Result<()> {
     let mut store = ClusterClient::new(store(cluster, through)?);
-    let (url, deadline) = (peer(node).url(), Instant::now() + CHANGE_TIMEOUT);
+    let (url, deadline) = (peer(cluster, node).url(), Instant::now() + CHANGE_TIMEOUT);
     loop {
         let removed = async {
             let members = store.member_list(MemberListRequest::default()).await?;
@@ -137,22 +137,26 @@ pub(super) async fn leave(cluster: &Cluster, through: &Node, node: &Node) -> any
 
 /// A transport to one server's store member.
 pub(super) fn store(cluster: &Cluster, server: &Node) -> anyhow::Result<Route> {
-    admin::store_at(&cluster.home.data_dir(server), &[api::store_url(server)])
+    admin::store_at(
+        &cluster.home.data_dir(server),
+        &[api::store_url(cluster, server)],
+    )
 }
 
 /// Leaves each server's data directory as `pintle join` does before its first start.
 async fn add_servers(cluster: &Cluster, through: &Node, servers: &[&Node]) -> anyhow::Result<()> {
     let mut members = Vec::new();
     for server in servers {
-        members = add_learner(store(cluster, through)?, server).await?;
+        members = add_learner(cluster, store(cluster, through)?, server).await?;
     }
     let member = |node: &Node| {
         members
             .iter()
-            .find(|it| it.peer_ur_ls.contains(&peer(node).url()))
+            .find(|it| it.peer_ur_ls.contains(&peer(cluster, node).url()))
     };
     let listed = cluster.servers().filter(|it| member(it).is_some());
-    let initial = Vec::from_iter(listed.map(|it| format!("{}={}", it.name, peer(it).url())));
+    let initial =
+        Vec::from_iter(listed.map(|it| format!("{}={}", it.name, peer(cluster, it).url())));
     let files = ClusterFiles::read(&cluster.home.data_dir(through))?;
     for server in servers {
         let data_dir = cluster.home.data_dir(server);
@@ -166,7 +170,7 @@ async fn add_servers(cluster: &Cluster, through: &Node, servers: &[&Node]) -> an
                 .flat_map(|it| it.client_ur_ls.clone())
                 .collect(),
             initial_cluster: Some(initial.join(",")),
-            ..peer(server)
+            ..peer(cluster, server)
         };
         record_peer(&data_dir, joined)?;
     }
@@ -174,10 +178,14 @@ async fn add_servers(cluster: &Cluster, through: &Node, servers: &[&Node]) -> an
 }
 
 /// Returns the members, with the new one.
-async fn add_learner(route: Route, server: &Node) -> anyhow::Result<Vec<Member>> {
+async fn add_learner(
+    cluster: &Cluster,
+    route: Route,
+    server: &Node,
+) -> anyhow::Result<Vec<Member>> {
     let (mut store, deadline) = (ClusterClient::new(route), Instant::now() + CHANGE_TIMEOUT);
     let request = MemberAddRequest {
-        peer_ur_ls: vec![peer(server).url()],
+        peer_ur_ls: vec![peer(cluster, server).url()],
         is_learner: true,
     };
     loop {
@@ -195,10 +203,10 @@ async fn add_learner(route: Route, server: &Node) -> anyhow::Result<Vec<Member>>
     }
 }
 
-fn peer(server: &Node) -> Peer {
+fn peer(cluster: &Cluster, server: &Node) -> Peer {
     Peer {
         name: server.name.clone(),
-        address: SocketAddr::from((server.address, PEER_PORT)),
+        address: SocketAddr::new(cluster.spec.primary_ip(server), PEER_PORT),
         id: None,
         others: Vec::new(),
         initial_cluster: None,

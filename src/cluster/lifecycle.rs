@@ -149,5 +149,5 @@ async fn power_off(home: &Home) -> anyhow::Result<()> {
     let are_gone = || processes.iter().all(|it| !it.is_running());
     wait::within(Duration::from_secs(60), are_gone).await;
     cgroup.remove().await?;
-    host::disconnect(home, spec.map(|it| it.subnet)).await
+    host::disconnect(home, spec.as_ref()).await
 }

@@ -1,11 +1,12 @@
 //! Links, addresses and routes in one network namespace, over rtnetlink.
 
 use std::fs::File;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::fd::{AsFd as _, AsRawFd as _};
 
 use anyhow::{Context, anyhow};
 use futures::TryStreamExt as _;
+use rtnetlink::packet_route::address::AddressHeaderFlags;
 use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute};
 use rtnetlink::{
     Handle, LinkBridge, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder,
@@ -13,7 +14,7 @@ use rtnetlink::{
 use rustix::io::Errno;
 use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space};
 
-use super::addresses::Subnet;
+use super::network::subnet_of;
 use super::process::on_thread;
 
 /// A netlink socket. It stays in the namespace in which it was opened.
@@ -136,17 +137,22 @@ impl Links {
         }
     }
 
-    pub(super) async fn add_address(&self, link: u32, address: Ipv4Addr) -> anyhow::Result<()> {
-        let request = self.0.address().add(link, address.into(), Subnet::LENGTH);
+    pub(super) async fn add_address(&self, link: u32, address: IpAddr) -> anyhow::Result<()> {
+        let length = subnet_of(address).length();
+        let mut request = self.0.address().add(link, address, length);
+        if address.is_ipv6() {
+            // During duplicate address detection, nothing could listen on it.
+            request.message_mut().header.flags |= AddressHeaderFlags::Nodad;
+        }
         let added = request.replace().execute().await;
         added.with_context(|| format!("failed to add the address {address}"))
     }
 
     /// Removes an address from a link, if that has it.
-    pub(super) async fn delete_address(&self, link: u32, address: Ipv4Addr) -> anyhow::Result<()> {
+    pub(super) async fn delete_address(&self, link: u32, address: IpAddr) -> anyhow::Result<()> {
         let failed = || format!("failed to remove the address {address}");
         let request = self.0.address().get().set_link_index_filter(link);
-        let found = request.set_address_filter(address.into()).execute();
+        let found = request.set_address_filter(address).execute();
         for message in found.try_collect::<Vec<_>>().await.with_context(failed)? {
             let deleted = self.0.address().del(message).execute().await;
             deleted.with_context(failed)?;
@@ -154,10 +160,13 @@ impl Links {
         Ok(())
     }
 
-    pub(super) async fn add_default_route(&self, gateway: Ipv4Addr) -> anyhow::Result<()> {
-        let route = RouteMessageBuilder::<Ipv4Addr>::new().gateway(gateway);
-        let added = self.0.route().add(route.build()).execute().await;
-        added.context("failed to add the default route")
+    pub(super) async fn add_default_route(&self, gateway: IpAddr) -> anyhow::Result<()> {
+        let route = match gateway {
+            IpAddr::V4(via) => RouteMessageBuilder::<Ipv4Addr>::new().gateway(via).build(),
+            IpAddr::V6(via) => RouteMessageBuilder::<Ipv6Addr>::new().gateway(via).build(),
+        };
+        let added = self.0.route().add(route).execute().await;
+        added.with_context(|| format!("failed to add the default route via {gateway}"))
     }
 }
 

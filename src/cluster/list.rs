@@ -1,12 +1,12 @@
 //! The listings of clusters and of nodes. They show the machines, and need no API server.
 
 use std::io::Write;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde::Serialize;
 
 use super::state::{Cluster, Node, StateDir};
-use super::{api, machine};
+use super::{api, machine, network};
 use crate::table::{self, Format};
 
 #[derive(Default, Serialize)]
@@ -16,6 +16,7 @@ struct ClusterEntry {
     status: &'static str,
     api: String,
     subnet: String,
+    ip_family: &'static str,
     published: Vec<String>,
     nodes: Vec<NodeEntry>,
 }
@@ -26,7 +27,9 @@ struct NodeEntry {
     name: String,
     role: &'static str,
     status: &'static str,
-    address: Ipv4Addr,
+    /// The first of `addresses`.
+    address: IpAddr,
+    addresses: Vec<IpAddr>,
     /// Of its process 1.
     pid: Option<u32>,
 }
@@ -78,7 +81,7 @@ pub(super) fn nodes(cluster: &Cluster, format: Format, out: &mut dyn Write) -> a
             it.name,
             it.role.into(),
             it.status.into(),
-            it.address.to_string(),
+            network::comma_separated(&it.addresses),
         ]
     });
     Ok(table::write(
@@ -104,6 +107,7 @@ fn describe(cluster: &Cluster) -> ClusterEntry {
         status,
         api: api::url(cluster),
         subnet: spec.subnet.to_string(),
+        ip_family: spec.ip_family.name(),
         published: spec.published.iter().map(ToString::to_string).collect(),
         nodes,
     }
@@ -121,7 +125,8 @@ fn describe_node(cluster: &Cluster, node: &Node) -> NodeEntry {
         name: node.name.clone(),
         role: if node.is_server { "server" } else { "node" },
         status,
-        address: node.address,
+        address: cluster.spec.primary_ip(node),
+        addresses: cluster.spec.node_ips(node),
         pid: init.map(|it| it.pid()),
     }
 }

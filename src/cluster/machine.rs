@@ -176,10 +176,12 @@ async fn plug_in(cluster: &Cluster, node: &Node) -> anyhow::Result<File> {
     let inside = Links::of(&namespace)?;
     inside.set_up("lo").await?;
     let link = inside.set_up("eth0").await?;
-    inside.add_address(link, node.address).await?;
-    inside
-        .add_default_route(cluster.spec.subnet.gateway())
-        .await?;
+    for address in cluster.spec.ip_family.on_link(node.address) {
+        inside.add_address(link, address).await?;
+    }
+    for gateway in cluster.spec.gateways() {
+        inside.add_default_route(gateway).await?;
+    }
     outside.index(&node.name).await?;
     Ok(namespace)
 }

@@ -39,7 +39,7 @@ pub(super) fn set_up(cluster: &Cluster, node: &Node, cgroup: &Cgroup) -> anyhow:
     mount_change("/", downstream).context("failed to detach the mounts from the host's")?;
     let (program, resolv_conf) = (
         std::env::current_exe()?,
-        dns::resolv_conf(cluster.spec.subnet),
+        dns::resolv_conf(cluster.spec.name_server()),
     );
     let directory = cluster.home.node_dir(node);
     // Opened before anything covers them.
@@ -75,7 +75,7 @@ pub(super) fn set_up(cluster: &Cluster, node: &Node, cgroup: &Cgroup) -> anyhow:
     populate(&program).context("failed to write the node's files")?;
     new("proc", "/proc", "")?;
     sys(cgroup).context("failed to mount /sys")?;
-    etc(node, &resolv_conf).context("failed to set up /etc")?;
+    etc(cluster, node, &resolv_conf).context("failed to set up /etc")?;
     // For `mountPropagation` of pods.
     let shared = MountPropagationFlags::SHARED | MountPropagationFlags::REC;
     mount_change("/", shared).context("failed to make the mounts shared")
@@ -111,17 +111,19 @@ fn sys(cgroup: &Cgroup) -> anyhow::Result<()> {
 }
 
 /// Covers `/etc` with an overlay. A file that is mounted over would reappear when the host replaces it.
-fn etc(node: &Node, resolv_conf: &str) -> anyhow::Result<()> {
+fn etc(cluster: &Cluster, node: &Node, resolv_conf: &str) -> anyhow::Result<()> {
     let (upper, work) = (format!("{ETC_LAYERS}/upper"), format!("{ETC_LAYERS}/work"));
     fs::create_dir_all(&upper)?;
     fs::create_dir(&work)?;
     let (name, address) = (&node.name, node.address);
     let hosts = fs::read_to_string("/etc/hosts").unwrap_or_default();
+    let ips = cluster.spec.node_ips(node);
+    let own = Vec::from_iter(ips.iter().map(|ip| format!("{ip} {name}"))).join("\n");
     let machine_id = format!("{:032x}\n", u128::from(address.to_bits()) | (1 << 127));
     for (file, text) in [
         ("resolv.conf", resolv_conf.to_owned()),
         ("hostname", format!("{name}\n")),
-        ("hosts", format!("{}\n{address} {name}\n", hosts.trim_end())),
+        ("hosts", format!("{}\n{own}\n", hosts.trim_end())),
         ("machine-id", machine_id),
     ] {
         fs::write(Path::new(&upper).join(file), text)?;

@@ -7,10 +7,11 @@ use anyhow::Context;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kube::Client;
+use proxy::wireguard::{KEY_ANNOTATION, TRUSTED_ANNOTATION};
 use reconcile::call::{self, text};
 use serde_json::{Value, json};
 
-use super::state::{Cluster, Node};
+use super::state::{Cluster, Node, Spec};
 use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::rotation;
 
@@ -73,18 +74,22 @@ pub(super) fn files(source: &ClusterFiles, scratch: &Path) -> anyhow::Result<Clu
 }
 
 /// Gives the copied Nodes their new addresses. A machine may take over a Node only if it has that Node's address.
-pub(super) async fn move_nodes(client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
+pub(super) async fn move_nodes(spec: &Spec, client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
     for node in nodes {
         let path = format!("/api/v1/nodes/{}", node.name);
         let moved = call::edit_at(client, &path, &format!("{path}/status"), |object| {
-            object["status"]["addresses"] = json!([
-                {"type": "InternalIP", "address": node.address},
-                {"type": "Hostname", "address": node.name},
-            ]);
+            let ips = spec.node_ips(node).into_iter();
+            let internal = ips.map(|ip| json!({"type": "InternalIP", "address": ip}));
+            let name = json!({"type": "Hostname", "address": node.name});
+            object["status"]["addresses"] = internal.chain([name]).collect();
             Ok(true)
         })
         .await;
-        moved.with_context(|| format!("failed to update the Node {}", node.name))?;
+        let failed = || format!("failed to update the Node {}", node.name);
+        moved.with_context(failed)?;
+        // After the move, or the running server would publish its old address again.
+        let reset = call::edit(client, &path, |it| Ok(remove_wireguard_identity(it))).await;
+        reset.with_context(failed)?;
     }
     Ok(())
 }
@@ -115,6 +120,15 @@ pub(super) async fn rewrite_secrets(cluster: &Cluster, client: &Client) -> anyho
         }
     }
     Ok(())
+}
+
+/// Whether the Node had a key or trusted addresses. The node publishes new ones, but may not replace the addresses.
+fn remove_wireguard_identity(node: &mut Value) -> bool {
+    let Some(Value::Object(annotations)) = node.pointer_mut("/metadata/annotations") else {
+        return false;
+    };
+    let removed = [KEY_ANNOTATION, TRUSTED_ANNOTATION].map(|it| annotations.remove(it));
+    removed.iter().any(Option::is_some)
 }
 
 /// Always true: the API server stores even an unchanged object again if it was read with an old key.

@@ -26,6 +26,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// Sets up the cluster's network and starts its relay. Nothing of an earlier start is left.
 pub(super) async fn start(cluster: &Cluster) -> anyhow::Result<()> {
     let (home, subnet) = (&cluster.home, cluster.spec.subnet);
+    cluster.spec.ip_family.check_host()?;
     let lock = host::lock()?;
     let taken = Taken {
         clusters: &[],
@@ -39,7 +40,7 @@ pub(super) async fn start(cluster: &Cluster) -> anyhow::Result<()> {
              `pintle cluster clone {name} NEW`"
         );
     }
-    let switch = host::connect(home, subnet).await?;
+    let switch = host::connect(home, &cluster.spec).await?;
     drop(lock);
     let log = home.path.join("relay.log");
     let mut command = process::helper(home, "run-relay", &log)?;
@@ -80,11 +81,11 @@ pub(super) async fn run(cluster: Cluster, out: &mut dyn Write) -> anyhow::Result
         let home = home.clone();
         tokio::spawn(forward(listener, move |_| nodes(&home, port, only_servers)));
     }
-    let dns = dns::start(spec.subnet).await?;
-    host::apply_rules(&home, spec.subnet, dns)?;
+    let dns = dns::start(spec.name_server()).await?;
+    host::apply_rules(&home, &spec, dns)?;
     writeln!(out, "{READY}")?;
     tokio::select! {
-        () = host::repair(&home, spec.subnet, dns) => Ok(()),
+        () = host::repair(&home, &spec, dns) => Ok(()),
         Err(error) = host::maintain_shared(spec.subnet) => Err(error),
     }
 }
@@ -120,10 +121,13 @@ async fn splice(mut client: TcpStream, targets: Vec<SocketAddr>) -> std::io::Res
 
 /// A port of the nodes that can be reached now.
 fn nodes(home: &Home, port: u16, only_servers: bool) -> Vec<SocketAddr> {
-    let nodes = home.spec().map(|it| it.nodes).unwrap_or_default();
+    let Ok(spec) = home.spec() else {
+        return Vec::new();
+    };
     let is_target = |node: &&Node| {
         (node.is_server || !only_servers) && !node.is_disconnected && home.init(node).is_some()
     };
-    let targets = nodes.iter().filter(is_target);
-    targets.map(|it| (it.address, port).into()).collect()
+    let targets = spec.nodes.iter().filter(is_target);
+    let ips = targets.flat_map(|it| spec.node_ips(it));
+    ips.map(|ip| SocketAddr::new(ip, port)).collect()
 }

@@ -21,6 +21,7 @@ use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::addresses::{Published, Subnet};
+use super::network::IpFamily;
 use super::process::Process;
 
 pub(super) const DEFAULT_DIR: &str = "/var/lib/pintle-clusters";
@@ -46,6 +47,10 @@ pub(super) struct Spec {
     /// False until `create` or `clone` has succeeded.
     pub(super) is_complete: bool,
     pub(super) subnet: Subnet,
+    #[serde(default)]
+    pub(super) ip_family: IpFamily,
+    #[serde(default)]
+    pub(super) has_wireguard: bool,
     /// The API's port on 127.0.0.1.
     pub(super) api_port: u16,
     pub(super) published: Vec<Published>,

@@ -26,6 +26,8 @@ fn a_subnet_avoids_the_networks_of_the_host_and_of_the_cluster() {
     assert_eq!(choose(&vpn, &[], None), "172.27.1.0/24");
     let pods = ["--cluster-cidr", "10.213.0.0/16"];
     assert_eq!(choose(&[], &pods, None), "172.27.1.0/24");
+    let dual = ["--cluster-cidr=10.7.0.0/16,fd7c:91e5:ad5::/48"];
+    assert_eq!(choose(&[], &dual, None), "172.27.1.0/24");
 
     assert!(choose(&vpn, &[], Some("10.1.1.0/24")).contains("10.0.0.0/8 on tun0"));
     assert!(choose(&[], &[], Some("10.100.0.0/24")).contains("--service-cidr 10.96.0.0/12"));
