@@ -1,7 +1,13 @@
-//! `pintle doctor`: checks whether this machine can run Pintle, and says what to do if not. It changes nothing,
-//! apart from the test pod of `--pod`.
+//! `pintle doctor`: checks whether this machine can run Pintle and reaches the cluster's other machines, and says what
+//! to do if not. It changes nothing, apart from the test pod of `--pod`.
 
+mod echo;
+mod paths;
+mod peer;
 mod pod;
+mod pod_path;
+mod ports;
+mod route;
 
 use std::io::Write;
 
@@ -15,7 +21,8 @@ use crate::up_flags::UpFlags;
 
 /// The flags of `up` that the checks depend on. The others are accepted too, so that a command line can be reused.
 const SHOWN: &str = "data-dir api-port store-port peer-port bind-address no-node service-cidr cluster-cidr \
-    node-cidr-mask-size node-ip container-runtime-endpoint no-firewall-rules node-name output pod";
+    node-cidr-mask-size node-ip container-runtime-endpoint no-firewall-rules node-name output pod ip-family wireguard \
+    wireguard-port";
 
 /// The flags of `pintle doctor`.
 #[derive(clap::Args)]
@@ -51,6 +58,9 @@ impl Doctor {
         }
         if let Err(error) = lifecycle.and_then(|it| it.check_intact()) {
             checks.push(Check::failure("state", format!("{error:#}")));
+        }
+        if subject.process.is_some() {
+            checks.extend(paths::checks(&subject));
         }
         if self.pod {
             checks.extend(pod::checks(&self.up.data_dir));
