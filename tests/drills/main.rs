@@ -16,6 +16,7 @@ mod kubelet_settings;
 mod laptop;
 mod local_clusters;
 mod network;
+mod networks;
 mod postgres;
 mod pressure;
 mod problems;

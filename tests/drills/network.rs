@@ -31,12 +31,12 @@ fn pods_talk_across_subnets_and_firewalls() {
     };
     let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 1));
     for machine in [&one, &two] {
-        shell(machine, FIREWALL);
+        machine.shell(FIREWALL);
     }
     one.start(&["up"]);
     // This pod is older than the tunnel.
     web(&one, &one);
-    assert_eq!(shell(&one, "ip link show type vxlan"), "");
+    assert_eq!(one.shell("ip link show type vxlan"), "");
     two.start(&["join", "--token", &token(&one, "node")]);
     web(&one, &two);
     for (from, to) in [("one", "two"), ("two", "one")] {
@@ -47,9 +47,9 @@ fn pods_talk_across_subnets_and_firewalls() {
     let download = |target: &str| format!("curl -sm 20 --noproxy '*' {target}/large | wc -c");
     let from_router = harness::netns::script(&download(&format!("{}:{port}", one.address)));
     assert_eq!(from_router.unwrap().trim(), SIZE);
-    assert_eq!(shell(&one, &download(&pod)), SIZE);
+    assert_eq!(one.shell(&download(&pod)), SIZE);
 
-    shell(&two, "ip link delete pintle-vxlan");
+    two.shell("ip link delete pintle-vxlan");
     await_download(&one, "one", "two");
 
     // A node serves its own pods only, and has no means to change that.
@@ -71,8 +71,8 @@ fn pods_talk_across_subnets_and_firewalls() {
     // The killed process has left rules for its port, which the new one replaces once it has all names.
     let sockets = "ss -Hlun src 10.99.1.2 | grep -o '10.99.1.2:[0-9]*' || true";
     assert!(eventually(LIMIT, || {
-        let address = shell(&two, sockets);
-        !address.is_empty() && shell(&two, "nft list table ip kube-proxy").contains(&address)
+        let address = two.shell(sockets);
+        !address.is_empty() && two.shell("nft list table ip kube-proxy").contains(&address)
     }));
     await_name(&two, "late");
     one.kill();
@@ -80,7 +80,7 @@ fn pods_talk_across_subnets_and_firewalls() {
 
     two.pintle(&["down"]);
     let left = "ip link show type vxlan; ip route show proto 80; nft list ruleset | grep -i pintle || true";
-    assert_eq!(shell(&two, left), "");
+    assert_eq!(two.shell(left), "");
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn servers_find_each_other_behind_firewalls_after_a_reboot() {
     };
     let (mut one, mut two) = (network.machine("one", 0), network.machine("two", 1));
     for machine in [&one, &two] {
-        shell(machine, &format!("{FIREWALL}\n{OPEN_STORE}"));
+        machine.shell(&format!("{FIREWALL}\n{OPEN_STORE}"));
     }
     one.start(&["up"]);
     two.start(&["join", "--token", &token(&one, "server")]);
@@ -102,7 +102,7 @@ fn servers_find_each_other_behind_firewalls_after_a_reboot() {
     for machine in [&mut one, &mut two] {
         machine.kill();
         machine.pintle(&["down"]);
-        shell(machine, &format!("nft flush ruleset\n{FIREWALL}"));
+        machine.shell(&format!("nft flush ruleset\n{FIREWALL}"));
     }
     one.respawn();
     two.respawn();
@@ -188,12 +188,6 @@ fn await_name(machine: &Machine, service: &str) {
     let dig = format!(
         "dig +short +time=1 +tries=1 @10.96.0.10 {service}.default.svc.cluster.local || true"
     );
-    let is_resolved = eventually(LIMIT, || shell(machine, &dig).starts_with("10."));
-    assert!(is_resolved, "{}", shell(machine, "nft list ruleset"));
-}
-
-fn shell(machine: &Machine, script: &str) -> String {
-    let done = output(machine.command("sh").args(["-ec", script]), LIMIT).unwrap();
-    assert!(done.status.success(), "{script}: {done:?}");
-    String::from_utf8_lossy(&done.stdout).trim().to_owned()
+    let is_resolved = eventually(LIMIT, || machine.shell(&dig).starts_with("10."));
+    assert!(is_resolved, "{}", machine.shell("nft list ruleset"));
 }

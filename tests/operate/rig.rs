@@ -6,6 +6,9 @@
 
 #![allow(dead_code, reason = "two test binaries share this module")]
 
+#[path = "rig/networking.rs"]
+mod networking;
+
 use std::cell::Cell;
 use std::fs::{self, File};
 use std::net::Ipv4Addr;
@@ -84,6 +87,7 @@ impl Network {
             namespace: link,
             directory,
             arguments: Vec::new(),
+            boot_scripts: Vec::new(),
             child: None,
         }
     }
@@ -100,6 +104,7 @@ pub(crate) struct Machine {
     /// The working directory of its commands, so that they find `pintle-data` by default.
     directory: PathBuf,
     arguments: Vec<String>,
+    boot_scripts: Vec<String>,
     child: Option<Child>,
 }
 
@@ -219,6 +224,9 @@ impl Machine {
             ip -n {link} link set eth0 up"#
         ))?;
         self.set_address(address);
+        for script in &self.boot_scripts {
+            self.try_shell(script)?;
+        }
         let state = Path::new("/run/pintle").join(id);
         sys::mount::unmount_below(&state)?;
         sys::fs::remove_tree(&state)?;
@@ -241,7 +249,7 @@ impl Machine {
     pub(crate) fn set_address(&mut self, address: Ipv4Addr) {
         let (link, subnet) = (&self.namespace, address.octets()[2]);
         netns::script(&format!(
-            "ip -n {link} address flush dev eth0
+            "ip -n {link} -4 address flush dev eth0
              ip -n {link} address add {address}/24 dev eth0
              ip -n {link} route add default via 10.99.{subnet}.254
              ip -all netns exec ip neighbour flush all

@@ -9,6 +9,15 @@ use crate::{api_check, apps, cargo, conda, critest, install, peers, run_visibly,
 const NODE_PACKAGE: &str = "kubernetes-node=1.34.3";
 /// The one that has the control plane.
 const SERVER_PACKAGE: &str = "kubernetes-server=1.34.3";
+const WIREGUARD_GO: (&str, &str) = ("/usr/bin/wireguard-go", "wireguard-go");
+/// Files that the network drills need, and the Debian package each comes from.
+const DRILL_PACKAGES: [(&str, &str); 5] = [
+    WIREGUARD_GO,
+    ("/usr/bin/wg", "wireguard-tools"),
+    ("/usr/bin/tcpdump", "tcpdump"),
+    ("/usr/sbin/conntrack", "conntrack"),
+    ("/usr/bin/python3", "python3"),
+];
 
 /// A suite outside the gate.
 #[derive(clap::Subcommand)]
@@ -37,7 +46,7 @@ pub(crate) enum Suite {
     DevicePlugin,
     /// Prometheus, Argo CD, cert-manager, Traefik, rsyslog, CoreDNS and Flannel as pods on two nodes (as root)
     Apps(apps::Options),
-    /// The operating drills of the manual: failed servers, restores, upgrades, expiring certificates (as root)
+    /// The operating drills of the manual: failed servers, restores, upgrades, expiring certificates, networks (as root)
     Drills,
     /// `kubeadm init` and `kubeadm join` with Pintle as every program (as root)
     Kubeadm,
@@ -99,6 +108,7 @@ pub(crate) fn run(workspace: &Path, suite: &Suite) -> anyhow::Result<()> {
             run_visibly(test("device_plugin")?.env("PINTLE_TEST_SAMPLE_DEVICE_PLUGIN", plugin))
         }
         Suite::Drills => {
+            peers::install(&DRILL_PACKAGES)?;
             peers::api_server(workspace)?;
             let postgres = crate::images::applications::write_postgres(workspace)?;
             let path = conda::path_with(workspace, "prometheus=2.34.0", "prometheus")?;
@@ -129,6 +139,7 @@ fn ha(workspace: &Path) -> anyhow::Result<()> {
 }
 
 fn operator(workspace: &Path) -> anyhow::Result<()> {
+    peers::install(&[WIREGUARD_GO])?;
     let mut operate = cargo_test(workspace, "operate")?;
     operate.args(["--", "operator::", "--nocapture"]);
     let is_replay = std::env::var_os("PINTLE_OPERATOR_SEED").is_some();
