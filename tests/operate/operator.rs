@@ -4,12 +4,13 @@
 //! seed ─▶ plan ─▶ actions ─▶ invariants, after each step
 //!                    └─ repair: follows the printed advice until the cluster is healthy
 //! ```
-//! The seed decides the disks and the steps, not their timing. tests/README.md lists the variables.
+//! The seed decides the features, the disks and the steps, not their timing. tests/README.md lists the variables.
 
 mod actions;
 mod app;
 mod cluster;
 mod disks;
+mod features;
 mod host;
 mod invariants;
 mod plan;
@@ -55,7 +56,7 @@ fn passes_isolated(seed: u64) -> bool {
 fn run(plan: &Plan) {
     let (began, network) = (Instant::now(), Network::new());
     println!("{plan}");
-    let mut cluster = Cluster::start(&network, &plan.layouts);
+    let mut cluster = Cluster::start(&network, &plan.layouts, plan.features);
     for (index, step) in plan.steps.iter().enumerate() {
         println!("{:>5.0?} step {}: {step}", began.elapsed(), index + 1);
         cluster.perform(*step);

@@ -12,8 +12,9 @@ use tokio::runtime::Runtime;
 
 use super::app::{App, Response};
 use super::disks::Disk;
+use super::features::Features;
 use super::host::Host;
-use super::plan::{NAMES, SERVERS};
+use super::plan::SERVERS;
 use crate::rig::{LIMIT, Network};
 
 pub(super) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
@@ -29,6 +30,7 @@ pub(super) struct Cluster {
     pub(super) backup: PathBuf,
     /// Release a2a9516 has neither `pintle volume` nor volume types.
     pub(super) has_volume_command: bool,
+    pub(super) features: Features,
     ca: String,
     admin: Config,
     runtime: Runtime,
@@ -43,13 +45,13 @@ pub(super) struct Writer {
 
 impl Cluster {
     /// Returns when each application has synced a row, and there is a backup.
-    pub(super) fn start(network: &Network, layouts: &[Vec<Disk>]) -> Self {
-        let host =
-            |(name, layout): (&&str, &Vec<Disk>)| Host::new(network.machine(name, 0), layout);
-        let mut hosts = Vec::from_iter(NAMES.iter().zip(layouts).map(host));
+    pub(super) fn start(network: &Network, layouts: &[Vec<Disk>], features: Features) -> Self {
+        let machines = features.machines(network).into_iter().zip(layouts);
+        let mut hosts =
+            Vec::from_iter(machines.map(|(machine, layout)| Host::new(machine, layout)));
         for index in 0..hosts.len() {
             let service = match index {
-                0 => vec!["up".to_owned()],
+                0 => features.up(),
                 _ => joining(&hosts[0], role(index)).unwrap(),
             };
             hosts[index].spawn(&service);
@@ -68,6 +70,7 @@ impl Cluster {
             has_volume_command: first.machine.try_pintle(&["volume", "--help"]).is_ok(),
             ca: first.ca().unwrap(),
             admin: admin.unwrap(),
+            features,
             runtime,
             hosts,
         };
@@ -78,6 +81,7 @@ impl Cluster {
 
     fn deploy(&mut self) {
         self.hosts[0].machine.apply(IMAGE_CLASS);
+        self.features.deploy(&self.hosts[0].machine);
         (0..self.apps.len()).for_each(|index| self.apply_app(index, 0));
         for (app, host) in self.apps.iter_mut().zip(&self.hosts) {
             let has_synced = || app.append(host.machine.address) == Response::Synced;

@@ -20,6 +20,7 @@ impl Cluster {
     pub(super) fn check_invariants(&mut self, step: usize) {
         self.check_data();
         self.check_single_cluster();
+        self.check_features();
         self.check_status(step);
         self.check_data();
     }

@@ -8,6 +8,7 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
 use super::disks::Disk;
+use super::features::Features;
 
 /// The names of the machines, servers first.
 pub(super) const NAMES: [&str; 4] = ["s1", "s2", "s3", "worker"];
@@ -15,6 +16,7 @@ pub(super) const SERVERS: usize = 3;
 
 pub(super) struct Plan {
     pub(super) seed: u64,
+    pub(super) features: Features,
     /// The disks of each machine.
     pub(super) layouts: Vec<Vec<Disk>>,
     pub(super) steps: Vec<Step>,
@@ -119,6 +121,7 @@ impl Plan {
         }
         Self {
             seed,
+            features: Features::of(seed),
             layouts,
             steps,
         }
@@ -177,7 +180,7 @@ fn pick<T: Copy>(random: &mut StdRng, all: &[T]) -> T {
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let layouts = Vec::from_iter(NAMES.iter().zip(&self.layouts));
-        writeln!(f, "seed {}: {layouts:?}", self.seed)?;
+        writeln!(f, "seed {}: {:?}, {layouts:?}", self.seed, self.features)?;
         let mut steps = self.steps.iter().zip(1..);
         steps.try_for_each(|(step, number)| writeln!(f, "{number:>4}. {step}"))
     }

@@ -46,6 +46,7 @@ impl Cluster {
         for host in &mut self.hosts {
             host.history = History::default();
         }
+        self.await_features();
     }
 }
 
