@@ -2,11 +2,13 @@
 //!
 //! `bench plane ...` measures the control plane at scale and beside Kubernetes' own; `bench apiserver` is short for
 //! `bench plane compare`. `bench node ...` measures a whole cluster on this machine, and `bench gateway` compares the
-//! built-in proxy with nginx. `bench failover ...` compares the store with etcd under faults, and `bench cluster`
-//! measures local clusters. All other arguments go to `load`, which compares the store with etcd.
+//! built-in proxy with nginx. `bench failover ...` compares the store with etcd under faults, `bench cluster`
+//! measures local clusters, and `bench wireguard` the encrypted pod network. All other arguments go to `load`, which
+//! compares the store with etcd.
 
 mod cluster;
 mod earlier;
+mod wireguard;
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -23,7 +25,7 @@ const KUBELET_PACKAGE: &str = "kubernetes-node=1.34.3";
 
 /// Builds what is measured, then runs the table; `arguments` go to the load generator.
 pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> {
-    // Nothing can be installed from within the namespaces of `bench cluster`.
+    // Nothing can be installed from within the namespaces of `bench cluster` and `bench wireguard`.
     if crate::isolation::binary().is_none() {
         crate::peers::run(workspace)?;
     }
@@ -41,6 +43,7 @@ pub(crate) fn run(workspace: &Path, arguments: &[String]) -> anyhow::Result<()> 
             node(workspace, rest)
         }
         Some((first, rest)) if first == "cluster" => cluster::run(workspace, rest),
+        Some((first, rest)) if first == "wireguard" => wireguard::run(workspace, rest),
         Some((first, rest)) if first == "failover" => failover(workspace, rest),
         Some((first, _)) if first == "gateway" => {
             cargo(workspace, &["build", "--release", "-p", "pintle"])?;
