@@ -1,11 +1,13 @@
 //! Operating system utilities shared by all components.
 //!
 //! - [`fs`]: private files and directories that survive a power cut.
+//! - [`net`]: IPv6 forwarding that keeps the default route.
 //! - [`open_files`]: the limit on open files, and accepting connections when it is reached.
 //! - [`process`]: CPU, memory and file descriptor usage of the current process.
 //! - [`systemd`]: readiness notification.
 
 pub mod fs;
+pub mod net;
 pub mod open_files;
 pub mod process;
 pub mod systemd;

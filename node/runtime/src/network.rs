@@ -67,8 +67,8 @@ pub struct Settings {
     pub bridge: String,
     /// The pod CIDR, if it is known before the kubelet provides it; one per IP family, comma-separated.
     pub pod_cidr: Option<String>,
-    /// The cluster CIDR. Traffic to it keeps the pod's source address; other traffic is masqueraded. If unset, only
-    /// traffic between pods on this node keeps it.
+    /// The cluster CIDR; one per IP family, comma-separated. Traffic to it keeps the pod's source address; other traffic
+    /// is masqueraded. If unset, only traffic between pods on this node keeps it.
     pub cluster_cidr: Option<String>,
     /// The CNI config directory. A config in it replaces the bridge.
     pub cni_conf_dir: PathBuf,

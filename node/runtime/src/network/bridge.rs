@@ -9,7 +9,7 @@
 //! through stale ARP and neighbor cache entries.
 
 use std::fs::File;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -23,6 +23,11 @@ use super::range::gateway;
 use super::{Error, Pod};
 
 const INTERFACE: &str = "eth0";
+/// The node needs a link-local address to solicit a pod's MAC address for a forwarded packet. The kernel's own is
+/// unusable for up to two seconds after the bridge gets its first pod.
+const LINK_LOCAL: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 1);
+/// The kernel removes IPv6 from a link with a smaller MTU.
+const IPV6_MIN_MTU: u32 = 1280;
 /// The sysctls that pass bridged packets through netfilter. Without them, a pod's reply to another pod on the same node
 /// would bypass the Service NAT that was applied to the request.
 const BRIDGE_RULES: [&str; 2] = [
@@ -66,8 +71,13 @@ impl Bridge {
         // An earlier attempt may have left the veth behind.
         bridge.netlink.delete(&outside).await?;
         let namespace = File::open(&pod.netns).map_err(Error::io("open", &pod.netns))?;
-        let inner = Netlink::within(&pod.netns).await?;
-        let first = allocation.addresses.first().copied().ok_or(Error::NoCidr)?;
+        // The IPv4 address if there is one, since those are reused soonest.
+        let first = allocation
+            .addresses
+            .iter()
+            .copied()
+            .min()
+            .ok_or(Error::NoCidr)?;
         let pair = VethPair {
             outside: &outside,
             inside: INTERFACE,
@@ -77,6 +87,10 @@ impl Bridge {
             mtu: bridge.mtu,
         };
         bridge.netlink.create_veth(&pair).await?;
+        configure_ipv6(&outside, false);
+        let ipv6 = ranges.iter().any(Prefix::is_ipv6);
+        let inner =
+            Netlink::within_after(&pod.netns, move || configure_ipv6(INTERFACE, ipv6)).await?;
         inner.up("lo").await?;
         let index = inner.up(INTERFACE).await?;
         for (address, range) in allocation.addresses.iter().zip(ranges) {
@@ -127,10 +141,22 @@ impl Bridge {
             None => Netlink::here()?,
         };
         let gateways: Vec<IpAddr> = ranges.iter().map(gateway).collect();
-        let first = gateways.first().copied().ok_or(Error::NoCidr)?;
+        let first = gateways.iter().copied().min().ok_or(Error::NoCidr)?;
         let index = netlink
             .create_bridge(&self.name, mac_address(first))
             .await?;
+        let (name, ipv6) = (self.name.clone(), ranges.iter().any(Prefix::is_ipv6));
+        super::blocking(move || configure_ipv6(&name, ipv6)).await;
+        let mut mtu = netlink.mtu_of_default_route(false).await;
+        if ipv6 {
+            netlink.add_address(index, LINK_LOCAL.into(), 64).await?;
+            let other = netlink.mtu_of_default_route(true).await;
+            mtu = mtu
+                .into_iter()
+                .chain(other)
+                .min()
+                .map(|it| it.max(IPV6_MIN_MTU));
+        }
         netlink.keep_addresses(index, &gateways).await?;
         for range in ranges {
             netlink
@@ -139,7 +165,7 @@ impl Bridge {
         }
         forward(ranges).await?;
         let created = Ready {
-            mtu: netlink.mtu_of_default_route().await,
+            mtu,
             netlink,
             ranges: ranges.to_vec(),
             index,
@@ -175,13 +201,26 @@ pub(super) fn enable_forwarding(ranges: &[Prefix]) -> Result<(), Error> {
     if ranges.iter().any(|range| !range.is_ipv6()) {
         settings.push("/proc/sys/net/ipv4/ip_forward".into());
     }
-    if ranges.iter().any(|range| range.is_ipv6()) {
-        settings.push("/proc/sys/net/ipv6/conf/all/forwarding".into());
-    }
     for path in settings {
         set(&path, "1").map_err(Error::io("set", &path))?;
     }
+    if ranges.iter().any(Prefix::is_ipv6) {
+        let failed = Error::io("enable forwarding in", Path::new("/proc/sys/net/ipv6"));
+        osutil::net::enable_ipv6_forwarding().map_err(failed)?;
+    }
     Ok(())
+}
+
+/// Makes the bridge or a veth ignore pods that pose as routers, also in an IPv4 cluster, and skip duplicate
+/// address detection.
+fn configure_ipv6(interface: &str, has_address: bool) {
+    let keys = ["accept_ra", "accept_redirects", "accept_dad"].into_iter();
+    for key in keys.chain(has_address.then_some("disable_ipv6")) {
+        let path = format!("/proc/sys/net/ipv6/conf/{interface}/{key}");
+        if let Err(error) = set(Path::new(&path), "0") {
+            tracing::warn!(%error, path, "failed to set sysctl");
+        }
+    }
 }
 
 /// The name of the host end of a pod's veth pair. Sandbox IDs are random, so a part suffices.

@@ -21,6 +21,9 @@ use tokio::sync::oneshot;
 
 use super::Error;
 
+/// The index of `lo`, which IPv6 routes of the type `unreachable` name.
+const LOOPBACK: u32 = 1;
+
 /// A socket in one network namespace, which any thread may use.
 #[derive(Clone, Debug)]
 pub(super) struct Netlink {
@@ -76,11 +79,21 @@ impl Netlink {
 
     /// Opens a socket in the network namespace at this path.
     pub(super) async fn within(path: &Path) -> Result<Self, Error> {
+        Self::within_after(path, || ()).await
+    }
+
+    /// As [`Self::within`], and runs `prepare` in that namespace.
+    pub(super) async fn within_after(
+        path: &Path,
+        prepare: impl FnOnce() + Send + 'static,
+    ) -> Result<Self, Error> {
         let failed = || Error::io("enter", path);
         let namespace = File::open(path).map_err(failed())?;
         let (sender, receiver) = oneshot::channel();
         // If the caller has been cancelled, the handle is dropped, which ends the thread.
-        connect(Some(namespace), move |opened| _ = sender.send(opened)).map_err(failed())?;
+        let reply =
+            move |opened: io::Result<Handle>| _ = sender.send(opened.inspect(|_| prepare()));
+        connect(Some(namespace), reply).map_err(failed())?;
         let opened = receiver.await.map_err(io::Error::other).flatten();
         opened.map(|handle| Self { handle }).map_err(failed())
     }
@@ -240,10 +253,13 @@ impl Netlink {
         }
     }
 
-    /// The smallest MTU of the interfaces with a default route, if any.
-    pub(super) async fn mtu_of_default_route(&self) -> Option<u32> {
+    /// The smallest MTU of the interfaces with a default route of this IP family, if any.
+    pub(super) async fn mtu_of_default_route(&self, ipv6: bool) -> Option<u32> {
         use rtnetlink::packet_route::route::RouteAttribute;
-        let all = RouteMessageBuilder::<Ipv4Addr>::new().build();
+        let all = match ipv6 {
+            true => RouteMessageBuilder::<Ipv6Addr>::new().build(),
+            false => RouteMessageBuilder::<Ipv4Addr>::new().build(),
+        };
         let routes = self.handle.route().get(all).execute();
         let routes: Vec<_> = routes.try_collect().await.ok()?;
         let mut smallest = None;
@@ -252,7 +268,7 @@ impl Netlink {
                 .attributes
                 .iter()
                 .find_map(|attribute| match attribute {
-                    RouteAttribute::Oif(index) => Some(*index),
+                    RouteAttribute::Oif(index) if *index != LOOPBACK => Some(*index),
                     _ => None,
                 });
             let Some(out) = out.filter(|_| route.header.destination_prefix_length == 0) else {

@@ -3,7 +3,7 @@
 //! ```text
 //! prerouting, output ─ -100 ─▶ host ports: to this node, at a port that a pod has ─▶ that pod
 //! postrouting ─ 100 ─▶ masquerade traffic that leaves the cluster, or whose replies would bypass the node
-//! prerouting ─ -300 ─▶ block pod traffic to the node's loopback addresses
+//! prerouting ─ -300 ─▶ block pod traffic to the node's loopback addresses, and pods' router advertisements
 //! ```
 //!
 //! There is one table per IP family, named after the bridge. A table is replaced atomically whenever its rules change.
@@ -31,6 +31,9 @@ const HOST_IP_MAP: &str = "host-ports-at";
 const MASQUERADE_MARK: u32 = 0x2000;
 /// The priority before conntrack, where replies to loopback clients are still addressed to the bridge.
 const RAW: i32 = -300;
+const ICMPV6: u8 = 58;
+/// The ICMPv6 types of router advertisements and redirects.
+const ROUTER_MESSAGES: [u8; 2] = [134, 137];
 
 /// The inputs of the nftables rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -111,10 +114,26 @@ impl Rules {
                     batch.replace_table(&table);
                     self.add_masquerade_rules(&mut batch, &table, pods, cluster);
                     self.add_host_port_rules(&mut batch, &table, pods);
+                    if ipv6 {
+                        self.add_router_guard(&mut batch, &table);
+                    }
                 }
             }
         }
         batch
+    }
+
+    /// Also protects pods that accept advertisements, such as those that an earlier release has attached.
+    fn add_router_guard(&self, batch: &mut Batch, table: &Table) {
+        batch.add_chain(table, &Chain::filter("guard", Hook::Prerouting, RAW));
+        for kind in ROUTER_MESSAGES {
+            let rule = Rule::new()
+                .is(Field::InputInterface, Value::interface(&self.bridge))
+                .is(Field::Protocol, ICMPV6)
+                // The type and code are where other protocols have this port. Receivers require the code 0.
+                .is(Field::SourcePort, u16::from_be_bytes([kind, 0]));
+            batch.add_rule(table, "guard", &rule.drop().comment("pods are no routers"));
+        }
     }
 
     fn add_masquerade_rules(
@@ -201,9 +220,9 @@ impl Rules {
                     &to_local.clone().from(&loopback).mark(MASQUERADE_MARK),
                 );
             }
-            // ::1 cannot leave its interface.
+            // The source ::1 cannot leave its interface. A client with another source reaches a host port at ::1.
             let to_local = if ipv6 && hook == Hook::Output {
-                to_local.is_not(Field::Ip6Destination, Ipv6Addr::LOCALHOST)
+                to_local.is_not(Field::Ip6Source, Ipv6Addr::LOCALHOST)
             } else {
                 to_local
             };

@@ -22,12 +22,8 @@ pub(crate) fn next(
     let width = if range.is_ipv6() { 128 } else { 32 };
     let size = 1_u128.checked_shl(width - u32::from(range.length()));
     let last = size.map_or(u128::MAX, |size| size - 1);
-    // The last IPv4 address is the broadcast address.
-    let last = if range.is_ipv6() {
-        last
-    } else {
-        last.checked_sub(1)?
-    };
+    // The last address is for broadcasts in IPv4, and the node's tunnel device has it in IPv6.
+    let last = last.checked_sub(1)?;
     let start = after
         .filter(|after| range.contains(*after))
         .map_or(2, |after| number(after) - base + 1);

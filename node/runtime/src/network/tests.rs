@@ -142,6 +142,26 @@ fn pods_reach_each_other_and_the_node() {
 }
 
 #[test]
+fn a_running_node_gains_a_second_pod_cidr() {
+    on_node(|| async {
+        let state = tempfile::tempdir().unwrap();
+        let network = Network::open(settings(state.path())).await.unwrap();
+        let (old, new) = (Namespace::new(), Namespace::new());
+        network.set_pod_cidr("fd99::/64");
+        network.attach(&pod("old", &old)).await.unwrap();
+        network.set_pod_cidr("fd99::/64,10.99.7.0/24");
+        let addresses = network.attach(&pod("new", &new)).await.unwrap();
+        assert_eq!(format!("{addresses:?}"), "[fd99::3, 10.99.7.2]");
+        let call = |from: &Path, target, to: &Path| source_ip(from, target, to).unwrap();
+        assert_eq!(call(&old.path(), "[fd99::3]:80", &new.path()), "fd99::2");
+        assert_eq!(
+            call(Path::new(NODE), "10.99.7.2:80", &new.path()),
+            "10.99.7.1"
+        );
+    });
+}
+
+#[test]
 fn the_network_state_survives_a_restart() {
     on_node(|| async {
         let state = tempfile::tempdir().unwrap();

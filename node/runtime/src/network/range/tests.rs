@@ -53,4 +53,8 @@ fn allocation_stays_within_cidrs_of_every_size() {
     ] {
         assert_eq!(next(&range(text), None, |_| false), first.map(ip), "{text}");
     }
+    assert_eq!(
+        next(&range("fd00::/126"), None, |it| it == ip("fd00::2")),
+        None
+    );
 }
