@@ -207,5 +207,7 @@ pub(crate) fn count_local<'a>(
         .collect();
     found.sort_unstable();
     found.dedup();
-    found.len()
+    // A dual-stack pod is in the slices of both families.
+    let ipv6 = found.iter().filter(|it| it.is_ipv6()).count();
+    ipv6.max(found.len() - ipv6)
 }

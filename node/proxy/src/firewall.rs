@@ -5,7 +5,7 @@
 //! host's firewall itself. [`policy`] defines what is allowed; [`placement`] puts it behind the administrator's
 //! explicit rules and ahead of the default deny. A host without a default-deny chain is not changed.
 //!
-//! Firewalls are restarted and reloaded at any time, so the ruleset's generation is polled. IPv4 only.
+//! Firewalls are restarted and reloaded at any time, so the ruleset's generation is polled.
 
 mod command;
 mod firewalld;
@@ -17,7 +17,7 @@ mod survey;
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -40,11 +40,12 @@ const BACKOFF_POLLS: u64 = 15;
 /// Attempts between repeated warnings.
 const WARN_EVERY: u32 = 20;
 /// Pintle's tables, which are no firewalls.
-const OWN_TABLES: [&str; 4] = [
+const OWN_TABLES: [&str; 5] = [
     "pintle-policy",
     crate::table::NAME,
     crate::uplink::TABLE,
     crate::routes::VXLAN_DEVICE,
+    crate::wireguard::TABLE,
 ];
 
 /// The exceptions that one node needs in its host's firewall.
@@ -52,7 +53,7 @@ const OWN_TABLES: [&str; 4] = [
 pub struct Firewall {
     /// The bridge that local pods are attached to.
     pub interface: String,
-    /// The IPv4 pod CIDR of the whole cluster.
+    /// The pod CIDR of the whole cluster, unless [`Firewall::run_for`] is given others.
     pub cluster_cidr: Prefix,
     /// A directory that is emptied at boot; it records what was added to firewalld.
     pub state_dir: PathBuf,
@@ -72,7 +73,7 @@ enum Backend {
 struct Progress {
     generation: Option<u32>,
     backends: Vec<Backend>,
-    servers: BTreeSet<Ipv4Addr>,
+    servers: BTreeSet<IpAddr>,
     /// The policy of the last successful reconcile.
     applied: Option<Policy>,
     /// Tables that a warning has been logged about.
@@ -93,14 +94,37 @@ impl Firewall {
         servers: watch::Receiver<BTreeSet<Ipv4Addr>>,
         stop: CancellationToken,
     ) {
+        let current = move || -> BTreeSet<IpAddr> {
+            servers.borrow().iter().copied().map(IpAddr::V4).collect()
+        };
+        self.maintain(&[self.cluster_cidr], current, stop).await;
+    }
+
+    /// As [`Firewall::run_with_servers`], for pod CIDRs and machines of either IP family.
+    pub async fn run_for(
+        self,
+        cluster: Vec<Prefix>,
+        machines: watch::Receiver<BTreeSet<IpAddr>>,
+        stop: CancellationToken,
+    ) {
+        let current = move || machines.borrow().clone();
+        self.maintain(&cluster, current, stop).await;
+    }
+
+    async fn maintain(
+        &self,
+        cluster: &[Prefix],
+        machines: impl Fn() -> BTreeSet<IpAddr>,
+        stop: CancellationToken,
+    ) {
         let reconciling = async {
             let (mut progress, mut failures) = (Progress::default(), 0);
             for poll in 0_u64.. {
                 if failures < QUIET_FAILURES || poll % BACKOFF_POLLS == 0 {
-                    let current = servers.borrow().clone();
+                    let current = machines();
                     let slow = poll % SLOW_POLLS == 0 || current != progress.servers;
                     progress.servers = current;
-                    match self.poll(&mut progress, slow).await {
+                    match self.poll(cluster, &mut progress, slow).await {
                         Ok(()) => failures = 0,
                         Err(error) => {
                             progress.generation = None;
@@ -134,7 +158,12 @@ impl Firewall {
         result
     }
 
-    async fn poll(&self, progress: &mut Progress, slow: bool) -> io::Result<()> {
+    async fn poll(
+        &self,
+        cluster: &[Prefix],
+        progress: &mut Progress,
+        slow: bool,
+    ) -> io::Result<()> {
         // Read before the ruleset, so that a change during the reconcile triggers another.
         let generation = crate::netlink::blocking(nftables::generation).await;
         let generation = Some(generation.map_err(io::Error::other)?);
@@ -147,19 +176,26 @@ impl Firewall {
             progress.generation = generation;
         }
         let legacy = legacy();
-        if progress.backends.is_empty() && legacy.is_none() {
+        if progress.backends.is_empty() && legacy.is_empty() {
             return Ok(());
         }
         let policy = Policy {
             interface: self.interface.clone(),
-            cluster_cidr: self.cluster_cidr,
-            peers: &crate::routes::ipv4_gateways().await? | &progress.servers,
+            cluster: cluster.to_vec(),
+            peers: &crate::routes::peers().await? | &progress.servers,
+            wireguard: crate::wireguard::listener().await,
         };
         let rewrite = progress.applied.as_ref() != Some(&policy);
         let backends = progress.backends.iter().filter(|_| changed || rewrite);
         let mut result = Ok(());
         for backend in backends.chain(&legacy) {
             result = result.and(match backend {
+                Backend::Iptables(Iptables { family, .. })
+                | Backend::Nft(Table { family, .. }, _)
+                    if !policy.concerns(*family) =>
+                {
+                    Ok(())
+                }
                 Backend::Iptables(iptables) => iptables.reconcile(&policy, rewrite).await,
                 Backend::Firewalld => firewalld::reconcile(&policy, &self.state_dir).await,
                 Backend::Nft(table, chains) if nft::is_host_firewall(table) => {
@@ -197,6 +233,7 @@ impl Firewall {
 async fn detect() -> io::Result<Vec<Backend>> {
     let list = || -> Result<Vec<FilterChain>, nftables::Error> {
         let mut chains = nftables::filter_chains(Family::Ip)?;
+        chains.extend(nftables::filter_chains(Family::Ip6)?);
         chains.extend(nftables::filter_chains(Family::Inet)?);
         Ok(chains)
     };
@@ -216,20 +253,34 @@ fn classify(chains: &[FilterChain]) -> Option<Backend> {
     let is_builtin = |chain: &FilterChain| {
         Direction::of(chain.hook).is_some_and(|direction| direction.builtin() == chain.name)
     };
-    let by_iptables = table.family == Family::Ip && chains.iter().all(is_builtin);
+    let iptables = Iptables {
+        family: table.family,
+        is_legacy: false,
+    };
+    let by_iptables = table.family != Family::Inet && chains.iter().all(is_builtin);
     match table.name.as_str() {
         "firewalld" => Some(Backend::Firewalld),
         "mangle" | "raw" | "security" if by_iptables => None,
-        "filter" if by_iptables && Iptables::Nft.program().is_some() => {
-            Some(Backend::Iptables(Iptables::Nft))
+        "filter" if by_iptables && iptables.program().is_some() => {
+            Some(Backend::Iptables(iptables))
         }
         _ => Some(Backend::Nft(table.clone(), chains.to_vec())),
     }
 }
 
 /// Legacy iptables, if its filter table is loaded. Running the program to find out would load it.
-fn legacy() -> Option<Backend> {
-    let tables = std::fs::read_to_string("/proc/net/ip_tables_names").ok()?;
-    let loaded = tables.lines().any(|table| table == "filter");
-    (loaded && Iptables::Legacy.program().is_some()).then_some(Backend::Iptables(Iptables::Legacy))
+fn legacy() -> Vec<Backend> {
+    let find = |(family, name): (Family, &str)| {
+        let tables = std::fs::read_to_string(format!("/proc/net/{name}_tables_names")).ok()?;
+        let loaded = tables.lines().any(|table| table == "filter");
+        let iptables = Iptables {
+            family,
+            is_legacy: true,
+        };
+        (loaded && iptables.program().is_some()).then_some(Backend::Iptables(iptables))
+    };
+    [(Family::Ip, "ip"), (Family::Ip6, "ip6")]
+        .into_iter()
+        .filter_map(find)
+        .collect()
 }

@@ -210,7 +210,7 @@ impl View<'_> {
         let mut spare = self.host.addresses.clone();
         spare.retain(|ip| {
             let is_in = |networks: &[Prefix]| networks.iter().any(|it| it.contains(*ip));
-            ip.is_ipv4()
+            !crate::netlink::is_link_local(*ip)
                 && !ip.is_loopback()
                 && !is_in(&self.reserved.networks)
                 && (allowed.is_empty() || is_in(allowed))
@@ -228,7 +228,18 @@ impl View<'_> {
             .iter()
             .any(|ip| self.machines.own.contains(ip));
         let has_aliases = is_here && service.has_built_in_balancer && !service.requests_balancer_ip;
-        let aliases = Vec::from_iter(spare.iter().copied().filter(|_| has_aliases));
+        let is_served = |ip: &IpAddr| {
+            service
+                .cluster_ips
+                .iter()
+                .any(|it| it.is_ipv6() == ip.is_ipv6())
+        };
+        let aliases = Vec::from_iter(
+            spare
+                .iter()
+                .copied()
+                .filter(|ip| has_aliases && is_served(ip)),
+        );
         for &ip in &aliases {
             // The add-on holds sockets only at the node's own address.
             let origin = match self.machines.own.contains(&ip) {
@@ -282,7 +293,7 @@ impl View<'_> {
             TCP => {
                 self.reserved.ports.contains(&port.port) || machines.api_servers.contains(&address)
             }
-            UDP => port.port == VXLAN_PORT,
+            UDP => port.port == VXLAN_PORT || Some(port.port) == self.host.wireguard_port,
             _ => false,
         };
         // A load balancer such as kube-vip puts its own address on an interface, and all its ports are the Service's.

@@ -3,14 +3,10 @@
 use std::path::Path;
 
 /// The sysctls that must be enabled, each with the consequence if it is not.
-const SETTINGS: [(&str, &str); 4] = [
+const SETTINGS: [(&str, &str); 3] = [
     (
         "net/ipv4/ip_forward",
         "pods are unreachable from other hosts",
-    ),
-    (
-        "net/ipv6/conf/all/forwarding",
-        "pods are unreachable from other hosts over IPv6",
     ),
     // Replies between pods on one bridge would bypass nftables, and come from the wrong address.
     (
@@ -25,11 +21,16 @@ const SETTINGS: [(&str, &str); 4] = [
 
 /// Enables the sysctls. Skips those that the kernel lacks, and warns about those that cannot be set.
 ///
-/// IPv6 forwarding is left alone without `ipv6`: with it the kernel ignores router advertisements, and the host loses
-/// its IPv6 default route.
-pub(crate) fn prepare(ipv6: bool) {
+/// Forwarding is enabled only for the IP families in use.
+pub(crate) fn prepare(ipv4: bool, ipv6: bool) {
+    if ipv6
+        && let Err(error) = osutil::net::enable_ipv6_forwarding()
+        && error.kind() != std::io::ErrorKind::NotFound
+    {
+        tracing::warn!(%error, "failed to enable IPv6 forwarding: pods are unreachable from other hosts");
+    }
     for (name, consequence) in SETTINGS {
-        if !ipv6 && name.starts_with("net/ipv6/") {
+        if !ipv4 && name.starts_with("net/ipv4/") {
             continue;
         }
         let path = Path::new("/proc/sys").join(name);

@@ -11,8 +11,8 @@
 //! take over from the other. [`routes`] makes pods on other nodes reachable, which Kubernetes leaves to network plugins.
 //! Two Services survive the failure of a server sooner than their EndpointSlices show it: see [`probe`] and [`local_dns`].
 //!
-//! The layers, from the top: `run`, `sync` and `firewall`; `guard`, `health`, `table`, `flows` and `uplink`; `source`,
-//! `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `host`, `netlink` and `metrics`.
+//! The layers, from the top: `run`, `sync` and `firewall`; `guard`, `health`, `table`, `flows` and `uplink`; `wireguard`;
+//! `source`, `rules` and `routes`; `endpoint` and `local_dns`; `service`, `layout`, `probe`, `host`, `netlink` and `metrics`.
 
 mod endpoint;
 pub mod firewall;
@@ -33,6 +33,7 @@ mod source;
 mod sync;
 mod table;
 pub mod uplink;
+pub mod wireguard;
 
 use async_trait::async_trait;
 use kube::Client;
@@ -114,8 +115,9 @@ impl Proxy {
         dns: watch::Receiver<Option<LocalDns>>,
         reserved: Option<Reserved>,
     ) -> Result<(), Error> {
-        let ipv6 = self.pods.is_empty() || self.pods.iter().any(Prefix::is_ipv6);
-        netlink::blocking(move || host::prepare(ipv6)).await;
+        let has = |ipv6| self.pods.is_empty() || self.pods.iter().any(|it| it.is_ipv6() == ipv6);
+        let (ipv4, ipv6) = (has(false), has(true));
+        netlink::blocking(move || host::prepare(ipv4, ipv6)).await;
         let guard = reserved.map(|it| Guard::new(it, self, &client));
         let all_nodes = guard.is_some();
         let settings = Settings {

@@ -1,9 +1,15 @@
-//! Keeps netlink calls off the async threads. The kernel does a request's work within `send`, and makes even the
+//! Shared netlink calls, kept off the async threads. The kernel does a request's work within `send`, and makes even the
 //! `close` of an nftables socket wait for other sockets' transactions.
 
 use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use rtnetlink::{Handle, new_connection};
+use futures::TryStreamExt as _;
+use rtnetlink::packet_route::address::{AddressAttribute, AddressHeaderFlags, AddressMessage};
+use rtnetlink::packet_route::link::{LinkAttribute, LinkMessage};
+use rtnetlink::packet_route::route::RouteMessage;
+use rtnetlink::{Handle, RouteMessageBuilder, new_connection};
+use rustix::io::Errno;
 use tokio::task::spawn_blocking;
 
 /// Runs a call that may block.
@@ -22,6 +28,92 @@ pub(crate) fn connect() -> io::Result<Handle> {
     let runtime = tokio::runtime::Handle::current();
     spawn_blocking(move || runtime.block_on(connection));
     Ok(handle)
+}
+
+/// The link of this name, if it exists.
+pub(crate) async fn find_link(
+    handle: &Handle,
+    name: &str,
+) -> Result<Option<LinkMessage>, rtnetlink::Error> {
+    let links = handle.link().get().match_name(name).execute();
+    match links.try_collect::<Vec<_>>().await {
+        Err(error) if errno(&error) == Some(Errno::NODEV) => Ok(None),
+        links => Ok(links?.pop()),
+    }
+}
+
+/// Gives a link exactly these host addresses, beside its link-local one. They are usable at once.
+pub(crate) async fn set_addresses(
+    handle: &Handle,
+    index: u32,
+    wanted: &[IpAddr],
+) -> Result<(), rtnetlink::Error> {
+    let listed = handle.address().get().set_link_index_filter(index);
+    let listed: Vec<AddressMessage> = listed.execute().try_collect().await?;
+    let mut missing = wanted.to_vec();
+    for found in listed {
+        match local_address(&found) {
+            Some(address) if wanted.contains(&address) => missing.retain(|it| *it != address),
+            Some(address) if !is_link_local(address) => {
+                handle.address().del(found).execute().await?
+            }
+            _ => {}
+        }
+    }
+    for address in missing {
+        let length = if address.is_ipv6() { 128 } else { 32 };
+        let mut request = handle.address().add(index, address, length);
+        if address.is_ipv6() {
+            request.message_mut().header.flags |= AddressHeaderFlags::Nodad;
+        }
+        request.execute().await?;
+    }
+    Ok(())
+}
+
+/// The routes of one IP family, in all tables.
+pub(crate) async fn list_routes(
+    handle: &Handle,
+    ipv6: bool,
+) -> Result<Vec<RouteMessage>, rtnetlink::Error> {
+    let all = match ipv6 {
+        true => RouteMessageBuilder::<Ipv6Addr>::new().build(),
+        false => RouteMessageBuilder::<Ipv4Addr>::new().build(),
+    };
+    handle.route().get(all).execute().try_collect().await
+}
+
+/// This host's address in a message.
+pub(crate) fn local_address(message: &AddressMessage) -> Option<IpAddr> {
+    // On a point-to-point link, `Address` is the peer's.
+    let ips = message.attributes.iter().filter_map(|it| match it {
+        AddressAttribute::Local(ip) => Some((true, *ip)),
+        AddressAttribute::Address(ip) => Some((false, *ip)),
+        _ => None,
+    });
+    ips.max().map(|it| it.1)
+}
+
+/// Whether an address is in `fe80::/10`.
+pub(crate) fn is_link_local(address: IpAddr) -> bool {
+    matches!(address, IpAddr::V6(it) if it.is_unicast_link_local())
+}
+
+/// The MTU of a link.
+pub(crate) fn mtu(link: &LinkMessage) -> Option<u32> {
+    let mut attributes = link.attributes.iter();
+    attributes.find_map(|attribute| match attribute {
+        LinkAttribute::Mtu(mtu) => Some(*mtu),
+        _ => None,
+    })
+}
+
+/// The kernel's error number.
+pub(crate) fn errno(error: &rtnetlink::Error) -> Option<Errno> {
+    match error {
+        rtnetlink::Error::NetlinkError(message) => Errno::from_io_error(&message.to_io()),
+        _ => None,
+    }
 }
 
 /// Whether `work` is still unfinished, after some time, on a runtime whose only blocking thread is taken.

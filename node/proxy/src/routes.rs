@@ -2,11 +2,11 @@
 //!
 //! Each node has pod CIDRs (`spec.podCIDRs`), and packets to them have that node's address as their gateway. The routes
 //! carry their own protocol number in the kernel's table, so routes from a previous run are recognized and foreign
-//! routes are never touched. The VXLAN device exists only while a node needs it, and carries IPv4 only.
+//! routes are never touched. A VXLAN device exists only while a node needs it.
 
 mod filter;
 mod kernel;
-mod ranges;
+pub(crate) mod ranges;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -14,7 +14,7 @@ mod tunnel_tests;
 mod vxlan;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -27,11 +27,11 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use kernel::Kernel;
 pub(crate) use kernel::OURS;
-use kernel::{Kernel, ipv4};
 use ranges::{Conflict, Ranges};
 use vxlan::Endpoint;
-pub(crate) use vxlan::{DEVICE as VXLAN_DEVICE, PORT as VXLAN_PORT};
+pub(crate) use vxlan::{DEVICE as VXLAN_DEVICE, DEVICES as VXLAN_DEVICES, PORT as VXLAN_PORT};
 
 /// How often the kernel's state is repaired while there are other nodes: a link that goes down loses its routes.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
@@ -48,7 +48,7 @@ pub struct PodRoutes {
     pub node: String,
 }
 
-/// Removes our routes and the VXLAN device.
+/// Removes our routes that have a gateway, and the VXLAN devices.
 ///
 /// # Errors
 ///
@@ -58,16 +58,29 @@ pub async fn clear() -> std::io::Result<()> {
     cleared.map_err(std::io::Error::other)
 }
 
-/// The IPv4 addresses of the other nodes, as the gateways of our routes.
-pub(crate) async fn ipv4_gateways() -> std::io::Result<BTreeSet<Ipv4Addr>> {
-    kernel::ipv4_gateways().await.map_err(std::io::Error::other)
+/// The address of a node's tunnel device, which no pod gets: the first of an IPv4 pod CIDR, and the last of an IPv6
+/// one, whose first is the routers' anycast address.
+#[must_use]
+pub fn tunnel_address(pods: Prefix) -> IpAddr {
+    match pods.address() {
+        first @ IpAddr::V4(_) => first,
+        IpAddr::V6(first) => {
+            let hosts = u128::MAX.checked_shr(pods.length().into()).unwrap_or(0);
+            Ipv6Addr::from_bits(first.to_bits() | hosts).into()
+        }
+    }
+}
+
+/// The addresses of the other nodes, as our routes and tunnels have them.
+pub(crate) async fn peers() -> std::io::Result<BTreeSet<IpAddr>> {
+    kernel::peers().await.map_err(std::io::Error::other)
 }
 
 /// The pod network as one node sees it.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Topology {
     routes: Routes,
-    /// `None` until this node has an IPv4 address and pod CIDR.
+    /// `None` until this node has a pod CIDR.
     own: Option<Endpoint>,
 }
 
@@ -86,12 +99,12 @@ impl Controller for PodRoutes {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        self.maintain(client, stop, None).await
+        self.maintain(client, stop, &[]).await
     }
 }
 
 /// Routes that stay within the cluster CIDR.
-struct Within(PodRoutes, Prefix);
+struct Within(PodRoutes, Vec<Prefix>);
 
 #[async_trait]
 impl Controller for Within {
@@ -100,14 +113,14 @@ impl Controller for Within {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        self.0.maintain(client, stop, Some(self.1)).await
+        self.0.maintain(client, stop, &self.1).await
     }
 }
 
 impl PodRoutes {
     /// These routes, without those to pod CIDRs outside `cluster`.
     #[must_use]
-    pub fn within(self, cluster: Prefix) -> impl Controller {
+    pub fn within(self, cluster: Vec<Prefix>) -> impl Controller {
         Within(self, cluster)
     }
 
@@ -115,7 +128,7 @@ impl PodRoutes {
         &self,
         client: Client,
         stop: CancellationToken,
-        cluster: Option<Prefix>,
+        cluster: &[Prefix],
     ) -> Result<(), Error> {
         let nodes = Store::default();
         let changed = Notify::new();
@@ -163,7 +176,7 @@ impl PodRoutes {
 }
 
 impl Topology {
-    fn of(own: &str, cluster: Option<Prefix>, nodes: &Store<NodeNetwork>) -> (Self, Conflicts) {
+    fn of(own: &str, cluster: &[Prefix], nodes: &Store<NodeNetwork>) -> (Self, Conflicts) {
         let nodes = nodes.all();
         let found = nodes.iter().find(|(key, _)| key.name == own);
         let (routes, conflicts) =
@@ -175,10 +188,25 @@ impl Topology {
 
 impl NodeNetwork {
     fn endpoint(&self) -> Option<Endpoint> {
-        Some(Endpoint {
-            outer: self.addresses.iter().copied().find_map(ipv4)?,
-            inner: self.pods.iter().find_map(|pods| ipv4(pods.address()))?,
+        (!self.pods.is_empty()).then(|| Endpoint {
+            outer: self.addresses.clone(),
+            inner: self.pods.iter().copied().map(tunnel_address).collect(),
         })
+    }
+
+    fn address(&self, ipv6: bool) -> Option<IpAddr> {
+        self.addresses
+            .iter()
+            .copied()
+            .find(|it| it.is_ipv6() == ipv6)
+    }
+
+    /// The address at which `own` reaches this node's pods of one family. It is of the other family if the nodes have
+    /// only that in common; both come to the same choice.
+    fn via(&self, ipv6: bool, own: Option<&Self>) -> Option<IpAddr> {
+        let own = own.filter(|own| own.pods.iter().any(|it| it.is_ipv6() == ipv6));
+        let common = |ipv6: bool| own?.address(ipv6).and(self.address(ipv6));
+        common(ipv6).or(common(!ipv6)).or(self.address(ipv6))
     }
 
     fn of(node: Node) -> Self {
@@ -209,11 +237,12 @@ impl NodeNetwork {
 /// older node's.
 fn wanted<'a>(
     own: &str,
-    cluster: Option<Prefix>,
+    cluster: &[Prefix],
     nodes: impl Iterator<Item = (&'a Key, &'a NodeNetwork)>,
 ) -> (Routes, Conflicts) {
     let mut nodes: Vec<_> = nodes.collect();
     nodes.sort_by_key(|(key, node)| (key.name != own, node.created, *key));
+    let this = nodes.first().filter(|it| it.0.name == own).map(|it| it.1);
     let mut ranges = Ranges::within(cluster);
     let (mut routes, mut conflicts) = (Routes::new(), Conflicts::new());
     for (key, node) in nodes {
@@ -221,9 +250,7 @@ fn wanted<'a>(
             if let Err(conflict) = ranges.claim(*pods, &key.name) {
                 conflicts.insert((key.name.clone(), conflict));
             } else if key.name != own {
-                let mut addresses = node.addresses.iter();
-                let via = addresses.find(|address| address.is_ipv6() == pods.is_ipv6());
-                routes.extend(via.map(|via| (*pods, *via)));
+                routes.extend(node.via(pods.is_ipv6(), this).map(|via| (*pods, via)));
             }
         }
     }

@@ -4,13 +4,14 @@
 //! - A host that did not forward before does not start to route for its neighbors: a table drops their connections
 //!   to other interfaces. [`Uplink::clear`] turns forwarding off again.
 //! - The kernel needs a route for a connection to a cluster IP before the NAT rules see it. The fallback route is in
-//!   the routing table `default`, which is consulted after `main`, so it never hides a route of the host.
+//!   the routing table `default`, which is consulted after `main`, so it never hides a route of the host. IPv6 does
+//!   not consult that table, so its route is in `main`, with a metric that loses to any other.
 
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
@@ -18,23 +19,31 @@ use std::{fs, io};
 use futures::TryStreamExt as _;
 use nftables::{Batch, Chain, Family, Field, Hook, Prefix, Rule, Table, Value, priority};
 use rtnetlink::packet_route::link::LinkAttribute;
-use rtnetlink::packet_route::route::{RouteMessage, RouteScope};
+use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteScope};
 use rtnetlink::{Handle, RouteMessageBuilder};
 use tokio_util::sync::CancellationToken;
 
-use crate::netlink::{blocking, connect};
-use crate::routes::OURS;
+use crate::netlink::{blocking, connect, list_routes};
+use crate::routes::{OURS, tunnel_address};
 
 /// The name of the nftables table.
 pub(crate) const TABLE: &str = "pintle-forward";
-const IP_FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
-/// Exists if forwarding was off before the node started, and lists the interfaces of that moment.
-const RECORD: &str = "forwarding";
+/// The sysctls of IPv4 and IPv6.
+const FORWARDING: [&str; 2] = [
+    "/proc/sys/net/ipv4/ip_forward",
+    "/proc/sys/net/ipv6/conf/all/forwarding",
+];
+/// For each family: exists if forwarding was off before the node started, and lists the interfaces of that moment.
+const RECORDS: [&str; 2] = ["forwarding", "forwarding6"];
+/// Lists the interfaces whose `accept_ra` was raised.
+const ACCEPT_RA_RECORD: &str = "accept-ra";
+/// Marks the IPv6 route.
+const FALLBACK_METRIC: RouteAttribute = RouteAttribute::Priority(u32::MAX - 1);
 /// `RT_TABLE_DEFAULT`.
 const FALLBACK_TABLE: u8 = 253;
 const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a node maintains for the interface that has its address.
+/// What a node maintains for the interface that has its address, in the IP family of `services`.
 #[derive(Clone, Debug)]
 pub struct Uplink {
     address: IpAddr,
@@ -43,8 +52,8 @@ pub struct Uplink {
 }
 
 impl Uplink {
-    /// Records whether the host forwards; call it before anything enables that. `pods` is the IPv4 pod CIDR of the
-    /// cluster, or `None` to leave forwarding unrestricted. `state_dir` must be emptied at boot.
+    /// Records whether the host forwards; call it before anything enables that. `pods` is the cluster's pod CIDR of
+    /// the family of `services`, or `None` to leave forwarding unrestricted. `state_dir` must be emptied at boot.
     ///
     /// # Errors
     ///
@@ -55,15 +64,21 @@ impl Uplink {
         pods: Option<Prefix>,
         state_dir: &Path,
     ) -> io::Result<Self> {
-        if fs::read_to_string(IP_FORWARD).is_ok_and(|value| value.trim() == "0") {
+        let family = usize::from(services.is_ipv6());
+        let record = state_dir.join(RECORDS[family]);
+        if fs::read_to_string(FORWARDING[family]).is_ok_and(|value| value.trim() == "0") {
             osutil::fs::create_private_dir(state_dir)?;
             let names: Vec<String> = interfaces()?.into_iter().collect();
-            fs::write(state_dir.join(RECORD), names.join("\n"))?;
+            fs::write(&record, names.join("\n"))?;
+            let raised = state_dir.join(ACCEPT_RA_RECORD);
+            if services.is_ipv6() && !raised.exists() {
+                fs::write(raised, osutil::net::autoconfigured_interfaces()?.join("\n"))?;
+            }
         }
         Ok(Self {
             address,
             services,
-            pods: pods.filter(|_| state_dir.join(RECORD).exists()),
+            pods: pods.filter(|_| record.exists()),
         })
     }
 
@@ -86,31 +101,24 @@ impl Uplink {
         stop.run_until_cancelled(repairing).await;
     }
 
-    /// Removes the table and the route. Turns forwarding off if it was off, unless an interface has appeared since:
+    /// Removes the tables and routes. Turns forwarding off if it was off, unless an interface has appeared since:
     /// Docker, libvirt or a VPN may have found it on and rely on it. `own` names the pod bridges.
     ///
     /// # Errors
     ///
     /// If the kernel refuses.
     pub async fn clear(state_dir: &Path, own: &[&str]) -> io::Result<()> {
-        if let Ok(before) = fs::read_to_string(state_dir.join(RECORD)) {
-            let is_known = |name: &String| {
-                own.contains(&name.as_str()) || before.lines().any(|line| line == name)
-            };
-            if interfaces()?.iter().all(is_known) {
-                blocking(|| fs::write(IP_FORWARD, "0")).await?;
-            }
-            fs::remove_file(state_dir.join(RECORD))?;
-        }
-        remove_table().await?;
-        let handle = connect()?;
-        let all = RouteMessageBuilder::<std::net::Ipv4Addr>::new().build();
-        let routes: Result<Vec<RouteMessage>, _> =
-            handle.route().get(all).execute().try_collect().await;
-        for route in routes.map_err(io::Error::other)? {
-            if route.header.protocol == OURS && route.header.table == FALLBACK_TABLE {
-                let deleted = handle.route().del(route).execute().await;
-                deleted.map_err(io::Error::other)?;
+        for ipv6 in [false, true] {
+            restore_forwarding(ipv6, state_dir, own).await?;
+            remove_table(ipv6).await?;
+            let handle = connect()?;
+            for route in list_routes(&handle, ipv6).await.map_err(io::Error::other)? {
+                let is_fallback = route.header.table == FALLBACK_TABLE
+                    || route.attributes.contains(&FALLBACK_METRIC);
+                if route.header.protocol == OURS && is_fallback {
+                    let deleted = handle.route().del(route).execute().await;
+                    deleted.map_err(io::Error::other)?;
+                }
             }
         }
         Ok(())
@@ -118,10 +126,11 @@ impl Uplink {
 
     /// `first` replaces the table of an earlier run, which may have had another interface or other flags.
     async fn repair(&self, first: bool) -> io::Result<()> {
+        let ipv6 = self.services.is_ipv6();
         if first && self.pods.is_none() {
-            remove_table().await?;
+            remove_table(ipv6).await?;
         }
-        let exists = || nftables::exists(&table()).map_err(io::Error::other);
+        let exists = move || nftables::exists(&table(ipv6)).map_err(io::Error::other);
         let guard = match self.pods {
             Some(_) if !first && blocking(exists).await? => None,
             pods => pods,
@@ -138,35 +147,60 @@ impl Uplink {
         if let Some(pods) = guard {
             apply(guard_batch(&name, &pods)).await?;
         }
-        if let (true, IpAddr::V4(to), IpAddr::V4(source)) =
-            (needs_route, self.services.address(), self.address)
-        {
-            let route = RouteMessageBuilder::<std::net::Ipv4Addr>::new()
-                .destination_prefix(to, self.services.length())
-                .output_interface(index)
-                .pref_source(source)
-                .scope(RouteScope::Link)
-                .table_id(FALLBACK_TABLE.into())
-                .protocol(OURS)
-                .build();
+        if needs_route {
+            let route = self.service_route(index);
             let added = handle.route().add(route).replace().execute().await;
             added.map_err(io::Error::other)?;
         }
         Ok(())
     }
 
+    fn service_route(&self, index: u32) -> RouteMessage {
+        let length = self.services.length();
+        match self.services.address() {
+            IpAddr::V4(to) => {
+                let mut route = RouteMessageBuilder::<Ipv4Addr>::new()
+                    .destination_prefix(to, length)
+                    .scope(RouteScope::Link)
+                    .table_id(FALLBACK_TABLE.into());
+                if let IpAddr::V4(source) = self.address {
+                    route = route.pref_source(source);
+                }
+                route.output_interface(index).protocol(OURS).build()
+            }
+            IpAddr::V6(to) => {
+                let mut route =
+                    RouteMessageBuilder::<Ipv6Addr>::new().destination_prefix(to, length);
+                if let IpAddr::V6(source) = self.address {
+                    route = route.pref_source(source);
+                }
+                let mut route = route.output_interface(index).protocol(OURS).build();
+                route.attributes.push(FALLBACK_METRIC);
+                route
+            }
+        }
+    }
+
     /// Connecting a UDP socket looks up the route and sends nothing. Two addresses at the ends of the range are
     /// tried, because one of the host's own networks may cover either.
     fn has_service_route(&self) -> bool {
-        let IpAddr::V4(network) = self.services.address() else {
-            return true;
+        let (any, ends): (IpAddr, [IpAddr; 2]) = match self.services.address() {
+            IpAddr::V4(network) => {
+                let hosts = u32::MAX.checked_shr(self.services.length().into());
+                let last = u32::from(network) | hosts.unwrap_or(0);
+                let ends = [u32::from(network).saturating_add(1), last.saturating_sub(1)];
+                (
+                    Ipv4Addr::UNSPECIFIED.into(),
+                    ends.map(|it| IpAddr::V4(it.into())),
+                )
+            }
+            first => (
+                Ipv6Addr::UNSPECIFIED.into(),
+                [first, tunnel_address(self.services)],
+            ),
         };
-        let hosts = u32::MAX.checked_shr(self.services.length().into());
-        let last = u32::from(network) | hosts.unwrap_or(0);
-        let ends = [u32::from(network).saturating_add(1), last.saturating_sub(1)];
         ends.into_iter().all(|address| {
-            let target = (std::net::Ipv4Addr::from(address), 9);
-            let connected = UdpSocket::bind(("0.0.0.0", 0)).and_then(|it| it.connect(target));
+            let connected = UdpSocket::bind((any, 0)).and_then(|it| it.connect((address, 9)));
             !connected.is_err_and(|error| error.kind() == io::ErrorKind::NetworkUnreachable)
         })
     }
@@ -188,13 +222,35 @@ impl Uplink {
     }
 }
 
-fn table() -> Table {
-    Table::new(Family::Ip, TABLE)
+async fn restore_forwarding(ipv6: bool, state_dir: &Path, own: &[&str]) -> io::Result<()> {
+    let record = state_dir.join(RECORDS[usize::from(ipv6)]);
+    let Ok(before) = fs::read_to_string(&record) else {
+        return Ok(());
+    };
+    let is_known =
+        |name: &String| own.contains(&name.as_str()) || before.lines().any(|line| line == name);
+    let raised = state_dir.join(ACCEPT_RA_RECORD);
+    if interfaces()?.iter().all(is_known) {
+        let names = fs::read_to_string(&raised).unwrap_or_default();
+        let disable = move || match ipv6 {
+            true => osutil::net::disable_ipv6_forwarding(names.lines()),
+            false => fs::write(FORWARDING[0], "0"),
+        };
+        blocking(disable).await?;
+    }
+    if ipv6 && raised.exists() {
+        fs::remove_file(raised)?;
+    }
+    fs::remove_file(record)
+}
+
+fn table(ipv6: bool) -> Table {
+    Table::new(if ipv6 { Family::Ip6 } else { Family::Ip }, TABLE)
 }
 
 /// Packets that leave by the same interface pass: with `br_netfilter`, those of a bridged uplink look like that.
 fn guard_batch(interface: &str, pods: &Prefix) -> Batch {
-    let (table, mut batch) = (table(), Batch::default());
+    let (table, mut batch) = (table(pods.is_ipv6()), Batch::default());
     batch.replace_table(&table);
     batch.add_chain(
         &table,
@@ -212,9 +268,13 @@ fn guard_batch(interface: &str, pods: &Prefix) -> Batch {
     batch
 }
 
-async fn remove_table() -> io::Result<()> {
+async fn remove_table(ipv6: bool) -> io::Result<()> {
+    // The kernel may have no IPv6.
+    if ipv6 && !blocking(|| nftables::exists(&table(true)).unwrap_or(false)).await {
+        return Ok(());
+    }
     let mut batch = Batch::default();
-    batch.remove_table(&table());
+    batch.remove_table(&table(ipv6));
     apply(batch).await
 }
 

@@ -7,15 +7,17 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::PathBuf;
 
+use nftables::Family;
+
 use super::command;
 use super::placement::{Action, Chains};
 use super::policy::{Direction, Match, Policy};
 
-/// The two implementations; a host can have rules in both.
+/// iptables or ip6tables, in one of two implementations; a host can have rules in all four.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Iptables {
-    Nft,
-    Legacy,
+pub(super) struct Iptables {
+    pub(super) family: Family,
+    pub(super) is_legacy: bool,
 }
 
 /// The filter table.
@@ -27,11 +29,18 @@ pub(super) struct Listing {
 }
 
 impl Iptables {
+    pub(super) fn name(self) -> &'static str {
+        match self.family {
+            Family::Ip6 => "ip6tables",
+            _ => "iptables",
+        }
+    }
+
     /// The program that lists this implementation's rules.
     pub(super) fn program(self) -> Option<PathBuf> {
-        let (own, other) = match self {
-            Self::Nft => ("iptables-nft", "xtables-legacy-multi"),
-            Self::Legacy => ("iptables-legacy", "xtables-nft-multi"),
+        let (own, other) = match self.is_legacy {
+            false => ("nft", "xtables-legacy-multi"),
+            true => ("legacy", "xtables-nft-multi"),
         };
         // Some distributions ship one implementation, under the plain name only.
         let is_ours = |plain: &PathBuf| {
@@ -39,7 +48,8 @@ impl Iptables {
                 .canonicalize()
                 .is_ok_and(|real| !real.ends_with(other))
         };
-        command::find(own).or_else(|| command::find("iptables").filter(is_ours))
+        let name = self.name();
+        command::find(&format!("{name}-{own}")).or_else(|| command::find(name).filter(is_ours))
     }
 
     /// Adds or repairs our chains; `rewrite` replaces their rules even if their number is right.
@@ -48,7 +58,7 @@ impl Iptables {
         let (mut declarations, mut commands) = (String::new(), String::new());
         for direction in Direction::ALL {
             let (builtin, ours) = (direction.builtin(), direction.chain());
-            let rules = policy.rules(direction);
+            let rules = policy.rules(direction, self.family);
             let current = !rewrite && chains.rules(ours).len() == rules.len();
             let drops = dropping.iter().any(|chain| chain == builtin);
             let Some(change) = chains.plan(builtin, drops, current) else {
@@ -81,7 +91,12 @@ impl Iptables {
     }
 
     fn require(self) -> io::Result<PathBuf> {
-        let missing = || io::Error::new(io::ErrorKind::NotFound, "iptables is not installed");
+        let missing = || {
+            io::Error::new(
+                io::ErrorKind::NotFound,
+                format!("{} is not installed", self.name()),
+            )
+        };
         self.program().ok_or_else(missing)
     }
 
@@ -109,6 +124,8 @@ fn argument(condition: &Match) -> String {
         Match::OutputInterface(name) => format!("-o {name}"),
         Match::Source(address) => format!("-s {address}"),
         Match::Destination(address) => format!("-d {address}"),
+        Match::UdpSource(port) => format!("-p udp --sport {port}"),
+        Match::UdpDestination(port) => format!("-p udp --dport {port}"),
         Match::Established => "-m conntrack --ctstate RELATED,ESTABLISHED".to_owned(),
         Match::Dnat => "-m conntrack --ctstate DNAT".to_owned(),
     }

@@ -53,12 +53,16 @@ pub(super) async fn reconcile(
         return Ok(());
     }
     let Listing { chains, handles } = parse(&list(table).await?)?;
-    let (table, mut script) = (name(table), String::new());
+    let (family, table, mut script) = (table.family, name(table), String::new());
     for chain in base {
         let Some(direction) = Direction::of(chain.hook) else {
             continue;
         };
-        let (host, ours, rules) = (&chain.name, direction.chain(), policy.rules(direction));
+        let (host, ours, rules) = (
+            &chain.name,
+            direction.chain(),
+            policy.rules(direction, family),
+        );
         let current = !rewrite && chains.rules(ours).len() == rules.len();
         let Some(change) = chains.plan(host, chain.drops, current) else {
             continue;
@@ -132,11 +136,18 @@ async fn apply(script: &str) -> io::Result<()> {
 }
 
 fn expression(condition: &Match) -> String {
+    let ip = if condition.family() == Some(Family::Ip6) {
+        "ip6"
+    } else {
+        "ip"
+    };
     match condition {
         Match::InputInterface(name) => format!("iifname \"{name}\""),
         Match::OutputInterface(name) => format!("oifname \"{name}\""),
-        Match::Source(address) => format!("ip saddr {address}"),
-        Match::Destination(address) => format!("ip daddr {address}"),
+        Match::Source(address) => format!("{ip} saddr {address}"),
+        Match::Destination(address) => format!("{ip} daddr {address}"),
+        Match::UdpSource(port) => format!("udp sport {port}"),
+        Match::UdpDestination(port) => format!("udp dport {port}"),
         Match::Established => "ct state established,related".to_owned(),
         Match::Dnat => "ct status dnat".to_owned(),
     }
@@ -200,7 +211,10 @@ fn is_catch_all(body: &Value) -> bool {
         && matches!(
             (key, body["right"].as_str()),
             (Some("pkttype"), Some("host"))
-                | (Some("l4proto" | "protocol"), Some("tcp" | "udp"))
+                | (
+                    Some("l4proto" | "protocol" | "nexthdr"),
+                    Some("tcp" | "udp")
+                )
                 | (Some("nfproto"), Some("ipv4"))
                 | (Some("state"), Some("new"))
         )

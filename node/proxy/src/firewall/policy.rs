@@ -3,21 +3,26 @@
 //! Allowed are traffic of pods, traffic between nodes, and connections that a Service or a host port has forwarded
 //! to a pod. Other traffic from outside, to the API server as well as to pod addresses, stays the firewall's decision.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use nftables::{Hook, Prefix};
+use nftables::{Family, Hook, Prefix};
 
-use crate::routes::VXLAN_DEVICE;
+use crate::routes::VXLAN_DEVICES;
 
 /// The inputs of the rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Policy {
     /// The bridge of local pods.
     pub(super) interface: String,
-    pub(super) cluster_cidr: Prefix,
+    pub(super) cluster: Vec<Prefix>,
     /// The addresses of the other nodes and servers. All their ports are allowed, those of VXLAN and the store included.
-    pub(super) peers: BTreeSet<Ipv4Addr>,
+    pub(super) peers: BTreeSet<IpAddr>,
+    /// The WireGuard device and its UDP port, whose peers may have any address.
+    pub(super) wireguard: Option<(String, u16)>,
 }
 
 /// The hooks at which a firewall filters.
@@ -35,6 +40,8 @@ pub(super) enum Match {
     OutputInterface(String),
     Source(String),
     Destination(String),
+    UdpSource(u16),
+    UdpDestination(u16),
     /// The packet belongs to an accepted connection.
     Established,
     /// The connection's destination was rewritten, by a Service or a host port.
@@ -77,22 +84,75 @@ impl Direction {
     }
 }
 
+impl Match {
+    /// The IP family of its address, if it has one.
+    pub(super) fn family(&self) -> Option<Family> {
+        match self {
+            Self::Source(it) | Self::Destination(it) => Some(family(it.contains(':'))),
+            _ => None,
+        }
+    }
+}
+
 impl Policy {
-    /// The accept rules of one direction; each is a conjunction.
-    pub(super) fn rules(&self, direction: Direction) -> Vec<Vec<Match>> {
+    /// Whether a table of this family sees any of the cluster's traffic.
+    pub(super) fn concerns(&self, table: Family) -> bool {
+        !self.rules(Direction::Input, table).is_empty()
+    }
+
+    /// The accept rules of one direction in a table of this family; each is a conjunction.
+    pub(super) fn rules(&self, direction: Direction, table: Family) -> Vec<Vec<Match>> {
+        let sees = |ipv6| table == Family::Inet || table == family(ipv6);
+        let mut rules = Vec::new();
+        for pods in self.cluster.iter().filter(|it| sees(it.is_ipv6())) {
+            let mut more = self.pod_rules(direction, pods);
+            more.retain(|it| !rules.contains(it));
+            rules.append(&mut more);
+        }
+        let peers = self
+            .peers
+            .iter()
+            .filter(|it| sees(it.is_ipv6()))
+            .map(IpAddr::to_string);
+        match direction {
+            // Pods of other nodes are masqueraded on their way to this node's address.
+            Direction::Input => rules.extend(peers.map(|peer| vec![Match::Source(peer)])),
+            Direction::Output => rules.extend(peers.map(|peer| vec![Match::Destination(peer)])),
+            Direction::Forward => {}
+        }
+        if let Some((device, port)) = self.wireguard.clone() {
+            let (from, to) = (
+                Match::InputInterface(device.clone()),
+                Match::OutputInterface(device),
+            );
+            let matches = match direction {
+                Direction::Input => [from, Match::UdpDestination(port)],
+                Direction::Forward => [from, to],
+                Direction::Output => [to, Match::UdpSource(port)],
+            };
+            rules.extend(matches.map(|it| vec![it]));
+        }
+        rules
+    }
+
+    fn pod_rules(&self, direction: Direction, pods: &Prefix) -> Vec<Vec<Match>> {
         let from_bridge = Match::InputInterface(self.interface.clone());
-        let from_pods = Match::Source(self.cluster_cidr.to_string());
-        let to_pods = Match::Destination(self.cluster_cidr.to_string());
-        let peers = self.peers.iter().map(Ipv4Addr::to_string);
+        let from_pods = Match::Source(pods.to_string());
+        let to_pods = Match::Destination(pods.to_string());
+        let peers = self
+            .peers
+            .iter()
+            .filter(|it| it.is_ipv6() == pods.is_ipv6())
+            .map(IpAddr::to_string);
         let mut rules = Vec::new();
         match direction {
             Direction::Input => {
                 rules.push(vec![from_bridge]);
-                if !self.peers.is_empty() {
-                    rules.push(vec![Match::InputInterface(VXLAN_DEVICE.to_owned())]);
+                for (device, ipv6) in VXLAN_DEVICES.into_iter().zip([false, true]) {
+                    if self.peers.iter().any(|it| it.is_ipv6() == ipv6) {
+                        rules.push(vec![Match::InputInterface(device.to_owned())]);
+                    }
                 }
-                // Pods of other nodes are masqueraded on their way to this node's address.
-                rules.extend(peers.map(|peer| vec![Match::Source(peer)]));
             }
             Direction::Forward => {
                 rules.push(vec![from_bridge]);
@@ -114,9 +174,12 @@ impl Policy {
                 if !self.peers.is_empty() {
                     rules.push(vec![to_pods]);
                 }
-                rules.extend(peers.map(|peer| vec![Match::Destination(peer)]));
             }
         }
         rules
     }
+}
+
+fn family(ipv6: bool) -> Family {
+    if ipv6 { Family::Ip6 } else { Family::Ip }
 }

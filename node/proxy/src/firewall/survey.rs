@@ -25,7 +25,7 @@ pub async fn survey(interface: &str) -> io::Result<Vec<HostFirewall>> {
     let mut found = Vec::new();
     for backend in detect().await?.into_iter().chain(legacy()) {
         let (name, is_managed, program) = match backend {
-            Backend::Iptables(_) => ("iptables".to_owned(), true, None),
+            Backend::Iptables(it) => (it.name().to_owned(), true, None),
             Backend::Firewalld => ("firewalld".to_owned(), true, Some("busctl")),
             Backend::Nft(table, chains)
                 if nft::denies(&table, &chains, interface).await

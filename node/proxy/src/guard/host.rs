@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures::TryStreamExt as _;
 use nftables::{TCP, UDP};
-use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
+use rtnetlink::packet_route::address::AddressMessage;
 
 use crate::netlink;
 
@@ -24,6 +24,7 @@ type Listener = (u8, SocketAddr);
 #[derive(Default)]
 pub(super) struct Host {
     pub(super) addresses: BTreeSet<IpAddr>,
+    pub(super) wireguard_port: Option<u16>,
     current: BTreeSet<Listener>,
     /// When each was last seen.
     recent: BTreeMap<Listener, Instant>,
@@ -32,6 +33,7 @@ pub(super) struct Host {
 impl Host {
     /// What cannot be read stays as it was.
     pub(super) async fn refresh(&mut self) -> io::Result<()> {
+        self.wireguard_port = crate::wireguard::listener().await.map(|it| it.1);
         self.observe(netlink::blocking(listeners).await?, Instant::now());
         self.addresses = addresses().await?;
         Ok(())
@@ -65,16 +67,7 @@ async fn addresses() -> io::Result<BTreeSet<IpAddr>> {
     let handle = netlink::connect()?;
     let messages = handle.address().get().execute().try_collect().await;
     let messages: Vec<AddressMessage> = messages.map_err(io::Error::other)?;
-    let local = |message: &AddressMessage| {
-        // On a point-to-point link, `Address` is the peer's.
-        let ips = message.attributes.iter().filter_map(|it| match it {
-            AddressAttribute::Local(ip) => Some((true, *ip)),
-            AddressAttribute::Address(ip) => Some((false, *ip)),
-            _ => None,
-        });
-        ips.max().map(|it| it.1)
-    };
-    Ok(messages.iter().filter_map(local).collect())
+    Ok(messages.iter().filter_map(netlink::local_address).collect())
 }
 
 fn listeners() -> io::Result<BTreeSet<Listener>> {

@@ -12,8 +12,9 @@ use rtnetlink::packet_route::route::{
 use rtnetlink::{Handle, RouteMessageBuilder};
 
 use super::filter::{self, Filter};
-use super::{Routes, Topology, vxlan};
-use crate::netlink::connect;
+use super::vxlan::{self, Tunnel};
+use super::{Routes, Topology};
+use crate::netlink::{self, connect};
 
 /// The protocol number that marks our routes; `ip route` shows it as `proto 80`.
 pub(crate) const OURS: RouteProtocol = RouteProtocol::Other(80);
@@ -42,130 +43,165 @@ pub(crate) enum Error {
 /// The pod routes in the kernel.
 #[derive(Debug, Default)]
 pub(super) struct Kernel {
-    /// The rules that were last written for the VXLAN device.
-    filter: Option<Filter>,
+    /// The rules that were last written for the VXLAN devices, for IPv4 and IPv6.
+    filters: [Option<Filter>; 2],
 }
 
-/// The nodes that pod traffic cannot be routed to directly.
-#[derive(Default)]
-struct Remote {
-    nodes: BTreeSet<Ipv4Addr>,
-    /// The smallest MTU of the device that their links allow.
-    mtu: Option<u32>,
-}
+/// The gateway of each pod CIDR, with the index of the VXLAN device if it is tunneled.
+type NextHops = BTreeMap<Prefix, (IpAddr, Option<u32>)>;
 
 impl Kernel {
     /// Replaces our routes with those of `wanted`. Attempts all of them, and returns the first error.
     pub(super) async fn set(&mut self, wanted: &Topology) -> Result<(), Error> {
         let handle = connect()?;
-        let device = vxlan::find(&handle).await?;
-        let remote = Remote::find(&handle, &wanted.routes, device.as_ref()).await?;
-        let tunnel = self.set_tunnel(&handle, wanted, &remote).await;
-        let index = match &tunnel {
-            Ok(index) => *index,
-            // The routes of a device that could not be updated may still work.
-            Err(_) => device.map(|link| link.header.index),
-        };
-        let routed = set_routes(&handle, &wanted.routes, &remote.nodes, index).await;
-        tunnel.and(routed)
-    }
-
-    /// Returns the index of the device, if one is needed. Its filter is in place for as long as it exists.
-    async fn set_tunnel(
-        &mut self,
-        handle: &Handle,
-        wanted: &Topology,
-        remote: &Remote,
-    ) -> Result<Option<u32>, Error> {
-        let Some((own, mtu)) = wanted.own.zip(remote.mtu) else {
-            vxlan::remove(handle).await?;
-            filter::sync(None, &mut self.filter).await?;
-            return Ok(None);
-        };
-        let nodes = wanted.routes.values().copied().filter_map(ipv4).collect();
-        filter::sync(Some(Filter { nodes, mtu }), &mut self.filter).await?;
-        Ok(Some(vxlan::ensure(handle, own, mtu, &remote.nodes).await?))
-    }
-}
-
-impl Remote {
-    /// A node is remote if the way to it has a gateway, or is a link without MAC addresses, such as a VPN, which would
-    /// drop pod addresses. A node to which there is no route at the moment stays what it was.
-    async fn find(
-        handle: &Handle,
-        routes: &Routes,
-        device: Option<&LinkMessage>,
-    ) -> Result<Self, Error> {
-        let mut remote = Self::default();
-        let mut links: BTreeMap<u32, LinkMessage> = BTreeMap::new();
-        let mut unreachable = BTreeSet::new();
-        for node in routes.values().copied().filter_map(ipv4) {
-            let query = RouteMessageBuilder::<Ipv4Addr>::new().destination_prefix(node, 32);
-            let found = handle.route().get(query.build()).execute();
-            let found: Vec<RouteMessage> = found.try_collect().await.unwrap_or_default();
-            let Some((route, index)) = found.first().zip(found.first().and_then(interface)) else {
-                unreachable.insert(node);
-                continue;
-            };
-            if !links.contains_key(&index) {
-                let found = handle.link().get().match_index(index).execute();
-                let found: Vec<LinkMessage> = found.try_collect().await.map_err(Error::List)?;
-                links.extend(found.into_iter().map(|link| (index, link)));
-            }
-            let link = links.get(&index);
-            let has_gateway = route.attributes.iter().any(|attribute| {
-                matches!(
-                    attribute,
-                    RouteAttribute::Gateway(_) | RouteAttribute::Via(_)
-                )
-            });
-            if has_gateway || link.is_some_and(|it| it.header.flags.contains(LinkFlags::Noarp)) {
-                let mtu = link.and_then(vxlan::mtu).unwrap_or(DEFAULT_MTU);
-                remote.add(node, mtu.saturating_sub(vxlan::OVERHEAD));
+        let mut tunnels = Vec::new();
+        for ipv6 in [false, true] {
+            tunnels.extend(plan_tunnel(&handle, wanted, ipv6).await?);
+        }
+        let tunneled = self.set_tunnels(&handle, &tunnels, &wanted.routes).await;
+        let (mut hops, mut devices) = (NextHops::new(), Vec::new());
+        for (pods, node) in &wanted.routes {
+            if pods.is_ipv6() == node.is_ipv6() {
+                hops.insert(*pods, (*node, None));
             }
         }
-        if let Some(device) = device.filter(|_| !unreachable.is_empty()) {
-            for route in list(handle, false).await? {
-                if let Some((_, IpAddr::V4(node))) = ends(&route)
-                    && unreachable.contains(&node)
-                    && interface(&route) == Some(device.header.index)
-                {
-                    remote.add(node, vxlan::mtu(device).unwrap_or(DEFAULT_MTU));
+        for tunnel in &tunnels {
+            // The routes of a device that could not be updated may still work.
+            if let Some(link) = vxlan::find(&handle, tunnel.local.is_ipv6()).await? {
+                devices.push(link.header.index);
+                for (pods, node) in &tunnel.routes {
+                    hops.insert(
+                        *pods,
+                        (vxlan::gateway(pods, *node), Some(link.header.index)),
+                    );
                 }
             }
         }
-        Ok(remote)
+        let routed = set_routes(&handle, &hops, &devices).await;
+        tunneled.and(routed)
     }
 
-    fn add(&mut self, node: Ipv4Addr, mtu: u32) {
-        self.nodes.insert(node);
-        self.mtu = Some(self.mtu.map_or(mtu, |smallest| smallest.min(mtu)));
+    /// The filter of a device is in place for as long as the device exists.
+    async fn set_tunnels(
+        &mut self,
+        handle: &Handle,
+        tunnels: &[Tunnel],
+        routes: &Routes,
+    ) -> Result<(), Error> {
+        for ipv6 in [false, true] {
+            if tunnels.iter().all(|it| it.local.is_ipv6() != ipv6) {
+                vxlan::remove(handle, ipv6).await?;
+            }
+            let applied = &mut self.filters[usize::from(ipv6)];
+            filter::sync(ipv6, Filter::of(ipv6, tunnels, routes), applied).await?;
+        }
+        let mut done = Ok(());
+        for tunnel in tunnels {
+            done = done.and(vxlan::ensure(handle, tunnel).await);
+        }
+        done.map_err(Error::Vxlan)
     }
 }
 
-/// The gateways of our IPv4 routes.
-pub(super) async fn ipv4_gateways() -> Result<BTreeSet<Ipv4Addr>, Error> {
-    let routes = list(&connect()?, false).await?;
-    let gateway = |route: &RouteMessage| ipv4(ends(route)?.1);
-    Ok(routes.iter().filter_map(gateway).collect())
+/// The addresses of the nodes that our routes lead to.
+pub(super) async fn peers() -> Result<BTreeSet<IpAddr>, Error> {
+    let (handle, mut peers) = (connect()?, BTreeSet::new());
+    for ipv6 in [false, true] {
+        for route in list(&handle, ipv6).await? {
+            let direct = ends(&route)
+                .filter(|(pods, via)| !pods.contains(*via) && !netlink::is_link_local(*via));
+            peers.extend(direct.map(|it| it.1));
+        }
+        if let Some(link) = vxlan::find(&handle, ipv6).await? {
+            peers.extend(vxlan::peers(&handle, link.header.index).await?);
+        }
+    }
+    Ok(peers)
 }
 
-/// Routes to the `remote` nodes use the device `tunnel`.
-async fn set_routes(
+/// The tunnel over one IP family, if a route needs it: the way to the node has a gateway, or is a link without MAC
+/// addresses, such as a VPN, which would drop pod addresses, or the pods are of the other family. A node to which there
+/// is no route at the moment stays what it was.
+async fn plan_tunnel(
     handle: &Handle,
-    wanted: &Routes,
-    remote: &BTreeSet<Ipv4Addr>,
-    tunnel: Option<u32>,
-) -> Result<(), Error> {
-    let device = |via: IpAddr| tunnel.filter(|_| ipv4(via).is_some_and(|it| remote.contains(&it)));
+    wanted: &Topology,
+    ipv6: bool,
+) -> Result<Option<Tunnel>, Error> {
+    let Some(own) = &wanted.own else {
+        return Ok(None);
+    };
+    let Some(local) = own.outer.iter().copied().find(|it| it.is_ipv6() == ipv6) else {
+        return Ok(None);
+    };
+    let (mut routes, mut unreachable, mut mtu) = (Routes::new(), Routes::new(), u32::MAX);
+    let mut links: BTreeMap<u32, LinkMessage> = BTreeMap::new();
+    for (&pods, &node) in &wanted.routes {
+        if node.is_ipv6() != ipv6 {
+            continue;
+        }
+        let Some((index, has_gateway)) = look_up(handle, node).await else {
+            unreachable.insert(pods, node);
+            continue;
+        };
+        if !links.contains_key(&index) {
+            let found = handle.link().get().match_index(index).execute();
+            let found: Vec<LinkMessage> = found.try_collect().await.map_err(Error::List)?;
+            links.extend(found.into_iter().map(|link| (index, link)));
+        }
+        let link = links.get(&index);
+        let lacks_macs = link.is_some_and(|it| it.header.flags.contains(LinkFlags::Noarp));
+        if has_gateway || lacks_macs || pods.is_ipv6() != ipv6 {
+            let outer = link.and_then(netlink::mtu).unwrap_or(DEFAULT_MTU);
+            mtu = mtu.min(outer.saturating_sub(vxlan::overhead(ipv6)));
+            routes.insert(pods, node);
+        }
+    }
+    if !unreachable.is_empty()
+        && let Some(device) = vxlan::find(handle, ipv6).await?
+    {
+        let known = vxlan::peers(handle, device.header.index).await?;
+        for (pods, node) in unreachable.into_iter().filter(|it| known.contains(&it.1)) {
+            mtu = mtu.min(netlink::mtu(&device).unwrap_or(DEFAULT_MTU));
+            routes.insert(pods, node);
+        }
+    }
+    let addresses = own.inner.clone();
+    Ok((!routes.is_empty()).then_some(Tunnel {
+        local,
+        addresses,
+        routes,
+        mtu,
+    }))
+}
+
+/// The output interface for an address, and whether the way has a gateway.
+async fn look_up(handle: &Handle, node: IpAddr) -> Option<(u32, bool)> {
+    let query = match node {
+        IpAddr::V4(node) => RouteMessageBuilder::<Ipv4Addr>::new()
+            .destination_prefix(node, 32)
+            .build(),
+        IpAddr::V6(node) => RouteMessageBuilder::<Ipv6Addr>::new()
+            .destination_prefix(node, 128)
+            .build(),
+    };
+    let found = handle.route().get(query).execute();
+    let found: Vec<RouteMessage> = found.try_collect().await.ok()?;
+    let route = found.first()?;
+    let is_gateway =
+        |it: &RouteAttribute| matches!(it, RouteAttribute::Gateway(_) | RouteAttribute::Via(_));
+    Some((interface(route)?, route.attributes.iter().any(is_gateway)))
+}
+
+/// Leaves routes without a gateway alone: they belong to the uplink and to WireGuard.
+async fn set_routes(handle: &Handle, wanted: &NextHops, devices: &[u32]) -> Result<(), Error> {
     let mut missing = wanted.clone();
     for ipv6 in [false, true] {
         for route in list(handle, ipv6).await? {
             let Some((network, via)) = ends(&route) else {
                 continue;
             };
-            let tunneled = interface(&route).filter(|index| Some(*index) == tunnel);
-            if wanted.get(&network) == Some(&via) && tunneled == device(via) {
+            let device = interface(&route).filter(|index| devices.contains(index));
+            if wanted.get(&network) == Some(&(via, device)) {
                 missing.remove(&network);
             } else if let Err(error) = handle.route().del(route).execute().await {
                 tracing::warn!(%network, %error, "failed to delete stale route");
@@ -173,8 +209,8 @@ async fn set_routes(
         }
     }
     let mut done = Ok(());
-    for (network, via) in missing {
-        let add = handle.route().add(route(&network, via, device(via)));
+    for (network, (via, device)) in missing {
+        let add = handle.route().add(route(&network, via, device));
         if let Err(source) = add.execute().await {
             done = done.and(Err(Error::Add {
                 network,
@@ -187,16 +223,7 @@ async fn set_routes(
 }
 
 async fn list(handle: &Handle, ipv6: bool) -> Result<Vec<RouteMessage>, Error> {
-    let all = if ipv6 {
-        RouteMessageBuilder::<Ipv6Addr>::new().build()
-    } else {
-        RouteMessageBuilder::<Ipv4Addr>::new().build()
-    };
-    let routes: Vec<RouteMessage> = handle
-        .route()
-        .get(all)
-        .execute()
-        .try_collect()
+    let routes = netlink::list_routes(handle, ipv6)
         .await
         .map_err(Error::List)?;
     let is_ours = |route: &RouteMessage| {
@@ -245,18 +272,16 @@ fn route(network: &Prefix, via: IpAddr, tunnel: Option<u32>) -> RouteMessage {
                 None => route.build(),
             }
         }
-        (IpAddr::V6(to), IpAddr::V6(via)) => RouteMessageBuilder::<Ipv6Addr>::new()
-            .destination_prefix(to, network.length())
-            .gateway(via)
-            .protocol(OURS)
-            .build(),
+        (IpAddr::V6(to), IpAddr::V6(via)) => {
+            let route = RouteMessageBuilder::<Ipv6Addr>::new()
+                .destination_prefix(to, network.length())
+                .gateway(via)
+                .protocol(OURS);
+            match tunnel {
+                Some(index) => route.output_interface(index).build(),
+                None => route.build(),
+            }
+        }
         _ => unreachable!("networks are paired with addresses of their family"),
-    }
-}
-
-pub(super) fn ipv4(address: IpAddr) -> Option<Ipv4Addr> {
-    match address {
-        IpAddr::V4(address) => Some(address),
-        IpAddr::V6(_) => None,
     }
 }

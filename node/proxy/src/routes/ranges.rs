@@ -7,7 +7,7 @@ use nftables::Prefix;
 
 /// Why a pod CIDR gets no route.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub(super) enum Conflict {
+pub(crate) enum Conflict {
     #[error("its pod CIDR {0} is outside the cluster's, {1}")]
     Outside(Prefix, Prefix),
     #[error("its pod CIDR {0} overlaps that of the node {1}")]
@@ -15,20 +15,27 @@ pub(super) enum Conflict {
 }
 
 /// The pod CIDRs that have an owner.
-pub(super) struct Ranges<'a> {
-    cluster: Option<Prefix>,
+pub(crate) struct Ranges<'a> {
+    cluster: Vec<Prefix>,
     /// Disjoint, by their first address.
     taken: BTreeMap<IpAddr, (Prefix, &'a str)>,
 }
 
 impl<'a> Ranges<'a> {
-    pub(super) fn within(cluster: Option<Prefix>) -> Self {
-        let taken = BTreeMap::new();
+    /// An empty `cluster` is no limit.
+    pub(crate) fn within(cluster: &[Prefix]) -> Self {
+        let (cluster, taken) = (cluster.to_vec(), BTreeMap::new());
         Self { cluster, taken }
     }
 
-    pub(super) fn claim(&mut self, pods: Prefix, node: &'a str) -> Result<(), Conflict> {
-        if let Some(cluster) = self.cluster.filter(|it| !covers(it, &pods)) {
+    pub(crate) fn claim(&mut self, pods: Prefix, node: &'a str) -> Result<(), Conflict> {
+        let nearest = self
+            .cluster
+            .iter()
+            .min_by_key(|it| it.is_ipv6() != pods.is_ipv6());
+        if let Some(&cluster) = nearest
+            && !self.cluster.iter().any(|it| covers(it, &pods))
+        {
             return Err(Conflict::Outside(pods, cluster));
         }
         let before = self.taken.range(..=pods.address()).next_back();

@@ -40,7 +40,7 @@ fn pod_cidrs_are_routed_via_their_nodes() {
             home,
         )
     });
-    let (routes, _) = wanted("own", None, nodes.iter().map(|(key, home)| (key, home)));
+    let (routes, _) = wanted("own", &[], nodes.iter().map(|(key, home)| (key, home)));
     let text: Vec<String> = routes
         .iter()
         .map(|(to, via)| format!("{to} {via}"))
@@ -53,6 +53,10 @@ fn pod_cidrs_are_routed_via_their_nodes() {
             "fd00:1::/64 2001:db8::2"
         ]
     );
+    // IPv6 pods of a node without an IPv6 address are reached over IPv4, in both directions.
+    let (both, four) = (&nodes[1].1, &nodes[2].1);
+    assert_eq!(four.via(true, Some(both)), four.address(false));
+    assert_eq!(both.via(true, Some(four)), both.address(false));
 }
 
 #[test]
@@ -82,7 +86,7 @@ fn pod_cidrs_outside_the_cluster_or_of_another_node_get_no_route() {
         (key, network)
     };
     let nodes: BTreeMap<_, _> = (1..).zip(nodes).map(node).collect();
-    let (routes, conflicts) = wanted("own", "10.244.0.0/16".parse().ok(), nodes.iter());
+    let (routes, conflicts) = wanted("own", &["10.244.0.0/16".parse().unwrap()], nodes.iter());
     let routes: Vec<String> = routes
         .iter()
         .map(|(to, via)| format!("{to} {via}"))
@@ -103,8 +107,8 @@ fn netlink_calls_leave_the_async_threads() {
     if !netns::isolate("routes::tests::netlink_calls_leave_the_async_threads").unwrap() {
         return;
     }
-    assert!(needs_blocking_thread(filter::sync(None, &mut None)));
-    assert!(needs_blocking_thread(ipv4_gateways()));
+    assert!(needs_blocking_thread(filter::sync(false, None, &mut None)));
+    assert!(needs_blocking_thread(peers()));
 }
 
 #[test]

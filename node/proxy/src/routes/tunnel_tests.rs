@@ -45,7 +45,7 @@ fn pods_on_other_subnets_are_reached_by_vxlan() {
         routes.trim(),
         "10.244.2.0/24 via 10.2.0.2 dev pintle-vxlan onlink"
     );
-    let listener = within("p2", || TcpListener::bind("0.0.0.0:80").unwrap());
+    let listener = within("p2", || TcpListener::bind("10.244.2.2:80").unwrap());
     assert_eq!(transfer("p1", &listener), "10.244.1.2");
     assert_eq!(transfer("n1", &listener), "10.244.1.0");
     // The MSS was clamped: the pod has not needed path MTU discovery.
@@ -92,6 +92,57 @@ fn pods_on_other_subnets_are_reached_by_vxlan() {
     assert!(error.starts_with("UDP port 4789 is in use"), "{error}");
 }
 
+#[test]
+fn either_family_carries_both() {
+    if !netns::isolate("routes::tunnel_tests::either_family_carries_both").unwrap() {
+        return;
+    }
+    netns::script(NETWORK).unwrap();
+    let ipv6 = "
+        sysctl -qw net.ipv6.conf.all.forwarding=1
+        for i in 1 2; do
+          ip netns exec n$i sysctl -qw net.ipv6.conf.all.forwarding=1
+          for a in fd00:$i::1 fe80::1; do ip address add $a/64 dev r$i nodad; done
+          for a in fd44:$i::1 fe80::1; do ip -n n$i address add $a/64 dev pod nodad; done
+          ip -n n$i address add fd00:$i::2/64 dev eth0 nodad; ip -n n$i route add fd00::/16 via fd00:$i::1
+          ip -n p$i address add fd44:$i::2/64 dev eth0 nodad; ip -n p$i route add default via fd44:$i::1
+        done";
+    netns::script(ipv6).unwrap();
+    let listen = |at: &'static str| within("p2", move || TcpListener::bind(at).unwrap());
+    let (four, six) = (listen("10.244.2.2:80"), listen("[fd44:2::2]:80"));
+    let pods = |node: u8| {
+        [format!("10.244.{node}.0/24"), format!("fd44:{node}::/64")]
+            .map(|it| it.parse::<Prefix>().unwrap())
+    };
+    for underlay in [["10.N.0.2", "fd00:N::2"], ["10.N.0.2"; 2], ["fd00:N::2"; 2]] {
+        let addresses = |node: u8| {
+            underlay.map(|it| {
+                it.replace('N', &node.to_string())
+                    .parse::<IpAddr>()
+                    .unwrap()
+            })
+        };
+        for (node, other) in [(1, 2), (2, 1), (1, 2)] {
+            let topology = Topology {
+                routes: pods(other).into_iter().zip(addresses(other)).collect(),
+                own: Some(Endpoint {
+                    outer: addresses(node).to_vec(),
+                    inner: pods(node).map(tunnel_address).to_vec(),
+                }),
+            };
+            apply(node, topology).unwrap();
+        }
+        assert_eq!(transfer("p1", &four), "10.244.1.2");
+        assert_eq!(transfer("p1", &six), "fd44:1::2");
+        assert_eq!(transfer("n1", &six), "fd44:1::ffff:ffff:ffff:ffff");
+        assert!(!on("p1", "ip route get fd44:2::2").contains("mtu"));
+        let found = within("n1", || runtime().block_on(peers()).unwrap());
+        assert_eq!(found, BTreeSet::from(addresses(2)));
+    }
+    within("n1", || runtime().block_on(clear()).unwrap());
+    assert_eq!(on("n1", "ip link show type vxlan; nft list ruleset"), "");
+}
+
 /// Datagrams above the MTU of the tunnel, and from a socket that is bound to the node's address.
 fn datagrams() {
     let server = socket("p2", "0.0.0.0:53");
@@ -134,7 +185,7 @@ fn only_nodes_may_send_vxlan() {
 
 /// Sends a megabyte to the second pod and back, and returns the source address that the pod saw.
 fn transfer(from: &str, listener: &TcpListener) -> String {
-    let target = "10.244.2.2:80".parse().unwrap();
+    let target = listener.local_addr().unwrap();
     let client = within(from, move || TcpStream::connect_timeout(&target, LIMIT)).unwrap();
     let (server, peer) = listener.accept().unwrap();
     let sent = vec![7; 1 << 20];
@@ -163,10 +214,14 @@ fn try_sync(node: u8, others: &[u8]) -> Result<(), String> {
     let topology = Topology {
         routes: others.iter().map(route).collect(),
         own: Some(Endpoint {
-            outer: Ipv4Addr::new(10, node, 0, 2),
-            inner: Ipv4Addr::new(10, 244, node, 0),
+            outer: vec![IpAddr::from([10, node, 0, 2])],
+            inner: vec![IpAddr::from([10, 244, node, 0])],
         }),
     };
+    apply(node, topology)
+}
+
+fn apply(node: u8, topology: Topology) -> Result<(), String> {
     within(&format!("n{node}"), move || {
         let done = runtime().block_on(Kernel::default().set(&topology));
         done.map_err(|error| error.to_string())

@@ -1,4 +1,5 @@
-//! The VXLAN device that carries pod traffic to nodes on other subnets.
+//! The VXLAN devices that carry pod traffic to nodes on other subnets: one for each IP family of the nodes'
+//! addresses. Either carries both families.
 //!
 //! ```text
 //! route      10.244.2.0/24 via 198.51.100.7 dev pintle-vxlan onlink
@@ -6,15 +7,15 @@
 //! FDB        0a:59:c6:33:64:07 is behind 198.51.100.7, UDP port 4789
 //! ```
 //! A node's MAC address is derived from its IP address, so nodes exchange nothing but their Node objects. The device
-//! has the first address of the node's pod CIDR, which no pod gets: the host's own connections use it as their source,
+//! has the [tunnel addresses](super::tunnel_address) of the node: the host's own connections use them as their source,
 //! so that replies return through the tunnel and pass strict reverse-path filters.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv6Addr};
 
 use futures::TryStreamExt;
+use nftables::Prefix;
 use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::address::AddressAttribute;
 use rtnetlink::packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
 use rtnetlink::packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage,
@@ -22,22 +23,55 @@ use rtnetlink::packet_route::neighbour::{
 use rtnetlink::{Handle, LinkUnspec, LinkVxlan};
 use rustix::io::Errno;
 
-/// The name of the device, and of its nftables table.
+use super::Routes;
+use crate::netlink::{self, errno, find_link, set_addresses};
+
+/// The name of the device over IPv4, and of the nftables tables.
 pub(crate) const DEVICE: &str = "pintle-vxlan";
+/// The devices over IPv4 and over IPv6.
+pub(crate) const DEVICES: [&str; 2] = [DEVICE, "pintle-vxlan6"];
 /// The UDP port that IANA has assigned to VXLAN.
 pub(crate) const PORT: u16 = 4789;
 /// The VXLAN network identifier. It differs from those of flannel, Calico and Docker, which may share the port.
 pub(super) const VNI: u32 = 80;
-/// The size of the outer IPv4, UDP and VXLAN headers and the inner Ethernet header.
-pub(super) const OVERHEAD: u32 = 50;
+/// The kernel removes IPv6 from a link with a smaller MTU.
+const IPV6_MIN_MTU: u32 = 1280;
 
-/// This node's end of the tunnel.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// This node's end of the tunnels.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Endpoint {
-    /// The node's address: the source of the outer packets.
-    pub(super) outer: Ipv4Addr,
-    /// The address of the device.
-    pub(super) inner: Ipv4Addr,
+    /// The node's addresses: the sources of the outer packets.
+    pub(super) outer: Vec<IpAddr>,
+    /// The addresses of the devices.
+    pub(super) inner: Vec<IpAddr>,
+}
+
+/// The desired state of one device.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Tunnel {
+    pub(super) local: IpAddr,
+    pub(super) addresses: Vec<IpAddr>,
+    /// The routes that use it.
+    pub(super) routes: Routes,
+    /// The largest inner packet that all links to its peers carry.
+    pub(super) mtu: u32,
+}
+
+/// An FDB or neighbor entry: an address and its MAC address.
+type Entry = (IpAddr, Vec<u8>);
+
+impl Tunnel {
+    pub(super) fn carries(&self, ipv6: bool) -> bool {
+        self.addresses.iter().any(|it| it.is_ipv6() == ipv6)
+            || self.routes.keys().any(|it| it.is_ipv6() == ipv6)
+    }
+
+    fn neighbors(&self, ipv6: bool) -> BTreeSet<Entry> {
+        let routes = self.routes.iter().filter(|it| it.0.is_ipv6() == ipv6);
+        routes
+            .map(|(pods, node)| (gateway(pods, *node), mac(*node)))
+            .collect()
+    }
 }
 
 /// A failure to set up the VXLAN device.
@@ -52,7 +86,7 @@ pub(crate) enum Error {
         "UDP port {PORT} is in use by another program, so pods on nodes of other subnets are unreachable"
     )]
     PortInUse,
-    #[error("failed to configure the device {DEVICE}: {0}")]
+    #[error("failed to configure the VXLAN device: {0}")]
     Netlink(#[source] rtnetlink::Error),
 }
 
@@ -66,107 +100,118 @@ impl From<rtnetlink::Error> for Error {
     }
 }
 
-/// Creates or repairs the device, with entries for exactly these peers, and returns its index.
-pub(super) async fn ensure(
-    handle: &Handle,
-    own: Endpoint,
-    mtu: u32,
-    peers: &BTreeSet<Ipv4Addr>,
-) -> Result<u32, Error> {
-    let hardware = LinkAttribute::Address(mac(own.outer));
-    let link = match find(handle).await? {
+pub(super) fn name(ipv6: bool) -> &'static str {
+    DEVICES[usize::from(ipv6)]
+}
+
+/// The size of the outer IP, UDP and VXLAN headers and the inner Ethernet header.
+pub(super) fn overhead(ipv6: bool) -> u32 {
+    if ipv6 { 70 } else { 50 }
+}
+
+/// The gateway of a tunneled route, which only selects the neighbor entry. In IPv6 it is link-local, because the kernel
+/// may refuse a gateway to which it has a route by another device.
+pub(super) fn gateway(pods: &Prefix, node: IpAddr) -> IpAddr {
+    match (pods.is_ipv6(), node) {
+        (false, IpAddr::V4(_)) => node,
+        (false, IpAddr::V6(_)) => pods.address(),
+        (true, _) => {
+            let mut bytes = Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0).octets();
+            bytes[10..].copy_from_slice(&mac(node));
+            IpAddr::from(bytes)
+        }
+    }
+}
+
+/// Creates or repairs a device, with entries for exactly its routes.
+pub(super) async fn ensure(handle: &Handle, tunnel: &Tunnel) -> Result<(), Error> {
+    let hardware = LinkAttribute::Address(mac(tunnel.local));
+    let link = match find(handle, tunnel.local.is_ipv6()).await? {
         Some(link) if link.attributes.contains(&hardware) => link,
-        _ => create(handle, own.outer).await?,
+        _ => create(handle, tunnel.local).await?,
     };
     let index = link.header.index;
-    if !link.header.flags.contains(LinkFlags::Up) || self::mtu(&link) != Some(mtu) {
+    let mtu = match tunnel.carries(true) {
+        true => tunnel.mtu.max(IPV6_MIN_MTU),
+        false => tunnel.mtu,
+    };
+    if !link.header.flags.contains(LinkFlags::Up) || netlink::mtu(&link) != Some(mtu) {
         let change = LinkUnspec::new_with_index(index).mtu(mtu).up().build();
         handle.link().set(change).execute().await?;
     }
-    set_address(handle, index, own.inner).await?;
-    for family in [AddressFamily::Bridge, AddressFamily::Inet] {
-        set_neighbors(handle, index, family, peers).await?;
+    // IPv4 works even if the host has disabled IPv6.
+    let addressed = set_addresses(handle, index, &tunnel.addresses).await;
+    let peers = tunnel.routes.values().map(|it| (*it, mac(*it))).collect();
+    set_entries(handle, index, AddressFamily::Bridge, peers).await?;
+    set_entries(handle, index, AddressFamily::Inet, tunnel.neighbors(false)).await?;
+    if tunnel.carries(true) {
+        set_entries(handle, index, AddressFamily::Inet6, tunnel.neighbors(true)).await?;
     }
-    Ok(index)
+    Ok(addressed?)
 }
 
-/// Deletes the device if it exists; its routes and entries go with it.
-pub(super) async fn remove(handle: &Handle) -> Result<(), Error> {
-    if let Some(link) = find(handle).await? {
+/// Deletes a device if it exists; its routes and entries go with it.
+pub(super) async fn remove(handle: &Handle, ipv6: bool) -> Result<(), Error> {
+    if let Some(link) = find(handle, ipv6).await? {
         handle.link().del(link.header.index).execute().await?;
     }
     Ok(())
 }
 
-/// The device, if it exists.
-pub(super) async fn find(handle: &Handle) -> Result<Option<LinkMessage>, Error> {
-    let links = handle.link().get().match_name(DEVICE).execute();
-    match links.try_collect::<Vec<_>>().await {
-        Err(error) if errno(&error) == Some(Errno::NODEV) => Ok(None),
-        links => Ok(links?.pop()),
-    }
+/// The device over one IP family, if it exists.
+pub(super) async fn find(handle: &Handle, ipv6: bool) -> Result<Option<LinkMessage>, Error> {
+    Ok(find_link(handle, name(ipv6)).await?)
 }
 
-/// The MTU of any link.
-pub(super) fn mtu(link: &LinkMessage) -> Option<u32> {
-    let mut attributes = link.attributes.iter();
-    attributes.find_map(|attribute| match attribute {
-        LinkAttribute::Mtu(mtu) => Some(*mtu),
-        _ => None,
-    })
+/// The nodes that a device sends to.
+pub(super) async fn peers(handle: &Handle, index: u32) -> Result<Vec<IpAddr>, Error> {
+    let listed = list_entries(handle, index, AddressFamily::Bridge).await?;
+    Ok(listed.iter().filter_map(entry).map(|it| it.0).collect())
 }
 
 /// Replaces the device of an earlier node address.
-async fn create(handle: &Handle, local: Ipv4Addr) -> Result<LinkMessage, Error> {
-    remove(handle).await?;
-    let link = LinkVxlan::new(DEVICE, VNI)
+async fn create(handle: &Handle, local: IpAddr) -> Result<LinkMessage, Error> {
+    let ipv6 = local.is_ipv6();
+    remove(handle, ipv6).await?;
+    let link = LinkVxlan::new(name(ipv6), VNI)
         .port(PORT)
-        .local(local)
         .learning(false)
         .address(mac(local));
+    let link = match local {
+        IpAddr::V4(local) => link.local(local),
+        IpAddr::V6(local) => link.local6(local),
+    };
     handle.link().add(link.build()).execute().await?;
     let missing = Error::Netlink(rtnetlink::Error::RequestFailed);
-    find(handle).await?.ok_or(missing)
+    find(handle, ipv6).await?.ok_or(missing)
 }
 
-async fn set_address(handle: &Handle, index: u32, address: Ipv4Addr) -> Result<(), Error> {
-    let listed = handle.address().get().set_link_index_filter(index);
-    let listed: Vec<_> = listed.execute().try_collect().await?;
-    let wanted = AddressAttribute::Local(address.into());
-    let mut exists = false;
-    for found in listed {
-        if found.attributes.contains(&wanted) {
-            exists = true;
-        } else if found.header.family == AddressFamily::Inet {
-            handle.address().del(found).execute().await?;
-        }
-    }
-    if !exists {
-        let add = handle.address().add(index, address.into(), 32);
-        add.execute().await?;
-    }
-    Ok(())
-}
-
-/// Syncs the device's FDB (`Bridge`) or neighbor (`Inet`) entries. Both pair a peer's address with its MAC address.
-async fn set_neighbors(
+async fn list_entries(
     handle: &Handle,
     index: u32,
     family: AddressFamily,
-    peers: &BTreeSet<Ipv4Addr>,
-) -> Result<(), Error> {
+) -> Result<Vec<NeighbourMessage>, Error> {
     let neighbors = handle.neighbours();
     let listed = neighbors.get().set_address_family(family).execute();
-    let listed: Vec<NeighbourMessage> = listed.try_collect().await?;
-    let mut missing = peers.clone();
-    for entry in listed {
-        if entry.header.ifindex == index && !peer(&entry).is_some_and(|peer| missing.remove(&peer))
-        {
-            neighbors.del(entry).execute().await?;
+    let mut listed: Vec<NeighbourMessage> = listed.try_collect().await?;
+    listed.retain(|it| it.header.ifindex == index);
+    Ok(listed)
+}
+
+/// Syncs the device's FDB (`Bridge`) or neighbor entries. Those for multicast are the kernel's.
+async fn set_entries(
+    handle: &Handle,
+    index: u32,
+    family: AddressFamily,
+    mut missing: BTreeSet<Entry>,
+) -> Result<(), Error> {
+    let neighbors = handle.neighbours();
+    for found in list_entries(handle, index, family).await? {
+        if !entry(&found).is_some_and(|it| missing.remove(&it) || it.0.is_multicast()) {
+            neighbors.del(found).execute().await?;
         }
     }
-    for peer in missing {
-        let (address, mac) = (IpAddr::V4(peer), mac(peer));
+    for (address, mac) in missing {
         let add = if family == AddressFamily::Bridge {
             let add = neighbors.add_bridge(index, &mac);
             add.destination(address).flags(NeighbourFlags::Own)
@@ -178,28 +223,41 @@ async fn set_neighbors(
     Ok(())
 }
 
-/// The peer of an entry, if the entry has that peer's MAC address.
-fn peer(entry: &NeighbourMessage) -> Option<Ipv4Addr> {
-    let mut attributes = entry.attributes.iter();
-    let address = attributes.find_map(|attribute| match attribute {
-        NeighbourAttribute::Destination(NeighbourAddress::Inet(address)) => Some(*address),
-        NeighbourAttribute::Destination(NeighbourAddress::Other(bytes)) => {
-            <[u8; 4]>::try_from(&bytes[..]).ok().map(Ipv4Addr::from)
+fn entry(message: &NeighbourMessage) -> Option<Entry> {
+    let ip = |address: &NeighbourAddress| match address {
+        NeighbourAddress::Inet(address) => Some(IpAddr::V4(*address)),
+        NeighbourAddress::Inet6(address) => Some(IpAddr::V6(*address)),
+        NeighbourAddress::Other(bytes) if bytes.len() == 4 => {
+            <[u8; 4]>::try_from(&bytes[..]).ok().map(IpAddr::from)
+        }
+        NeighbourAddress::Other(bytes) if bytes.len() == 16 => {
+            <[u8; 16]>::try_from(&bytes[..]).ok().map(IpAddr::from)
         }
         _ => None,
-    })?;
-    let hardware = NeighbourAttribute::LinkLayerAddress(mac(address));
-    entry.attributes.contains(&hardware).then_some(address)
+    };
+    let (mut address, mut mac) = (None, None);
+    for attribute in &message.attributes {
+        match attribute {
+            NeighbourAttribute::Destination(found) => address = ip(found),
+            NeighbourAttribute::LinkLayerAddress(found) => mac = Some(found.clone()),
+            _ => {}
+        }
+    }
+    address.zip(mac)
 }
 
-/// A locally administered MAC address.
-fn mac(node: Ipv4Addr) -> Vec<u8> {
-    [&[0x0a, 0x59][..], &node.octets()].concat()
-}
-
-fn errno(error: &rtnetlink::Error) -> Option<Errno> {
-    match error {
-        rtnetlink::Error::NetlinkError(message) => Errno::from_io_error(&message.to_io()),
-        _ => None,
+/// A locally administered MAC address. All releases must derive the same.
+fn mac(node: IpAddr) -> Vec<u8> {
+    match node {
+        IpAddr::V4(node) => [&[0x0a, 0x59][..], &node.octets()].concat(),
+        IpAddr::V6(node) => {
+            // The low 40 bits of FNV-1a.
+            let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+            let hash = node
+                .octets()
+                .into_iter()
+                .fold(0xcbf2_9ce4_8422_2325_u64, mix);
+            [&[0x0e][..], &hash.to_be_bytes()[3..]].concat()
+        }
     }
 }

@@ -96,3 +96,35 @@ fn forwarding_serves_only_the_cluster_and_is_restored() {
     clear();
     assert!(forwards());
 }
+
+#[test]
+fn ipv6_is_set_up_and_restored() {
+    if !netns::isolate("uplink::tests::ipv6_is_set_up_and_restored").unwrap() {
+        return;
+    }
+    netns::script(NETWORK).unwrap();
+    netns::script("ip address add 2001:db8::1/64 dev lan nodad").unwrap();
+    let show = "sysctl net.ipv6.conf.all.forwarding net.ipv6.conf.lan.accept_ra; nft list tables; ip -6 route show proto 80";
+    let before = netns::script(show).unwrap();
+    let (runtime, state) = (
+        tokio::runtime::Runtime::new().unwrap(),
+        tempfile::tempdir().unwrap(),
+    );
+    let (services, pods) = ("fd96::/112".parse().unwrap(), "fd44::/56".parse().ok());
+    let uplink =
+        Uplink::prepare("2001:db8::1".parse().unwrap(), services, pods, state.path()).unwrap();
+    osutil::net::enable_ipv6_forwarding().unwrap();
+    runtime.block_on(uplink.repair(true)).unwrap();
+    runtime.block_on(crate::routes::clear()).unwrap();
+    let during = netns::script(show).unwrap();
+    for part in [
+        "forwarding = 1",
+        "accept_ra = 2",
+        "ip6 pintle-forward",
+        "fd96::/112 dev lan",
+    ] {
+        assert!(during.contains(part), "{during}");
+    }
+    runtime.block_on(Uplink::clear(state.path(), &[])).unwrap();
+    assert_eq!(netns::script(show).unwrap(), before);
+}
