@@ -37,10 +37,21 @@ struct Balancer {
     /// `externalTrafficPolicy` is `Local`.
     is_local: bool,
     requested_ip: Option<String>,
+    /// `ipFamilies`, the primary first.
+    families: Vec<String>,
     addresses: Vec<String>,
 }
 
 impl Balancer {
+    /// The position of an address's family among those of the Service.
+    fn rank(&self, address: &str) -> Option<usize> {
+        let position = self
+            .families
+            .iter()
+            .position(|it| it == crate::nodes::family(address));
+        position.or(self.families.is_empty().then_some(0))
+    }
+
     fn of(service: Service) -> Self {
         let reference = service.object_ref(&());
         let spec = service.spec.unwrap_or_default();
@@ -63,6 +74,7 @@ impl Balancer {
             ports: ports.collect(),
             is_local: spec.external_traffic_policy.as_deref() == Some("Local"),
             requested_ip: spec.load_balancer_ip.filter(|it| !it.is_empty()),
+            families: spec.ip_families.unwrap_or_default(),
             addresses: ingress.into_iter().filter_map(|it| it.ip).collect(),
         }
     }

@@ -283,7 +283,11 @@ impl Controller for Enforcer {
 
 /// Brings the kernel from the `applied` rules, which are `None` if unknown, to the desired ones.
 async fn sync(applied: &mut Option<Arc<Ruleset>>, desired: Ruleset) -> Result<(), nftables::Error> {
-    let exists = || nftables::exists(&table::table(false));
+    let has_ipv6 = desired.isolates(true);
+    let exists = move || -> Result<bool, nftables::Error> {
+        Ok(nftables::exists(&table::table(false))?
+            && (!has_ipv6 || nftables::exists(&table::table(true))?))
+    };
     if applied.as_deref() == Some(&desired) && (desired.is_empty() || blocking(exists).await?) {
         return Ok(());
     }
@@ -293,7 +297,7 @@ async fn sync(applied: &mut Option<Arc<Ruleset>>, desired: Ruleset) -> Result<()
         let ruleset = desired.clone();
         let result = blocking(move || nftables::apply(&table::batch(&ruleset, ipv6))).await;
         // The kernel may have no IPv6.
-        if !ipv6 || desired.isolates(true) {
+        if !ipv6 || has_ipv6 {
             result?;
         }
     }

@@ -42,9 +42,40 @@ impl NodeInfo {
         }
     }
 
+    /// As [`Self::of`], with the node's ExternalIP, or else its InternalIP, of each IP family.
+    #[must_use]
+    pub fn with_addresses(node: Node) -> (Self, Vec<String>) {
+        let listed = node
+            .status
+            .as_ref()
+            .and_then(|it| it.addresses.as_deref())
+            .unwrap_or_default();
+        let mut addresses: Vec<String> = Vec::new();
+        for kind in ["ExternalIP", "InternalIP"] {
+            for found in listed.iter().filter(|it| it.type_ == kind) {
+                if addresses
+                    .iter()
+                    .all(|it| family(it) != family(&found.address))
+                {
+                    addresses.push(found.address.clone());
+                }
+            }
+        }
+        (Self::of(node), addresses)
+    }
+
     /// An agent's report; `None` if there is none, or it is malformed.
     #[must_use]
     pub fn report<T: DeserializeOwned>(&self, annotation: &str) -> Option<T> {
         serde_json::from_str(self.reports.get(annotation)?).ok()
+    }
+}
+
+/// The IP family of an address, as in a Service's `ipFamilies`.
+pub(crate) fn family(address: &str) -> &'static str {
+    if address.contains(':') {
+        "IPv6"
+    } else {
+        "IPv4"
     }
 }

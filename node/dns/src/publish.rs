@@ -191,6 +191,7 @@ fn service(dns: &Dns) -> Value {
         },
         "spec": {
             "clusterIP": dns.cluster_ip,
+            "ipFamilies": [if dns.cluster_ip.is_ipv6() { "IPv6" } else { "IPv4" }],
             "ports": [
                 {"name": "dns", "port": 53, "protocol": "UDP"},
                 {"name": "dns-tcp", "port": 53, "protocol": "TCP"},

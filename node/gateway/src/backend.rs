@@ -1,7 +1,7 @@
 //! Backends: the endpoints of a Service's port. They change without a new routing table.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -82,8 +82,8 @@ impl ServiceInfo {
 pub(crate) struct Slice {
     service: String,
     ports: Vec<(String, u16)>,
-    /// The endpoints that serve, and whether each is ready.
-    endpoints: Vec<(IpAddr, bool)>,
+    /// The endpoints that serve, whether each is ready, and the name of its pod.
+    endpoints: Vec<(IpAddr, bool, Option<String>)>,
 }
 
 impl Slice {
@@ -98,7 +98,8 @@ impl Slice {
             let conditions = endpoint.conditions.unwrap_or_default();
             let is_ready = conditions.ready != Some(false);
             let ip = endpoint.addresses.first()?.parse().ok()?;
-            (is_ready || conditions.serving == Some(true)).then_some((ip, is_ready))
+            let pod = endpoint.target_ref.and_then(|it| it.name);
+            (is_ready || conditions.serving == Some(true)).then_some((ip, is_ready, pod))
         });
         Self {
             service: service.unwrap_or_default(),
@@ -251,12 +252,18 @@ impl Backends {
                             slice
                                 .endpoints
                                 .iter()
-                                .map(|it| (SocketAddr::new(it.0, *port), it.1)),
+                                .map(|it| (SocketAddr::new(it.0, *port), it.1, it.2.as_deref())),
                         );
                     }
                 }
                 let has_ready = found.iter().any(|it| it.1);
-                let usable = found.into_iter().filter(|it| it.1 || !has_ready);
+                found.retain(|it| it.1 || !has_ready);
+                // A dual-stack pod is in the slices of both families, and counts once.
+                let ipv4 = found.iter().filter(|it| it.0.is_ipv4());
+                let ipv4: BTreeSet<&str> = ipv4.filter_map(|it| it.2).collect();
+                let usable = found
+                    .iter()
+                    .filter(|it| it.0.is_ipv4() || it.2.is_none_or(|pod| !ipv4.contains(pod)));
                 let mut endpoints: Vec<SocketAddr> = usable.map(|it| it.0).collect();
                 endpoints.sort_unstable();
                 endpoints.dedup();

@@ -1,7 +1,7 @@
 //! Resolves the names of external backends in the server. A daemon connects only to addresses that were checked.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -99,7 +99,10 @@ async fn refresh(
         let found = tokio::net::lookup_host((name.as_str(), 0)).await;
         let found =
             found.inspect_err(|error| tracing::debug!(name, %error, "failed to resolve a backend"));
-        let found: BTreeSet<IpAddr> = found.into_iter().flatten().map(|it| it.ip()).collect();
+        let mut found: BTreeSet<IpAddr> = found.into_iter().flatten().map(|it| it.ip()).collect();
+        if found.iter().any(IpAddr::is_ipv6) {
+            found.retain(|it| it.is_ipv6() || has_ipv4_route(*it));
+        }
         drop(permit);
         failures = if found.is_empty() {
             failures.saturating_add(1)
@@ -118,4 +121,11 @@ async fn refresh(
         })
         .await;
     }
+}
+
+/// Connecting a UDP socket looks up the route and sends nothing.
+fn has_ipv4_route(address: IpAddr) -> bool {
+    let connected =
+        UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).and_then(|it| it.connect((address, 9)));
+    !connected.is_err_and(|it| it.kind() == std::io::ErrorKind::NetworkUnreachable)
 }

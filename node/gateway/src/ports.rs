@@ -1,11 +1,13 @@
-//! Binds the ports of the table.
+//! Binds the ports of the table. Each IP family has its own socket, so that the IPv4 socket of an earlier release can be
+//! adopted, and IPv4 is served whatever becomes of IPv6.
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use addons::host_ports::{Claimant, HostPorts};
 use daemon::{Address, Socket, Sockets};
+use rustix::io::Errno;
 use tokio::net::TcpSocket;
 
 use crate::PortReport;
@@ -27,6 +29,7 @@ impl Ports<'_> {
                 SocketAddr::from((Ipv4Addr::UNSPECIFIED, *port)),
                 name(*port),
             );
+            let is_new = !before.contains_key(&Address::Tcp(local));
             let opened = match before.remove(&Address::Tcp(local)) {
                 _ if self.reserved.contains(port) => Err(io::Error::other("reserved for Pintle")),
                 Some(socket) => {
@@ -36,12 +39,31 @@ impl Ports<'_> {
                 None => self.owners.claim(&name, Claimant::Gateway, || bind(local)),
             };
             let kept = opened.map(|socket| sockets.insert(Address::Tcp(local), socket));
+            if kept.is_ok()
+                && let Err(error) = self.add_ipv6(*port, &mut before, sockets)
+                && is_new
+                && Errno::from_io_error(&error) != Some(Errno::AFNOSUPPORT)
+            {
+                tracing::warn!(port, %error, "failed to open the gateway's port for IPv6");
+            }
             (
                 *port,
                 kept.err().map(|it| it.to_string()).unwrap_or_default(),
             )
         };
         wanted.iter().map(open).collect()
+    }
+
+    fn add_ipv6(&self, port: u16, before: &mut Sockets, sockets: &mut Sockets) -> io::Result<()> {
+        let local = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
+        let socket = match before.remove(&Address::Tcp(local)) {
+            Some(socket) => socket,
+            None => self
+                .owners
+                .claim(&format!("TCP6/{port}"), Claimant::Gateway, || bind(local))?,
+        };
+        sockets.insert(Address::Tcp(local), socket);
+        Ok(())
     }
 
     /// Gives up the ports that are not open, once the proxy has closed them too.
@@ -58,7 +80,13 @@ fn name(port: u16) -> String {
 }
 
 fn bind(address: SocketAddr) -> io::Result<Socket> {
-    let socket = TcpSocket::new_v4()?;
+    let socket = if address.is_ipv6() {
+        let socket = TcpSocket::new_v6()?;
+        rustix::net::sockopt::set_ipv6_v6only(&socket, true)?;
+        socket
+    } else {
+        TcpSocket::new_v4()?
+    };
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     Ok(Socket::new(socket.listen(BACKLOG)?.into_std()?)?.1)

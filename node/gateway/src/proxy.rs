@@ -58,6 +58,9 @@ const MAX_HEADERS: usize = 1000;
 
 type SharedTable = Arc<RwLock<Arc<Table>>>;
 
+/// The number of a port, and whether its socket is for IPv6.
+pub(crate) type Port = (u16, bool);
+
 /// Dropping it closes all sockets and ends its threads.
 pub(crate) struct Proxy {
     table: SharedTable,
@@ -66,7 +69,7 @@ pub(crate) struct Proxy {
     max_connections: u32,
     connections: Arc<Semaphore>,
     shared: Arc<Shared>,
-    listeners: BTreeMap<u16, DropGuard>,
+    listeners: BTreeMap<Port, DropGuard>,
     tasks: JoinSet<()>,
     stop: CancellationToken,
 }
@@ -127,12 +130,12 @@ impl Proxy {
         counters::take(self.workers.iter().map(|it| &*it.counters))
     }
 
-    pub(crate) fn ports(&self) -> BTreeSet<u16> {
+    pub(crate) fn ports(&self) -> BTreeSet<Port> {
         self.listeners.keys().copied().collect()
     }
 
     /// Stops accepting on a port. Its connections stay open.
-    pub(crate) fn close(&mut self, port: u16) {
+    pub(crate) fn close(&mut self, port: Port) {
         self.listeners.remove(&port);
         while self.tasks.try_join_next().is_some() {}
     }
@@ -157,7 +160,8 @@ impl Proxy {
         }
         let site = connection::Site::new(port, self.table.clone(), self.shared.clone());
         let (site, closed) = (Arc::new(site?), CancellationToken::new());
-        self.listeners.insert(port, closed.clone().drop_guard());
+        let key = (port, listener.local_addr()?.is_ipv6());
+        self.listeners.insert(key, closed.clone().drop_guard());
         let (workers, connections) = (self.workers.clone(), self.connections.clone());
         let accepting = async move {
             let failures = FailureLog::default();

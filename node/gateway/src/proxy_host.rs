@@ -114,7 +114,7 @@ impl Service for Server {
 
     fn open(&mut self, address: Address, socket: Socket) -> io::Result<()> {
         match socket {
-            Socket::Tcp(listener) => self.proxy.serve(port(address), listener.try_into()?),
+            Socket::Tcp(listener) => self.proxy.serve(port(address).0, listener.try_into()?),
             Socket::Udp(_) => Err(io::ErrorKind::InvalidInput.into()),
         }
     }
@@ -132,7 +132,7 @@ impl Service for Server {
     }
 }
 
-fn port(address: Address) -> u16 {
+fn port(address: Address) -> proxy::Port {
     let (Address::Tcp(bound) | Address::Udp(bound)) = address;
-    bound.port()
+    (bound.port(), bound.is_ipv6())
 }

@@ -26,7 +26,7 @@ use crate::{ANNOTATION, GROUP, PortReport};
 /// A ready node that runs the proxy.
 struct Server {
     name: String,
-    address: String,
+    addresses: Vec<String>,
     ports: PortReport,
 }
 
@@ -61,16 +61,22 @@ pub(crate) async fn write(
     while leading.wait_for(|it| *it).await.is_ok() {
         let outcome = outcomes.borrow_and_update().clone();
         let is_used = !outcome.gateways.is_empty() || !outcome.ingresses.is_empty();
-        let start = || changes.watch(Api::all(client.clone()), in_process(), NodeInfo::of);
+        let start = || {
+            changes.watch(
+                Api::all(client.clone()),
+                in_process(),
+                NodeInfo::with_addresses,
+            )
+        };
         let mut servers = Vec::new();
         if let Some(nodes) = on_demand(&mut nodes, is_used, start) {
             nodes.synced().await;
-            let ready = nodes.all().into_iter().filter(|it| it.1.is_ready);
+            let ready = nodes.all().into_iter().filter(|it| it.1.0.is_ready);
             servers.extend(ready.filter_map(|(key, node)| {
-                let (address, ports) = (node.address.clone()?, node.report(ANNOTATION)?);
+                let (addresses, ports) = (node.1.clone(), node.0.report(ANNOTATION)?);
                 Some(Server {
                     name: key.name,
-                    address,
+                    addresses,
                     ports,
                 })
             }));

@@ -6,7 +6,7 @@ use reconcile::informer::Key;
 
 use super::{Balancer, MAX_PORTS, PortReport, over_limit};
 
-/// A node that can take traffic.
+/// An address of a node that can take traffic.
 pub(super) struct Candidate {
     pub(super) name: String,
     pub(super) address: String,
@@ -45,8 +45,25 @@ pub(super) fn assign<'a>(
             let message = format!("loadBalancerIP {ip} is not the address of a ready node");
             assignment.problems.push(("AddressUnavailable", message));
         }
-        for node in nodes
-            .iter()
+        let mut usable = Vec::from_iter(
+            nodes
+                .iter()
+                .filter(|it| service.rank(&it.address).is_some()),
+        );
+        usable.sort_by_key(|it| service.rank(&it.address));
+        if usable.is_empty() && !nodes.is_empty() {
+            let message = format!(
+                "No ready node has an {} address",
+                service.families.join(" or ")
+            );
+            assignment.problems.push(("AddressUnavailable", message));
+        }
+        if let Some(ip) = requested.filter(|ip| service.rank(ip).is_none()) {
+            let message = format!("loadBalancerIP {ip} is not of the Service's IP family");
+            assignment.problems.push(("AddressUnavailable", message));
+        }
+        for node in usable
+            .into_iter()
             .filter(|it| requested.is_none_or(|ip| *ip == it.address))
         {
             let conflict = service.ports.iter().find_map(|port| {
@@ -121,6 +138,34 @@ mod tests {
             )
         };
         assigned.into_values().map(summary).collect()
+    }
+
+    #[test]
+    fn addresses_follow_the_families_of_the_service() {
+        let nodes = ["192.0.2.1", "fd00::1"].map(|address| Candidate {
+            name: "a".to_owned(),
+            address: address.to_owned(),
+            ports: PortReport::new(),
+        });
+        for (families, expected) in [
+            ("IPv4", "192.0.2.1"),
+            ("IPv6", "fd00::1"),
+            ("IPv6 IPv4", "fd00::1 192.0.2.1"),
+        ] {
+            let families = families.split(' ').map(str::to_owned).collect();
+            let (key, service) = (
+                Key::default(),
+                Balancer {
+                    families,
+                    ..Balancer::default()
+                },
+            );
+            let mut assigned = assign(&[(&key, &service)], &nodes, |_, _| true);
+            assert_eq!(
+                assigned.pop_first().unwrap().1.addresses.join(" "),
+                expected
+            );
+        }
     }
 
     #[test]

@@ -39,7 +39,13 @@ impl LoadBalancers {
             let own = all.iter().filter(|it| !it.1.is_foreign);
             let own: Vec<(&Key, &Balancer)> = own.map(|it| (&it.0, &*it.1)).collect();
             let is_used = self.is_enabled && !own.is_empty();
-            let start = || changes.watch(Api::all(client.clone()), in_process(), NodeInfo::of);
+            let start = || {
+                changes.watch(
+                    Api::all(client.clone()),
+                    in_process(),
+                    NodeInfo::with_addresses,
+                )
+            };
             let candidates = match on_demand(&mut nodes, is_used, start) {
                 Some(nodes) => candidates(nodes).await,
                 None => Vec::new(),
@@ -85,20 +91,20 @@ impl Controller for LoadBalancers {
     }
 }
 
-async fn candidates(nodes: &Informer<NodeInfo>) -> Vec<Candidate> {
+async fn candidates(nodes: &Informer<(NodeInfo, Vec<String>)>) -> Vec<Candidate> {
     nodes.synced().await;
-    let usable = nodes
-        .all()
-        .into_iter()
-        .filter(|it| it.1.is_ready && !it.1.is_excluded);
-    let candidate = |(key, node): (Key, std::sync::Arc<NodeInfo>)| {
-        Some(Candidate {
-            name: key.name,
-            address: node.address.clone()?,
-            ports: node.report(ANNOTATION).unwrap_or_default(),
-        })
-    };
-    usable.filter_map(candidate).collect()
+    let mut candidates = Vec::new();
+    for (key, entry) in nodes.all() {
+        let (node, addresses) = &*entry;
+        if node.is_ready && !node.is_excluded {
+            candidates.extend(addresses.iter().map(|address| Candidate {
+                name: key.name.clone(),
+                address: address.clone(),
+                ports: node.report(ANNOTATION).unwrap_or_default(),
+            }));
+        }
+    }
+    candidates
 }
 
 fn placement(slice: EndpointSlice) -> Placement {

@@ -33,16 +33,27 @@ pub struct PortHolder {
 }
 
 /// A holder that shares the node's ports with the gateway.
-struct WithOwners(PortHolder, HostPorts);
+struct WithOwners(PortHolder, HostPorts, Option<IpAddr>);
 
 impl PortHolder {
     /// This holder, which takes only the ports that `owners` gives it.
     #[must_use]
     pub fn with_owners(self, owners: HostPorts) -> impl Controller {
-        WithOwners(self, owners)
+        self.with_secondary(owners, None)
     }
 
-    async fn hold(&self, client: Client, owners: &HostPorts) -> Result<(), Error> {
+    /// As [`Self::with_owners`], and also holds the ports at the node's address of the other IP family.
+    #[must_use]
+    pub fn with_secondary(self, owners: HostPorts, secondary: Option<IpAddr>) -> impl Controller {
+        WithOwners(self, owners, secondary)
+    }
+
+    async fn hold(
+        &self,
+        client: Client,
+        owners: &HostPorts,
+        secondary: Option<IpAddr>,
+    ) -> Result<(), Error> {
         let changes = Changes::default();
         let extract = |service| Some(Balancer::of(service)).filter(|it| !it.is_foreign);
         let services = changes.watch(
@@ -50,7 +61,7 @@ impl PortHolder {
             only_load_balancers(informer::config()),
             extract,
         );
-        let mut held: BTreeMap<String, Option<OwnedFd>> = BTreeMap::new();
+        let mut held: BTreeMap<String, Vec<OwnedFd>> = BTreeMap::new();
         let mut switches = None;
         services.synced().await;
         owners.restored().await;
@@ -75,7 +86,7 @@ impl PortHolder {
                 if held.contains_key(port) {
                     owners.confirm(port, claimant);
                 } else {
-                    match owners.claim(port, claimant, || self.bind(port)) {
+                    match owners.claim(port, claimant, || self.bind_all(port, secondary)) {
                         Ok(socket) => drop(held.insert(port.to_owned(), socket)),
                         Err(error) => cause = error.to_string(),
                     }
@@ -93,10 +104,20 @@ impl PortHolder {
         }
     }
 
+    fn bind_all(&self, port: &str, secondary: Option<IpAddr>) -> io::Result<Vec<OwnedFd>> {
+        let mut sockets = Vec::from_iter(self.bind(self.address, port)?);
+        match secondary.map_or(Ok(None), |ip| self.bind(ip, port)) {
+            // A lost address of one family does not cost the other its load balancers.
+            Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {}
+            bound => sockets.extend(bound?),
+        }
+        Ok(sockets)
+    }
+
     /// SCTP ports are not reserved: a socket would load the kernel's module.
-    fn bind(&self, port: &str) -> io::Result<Option<OwnedFd>> {
+    fn bind(&self, ip: IpAddr, port: &str) -> io::Result<Option<OwnedFd>> {
         let (protocol, number) = port.split_once('/').unwrap_or_default();
-        let address = (self.address, number.parse().map_err(io::Error::other)?);
+        let address = (ip, number.parse().map_err(io::Error::other)?);
         Ok(match protocol {
             "TCP" if self.reserved_ports.contains(&address.1) => {
                 return Err(io::Error::other("reserved for Pintle"));
@@ -118,7 +139,7 @@ impl Controller for PortHolder {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, self.hold(client, &HostPorts::default())).await
+        until(&stop, self.hold(client, &HostPorts::default(), None)).await
     }
 }
 
@@ -129,7 +150,7 @@ impl Controller for WithOwners {
     }
 
     async fn run(&self, client: Client, stop: CancellationToken) -> Result<(), Error> {
-        until(&stop, self.0.hold(client, &self.1)).await
+        until(&stop, self.0.hold(client, &self.1, self.2)).await
     }
 }
 

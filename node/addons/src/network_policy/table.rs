@@ -10,17 +10,20 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use nftables::expression::Comparison;
+use nftables::expression::{Comparison, Header};
 use nftables::{
-    Batch, Chain, Element, Family, Field, Hook, Prefix, Rule, Set, SetUse, Table, Type, Value,
-    Verdict, priority,
+    Batch, Chain, Element, Expression, Family, Field, Hook, Prefix, Register, Rule, Set, SetUse,
+    Table, Type, Value, Verdict, priority,
 };
 
 use super::ruleset::{Allowed, DNS_PORT, Resolved, Ruleset};
 
 const NAME: &str = "pintle-policy";
-/// Neighbor discovery needs it.
 const ICMPV6: u8 = 58;
+/// The ICMPv6 types of neighbor solicitations and advertisements, and of the multicast reports that they depend on,
+/// each with the hop limit that keeps it on the link.
+const NEIGHBOR_DISCOVERY: [(u8, u8); 4] = [(135, 255), (136, 255), (131, 1), (143, 1)];
+const HOP_LIMIT_OFFSET: u32 = 7;
 
 pub(super) fn table(ipv6: bool) -> Table {
     Table::new(if ipv6 { Family::Ip6 } else { Family::Ip }, NAME)
@@ -46,10 +49,12 @@ pub(super) fn batch(ruleset: &Ruleset, ipv6: bool) -> Batch {
         batch.add_chain(table, &Chain::filter(name, hook, priority::FILTER));
         let known = Rule::new().has(Field::State, Field::ESTABLISHED | Field::RELATED);
         batch.add_rule(table, name, &known.accept());
+        if ipv6 {
+            for rule in link_rules() {
+                batch.add_rule(table, name, &rule);
+            }
+        }
         batch.add_rule(table, name, &Rule::new().verdict_by(&[pod], map));
-    }
-    if ipv6 {
-        writer.block_link_local();
     }
     writer.batch
 }
@@ -171,23 +176,47 @@ impl Writer {
         vec![Rule::new().is_in(&[peer], set_name)]
     }
 
-    /// Pods on one bridge could bypass their policies with link-local addresses, which no pod's status lists.
-    fn block_link_local(&mut self) {
-        let link_local = Prefix::new(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0).into(), 10);
-        let Ok(link_local) = link_local else { return };
-        for bridge in ["pintle0", "cni0"] {
-            let rule = Rule::new().is(Field::InputInterface, Value::interface(bridge));
-            let rule = rule.to(&link_local).is_not(Field::Protocol, ICMPV6).drop();
-            for chain in ["forward-ingress", "input-egress"] {
-                self.batch.add_rule(&self.table, chain, &rule);
-            }
-        }
-    }
-
     fn value(&self, number: u128) -> Value {
         match u32::try_from(number) {
             Ok(number) if !self.ipv6 => Ipv4Addr::from_bits(number).into(),
             _ => Ipv6Addr::from_bits(number).into(),
         }
     }
+}
+
+/// Lets neighbor discovery pass, as ARP does, and drops the pods' other link-local traffic: no pod's status lists those
+/// addresses, so they would bypass the policies.
+fn link_rules() -> Vec<Rule> {
+    let discovery = NEIGHBOR_DISCOVERY.map(|(kind, hop_limit)| {
+        // The type and code are where other protocols have this port.
+        let icmp = Rule::new().is(Field::Protocol, ICMPV6);
+        icmp.is(Field::SourcePort, u16::from_be_bytes([kind, 0]))
+            .step(Expression::Payload {
+                to: Register(0),
+                header: Header::Network,
+                offset: HOP_LIMIT_OFFSET,
+                length: 1,
+            })
+            .step(Expression::Compare {
+                from: Register(0),
+                by: Comparison::Equal,
+                value: hop_limit.into(),
+            })
+            .accept()
+    });
+    let mut rules = discovery.to_vec();
+    let [unicast, multicast] =
+        ["fe80::/10", "ff02::/16"].map(|it| it.parse::<Prefix>().expect("the CIDR is valid"));
+    for bridge in ["pintle0", "cni0"] {
+        let pods = || Rule::new().is(Field::InputInterface, Value::interface(bridge));
+        rules.extend(
+            [
+                pods().from(&unicast),
+                pods().to(&unicast),
+                pods().to(&multicast),
+            ]
+            .map(|it| it.drop()),
+        );
+    }
+    rules
 }

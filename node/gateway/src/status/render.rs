@@ -86,9 +86,13 @@ pub(super) fn gateway(old: &Value, gateway: &GatewayOutcome, servers: &[Server])
     let pairs = || gateway.object.spec.listeners.iter().zip(&gateway.listeners);
     let serves =
         |server: &&Server| pairs().any(|(spec, it)| it.is_served && server.has_open(spec.port));
-    let addresses = servers.iter().filter(serves).take(MAX_ADDRESSES);
+    let addresses = servers
+        .iter()
+        .filter(serves)
+        .flat_map(|it| &it.addresses)
+        .take(MAX_ADDRESSES);
     let addresses: Vec<Value> = addresses
-        .map(|it| json!({"type": "IPAddress", "value": it.address}))
+        .map(|it| json!({"type": "IPAddress", "value": it}))
         .collect();
     let conditions = Conditions { old, generation };
     let is_valid = |it: &ListenerOutcome| it.rejected.is_none();
@@ -231,6 +235,9 @@ pub(super) fn ingress(ports: &[u16], servers: &[Server]) -> Value {
     let serving = servers
         .iter()
         .filter(|it| ports.iter().any(|port| it.has_open(*port)));
-    let addresses: Vec<Value> = serving.map(|it| json!({"ip": it.address})).collect();
+    let addresses: Vec<Value> = serving
+        .flat_map(|it| &it.addresses)
+        .map(|it| json!({"ip": it}))
+        .collect();
     json!({"loadBalancer": {"ingress": addresses}})
 }
