@@ -149,13 +149,17 @@ impl Firewall {
     pub async fn clear(&self) -> io::Result<()> {
         let mut result = Ok(());
         for backend in detect().await?.into_iter().chain(legacy()) {
-            result = result.and(match backend {
-                Backend::Iptables(iptables) => iptables.clear().await,
-                Backend::Firewalld => firewalld::clear(&self.state_dir).await,
-                Backend::Nft(table, _) => nft::clear(&table).await,
-            });
+            result = result.and(self.clear_backend(&backend).await);
         }
         result
+    }
+
+    async fn clear_backend(&self, backend: &Backend) -> io::Result<()> {
+        match backend {
+            Backend::Iptables(iptables) => iptables.clear().await,
+            Backend::Firewalld => firewalld::clear(&self.state_dir).await,
+            Backend::Nft(table, _) => nft::clear(table).await,
+        }
     }
 
     async fn poll(
@@ -194,7 +198,11 @@ impl Firewall {
                 | Backend::Nft(Table { family, .. }, _)
                     if !policy.concerns(*family) =>
                 {
-                    Ok(())
+                    // It may have the rules of a WireGuard device that is gone.
+                    match rewrite {
+                        true => self.clear_backend(backend).await,
+                        false => Ok(()),
+                    }
                 }
                 Backend::Iptables(iptables) => iptables.reconcile(&policy, rewrite).await,
                 Backend::Firewalld => firewalld::reconcile(&policy, &self.state_dir).await,
