@@ -24,7 +24,7 @@ const MAX_MISSED_PINGS: u32 = 6;
 const HELLO_TIMEOUT: Duration = Duration::from_secs(20);
 /// A log line, if all of it is escaped.
 const MAX_REPORT_BYTES: usize = 32 << 10;
-const MAX_SOCKETS: usize = 4096;
+const MAX_SOCKETS: usize = 8192;
 
 /// A connection to a daemon. Dropping it disconnects, and the process keeps running.
 pub(crate) struct Link {
