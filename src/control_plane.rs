@@ -2,6 +2,7 @@
 //! Kubernetes, so RBAC applies to it. With several servers, both run only where they hold their Lease.
 
 pub(crate) mod addon_controllers;
+mod secondary_cidrs;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -52,7 +53,8 @@ pub(crate) fn run(
     let (settings, enabled) = flags.roles.controllers(vec![
         "--allocate-node-cidrs=true".to_owned(),
         format!("--cluster-cidr={pods}"),
-        format!("--node-cidr-mask-size={}", pods.mask_size),
+        format!("--node-cidr-mask-size-ipv4={}", pods.mask_size),
+        format!("--node-cidr-mask-size-ipv6={}", pods.mask_size_ipv6),
         format!(
             "--node-monitor-grace-period={}ms",
             flags.node_monitor_grace_period.as_millis()
@@ -76,6 +78,17 @@ pub(crate) fn run(
             let tokens = supervise(vec![tokens.clone()], client.clone(), term.clone());
             let mut tasks = start_controllers(&server, settings.clone(), &enabled, &term);
             tasks.spawn(tokens);
+            if let Some(range) = pods.ranges.secondary
+                && enabled.allocate_node_cidrs
+                && enabled.is_enabled("node-ipam-controller")
+            {
+                let allocating =
+                    secondary_cidrs::allocate(server.clone(), range, pods.mask_size_in(range));
+                let allocating = term.clone().run_until_cancelled_owned(allocating);
+                tasks.spawn(async move {
+                    allocating.await;
+                });
+            }
             tasks.spawn(addons.clone().lead(term));
             async move { while tasks.join_next().await.is_some() {} }
         });

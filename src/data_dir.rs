@@ -35,6 +35,8 @@ pub(crate) const NODE_NAME: &str = "pintle.node";
 pub(crate) const SNAPSHOT_TARGET: &str = "pintle.snapshots";
 /// Counts the starts in a row that have crashed, and the present one.
 pub(crate) const CRASHES: &str = "pintle.crashes";
+/// The node's private WireGuard key, which never leaves the machine.
+pub(crate) const WIREGUARD_KEY: &str = "pki/wireguard.key";
 /// The store member's files.
 pub(crate) const MEMBER: &str = "store/member";
 /// Lists the entries that were there first, one on each line.

@@ -26,7 +26,7 @@ use crate::data_dir::lifecycle::{self, Lifecycle, State};
 use crate::data_dir::lock::Lock;
 use crate::join_token::format::{Pin, Role, Token, server_url};
 use crate::machine;
-use crate::node_bootstrap::{csr, servers, trust};
+use crate::node_bootstrap::{servers, trust};
 use crate::settings::role_args;
 use crate::up_flags::UpFlags;
 use server_flags::GivenServerFlags;
@@ -117,10 +117,6 @@ impl Join {
         crate::preflight::run(&self.up, false)?;
         let lock = data_dir::exists(data_dir).then(|| Lock::take(data_dir));
         let lock = lock.transpose()?;
-        let identity = csr::Identity {
-            name: self.up.node.name(data_dir)?,
-            address: self.up.node.address()?,
-        };
         let server = self.server.as_deref();
         // The kubeconfig of the first join is outdated after a rotation.
         let is_current = |_: &_| {
@@ -129,9 +125,12 @@ impl Join {
         };
         let enrollment = match kubeconfig.filter(is_current) {
             Some(path) => Some(block_on(enroll::as_admin(
-                data_dir, path, server, &identity,
+                data_dir,
+                path,
+                server,
+                &self.up.node,
             ))?),
-            None => block_on(enroll::if_needed(data_dir, token, &identity))?,
+            None => block_on(enroll::if_needed(data_dir, token, &self.up.node))?,
         };
         data_dir::create(data_dir)?;
         let _lock = lock.map_or_else(|| Lock::take(data_dir), Ok)?;

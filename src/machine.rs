@@ -1,10 +1,14 @@
 //! Host detection and preflight checks: the host name, the node IP, routes, and the root and cgroup requirements.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+pub(crate) mod ipv6;
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use nftables::Prefix;
+
+use crate::ip_family::Family;
 
 /// An address of the documentation's range (RFC 5737): nothing is sent there, only the route is looked up.
 const ROUTE_PROBE: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 1);
@@ -23,7 +27,7 @@ const POD_INTERFACES: [&str; 8] = [
     "*",
 ];
 
-/// An IPv4 route of the main table.
+/// A route to a network.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Route {
     pub(crate) network: Prefix,
@@ -40,8 +44,7 @@ impl Route {
 
     /// Whether it is on an interface of Pintle's, or on one of the usual CNI plugins'.
     pub(crate) fn is_for_pods(&self) -> bool {
-        let mut prefixes = POD_INTERFACES.iter();
-        prefixes.any(|prefix| self.interface.starts_with(prefix))
+        is_pod_interface(&self.interface)
     }
 }
 
@@ -58,7 +61,15 @@ pub(crate) fn host_name() -> String {
         .to_lowercase()
 }
 
-/// The address by which others reach this machine: that of its default route.
+/// The machine's address of a family.
+pub(crate) fn address_of(family: Family) -> anyhow::Result<IpAddr> {
+    match family {
+        Family::V4 => address(),
+        Family::V6 => ipv6::address(),
+    }
+}
+
+/// The IPv4 address by which others reach this machine: that of its default route.
 ///
 /// # Errors
 /// There is no such route; the error lists the addresses to choose from.
@@ -77,7 +88,7 @@ pub(crate) fn address() -> anyhow::Result<IpAddr> {
     })
 }
 
-/// The machine's routes; none if they cannot be read.
+/// The IPv4 routes of the main table; none if they cannot be read.
 pub(crate) fn routes() -> Vec<Route> {
     let table = std::fs::read_to_string("/proc/thread-self/net/route").unwrap_or_default();
     let parse = |line: &str| {
@@ -127,9 +138,17 @@ pub(crate) fn check_cgroups() -> anyhow::Result<()> {
     Ok(())
 }
 
+fn is_pod_interface(name: &str) -> bool {
+    POD_INTERFACES.iter().any(|prefix| name.starts_with(prefix))
+}
+
 /// The address that the machine would send from. Connecting a UDP socket sends nothing.
 fn source_for(target: IpAddr) -> Option<IpAddr> {
-    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
+    let any: IpAddr = match target {
+        IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    let socket = UdpSocket::bind((any, 0)).ok()?;
     socket.connect((target, 9)).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }

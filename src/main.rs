@@ -64,6 +64,7 @@ mod user_kubeconfig;
 mod container;
 mod image_import;
 mod image_source;
+mod ip_family;
 mod machine;
 mod memory;
 mod probe;

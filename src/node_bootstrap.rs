@@ -12,4 +12,5 @@ pub(crate) mod own_node;
 pub(crate) mod removal;
 pub(crate) mod rotation;
 pub(crate) mod servers;
+pub(crate) mod shared_settings;
 pub(crate) mod trust;

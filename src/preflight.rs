@@ -98,6 +98,7 @@ impl Subject<'_> {
                 network::address(self),
             ]);
             checks.extend(network::api_for_pods(self));
+            checks.extend(network::wireguard(self));
         }
         // A second Pintle's ports and routes are no further findings.
         if !self.is_starting || !checks.iter().any(|check| check.is_fatal) {

@@ -33,8 +33,8 @@ use crate::data_dir::lock::Lock;
 use crate::local_node::address::{self, Exit};
 use crate::local_node::node_config::NodeConfig;
 use crate::local_node::{claim, firewall};
-use crate::settings::cluster_cidr::ClusterCidr;
-use crate::settings::service_cidr::ServiceCidr;
+use crate::node_bootstrap::shared_settings;
+use crate::settings::network::NetworkSettings;
 use crate::settings::{addons, encryption, role_args};
 use crate::up_flags::UpFlags;
 use crate::{data_dir, greeting, metrics};
@@ -58,30 +58,28 @@ impl UpFlags {
             Some(_) if data_dir::exists(&self.data_dir) => {}
             Some(another_node) => anyhow::bail!(another_node),
         }
-        let cidrs = self.cidrs()?;
+        let network = self.network()?;
+        let previous = NetworkSettings::read(&self.data_dir)?;
+        let has_run = !data_dir::is_new_cluster(&self.data_dir);
+        self.check_network(network, has_run.then_some(previous))?;
         let new = refusal::NewDirectories::of(&self.data_dir);
         data_dir::create(&self.data_dir)?;
         let _lock = Lock::take(&self.data_dir)?;
-        self.start_locked(cidrs, &warnings).inspect_err(|_| {
+        self.start_locked(network, &warnings).inspect_err(|_| {
             if let Err(error) = new.remove() {
                 tracing::warn!("failed to remove {}: {error:#}", self.data_dir.display());
             }
         })
     }
 
-    fn start_locked(
-        &self,
-        (services, pods): (ServiceCidr, ClusterCidr),
-        warnings: &[String],
-    ) -> anyhow::Result<()> {
+    fn start_locked(&self, network: NetworkSettings, warnings: &[String]) -> anyhow::Result<()> {
         // Another command may have changed the directory before the lock was taken.
         data_dir::replacement::resume(&self.data_dir)?;
         let lifecycle = Lifecycle::read(&self.data_dir)?;
         lifecycle.check_up()?;
         lifecycle.begin_cluster()?;
         data_dir::rotation::apply(&self.data_dir)?;
-        services.settle(&self.data_dir)?;
-        self.server.pods.settle(&self.data_dir, pods)?;
+        self.server.network.settle(&self.data_dir, network)?;
         self.server.addons.replaced().record(&self.data_dir)?;
         let node_config = match self.server.no_node {
             true => None,
@@ -150,6 +148,7 @@ impl UpFlags {
         let mut components = JoinSet::new();
         let mut growing = future::pending().boxed_local();
         let mut rotating = future::pending().boxed_local();
+        let mut following = future::pending().boxed_local();
         let mut renewing = tokio::time::interval(self.renewal_interval());
         let ended = loop {
             tokio::select! {
@@ -157,6 +156,10 @@ impl UpFlags {
                 () = &mut moved => break Ok(Exit::Restart),
                 started = &mut starting, if running.is_none() => {
                     let started = started?;
+                    if !self.server.safe_mode {
+                        let urls = Some(self.own_urls(node_config, peer));
+                        following = shared_settings::until_restart(started.admin.clone(), &self.data_dir, urls).boxed_local();
+                    }
                     growing = self.admit_servers(started.admin, peer).boxed_local();
                     if let Some(store) = handles.store.get().filter(|_| !self.server.safe_mode) {
                         let node = node_config.map(|it| it.name.as_str());
@@ -166,6 +169,7 @@ impl UpFlags {
                 }
                 () = &mut growing => break Ok(Exit::Restart),
                 () = &mut rotating => break Ok(Exit::Restart),
+                () = &mut following => break Ok(Exit::Restart),
                 Some(failed) = components.join_next() => break Err(failed.unwrap_or_else(anyhow::Error::new)),
                 // Servers read their certificates again when they change.
                 _ = renewing.tick() => self.renew_certificates(node_config),
@@ -178,7 +182,7 @@ impl UpFlags {
                 }
             }
         };
-        drop(rotating);
+        drop((rotating, following));
         // The other components stop first, so that they can still write to the API server.
         if let Some(running) = running {
             running.cancel();

@@ -5,5 +5,8 @@ pub(crate) mod cluster_cidr;
 pub(crate) mod encryption;
 pub(crate) mod imported;
 pub(crate) mod log;
+pub(crate) mod network;
+mod record;
 pub(crate) mod role_args;
 pub(crate) mod service_cidr;
+pub(crate) mod wireguard;

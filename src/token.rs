@@ -17,6 +17,7 @@ use crate::data_dir::cluster_files::ClusterFiles;
 use crate::data_dir::rotation::Rotation;
 use crate::join_token::format::{self, Pin, Role, Token};
 use crate::join_token::{objects, sealed};
+use crate::node_bootstrap::shared_settings::Published;
 use crate::node_bootstrap::{network, servers};
 use crate::table::{self, Format};
 
@@ -154,9 +155,16 @@ async fn connect(admin: &Admin) -> anyhow::Result<Client> {
     Ok(client)
 }
 
-/// The servers' advertised URLs, or the local one if none of them works.
+/// The servers' advertised and external URLs, or the local one if none of them works.
 async fn reachable_urls(client: &Client, local: &Config) -> anyhow::Result<Vec<String>> {
     let urls = servers::advertised(client).await?;
+    let published = Published::fetch(client)
+        .await
+        .context("failed to get the external URLs")?;
+    // A server behind NAT may be unable to reach its own external address.
+    if published.has_external_urls(&urls) {
+        return Ok(published.with_external_urls(&urls));
+    }
     let checks = urls.iter().map(|url| async move {
         let mut config = local.clone();
         config.cluster_url = url.parse()?;

@@ -83,6 +83,8 @@ pub async fn serve<A: Handler>(
         };
         match accepted {
             Ok((socket, address)) => {
+                // A dual-stack listener reports IPv4 clients as IPv4-mapped addresses.
+                let address = SocketAddr::new(address.ip().to_canonical(), address.port());
                 let (tls, handler, stop) = (tls.clone(), handler.clone(), stop.clone());
                 connections.spawn(async move {
                     let serving = pin!(connection(socket, address, tls, handler, stop));
@@ -181,7 +183,7 @@ where
     serving.await
 }
 
-/// Binds a TCP listener.
+/// Binds a TCP listener. One on `::` also accepts IPv4, whatever the sysctl `bindv6only` says.
 ///
 /// # Errors
 /// The address is in use or is not local.
@@ -190,6 +192,9 @@ pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
+    if address.is_ipv6() {
+        rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+    }
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)

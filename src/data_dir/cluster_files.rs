@@ -27,6 +27,7 @@ const OPTIONAL: &[&str] = &[
     "rotation.json",
     "service-account-issuers",
     "service-cidr",
+    "wireguard",
 ];
 
 /// The content of the shared files, by their paths below `pki/`.

@@ -91,10 +91,7 @@ pub(super) fn add_settings(
     names.retain(|name| !STANDARD_NAMES.contains(&&**name) && *name != service);
     for (name, lines) in [
         ("service-cidr", vec![settings.services.to_string()]),
-        (
-            "cluster-cidr",
-            vec![format!("{} {}", settings.pods, settings.pods.mask_size)],
-        ),
+        ("cluster-cidr", vec![settings.pods.record_text()]),
         (ISSUERS, settings.issuers.clone()),
         (API_NAMES, names),
     ] {

@@ -154,8 +154,9 @@ impl Settings {
         writeln!(out, "Service CIDR: {}", self.services)?;
         writeln!(
             out,
-            "pod CIDR: {}, /{} for each node",
-            self.pods, self.pods.mask_size
+            "pod CIDR: {}, {} for each node",
+            self.pods,
+            self.pods.mask_sizes()
         )?;
         writeln!(out, "service account issuer: {}", self.issuers.join(", "))?;
         match &self.encryption {
@@ -232,10 +233,6 @@ fn first<const N: usize>(candidates: [Option<&str>; N]) -> Option<&str> {
 }
 
 fn service_cidr(cidr: &str, contents: &Contents) -> anyhow::Result<ServiceCidr> {
-    ensure!(
-        !cidr.contains(':'),
-        "the Service CIDR is {cidr}, but `pintle up` supports only IPv4"
-    );
     let parsed = cidr.parse::<ServiceCidr>();
     let parsed = parsed.map_err(|error| anyhow!("cannot use the Service CIDR {cidr}: {error}"))?;
     let service = contents.object(API_SERVICE);
@@ -256,20 +253,32 @@ fn cluster_cidr(
 ) -> anyhow::Result<ClusterCidr> {
     let mut pods = match cidr {
         Some(cidr) => cidr.parse().context("cannot use the cluster's pod CIDR")?,
-        None => ClusterCidr::default(),
+        None => ClusterCidr::default_for(services.0.families()),
     };
     ensure!(
-        !crate::machine::overlap(pods.network, services.0),
+        pods.ranges.families() == services.0.families(),
+        "the pod CIDR {pods} and the Service CIDR {services} differ in their IP families or their order"
+    );
+    ensure!(
+        !pods.overlaps(services),
         "the pod CIDR {pods} overlaps the Service CIDR {services}: pass --cluster-cidr"
     );
     for (_, node) in contents.objects(NODES) {
-        if let Ok(range) = text(&node, "/spec/podCIDR").parse::<Prefix>() {
+        let ranges = array(&node, "/spec/podCIDRs")
+            .iter()
+            .chain([&node["spec"]["podCIDR"]]);
+        for range in ranges.filter_map(|it| it.as_str()?.parse::<Prefix>().ok()) {
             ensure!(
-                pods.network.contains(range.address()) && range.length() >= pods.network.length(),
+                pods.ranges
+                    .values()
+                    .any(|it| it.contains(range.address()) && range.length() >= it.length()),
                 "the node {} has the pod range {range}, which is outside {pods}: pass the cluster's --cluster-cidr",
                 text(&node, "/metadata/name")
             );
-            pods.mask_size = range.length();
+            match range.is_ipv6() {
+                true => pods.mask_size_ipv6 = range.length(),
+                false => pods.mask_size = range.length(),
+            }
         }
     }
     Ok(pods)

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use kube::config::Kubeconfig;
 
 use crate::join_token::format::Token;
+use crate::local_node::node_config::NodeFlags;
 use crate::local_node::node_name;
 use crate::node_bootstrap::connection::{KeyPair, connect, pem};
 use crate::node_bootstrap::csr::{Identity, Kind, NODE_PREFIX, Requester};
@@ -16,6 +17,7 @@ use crate::node_bootstrap::network::Network;
 use crate::node_bootstrap::own_node::{self, OwnNode};
 use crate::node_bootstrap::servers::Known;
 use crate::node_bootstrap::{credentials, removal};
+use crate::settings::network::NetworkSettings;
 
 /// How long a start waits to learn whether the node was removed. It also starts while no server responds.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,12 +30,19 @@ pub(super) struct Enrollment {
     proxy: KeyPair,
     serving: KeyPair,
     network: Network,
+    /// Whether the node is new to the cluster, or was removed from it.
+    is_new: bool,
 }
 
 impl Enrollment {
     /// Writes it to a locked data directory.
     pub(super) fn save(&self, data_dir: &Path) -> anyhow::Result<()> {
         let Self { url, ca, .. } = self;
+        let key = data_dir.join(crate::data_dir::WIREGUARD_KEY);
+        if self.is_new && key.exists() {
+            std::fs::remove_file(&key)
+                .with_context(|| format!("failed to remove {}", key.display()))?;
+        }
         credentials::write(&credentials::ca_path(data_dir), ca)?;
         credentials::save(data_dir, Kind::Serving, &self.serving, url, ca)?;
         credentials::save(data_dir, Kind::Proxy, &self.proxy, url, ca)?;
@@ -50,19 +59,19 @@ impl Enrollment {
 pub(super) async fn if_needed(
     data_dir: &Path,
     token: Option<&Token>,
-    node: &Identity,
+    flags: &NodeFlags,
 ) -> anyhow::Result<Option<Enrollment>> {
     if let Some(token) = token.filter(|_| !credentials::exist(data_dir)) {
-        return with_token(token, node, None).await.map(Some);
+        return with_token(data_dir, token, flags, None).await.map(Some);
     }
     let previous = credentials::load(data_dir, Kind::Kubelet)?;
     let info = previous.info()?;
     let name = info.common_name.trim_start_matches(NODE_PREFIX);
+    let wanted = flags.name(data_dir)?;
     ensure!(
-        name == node.name,
-        "{} belongs to the node {name}, not {}: pass --node-name {name}, or take it out of its cluster with {}",
+        name == wanted,
+        "{} belongs to the node {name}, not {wanted}: pass --node-name {name}, or take it out of its cluster with {}",
         data_dir.display(),
-        node.name,
         crate::data_dir::command("server reset", data_dir)
     );
     if info.not_after() > SystemTime::now() {
@@ -79,7 +88,7 @@ pub(super) async fn if_needed(
         // The servers that the token names may be gone.
         let mut token = token.clone();
         token.urls.extend(Known::read(data_dir)?.urls);
-        let enrollment = with_token(&token, node, None).await;
+        let enrollment = with_token(data_dir, &token, flags, None).await;
         return enrollment.map(Some).context(rejected);
     }
     let expired = Timestamp::try_from(info.not_after())?;
@@ -89,7 +98,7 @@ pub(super) async fn if_needed(
             "{expired}: if the clock is right, pass --token with a new token from `pintle token create`"
         );
     };
-    let enrollment = with_token(token, node, Some(&previous)).await;
+    let enrollment = with_token(data_dir, token, flags, Some(&previous)).await;
     enrollment.map(Some).context(expired)
 }
 
@@ -104,7 +113,7 @@ pub(super) async fn as_admin(
     data_dir: &Path,
     path: &Path,
     server: Option<&str>,
-    node: &Identity,
+    flags: &NodeFlags,
 ) -> anyhow::Result<Enrollment> {
     let failed = || format!("failed to read {}", path.display());
     let file = Kubeconfig::read_from(path).with_context(failed)?;
@@ -121,20 +130,24 @@ pub(super) async fn as_admin(
         "kubeconfig {} has no CA certificate for the API server",
         path.display()
     );
+    let client = &reconcile::client::connect(config)?;
+    let network = Network::fetch(client).await?.complete(client).await?;
+    let node = &identity(data_dir, flags, network.settings)?;
+    let is_new = !credentials::exist(data_dir) || is_rejected(data_dir).await;
     let admin = Requester {
-        client: &reconcile::client::connect(config)?,
+        client,
         node,
         is_admin: true,
     };
     if !credentials::exist(data_dir) {
-        node_name::check_free(admin.client, data_dir, &node.name, node.address).await?;
+        node_name::check_free(admin.client, data_dir, &node.name, node.addresses.primary).await?;
     }
     removal::wait_until_past(admin.client, &node.name).await;
-    let network = Network::fetch(admin.client, admin.client).await?;
     Ok(Enrollment {
         url: url.trim_end_matches('/').to_owned(),
         ca,
         network,
+        is_new,
         kubelet: admin.obtain(Kind::Kubelet, None).await?,
         proxy: admin.obtain(Kind::Proxy, None).await?,
         serving: admin.obtain(Kind::Serving, None).await?,
@@ -143,11 +156,14 @@ pub(super) async fn as_admin(
 
 /// The token gets only the kubelet's certificate; the node requests the other two with that.
 async fn with_token(
+    data_dir: &Path,
     token: &Token,
-    node: &Identity,
+    flags: &NodeFlags,
     previous: Option<&KeyPair>,
 ) -> anyhow::Result<Enrollment> {
     let Cluster { url, ca, client } = discover(token).await?;
+    let network = Network::fetch(&client).await?;
+    let node = &identity(data_dir, flags, network.settings)?;
     let requester = |client| Requester {
         client,
         node,
@@ -157,11 +173,27 @@ async fn with_token(
     let client = connect(&url, &ca, kubelet.auth())?;
     let proxy = requester(&client).obtain(Kind::Proxy, None).await?;
     Ok(Enrollment {
-        network: Network::fetch(&connect(&url, &ca, proxy.auth())?, &client).await?,
+        network: network.complete(&connect(&url, &ca, proxy.auth())?).await?,
+        is_new: previous.is_none(),
         proxy,
         serving: requester(&client).obtain(Kind::Serving, None).await?,
         kubelet,
         url,
         ca,
+    })
+}
+
+/// The machine's name and addresses in a cluster. One that joins for the first time has to support all its settings.
+fn identity(
+    data_dir: &Path,
+    flags: &NodeFlags,
+    cluster: NetworkSettings,
+) -> anyhow::Result<Identity> {
+    if !credentials::exist(data_dir) {
+        flags.check_network(cluster, None)?;
+    }
+    Ok(Identity {
+        name: flags.name(data_dir)?,
+        addresses: flags.addresses.resolve(cluster.families())?,
     })
 }

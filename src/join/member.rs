@@ -26,8 +26,9 @@ use crate::data_dir::membership::{self, Membership, Peer};
 use crate::data_dir::rollback::Rollback;
 use crate::local_node::node_name;
 use crate::members::{self, register};
+use crate::node_bootstrap::shared_settings::Published;
 use crate::server_process::store_url::{self, Response};
-use crate::settings::service_cidr::ServiceCidr;
+use crate::settings::network::NetworkSettings;
 use crate::up_flags::UpFlags;
 use crate::up_flags::shared_flags::SharedFlags;
 
@@ -54,14 +55,15 @@ impl<'a> Joining<'a> {
         let rollback = Rollback::begin(&up.data_dir)?;
         let before = Lifecycle::read(&up.data_dir)?;
         before.check_server_join(files.get("ca.key"))?;
-        let peer = up.new_peer(is_loopback(api_url))?;
-        check_ports(up, &peer)?;
         // A server that has lost its store keeps that state until the cluster readmits it, since the store may
         // reappear.
         if !before.has_lost_store() {
             lifecycle::record(&up.data_dir, State::JoiningServer)?;
         }
         files.write(&up.data_dir)?;
+        // The files decide the address's family.
+        let peer = up.new_peer(is_loopback(api_url))?;
+        check_ports(up, &peer)?;
         Ok(Self {
             up,
             api_url,
@@ -81,17 +83,13 @@ impl<'a> Joining<'a> {
 async fn add(up: &UpFlags, api_url: &str, mut peer: Peer) -> anyhow::Result<()> {
     // The member that an earlier join of this machine has added, perhaps under another address.
     peer.id = Membership::read(&up.data_dir)?.peer.and_then(|it| it.id);
-    let services = ServiceCidr::read(&up.data_dir)?;
-    if up.server.service_cidr.is_some_and(|flag| flag != services) {
-        bail!("the cluster's Service CIDR is {services}: omit --service-cidr");
-    }
-    up.server.pods.check_matches(&up.data_dir)?;
     let names = pki::Names {
         node: peer.name.clone(),
         ..pki::Names::default()
     };
     let pki = pki::ensure(&up.data_dir.join("pki"), &names, SystemTime::now())?;
     let client = admin_client(api_url, &pki).await?;
+    check_network(up, &client).await?;
     let Response { url, flags } = store_url::request(&client).await?;
     check_flags(up, &peer, &url, &flags)?;
     node_name::check_free(&client, &up.data_dir, &peer.name, peer.address.ip()).await?;
@@ -174,6 +172,22 @@ async fn add_learner(
     }
 }
 
+/// Updates the network settings, which are as old as the token, and checks the flags and the machine against them.
+async fn check_network(up: &UpFlags, client: &Client) -> anyhow::Result<()> {
+    let published = Published::fetch(client).await;
+    if let Some(settings) = published
+        .context("failed to get the network settings")?
+        .network
+    {
+        settings.adopt(&up.data_dir)?;
+    }
+    let settings = NetworkSettings::read(&up.data_dir)?;
+    up.server.network.check_matches(settings)?;
+    // A server that has lost its store may still have its WireGuard interface, which holds the port.
+    let has_run = up.data_dir.join(crate::data_dir::WIREGUARD_KEY).exists();
+    up.check_network(settings, has_run.then_some(settings))
+}
+
 /// Compares this server's flags with those of the one whose store is at `url`.
 fn check_flags(up: &UpFlags, peer: &Peer, url: &str, theirs: &SharedFlags) -> anyhow::Result<()> {
     let mut own = SharedFlags::of(&up.server, &up.data_dir);
@@ -224,5 +238,9 @@ fn is_loopback(api_url: &str) -> bool {
         .as_ref()
         .and_then(url::Url::host_str)
         .unwrap_or_default();
-    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    host == "localhost"
+        || host
+            .trim_matches(['[', ']'])
+            .parse()
+            .is_ok_and(|ip: IpAddr| ip.is_loopback())
 }

@@ -4,11 +4,12 @@ use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 
+use addons::informer::Changes;
 use anyhow::Context;
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Node, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::{Api, Client};
-use reconcile::informer::{self, Store};
+use reconcile::informer;
 use reconcile::shared_watches::{self, Collection};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
@@ -24,7 +25,7 @@ use crate::node_bootstrap::csr::{Identity, Kind};
 use crate::node_bootstrap::failover::{Connector, Failover};
 use crate::node_bootstrap::rotation::{Rotation, opener};
 use crate::node_bootstrap::servers::{self, Known};
-use crate::node_bootstrap::{credentials, own_node, trust};
+use crate::node_bootstrap::{credentials, own_node, shared_settings, trust};
 use crate::settings::service_cidr::ServiceCidr;
 use crate::systemd::{notify, shutdown};
 use crate::up_flags::UpFlags;
@@ -64,6 +65,7 @@ async fn run_until_signal(
     let services = ServiceCidr::read(data_dir)?;
     let readiness = Readiness::new(node_config, kubelet.clone());
     let replaced = node_config.replaced.changed(proxy.clone(), data_dir);
+    let following = shared_settings::until_restart(proxy.clone(), data_dir, None);
     let mut components = node::start(kubelet, proxy, None, &tls, node_config, services, &stop)?;
     writeln!(out, "The node {} has joined.", node_config.name)?;
     tokio::spawn(async move {
@@ -77,6 +79,7 @@ async fn run_until_signal(
         rotated = rotated => rotated.map(|()| Exit::Restart).map_err(Into::into),
         () = own_node::rejected_at_start(data_dir) => Ok(Exit::Restart),
         recorded = replaced => recorded.map(|()| Exit::Restart),
+        () = following => Ok(Exit::Restart),
         () = terminated => Ok(Exit::Stop),
         _ = interrupt.recv() => {
             crate::greeting::say_that_pods_go_on(data_dir);
@@ -104,7 +107,7 @@ fn connect(
         data_dir: data_dir.clone(),
         node: Identity {
             name: node_config.name.clone(),
-            address: node_config.address,
+            addresses: node_config.addresses(),
         },
         failover: Failover::new(known),
         kubelet: connector(Kind::Kubelet)?,
@@ -151,23 +154,21 @@ fn share_watches(kubelet: Client, proxy: Client, node: &str) -> (Client, Client)
 }
 
 async fn follow_servers(failover: &Failover, client: Client) {
-    let slices: Api<EndpointSlice> = Api::namespaced(client, "default");
+    let changes = Changes::default();
+    let published = shared_settings::Watch::start(&changes, &client);
+    let api: Api<EndpointSlice> = Api::namespaced(client, "default");
     let config = informer::config().labels(servers::SELECTOR);
-    let store: Store<Vec<String>> = Store::default();
-    let extract = |slice| servers::urls(&slice);
-    let changed = tokio::sync::Notify::new();
-    let following = informer::follow(slices, config, store.clone(), extract, |_| {
-        changed.notify_one();
-    });
-    let learning = async {
-        loop {
-            changed.notified().await;
-            let slices = store.all().into_iter();
-            let urls: Vec<String> = slices.flat_map(|(_, urls)| urls.to_vec()).collect();
-            failover.learn(&urls);
-        }
-    };
-    tokio::join!(following, learning);
+    let slices = changes.watch(api, config, |slice: EndpointSlice| servers::urls(&slice));
+    slices.synced().await;
+    loop {
+        let urls: Vec<String> = slices
+            .all()
+            .into_iter()
+            .flat_map(|(_, urls)| urls.to_vec())
+            .collect();
+        failover.learn(&published.current().with_external_urls(&urls));
+        changes.wait(None).await;
+    }
 }
 
 async fn record_servers(failover: &Failover, data_dir: &Path) {

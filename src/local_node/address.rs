@@ -11,7 +11,6 @@ use anyhow::Context;
 use rustix::process::{Pid, WaitOptions, waitpid};
 
 use super::node_config::NodeConfig;
-use crate::machine;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// The children of the process before it executed itself again, separated by spaces.
@@ -42,26 +41,38 @@ impl Exit {
     }
 }
 
-/// Completes when the machine has lost the node's detected address and has another. A new default route alone, as
-/// from a VPN, changes nothing.
+/// Whether this process has restarted itself.
+pub(crate) fn is_restart() -> bool {
+    std::env::var_os(CHILDREN).is_some()
+}
+
+/// Completes when the machine has lost one of the node's detected addresses and has another, or has got the one that
+/// it lacked. A new default route alone, as from a VPN, changes nothing.
 pub(crate) async fn changed(node_config: Option<&NodeConfig>) {
     let Some(node_config) = node_config else {
         return std::future::pending().await;
     };
     reap_inherited();
-    let (old, mut warned) = (node_config.address, false);
+    let mut warned = [false; 2];
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        if is_assigned(old) {
-            warned = false;
-        } else if let Some(new) = machine::address()
-            .ok()
-            .filter(|new| node_config.address_detected && *new != old)
-        {
-            tracing::warn!(%old, %new, "node address changed, restarting");
-            return;
-        } else if !std::mem::replace(&mut warned, true) {
-            tracing::warn!(address = %old, "node address is not assigned to this machine: pods may fail to reach the API server and DNS");
+        for (family, warned) in node_config.pods.ranges.families().values().zip(&mut warned) {
+            let old = node_config.addresses().get(family);
+            if old.is_some_and(is_assigned) {
+                *warned = false;
+                continue;
+            }
+            match (old, node_config.address_flags.of(family)) {
+                (None, Ok(new)) => return tracing::warn!(%new, "node address added, restarting"),
+                (Some(old), Ok(new)) if new != old => {
+                    return tracing::warn!(%old, %new, "node address changed, restarting");
+                }
+                (Some(old), _) if !*warned => {
+                    tracing::warn!(address = %old, "node address is not assigned to this machine: pods may fail to reach the API server and DNS");
+                }
+                _ => {}
+            }
+            *warned = true;
         }
     }
 }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use runtime::network::{BUILT_IN_PLUGIN, Mode, Settings};
 use serde_json::Value;
 
-const HOST_DIR: &str = "/etc/cni/net.d";
+pub(super) const HOST_DIR: &str = "/etc/cni/net.d";
 
 /// The reference plugins that create a pod's interface and need no daemon.
 const STANDALONE: [&str; 5] = ["bridge", "ipvlan", "macvlan", "ptp", "vlan"];
@@ -58,12 +58,32 @@ impl PodNetwork {
                 .map_or(self.mode == Mode::Auto, |it| needs_no_daemon(&it))
     }
 
+    /// As [`check_encryptable`], for the network in use.
+    pub(super) fn check_encryptable(&self) -> anyhow::Result<()> {
+        match self.mode {
+            Mode::Bridge => Ok(()),
+            _ => check_encryptable(&self.conf_dir),
+        }
+    }
+
     /// The configuration files of other networks than the built-in bridge.
     pub(super) fn other_configs(&self) -> Vec<PathBuf> {
         let mut files = configs(&self.conf_dir);
         files.retain(|file| !is_chain(file));
         files
     }
+}
+
+/// Fails if the plugin that `directory` configures would carry pod traffic past WireGuard.
+pub(super) fn check_encryptable(directory: &Path) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        configs(directory).iter().any(|file| is_chain(file))
+            || first_config(directory).is_none_or(|it| needs_no_daemon(&it)),
+        "the CNI plugin in {} does its own routing, which WireGuard cannot encrypt: use the built-in bridge, or start \
+         a server with --wireguard=false",
+        directory.display()
+    );
+    Ok(())
 }
 
 fn uses_bridge(flag: Option<&Path>, host_dir: &Path, runtime: &Settings) -> bool {

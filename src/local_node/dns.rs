@@ -7,7 +7,6 @@ use std::sync::Arc;
 use apiserver::server::Server;
 use dns::{Dns, NodeDns, Ports};
 use kube::Client;
-use nftables::Prefix;
 use proxy::LocalDns;
 use reconcile::supervise;
 use tokio::sync::watch;
@@ -36,7 +35,7 @@ pub(super) fn start(
     proxy: Client,
     server: Option<Arc<Server>>,
     node_config: &NodeConfig,
-    (services, pods): (ServiceCidr, Prefix),
+    services: ServiceCidr,
     stop: &CancellationToken,
 ) -> impl Future<Output = watch::Receiver<Option<LocalDns>>> + use<> {
     let (address, cluster_ip) = (node_config.address, services.dns());
@@ -57,11 +56,11 @@ pub(super) fn start(
             tcp: SocketAddr::new(address, ports.tcp),
         }));
     };
-    let own = pods.to_string();
+    let own = node_config.pods.to_string();
     let others = PRIVATE_NETWORKS
         .iter()
         .filter(|_| !node_config.has_own_bridge());
-    let networks = others.copied().chain([own.as_str()]);
+    let networks = others.copied().chain(own.split(','));
     let networks = networks.filter_map(|it| it.parse().ok()).collect();
     let (id, stop) = (node_config.id, stop.clone());
     // Only the built-in kube-proxy leads pods to a server that is not published.

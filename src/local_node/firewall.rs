@@ -2,18 +2,16 @@
 //! API server is up to list the nodes until the stores reach each other.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use proxy::firewall::Firewall;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
-use url::{Host, Url};
 
 use super::node;
 use super::node_config::NodeConfig;
-use crate::data_dir::membership::{Membership, Peer};
-use crate::settings::cluster_cidr::ClusterCidr;
+use crate::data_dir::membership::{self, Membership, Peer};
 
 /// How often the record of the other servers is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -24,11 +22,11 @@ pub(crate) fn start(node_config: Option<&NodeConfig>, peer: Option<&Peer>) -> Op
     let stop = CancellationToken::new();
     let (firewall, nodes) = (of(node_config), node_config.other_nodes.subscribe());
     let Some(mut servers) = peer.map(other_servers) else {
-        tokio::spawn(firewall.run_with_servers(nodes, stop.clone()));
+        tokio::spawn(firewall.run_for(node_config.pod_networks(), nodes, stop.clone()));
         return Some(stop.drop_guard());
     };
     let (sender, machines) = watch::channel(servers.clone());
-    tokio::spawn(firewall.run_with_servers(machines, stop.clone()));
+    tokio::spawn(firewall.run_for(node_config.pod_networks(), machines, stop.clone()));
     let data_dir = node_config.data_dir.clone();
     tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
         loop {
@@ -44,24 +42,20 @@ pub(crate) fn start(node_config: Option<&NodeConfig>, peer: Option<&Peer>) -> Op
 
 /// The exceptions of a node.
 pub(super) fn of(node_config: &NodeConfig) -> Firewall {
-    // The start of the node fails if the record cannot be read.
-    let pods = ClusterCidr::read(&node_config.data_dir).unwrap_or_default();
     Firewall {
-        cluster_cidr: pods.network,
+        cluster_cidr: node_config.pods.ranges.primary,
         ..node::firewall(node_config.id, node_config.has_own_bridge())
     }
 }
 
 /// The servers as last seen, or the initial members for a new one.
-fn other_servers(peer: &Peer) -> BTreeSet<Ipv4Addr> {
+fn other_servers(peer: &Peer) -> BTreeSet<IpAddr> {
     let initial = peer.initial_cluster.as_deref();
     let initial = initial.filter(|_| peer.others.is_empty());
     let members = initial.unwrap_or_default().split(',');
     let urls = members.filter_map(|member| Some(member.split_once('=')?.1));
     let urls = urls.chain(peer.others.iter().map(String::as_str));
-    let address = |url| match Url::parse(url).ok()?.host()? {
-        Host::Ipv4(address) if peer.address.ip() != address => Some(address),
-        _ => None,
-    };
-    urls.filter_map(address).collect()
+    urls.filter_map(membership::ip_of)
+        .filter(|it| *it != peer.address.ip())
+        .collect()
 }

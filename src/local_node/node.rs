@@ -27,6 +27,7 @@ use super::dns::{self, ZONE};
 use super::identity::NodeId;
 use super::node_config::NodeConfig;
 use super::{addon_agents, daemons, node_name, node_network, standard_paths};
+use crate::ip_family::HasFamily as _;
 use crate::settings::addons::Addon;
 use crate::settings::cluster_cidr::ClusterCidr;
 use crate::settings::role_args::path_flag;
@@ -84,14 +85,14 @@ impl NodeConfig {
             .get_or_insert_with(|| tls.client_ca_file.clone());
         config.settings = kubelet::Settings {
             node_name: self.name.clone(),
-            node_ips: vec![self.address],
+            node_ips: self.addresses().values().collect(),
             runtime_endpoint: self.endpoint(),
             root_dir: self.data_dir.join("kubelet"),
             pod_logs_dir: self.data_dir.join("logs"),
             cgroup_root: self.id.cgroup_root(),
             ..settings
         };
-        Ok(config)
+        Ok(config.with_external_ips(self.address_flags.external()))
     }
 }
 
@@ -134,7 +135,7 @@ pub(crate) fn bridge(embedded: bool) -> String {
 pub(crate) fn firewall(id: NodeId, embedded: bool) -> Firewall {
     Firewall {
         interface: bridge(embedded),
-        cluster_cidr: ClusterCidr::default().network,
+        cluster_cidr: ClusterCidr::default().ranges.primary,
         state_dir: id.firewall_dir(),
     }
 }
@@ -151,15 +152,22 @@ pub(crate) fn start(
     stop: &CancellationToken,
 ) -> anyhow::Result<JoinSet<anyhow::Error>> {
     node_name::record(&node_config.data_dir, &node_config.name)?;
-    let cluster_cidr = ClusterCidr::read(&node_config.data_dir)?;
-    let pods = cluster_cidr.network;
-    tokio::spawn(cluster_cidr.report_exhaustion(client.clone(), node_config.name.clone()));
+    let pods = node_config.pods;
+    tokio::spawn(pods.report_exhaustion(client.clone(), node_config.name.clone()));
     // CNI plugins may route pod addresses that are not known here.
-    let forwarded = (node_config.has_own_bridge() && node_config.firewall_rules).then_some(pods);
-    let state_dir = node_config.id.firewall_dir();
-    let uplink = Uplink::prepare(node_config.address, services.0, forwarded, &state_dir)
-        .context("failed to record the state of IP forwarding")?;
-    tokio::spawn(uplink.run(stop.clone()));
+    let restricts_forwarding = node_config.has_own_bridge() && node_config.firewall_rules;
+    for address in node_config.addresses().values() {
+        let family = address.family();
+        let range = services
+            .0
+            .get(family)
+            .with_context(|| format!("the Service CIDR {services} lacks {family}"))?;
+        let forwarded = pods.ranges.get(family).filter(|_| restricts_forwarding);
+        let uplink = Uplink::prepare(address, range, forwarded, &node_config.id.firewall_dir())
+            .context("failed to record the state of IP forwarding")?;
+        tokio::spawn(uplink.run(stop.clone()));
+    }
+    node_network::start(node_config, proxy.clone(), client.clone(), stop.clone())?;
     let mut components = JoinSet::new();
     if node_config.runtime.is_none() {
         let mut settings = runtime(&node_config.data_dir, node_config.id);
@@ -200,7 +208,10 @@ pub(crate) fn start(
             .set(crate::rbac::upgrade::ANNOTATION, Some(&1));
     }
     context.reserved_ports.push(config.settings.port);
-    let reserved = Reserved::new(context.reserved_ports.clone(), vec![services.0, pods]);
+    let reserved = Reserved::new(
+        context.reserved_ports.clone(),
+        [services.networks(), pods.networks()].concat(),
+    );
     let (owners, reader, name) = (
         context.port_owners.clone(),
         client.clone(),
@@ -217,18 +228,13 @@ pub(crate) fn start(
     spawn_component(&mut components, "kubelet", serving);
     // A server has started it before its store.
     if node_config.firewall_rules && server.is_none() {
-        tokio::spawn(
-            super::firewall::of(node_config)
-                .run_with_servers(node_config.other_nodes.subscribe(), stop.clone()),
-        );
+        tokio::spawn(super::firewall::of(node_config).run_for(
+            node_config.pod_networks(),
+            node_config.other_nodes.subscribe(),
+            stop.clone(),
+        ));
     }
-    let local_dns = dns::start(proxy.clone(), server, node_config, (services, pods), stop);
-    tokio::spawn(node_network::route(
-        node_config.clone(),
-        proxy.clone(),
-        pods,
-        stop.clone(),
-    ));
+    let local_dns = dns::start(proxy.clone(), server, node_config, services, stop);
     node_network::settle_proxy_rules(node_config)
         .context("failed to remove the rules of Services")?;
     if node_config.replaced.has(Addon::KubeProxy) {
@@ -241,7 +247,7 @@ pub(crate) fn start(
     tokio::spawn(stop.clone().run_until_cancelled_owned(ports));
     let rules = Proxy {
         node: node_config.name.clone(),
-        pods: vec![pods],
+        pods: node_config.pod_networks(),
         ..node_config.roles.proxy()?
     };
     let stop = stop.clone();

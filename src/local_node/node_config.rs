@@ -1,22 +1,28 @@
 //! Node configuration: the node flags of `pintle up` and `pintle join`, and the settings resolved from them.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
+use nftables::Prefix;
 use tokio::sync::watch;
 
 use super::addon_agents::VolumeFlags;
-use super::cni::PodNetwork;
+use super::address_flags::AddressFlags;
+use super::cni::{self, PodNetwork};
 use super::container_runtime::ContainerRuntime;
 use super::identity::NodeId;
 use super::{node_name, storage};
+use crate::ip_family::{Family, PerFamily};
 use crate::machine;
 use crate::settings::addons::replaced::Replaced;
 use crate::settings::addons::{self, Addon};
+use crate::settings::cluster_cidr::ClusterCidr;
+use crate::settings::network::NetworkSettings;
 use crate::settings::role_args::NodeArgs;
+use crate::settings::wireguard;
 
 const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
 
@@ -25,10 +31,16 @@ const REGISTRY_CONFIG_DIR: &str = "/etc/containerd/certs.d";
 pub(crate) struct NodeConfig {
     /// The name of the Node object.
     pub(crate) name: String,
-    /// The node's InternalIP.
+    /// The node's InternalIP of the primary family.
     pub(crate) address: IpAddr,
-    /// Whether the address was detected, and so follows the machine's.
-    pub(crate) address_detected: bool,
+    /// That of the secondary family, if the cluster and the machine have one.
+    pub(crate) secondary_address: Option<IpAddr>,
+    /// An address that these do not give follows the machine's.
+    pub(crate) address_flags: AddressFlags,
+    /// The cluster's pod ranges.
+    pub(crate) pods: ClusterCidr,
+    /// The UDP port of WireGuard, if the cluster uses it.
+    pub(crate) wireguard_port: Option<u16>,
     /// What its pods' state and cgroups are named by.
     pub(crate) id: NodeId,
     /// Whether cluster traffic is allowed in the host's firewall.
@@ -44,7 +56,7 @@ pub(crate) struct NodeConfig {
     /// The essential add-ons that do not run.
     pub(crate) replaced: Replaced,
     /// The other nodes' addresses for the host's firewall, while no route of Pintle's names them.
-    pub(super) other_nodes: watch::Sender<BTreeSet<Ipv4Addr>>,
+    pub(super) other_nodes: watch::Sender<BTreeSet<IpAddr>>,
     /// The embedded runtime's handlers.
     pub(crate) handlers: runtime::Handlers,
     /// The directory of static pod manifests.
@@ -61,15 +73,37 @@ pub(crate) struct NodeConfig {
     pub(crate) shutdown: watch::Sender<Option<Duration>>,
 }
 
+impl NodeConfig {
+    /// The node's InternalIPs.
+    pub(crate) fn addresses(&self) -> PerFamily<IpAddr> {
+        PerFamily {
+            primary: self.address,
+            secondary: self.secondary_address,
+        }
+    }
+
+    /// The cluster's pod ranges, without one that the kernel cannot route.
+    pub(super) fn pod_networks(&self) -> Vec<Prefix> {
+        let has_ipv6 = || self.addresses().get(Family::V6).is_some() || machine::ipv6::is_enabled();
+        self.pods
+            .ranges
+            .values()
+            .filter(|it| !it.is_ipv6() || has_ipv6())
+            .collect()
+    }
+}
+
 /// The flags that configure this machine's node.
 #[derive(clap::Args)]
 pub(crate) struct NodeFlags {
     /// Name of this machine's Node [default: the host name at the first start]
     #[arg(long)]
     node_name: Option<String>,
-    /// IP address of this node [default: the source address of the default route]
-    #[arg(long)]
-    node_ip: Option<IpAddr>,
+    #[command(flatten)]
+    pub(crate) addresses: AddressFlags,
+    /// UDP port of this node's WireGuard interface, in a cluster with --wireguard
+    #[arg(long, value_name = "PORT", default_value_t = proxy::wireguard::DEFAULT_PORT, value_parser = clap::value_parser!(u16).range(1..))]
+    wireguard_port: u16,
     /// CRI endpoint of a runtime to use instead of the embedded one, such as unix:///run/containerd/containerd.sock
     #[arg(long)]
     container_runtime_endpoint: Option<String>,
@@ -116,19 +150,33 @@ impl NodeFlags {
         Ok(name)
     }
 
-    /// The node's address: the flag's, or that of the default route.
-    pub(crate) fn address(&self) -> anyhow::Result<IpAddr> {
-        self.node_ip.map_or_else(machine::address, Ok)
+    /// Checks that this machine supports what `chosen` adds to the settings that it has run with.
+    pub(crate) fn check_network(
+        &self,
+        chosen: NetworkSettings,
+        previous: Option<NetworkSettings>,
+    ) -> anyhow::Result<()> {
+        if previous.is_none_or(|it| it.families() != chosen.families()) {
+            self.addresses.check(chosen.families())?;
+        }
+        if chosen.wireguard.is_enabled && previous.is_none_or(|it| !it.wireguard.is_enabled) {
+            proxy::wireguard::check().context("this machine cannot encrypt the pod network")?;
+            match &self.cni_conf_dir {
+                _ if !self.is_embedded() => cni::check_encryptable(Path::new(cni::HOST_DIR))?,
+                Some(directory) => cni::check_encryptable(directory)?,
+                None => {}
+            }
+            let port = self.wireguard_port;
+            std::net::UdpSocket::bind((std::net::Ipv4Addr::UNSPECIFIED, port)).with_context(
+                || format!("failed to listen on UDP port {port} (--wireguard-port)"),
+            )?;
+        }
+        Ok(())
     }
 
     /// Whether the flags leave the pods' network to Pintle.
     pub(crate) fn has_own_bridge(&self) -> bool {
         self.container_runtime_endpoint.is_none() && self.cni_conf_dir.is_none()
-    }
-
-    /// The value of `--node-ip`.
-    pub(crate) fn ip(&self) -> Option<IpAddr> {
-        self.node_ip
     }
 
     /// Whether pods run in the embedded runtime.
@@ -155,6 +203,10 @@ impl NodeFlags {
             ("--pod-manifest-path", self.pod_manifest_path.is_some()),
             ("--images-dir", self.images_dir.is_some()),
             ("--kubelet-arg", !self.roles.kubelet_arg.is_empty()),
+            (
+                "--wireguard-port",
+                self.wireguard_port != proxy::wireguard::DEFAULT_PORT,
+            ),
             ("--kube-proxy-arg", !self.roles.kube_proxy_arg.is_empty()),
         ] {
             if no_node && is_set {
@@ -197,7 +249,8 @@ impl NodeFlags {
         let absolute = |path: &Path| {
             std::path::absolute(path).with_context(|| format!("failed to find {}", path.display()))
         };
-        let address = self.address()?;
+        let pods = ClusterCidr::read(data_dir)?;
+        let addresses = self.addresses.resolve(pods.ranges.families())?;
         let data_dir = std::fs::canonicalize(data_dir)
             .with_context(|| format!("failed to find {}", data_dir.display()))?;
         // In this order: a runtime record without an ID marks a directory of release 565fbf1.
@@ -215,10 +268,17 @@ impl NodeFlags {
         } else {
             PodNetwork::of_external_runtime()
         };
+        let is_encrypted = wireguard::is_enabled(&data_dir)?;
+        if is_encrypted {
+            network.check_encryptable()?;
+        }
         Ok(NodeConfig {
             name: self.valid_name(&data_dir)?,
-            address,
-            address_detected: self.node_ip.is_none(),
+            address: addresses.primary,
+            secondary_address: addresses.secondary,
+            address_flags: self.addresses,
+            pods,
+            wireguard_port: is_encrypted.then_some(self.wireguard_port),
             id,
             firewall_rules: !self.no_firewall_rules,
             images: addons::directory(self.images_dir.as_deref(), data_dir.join("images")),

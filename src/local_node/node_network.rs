@@ -1,15 +1,16 @@
-//! The parts of a node's network that give way to a replacement: the routes to other nodes' pods, and kube-proxy.
+//! The parts of a node's network that give way to a replacement: routes or WireGuard to other nodes' pods, and kube-proxy.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use k8s_openapi::api::core::v1::{Node, ObjectReference};
 use kube::{Api, Client};
-use nftables::Prefix;
 use proxy::routes::PodRoutes;
+use proxy::wireguard::WireGuard;
 use reconcile::events::{EventType, Recorder};
-use reconcile::supervise;
+use reconcile::{FailureLog, supervise};
 use tokio_util::sync::CancellationToken;
 
 use super::node_config::NodeConfig;
@@ -20,9 +21,50 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// A file in the node's state directory: the nftables table `kube-proxy` is no longer Pintle's.
 const PROXY_REMOVED: &str = "kube-proxy-removed";
 
+/// Connects the node's pods to those of other nodes. `reader` is kube-proxy's client.
+pub(super) fn start(
+    node: &NodeConfig,
+    reader: Client,
+    kubelet: Client,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    let node = node.clone();
+    let Some(port) = node.wireguard_port else {
+        tokio::spawn(route(node, reader, stop));
+        return Ok(());
+    };
+    let key = node.data_dir.join(crate::data_dir::WIREGUARD_KEY);
+    let wireguard = WireGuard::new(&node.name, node.pod_networks(), &key, port)
+        .context("failed to set up WireGuard")?;
+    tokio::spawn(wireguard.run(reader.clone(), kubelet, stop.clone()));
+    tokio::spawn(stop.run_until_cancelled_owned(async move {
+        tokio::join!(
+            follow_other_nodes(&node, &reader),
+            report_unencrypted(&node)
+        );
+    }));
+    Ok(())
+}
+
+/// Reports a CNI plugin with its own routing that is installed while WireGuard runs.
+async fn report_unencrypted(node: &NodeConfig) {
+    let failures = FailureLog::default();
+    while !node.has_own_bridge() {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        failures.track(
+            "encrypt the pod traffic of node",
+            &node.name,
+            &node.network.check_encryptable(),
+        );
+    }
+}
+
 /// Keeps the routes while the pod network needs them, and removes them otherwise: they would take precedence over a
 /// plugin's route into its tunnel.
-pub(super) async fn route(node: NodeConfig, client: Client, pods: Prefix, stop: CancellationToken) {
+async fn route(node: NodeConfig, client: Client, stop: CancellationToken) {
+    if let Err(error) = proxy::wireguard::clear().await {
+        tracing::warn!(%error, "failed to remove the WireGuard interface");
+    }
     let needs_routes = || !node.replaced.has(Addon::PodNetwork) && node.network.needs_routes();
     while !stop.is_cancelled() {
         let (is_needed, phase) = (needs_routes(), stop.child_token());
@@ -36,7 +78,7 @@ pub(super) async fn route(node: NodeConfig, client: Client, pods: Prefix, stop: 
             let routes = PodRoutes {
                 node: node.name.clone(),
             }
-            .within(pods);
+            .within(node.pod_networks());
             node.other_nodes.send_replace([].into());
             tokio::join!(
                 polling,
@@ -105,20 +147,25 @@ async fn follow_other_nodes(node: &NodeConfig, client: &Client) {
     let nodes = changes.watch(
         Api::all(client.clone()),
         reconcile::informer::config(),
-        internal_ip,
+        internal_ips,
     );
     nodes.synced().await;
     loop {
         let others = nodes.all().into_iter().filter(|it| it.0.name != node.name);
         node.other_nodes
-            .send_replace(others.filter_map(|it| *it.1).collect());
+            .send_replace(others.flat_map(|it| it.1.to_vec()).collect());
         changes.wait(None).await;
     }
 }
 
-fn internal_ip(node: Node) -> Option<Ipv4Addr> {
-    let addresses = node.status?.addresses?.into_iter();
+fn internal_ips(node: Node) -> Vec<IpAddr> {
+    let addresses = node
+        .status
+        .and_then(|it| it.addresses)
+        .into_iter()
+        .flatten();
     addresses
         .filter(|it| it.type_ == "InternalIP")
-        .find_map(|it| it.address.parse().ok())
+        .filter_map(|it| it.address.parse().ok())
+        .collect()
 }

@@ -94,6 +94,8 @@ pub(crate) async fn host(id: NodeId, holds_network: bool) -> anyhow::Result<usiz
         proxy::cleanup().context("failed to remove the rules of Services")?;
         addons::network_policy::cleanup()
             .context("failed to remove the rules of NetworkPolicies")?;
+        let wireguard = proxy::wireguard::clear().await;
+        wireguard.context("failed to remove the WireGuard interface")?;
         let routes = proxy::routes::clear().await;
         routes.context("failed to remove the routes to pods")?;
         let bridges = [true, false].map(|embedded| node::firewall(id, embedded).interface);

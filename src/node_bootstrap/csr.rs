@@ -15,12 +15,15 @@ use tokio::time::Instant;
 
 use super::connection::KeyPair;
 use super::discovery::when_authorized;
+use crate::ip_family::PerFamily;
 
 pub(super) const PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 /// The label of the CSRs that Pintle's approver decides. It leaves all others alone.
 pub(super) const LABEL: &str = "pintle.io/node-certificate";
 /// The annotation with the node's address, so that a join is refused before a one-time token is used up.
 pub(super) const ADDRESS: &str = "pintle.io/node-address";
+/// The same for the secondary IP family.
+pub(super) const SECONDARY_ADDRESS: &str = "pintle.io/node-secondary-address";
 /// The annotation with an expired certificate for the CSR's key, by which a node proves that the name is its own.
 pub(super) const PREVIOUS: &str = "pintle.io/previous-certificate";
 pub(crate) const NODE_PREFIX: &str = "system:node:";
@@ -36,7 +39,7 @@ const SLOWEST_POLL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     pub(crate) name: String,
-    pub(crate) address: IpAddr,
+    pub(crate) addresses: PerFamily<IpAddr>,
 }
 
 impl Identity {
@@ -83,7 +86,7 @@ impl Kind {
     /// A PKCS #10 request, for `key` or else a new key.
     pub(super) fn request(self, node: &Identity, key: Option<&str>) -> anyhow::Result<Request> {
         let user = node.user();
-        let (names, addresses) = ([node.name.clone()], [node.address]);
+        let (names, addresses) = ([node.name.clone()], Vec::from_iter(node.addresses.values()));
         Ok(match self {
             Self::Kubelet => Request::with_key(key, &user, Some(NODES), &[], &[]),
             Self::Proxy => Request::with_key(key, PROXY_USER, None, &[], &[]),
@@ -110,9 +113,12 @@ impl Requester<'_> {
         let request = kind.request(self.node, previous.map(|pair| &*pair.key))?;
         let mut object = json!({
             "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest",
-            "metadata": {"generateName": format!("{}-", kind.stem()), "annotations": {ADDRESS: self.node.address}},
+            "metadata": {"generateName": format!("{}-", kind.stem()), "annotations": {ADDRESS: self.node.addresses.primary}},
             "spec": {"request": STANDARD.encode(&request.pem), "signerName": kind.signer(), "usages": kind.usages()},
         });
+        if let Some(address) = self.node.addresses.secondary {
+            object["metadata"]["annotations"][SECONDARY_ADDRESS] = json!(address);
+        }
         if !self.is_admin {
             object["metadata"]["labels"] = json!({LABEL: kind.stem()});
         }

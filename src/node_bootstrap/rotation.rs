@@ -95,7 +95,13 @@ impl Rotation {
         let Ok(info) = credentials::load(&self.data_dir, kind).and_then(|pair| pair.info()) else {
             return Duration::ZERO;
         };
-        if kind == Kind::Serving && !info.addresses.contains(&self.node.address) {
+        if kind == Kind::Serving
+            && self
+                .node
+                .addresses
+                .values()
+                .any(|it| !info.addresses.contains(&it))
+        {
             return Duration::ZERO;
         }
         let left = info.renewal_time().duration_since(SystemTime::now());

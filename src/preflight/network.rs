@@ -1,8 +1,10 @@
 //! Checks of the host's network: its owner, the node's name and address, overlapping CIDRs and firewalls.
 
 use super::{Check, Subject};
+use crate::ip_family::{Family, PerFamily};
 use crate::local_node::{address, claim, node};
 use crate::machine::{self, Route};
+use crate::settings::network::NetworkSettings;
 
 /// Whether another node runs in this network namespace.
 pub(super) fn owner(subject: &Subject<'_>) -> Check {
@@ -23,10 +25,19 @@ pub(super) fn name(subject: &Subject<'_>) -> Check {
 /// The `kubernetes` Service leads to the node's address, so the API server has to listen there.
 pub(super) fn api_for_pods(subject: &Subject<'_>) -> Option<Check> {
     let server = &subject.up.server;
-    let (bound, node) = (server.bind_address?, subject.up.node.address().ok()?);
-    let is_reachable = bound.is_unspecified()
-        || bound == node
-        || (!bound.is_loopback() && server.roles.configures_advertise_address());
+    let (bound, node) = (
+        server.bind_address?,
+        subject
+            .up
+            .node
+            .addresses
+            .of(families(subject).primary)
+            .ok()?,
+    );
+    let is_advertised =
+        server.advertise_address.is_some() || server.roles.configures_advertise_address();
+    let is_reachable =
+        bound.is_unspecified() || bound == node || (!bound.is_loopback() && is_advertised);
     let message = format!(
         "with --bind-address {bound}, pods cannot reach the API server, which they expect at {node}: leave the flag \
          out, or pass --bind-address {node}"
@@ -35,36 +46,58 @@ pub(super) fn api_for_pods(subject: &Subject<'_>) -> Option<Check> {
 }
 
 pub(super) fn address(subject: &Subject<'_>) -> Check {
-    match subject.up.node.address() {
-        Ok(ip) if subject.is_starting || address::is_assigned(ip) => {
-            Check::ok("address", ip.to_string())
-        }
-        Ok(ip) => Check::failure(
-            "address",
-            format!("--node-ip {ip} is not assigned to this machine: assign it, or pass another"),
-        ),
+    let (flags, families) = (subject.up.node.addresses, families(subject));
+    let addresses = match flags.resolve(families) {
+        Ok(addresses) => addresses,
         // The flags of a running node are not known here.
-        Err(_) if subject.process.is_some() => Check::ok("address", "set by --node-ip"),
-        Err(error) => Check::fatal("address", format!("{error:#}")),
+        Err(_) if subject.process.is_some() => return Check::ok("address", "set by --node-ip"),
+        Err(error) => return Check::fatal("address", format!("{error:#}")),
+    };
+    if let Some(ip) = addresses
+        .values()
+        .find(|it| !subject.is_starting && !address::is_assigned(*it))
+    {
+        let message =
+            format!("--node-ip {ip} is not assigned to this machine: assign it, or pass another");
+        return Check::failure("address", message);
+    }
+    match families.secondary.map(|it| (it, flags.of(it))) {
+        Some((family, Err(error))) => Check::warning(
+            "address",
+            format!("this node's pods cannot use {family}: {error:#}"),
+        ),
+        _ => Check::ok("address", addresses.to_string()),
     }
 }
 
+/// Not fatal for a node that is already in the cluster: it has to start in order to remove its unencrypted routes.
+pub(super) fn wireguard(subject: &Subject<'_>) -> Option<Check> {
+    let is_enabled = settings(subject)?.ok()?.wireguard.is_enabled;
+    is_enabled.then(|| match proxy::wireguard::check() {
+        Ok(()) => Check::ok("wireguard", "available"),
+        Err(error) => Check::failure(
+            "wireguard",
+            format!("pods cannot reach other nodes: {error}"),
+        ),
+    })
+}
+
 pub(super) fn cidrs(subject: &Subject<'_>) -> Vec<Check> {
-    // A node that is about to join does not know the cluster's ranges yet.
-    if !subject.is_server && !subject.up.data_dir.join("pki/ca.crt").exists() {
-        return Vec::new();
+    let NetworkSettings { services, pods, .. } = match settings(subject) {
+        Some(Ok(settings)) => settings,
+        // A start reports it itself.
+        Some(Err(error)) if !subject.is_starting => {
+            return vec![Check::failure("cidrs", format!("{error:#}"))];
+        }
+        _ => return Vec::new(),
+    };
+    let mut routes = Vec::new();
+    if subject.has_node() {
+        routes.extend(machine::routes());
+        if pods.ranges.get(Family::V6).is_some() {
+            routes.extend(machine::ipv6::routes());
+        }
     }
-    let (services, pods) = match subject.up.cidrs() {
-        Ok(cidrs) => cidrs,
-        // The start reports it, if the flags apply to this machine.
-        Err(_) if subject.is_starting => return Vec::new(),
-        Err(error) => return vec![Check::failure("cidrs", format!("{error:#}"))],
-    };
-    let routes = if subject.has_node() {
-        machine::routes()
-    } else {
-        Vec::new()
-    };
     let mut checks = Vec::new();
     for Route {
         network,
@@ -144,4 +177,21 @@ pub(crate) fn firewall(subject: &Subject<'_>) -> Vec<Check> {
         }
     };
     found.into_iter().map(check).collect()
+}
+
+/// `None` for a node that is about to join.
+fn settings(subject: &Subject<'_>) -> Option<anyhow::Result<NetworkSettings>> {
+    let up = subject.up;
+    match subject.is_server {
+        true => Some(up.network()),
+        false => crate::node_bootstrap::credentials::exist(&up.data_dir)
+            .then(|| NetworkSettings::read(&up.data_dir)),
+    }
+}
+
+fn families(subject: &Subject<'_>) -> PerFamily<Family> {
+    match settings(subject) {
+        Some(Ok(settings)) => settings.families(),
+        _ => subject.up.node.addresses.families(),
+    }
 }

@@ -84,7 +84,7 @@ fn wanted(subject: &Subject<'_>) -> Vec<Port> {
     if subject.is_server {
         let peer = Membership::read(&up.data_dir).ok().and_then(|it| it.peer);
         add(
-            up.server.listens_at(peer.as_ref()),
+            up.listens_at(peer.as_ref()),
             up.server.api_port,
             "API server",
             "--api-port",

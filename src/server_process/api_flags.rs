@@ -24,25 +24,17 @@ impl UpFlags {
         let key = &pki.service_account;
         let both_keys = Some(self.data_dir.join(TRUSTED_KEYS)).filter(|path| path.exists());
         // Without a node here, the kubelets may not be Pintle's, and may have self-signed certificates.
-        let of_node = node_config.map(|node_config| {
-            let checked = file("kubelet-certificate-authority", &pki.ca.cert);
-            [
-                format!("--advertise-address={}", node_config.address),
-                checked,
-            ]
-        });
+        let of_node = node_config.map(|_| file("kubelet-certificate-authority", &pki.ca.cert));
         // The only server replaces the address of an earlier run at once, without waiting for a lease.
         let reconciler = peer.map_or("master-count", |_| "lease");
-        let of_peer = peer.map(|peer| peer.address.ip());
-        let of_peer = of_peer.filter(|ip| node_config.is_none() && !ip.is_loopback());
-        let of_peer = of_peer.map(|ip| format!("--advertise-address={ip}"));
+        let advertised = self.advertised(node_config, peer);
         let services = ServiceCidr::read(&self.data_dir)?;
         let encryption = encryption::file(&self.data_dir);
         let tolerated = self.server.default_toleration_seconds;
         let arguments = [
             format!("--default-not-ready-toleration-seconds={tolerated}"),
             format!("--default-unreachable-toleration-seconds={tolerated}"),
-            format!("--bind-address={}", self.server.listens_at(peer)),
+            format!("--bind-address={}", self.listens_at(peer)),
             format!("--secure-port={}", self.server.api_port),
             format!("--endpoint-reconciler-type={reconciler}"),
             "--apiserver-count=1".to_owned(),
@@ -71,10 +63,10 @@ impl UpFlags {
         ];
         let own = arguments
             .into_iter()
-            .chain(of_node.into_iter().flatten())
+            .chain(of_node)
             .chain(encryption.map(|path| file("encryption-provider-config", &path)))
             .chain(imported::issuer_flags(&self.data_dir)?)
-            .chain(of_peer);
+            .chain(advertised.map(|ip| format!("--advertise-address={ip}")));
         let (mut options, warnings) = self.server.roles.api_server(own.collect())?;
         crate::settings::role_args::log(&warnings);
         let addons = self.server.addons.enabled(&self.data_dir);

@@ -25,18 +25,26 @@ impl UpFlags {
         Lifecycle::read(&self.data_dir)?.check_keys()?;
         let host = machine::host_name();
         let peer = Membership::read(&self.data_dir)?.peer;
-        let listens = self.server.listens_at(peer.as_ref());
+        let listens = self.listens_at(peer.as_ref());
         let mut addresses: Vec<IpAddr> = node_config
             .iter()
-            .map(|node_config| node_config.address)
+            .flat_map(|node_config| node_config.addresses().values())
             .collect();
         addresses.extend(peer.map(|peer| peer.address.ip()));
-        addresses.extend(self.node.ip());
+        addresses.extend(
+            self.node
+                .addresses
+                .node_ip
+                .iter()
+                .flat_map(|it| it.values()),
+        );
         if !listens.is_unspecified() {
             addresses.push(listens);
-        } else if addresses.is_empty() {
-            addresses.extend(machine::address().ok());
+        } else if node_config.is_none() {
+            let families = self.families().values();
+            addresses.extend(families.filter_map(|it| self.node.addresses.of(it).ok()));
         }
+        addresses.extend(self.public_addresses());
         let names = pki::Names {
             node: node_config.map_or_else(|| host.clone(), |node_config| node_config.name.clone()),
             host,

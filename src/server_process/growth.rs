@@ -35,7 +35,7 @@ impl UpFlags {
     }
 
     fn record_peer(&self) -> anyhow::Result<std::net::SocketAddr> {
-        let peer = self.new_peer(self.server.listens_at(None).is_loopback())?;
+        let peer = self.new_peer(self.listens_at(None).is_loopback())?;
         let address = peer.address;
         // A port that is taken would make every later start fail.
         crate::machine::check_port("--peer-port", address)?;

@@ -113,10 +113,16 @@ impl UpFlags {
     fn peer_address(&self, on_loopback: bool) -> anyhow::Result<SocketAddr> {
         let server = &self.server;
         let bound = server.bind_address.filter(|ip| !ip.is_unspecified());
-        let ip: IpAddr = match (server.no_node, self.node.ip(), bound) {
+        let (flags, family) = (self.node.addresses, self.families().primary);
+        let of_any_family = flags
+            .node_ip
+            .filter(|_| server.no_node)
+            .map(|it| it.primary);
+        let given = flags.given(family).or(of_any_family);
+        let ip: IpAddr = match (server.no_node, given, bound) {
             (_, Some(ip), _) | (true, None, Some(ip)) => ip,
             (true, None, None) if on_loopback => Ipv4Addr::LOCALHOST.into(),
-            _ => crate::machine::address()?,
+            _ => crate::machine::address_of(family)?,
         };
         let port = server.peer_port.or(server.store_port.checked_add(1));
         Ok(SocketAddr::new(ip, port.context("pass --peer-port")?))

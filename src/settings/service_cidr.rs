@@ -1,109 +1,96 @@
-//! The Service CIDR: its flag, its record in the data directory, and clashes with the host's own networks.
-//!
-//! Cluster IPs are in stored objects and in certificates, so a cluster keeps the CIDR of its first start.
+//! The Service CIDR: its record in the data directory, and clashes with the host's own networks.
 
 #[cfg(test)]
 mod tests;
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::fmt;
+use std::net::IpAddr;
 use std::path::Path;
 use std::str::FromStr;
-use std::{fmt, fs, io};
 
-use anyhow::{Context, bail};
+use anyhow::ensure;
 use nftables::Prefix;
 
+use super::record;
+use crate::ip_family::{self, Family, PerFamily};
 use crate::machine::Route;
 
-const DEFAULT: &str = "10.96.0.0/12";
 /// Beside the certificates, so that a backup of those has it. Without it the default applies.
-const RECORD: &str = "pki/service-cidr";
+pub(super) const RECORD: &str = "pki/service-cidr";
 
-/// An IPv4 range for cluster IPs.
+/// The ranges for cluster IPs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ServiceCidr(pub(crate) Prefix);
+pub(crate) struct ServiceCidr(pub(crate) PerFamily<Prefix>);
 
 impl ServiceCidr {
-    /// The CIDR that the cluster in `data_dir` is to have. Nothing is written.
-    ///
-    /// # Errors
-    /// The flag differs from the CIDR of an existing cluster.
-    pub(crate) fn choose(data_dir: &Path, flag: Option<Self>) -> anyhow::Result<Self> {
-        let recorded = Self::read(data_dir)?;
-        let Some(wanted) = flag.filter(|wanted| *wanted != recorded) else {
-            return Ok(recorded);
-        };
-        if crate::data_dir::is_server(data_dir) && data_dir.join("pki/ca.crt").exists() {
-            bail!(
-                "this cluster's Service CIDR is {recorded} and cannot be changed: omit --service-cidr, \
-                 or delete the cluster with `pintle down --purge` first"
-            );
-        }
-        Ok(wanted)
-    }
-
-    /// Records the result of [`Self::choose`].
-    pub(crate) fn settle(self, data_dir: &Path) -> anyhow::Result<()> {
-        match self == Self::read(data_dir)? {
-            true => Ok(()),
-            false => self.record(data_dir),
-        }
-    }
-
     /// The recorded CIDR, or the default.
     pub(crate) fn read(data_dir: &Path) -> anyhow::Result<Self> {
-        let path = data_dir.join(RECORD);
-        let failed = || format!("failed to read {}", path.display());
-        let text = match fs::read_to_string(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => DEFAULT.to_owned(),
-            text => text.with_context(failed)?,
-        };
-        text.trim().parse().map(Self).with_context(failed)
+        record::read(&data_dir.join(RECORD), Self::of_any_size)
     }
 
-    /// Stores the CIDR in the data directory.
-    pub(crate) fn record(self, data_dir: &Path) -> anyhow::Result<()> {
-        let path = data_dir.join(RECORD);
-        osutil::fs::create_private_dir(osutil::fs::parent(&path))
-            .and_then(|()| osutil::fs::write_private(&path, format!("{self}\n").as_bytes()))
-            .with_context(|| format!("failed to write {}", path.display()))
+    /// Parses the ranges of an existing cluster.
+    pub(crate) fn of_any_size(text: &str) -> anyhow::Result<Self> {
+        PerFamily::parse(text, |it| Ok(Prefix::from_str(it)?)).map(Self)
+    }
+
+    /// The ranges, primary first.
+    pub(crate) fn networks(self) -> Vec<Prefix> {
+        self.0.values().collect()
     }
 
     /// The cluster IP of the Service `kubernetes`.
     pub(crate) fn api_server(self) -> IpAddr {
-        self.at(1)
+        ip_family::address_at(self.0.primary, 1)
     }
 
     /// The cluster IP of DNS, by kubeadm's convention.
     pub(crate) fn dns(self) -> IpAddr {
-        self.at(10)
+        ip_family::address_at(self.0.primary, 10)
     }
 
     /// The host's networks that overlap.
     pub(crate) fn clashes(self, routes: &[Route]) -> Vec<&Route> {
-        routes
+        // The IPv6 routes are those of all tables, with the node's own route to the Services.
+        let others = routes
             .iter()
-            .filter(|route| route.overlaps(self.0))
+            .filter(|it| self.0.get(Family::V6) != Some(it.network));
+        others
+            .filter(|route| self.0.values().any(|it| route.overlaps(it)))
             .collect()
     }
+}
 
-    fn at(self, offset: u32) -> IpAddr {
-        match self.0.address() {
-            IpAddr::V4(network) => Ipv4Addr::from(u32::from(network).saturating_add(offset)).into(),
-            other => other,
-        }
+pub(super) fn default_range(family: Family) -> Prefix {
+    let text = match family {
+        Family::V4 => "10.96.0.0/12",
+        Family::V6 => "fd00:10:96::/112",
+    };
+    text.parse().expect("the defaults are CIDRs")
+}
+
+impl Default for ServiceCidr {
+    fn default() -> Self {
+        Self(PerFamily::single(default_range(Family::V4)))
     }
 }
 
 impl FromStr for ServiceCidr {
-    type Err = String;
+    type Err = anyhow::Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let prefix = Prefix::from_str(text).map_err(|error| error.to_string())?;
-        if prefix.is_ipv6() || !(12..=28).contains(&prefix.length()) {
-            return Err("expected an IPv4 CIDR from /12 to /28".to_owned());
+    fn from_str(text: &str) -> anyhow::Result<Self> {
+        let parsed = Self::of_any_size(text)?;
+        for range in parsed.0.values() {
+            let lengths = if range.is_ipv6() { 64..=124 } else { 12..=28 };
+            ensure!(
+                lengths.contains(&range.length()),
+                "expected an IPv4 CIDR from /12 to /28, or an IPv6 CIDR from /64 to /124"
+            );
+            ensure!(
+                ip_family::is_ipv4_or_routable(range.address()),
+                "Services cannot have addresses in {range}"
+            );
         }
-        Ok(Self(prefix))
+        Ok(parsed)
     }
 }
 

@@ -1,12 +1,11 @@
 //! The flags of `pintle up` and `pintle join` that configure a server: its store, API server and controllers.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::data_dir::membership::{DEFAULT_STORE_PORT, Peer};
-use crate::settings::cluster_cidr::ClusterCidrFlags;
+use crate::data_dir::membership::DEFAULT_STORE_PORT;
+use crate::settings::network::flags::NetworkFlags;
 use crate::settings::role_args::ServerArgs;
-use crate::settings::service_cidr::ServiceCidr;
 
 const MIN_LIFETIME: Duration = Duration::from_secs(30);
 /// That of the CAs.
@@ -24,20 +23,20 @@ pub(crate) struct ServerFlags {
     /// Raft port of the store, opened once a second server joins [default: the store port plus one]
     #[arg(long)]
     pub(crate) peer_port: Option<u16>,
-    /// IP address the API server listens on [default: 0.0.0.0, so that pods can reach it; 127.0.0.1 for a single server with --no-node]
+    /// IP address the API server listens on [default: all of the machine's, so that pods can reach it; 127.0.0.1 for a single server with --no-node]
     #[arg(long)]
     pub(crate) bind_address: Option<IpAddr>,
+    /// Address of this server in the Endpoints of the Service `kubernetes`, at which pods reach it [default: the node IP]
+    #[arg(long, value_name = "IP", value_parser = crate::ip_family::parse_external_address)]
+    pub(crate) advertise_address: Option<IpAddr>,
     /// Run only the control plane (store, API server, controllers, scheduler); does not require root
     #[arg(long)]
     pub(crate) no_node: bool,
     /// Run only the store and the API, on loopback and without admission webhooks or policies, to delete an object that crashes the server; pods keep running
     #[arg(long)]
     pub(crate) safe_mode: bool,
-    /// IPv4 range for the cluster IPs of Services; only a new cluster can choose it [default: 10.96.0.0/12]
-    #[arg(long)]
-    pub(crate) service_cidr: Option<ServiceCidr>,
     #[command(flatten)]
-    pub(crate) pods: ClusterCidrFlags,
+    pub(crate) network: NetworkFlags,
     /// Further DNS names and IP addresses for the API server's certificate, such as a load balancer's; comma-separated or repeated
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = parse_san)]
     pub(crate) tls_san: Vec<String>,
@@ -66,20 +65,6 @@ impl ServerFlags {
             .into_iter()
             .chain(peer_port)
             .collect()
-    }
-
-    /// Where the API server listens.
-    pub(crate) fn listens_at(&self, peer: Option<&Peer>) -> IpAddr {
-        // Requests would get past the webhooks and policies that protect the cluster.
-        if self.safe_mode {
-            return Ipv4Addr::LOCALHOST.into();
-        }
-        let is_alone = peer.is_none_or(|peer| peer.address.ip().is_loopback());
-        let own = match self.no_node && is_alone {
-            true => Ipv4Addr::LOCALHOST,
-            false => Ipv4Addr::UNSPECIFIED,
-        };
-        self.bind_address.unwrap_or(own.into())
     }
 }
 

@@ -70,8 +70,8 @@ fn input_that_does_not_fit_together_is_refused_and_creates_nothing() {
         ),
         (
             "import",
-            "import --service-cidr=10.96.0.0/12,fd00::/108",
-            "only IPv4",
+            "import --service-cidr=10.96.0.0/12,fd00::/108 --cluster-cidr=10.244.0.0/16",
+            "differ in their IP families",
         ),
         (
             "import",

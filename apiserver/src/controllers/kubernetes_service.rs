@@ -57,7 +57,13 @@ pub async fn run_with(
     mut reconciler: Reconciler,
     mut stop: watch::Receiver<bool>,
 ) {
-    let ip = advertised.unwrap_or_else(|| reachable(address.ip()));
+    let is_ipv6 = server
+        .shared()
+        .ranges
+        .cidrs
+        .first()
+        .is_some_and(|it| it.at(0).is_ipv6());
+    let ip = advertised.unwrap_or_else(|| reachable(address.ip(), is_ipv6));
     if reconciler != Reconciler::None && !is_publishable(ip) {
         reconciler = Reconciler::None;
         if advertised.is_none() && address.ip().is_loopback() {
@@ -101,14 +107,18 @@ pub async fn run_with(
     tracing::warn!(%ip, error, "failed to remove this server from the kubernetes Service");
 }
 
-/// Returns the address to advertise for a bind address.
-fn reachable(ip: IpAddr) -> IpAddr {
+/// Returns the address to advertise for a bind address, by default one of the Service's family.
+fn reachable(ip: IpAddr, is_ipv6: bool) -> IpAddr {
     if !ip.is_unspecified() && !ip.is_loopback() {
         return ip;
     }
+    let (any, probe) = match is_ipv6 {
+        true => ("[::]:0", "[2001:db8::1]:9"),
+        false => ("0.0.0.0:0", "192.0.2.1:9"),
+    };
     // Connecting a UDP socket sends nothing; it only selects the source address.
-    let routed = UdpSocket::bind("0.0.0.0:0").and_then(|socket| {
-        socket.connect("192.0.2.1:9")?;
+    let routed = UdpSocket::bind(any).and_then(|socket| {
+        socket.connect(probe)?;
         socket.local_addr()
     });
     routed.map_or(ip, |local| local.ip())

@@ -10,6 +10,7 @@ use crate::chain::query::Query;
 use crate::fault::{Result, Status};
 use crate::object;
 use crate::request_context::RequestContext;
+use crate::service_range::Cidr;
 use crate::shared::Shared;
 use crate::verb::deletion::Options;
 use crate::verb::{create, decode, delete, store, update};
@@ -134,6 +135,32 @@ impl Server {
             let mut object = found.object.clone();
             change(&mut object);
             update::change(&self.cache, &ctx, found, object)
+        });
+        written.await.map(|_| ())
+    }
+
+    /// Gives a Node that has one pod CIDR another of the other IP family, and leaves any other Node as it is. Validation
+    /// forbids this change to every client.
+    ///
+    /// # Errors
+    /// The CIDR is invalid, the write fails, or the Node does not exist.
+    pub async fn add_pod_cidr(&self, name: &str, cidr: &str) -> Result<()> {
+        let cidr = Cidr::read(cidr).ok_or_else(|| Status::bad_request("invalid pod CIDR"))?;
+        let ctx = self.own(Gvr::new("", "v1", "nodes"), "", name)?;
+        let relative_key = ctx.rest();
+        let written = store::update(&self.cache, &ctx, &relative_key, |found| {
+            let mut node = found.ok_or_else(|| ctx.not_found())?.object.clone();
+            if let Some(Value::Array(cidrs)) = node.pointer_mut("/spec/podCIDRs")
+                && cidrs.len() == 1
+                && cidrs[0]
+                    .as_str()
+                    .and_then(Cidr::read)
+                    .is_some_and(|it| it.family() != cidr.family())
+            {
+                cidrs.push(cidr.to_string().into());
+                return Ok(store::Change::Write(node));
+            }
+            Ok(store::Change::Keep(node))
         });
         written.await.map(|_| ())
     }

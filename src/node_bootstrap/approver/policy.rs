@@ -5,7 +5,7 @@
 //! | node token | kubelet client | the name and the address are free; or the name is that of the requester's expired certificate |
 //! | node | kubelet client | for its own name |
 //! | node | kube-proxy client | |
-//! | node | kubelet serving | for its own name and an address, neither of which is a server's or another Node's |
+//! | node | kubelet serving | for its own name and addresses, none of which is a server's or another Node's |
 //!
 //! No address may be in the range of pods or Services. The signer copies a request's subject and SANs byte by byte, so
 //! anything unexpected in them is refused.
@@ -31,7 +31,9 @@ use x509_parser::prelude::FromDer as _;
 
 use crate::join_token::format::Role;
 use crate::join_token::objects::{USER_PREFIX, annotation, group};
-use crate::node_bootstrap::csr::{ADDRESS, Kind, NODE_PREFIX, NODES, PREVIOUS, PROXY_USER};
+use crate::node_bootstrap::csr::{
+    ADDRESS, Kind, NODE_PREFIX, NODES, PREVIOUS, PROXY_USER, SECONDARY_ADDRESS,
+};
 
 /// The state of the cluster that a decision depends on.
 pub(super) struct ClusterState {
@@ -90,9 +92,10 @@ impl Application {
             _ => (format!("{NODE_PREFIX}{node}"), Some(NODES)),
         };
         let has_right_names = match kind {
-            // A node name that is an IP address is a second one.
+            // One address per family; a node name that is an IP address is a further one.
             Kind::Serving => {
-                content.hosts.iter().all(|it| it == node) && content.addresses.len() <= 2
+                content.hosts.iter().all(|it| it == node)
+                    && content.addresses.len() <= 2 + usize::from(node.parse::<IpAddr>().is_ok())
             }
             _ => content.hosts.is_empty() && content.addresses.is_empty(),
         };
@@ -105,7 +108,11 @@ impl Application {
         }
         let mut addresses = content.addresses;
         if token.is_some() {
-            addresses.extend(annotation(csr, ADDRESS).and_then(|it| it.parse::<IpAddr>().ok()));
+            addresses.extend(
+                [ADDRESS, SECONDARY_ADDRESS]
+                    .into_iter()
+                    .filter_map(|key| annotation(csr, key)?.parse::<IpAddr>().ok()),
+            );
         }
         Ok(Self {
             kind,

@@ -58,7 +58,7 @@ pub(super) async fn ranges(
     servers: &BTreeSet<String>,
 ) -> anyhow::Result<Vec<Prefix>> {
     let services = ServiceCidr::read(data_dir)?;
-    let mut ranges = vec![services.0, ClusterCidr::read(data_dir)?.network];
+    let mut ranges = [services.networks(), ClusterCidr::read(data_dir)?.networks()].concat();
     ranges.extend(prefixes(client, SERVICE_CIDRS, "/spec/cidrs").await?);
     let servers = servers.iter().filter_map(|it| it.parse().ok());
     let servers = Vec::from_iter(servers.filter(|it: &IpAddr| *it != services.api_server()));

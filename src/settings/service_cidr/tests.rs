@@ -1,29 +1,14 @@
-use std::fs;
-
 use super::{Route, ServiceCidr};
-use crate::data_dir::lifecycle::{self, State};
 
 #[test]
-fn a_cluster_keeps_the_cidr_of_its_first_start() {
-    let directory = tempfile::tempdir().unwrap();
-    let resolve = |flag: Option<&str>| {
-        ServiceCidr::choose(directory.path(), flag.map(|it| it.parse().unwrap()))?
-            .settle(directory.path())?;
-        ServiceCidr::read(directory.path())
-            .map(|it| format!("{it} {} {}", it.api_server(), it.dns()))
-    };
-    assert_eq!(resolve(None).unwrap(), "10.96.0.0/12 10.96.0.1 10.96.0.10");
-    let own = "172.30.0.0/16 172.30.0.1 172.30.0.10";
-    assert_eq!(resolve(Some("172.30.0.0/16")).unwrap(), own);
-    lifecycle::record(directory.path(), State::Server).unwrap();
-    fs::write(directory.path().join("pki/ca.crt"), "").unwrap();
-    assert_eq!(resolve(None).unwrap(), own);
-    assert_eq!(resolve(Some("172.30.0.0/16")).unwrap(), own);
-    let error = resolve(Some("10.96.0.0/12")).unwrap_err().to_string();
-    assert!(
-        error.contains("is 172.30.0.0/16 and cannot be changed"),
-        "{error}"
-    );
+fn the_api_server_and_dns_are_in_the_primary_range() {
+    for (text, expected) in [
+        ("10.96.0.0/12", "10.96.0.1 10.96.0.10"),
+        ("fd00::/112,10.96.0.0/12", "fd00::1 fd00::a"),
+    ] {
+        let cidr: ServiceCidr = text.parse().unwrap();
+        assert_eq!(format!("{} {}", cidr.api_server(), cidr.dns()), expected);
+    }
 }
 
 #[test]

@@ -73,12 +73,17 @@ impl<'a> Objects<'a> {
         u16::try_from(port).ok()
     }
 
+    /// Creates the default ServiceCIDR, or adds the secondary family to it.
     pub(super) async fn ensure_service_cidr(&self) -> Result<bool> {
-        if self.get(CIDRS, NAME).is_some() {
-            return Ok(false);
-        }
         let cidrs = self.server.shared().ranges.cidrs.iter();
         let cidrs: Vec<String> = cidrs.map(ToString::to_string).collect();
+        if let Some(mut found) = self.get(CIDRS, NAME) {
+            if cidrs.len() != 2 || found["spec"]["cidrs"] != json!([cidrs[0]]) {
+                return Ok(false);
+            }
+            found["spec"]["cidrs"] = json!(cidrs);
+            return self.server.replace_own(CIDRS, found).await.map(|()| true);
+        }
         let object = json!({"metadata": {"name": NAME}, "spec": {"cidrs": cidrs}});
         self.create(CIDRS, object).await
     }

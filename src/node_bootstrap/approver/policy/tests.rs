@@ -23,7 +23,7 @@ fn csr(user: &str, kind: Kind, request: &Request, address: &str) -> Value {
 fn usual(user: &str, kind: Kind, name: &str, address: &str, key: Option<&str>) -> Value {
     let node = Identity {
         name: name.to_owned(),
-        address: address.parse().unwrap(),
+        addresses: crate::ip_family::PerFamily::single(address.parse().unwrap()),
     };
     csr(user, kind, &kind.request(&node, key).unwrap(), address)
 }
